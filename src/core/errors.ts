@@ -36,6 +36,24 @@ export const ERRORS = {
     sentence: "The keys of an atomic operation are in different shards.",
     hint: "Give the keys a common {tag}, so that they hash to the same shard.",
   },
+  conflict: {
+    definite: true,
+    status: 409,
+    sentence: "A key that the transaction has read was changed before it could commit.",
+    hint: "Read again, and repeat the transaction.",
+  },
+  contended: {
+    definite: true,
+    status: 503,
+    sentence: "A key is held by a transaction over several shards that has not ended.",
+    hint: "Try again; if it lasts, look for a shard without a leader (kvorum status).",
+  },
+  fenced: {
+    definite: true,
+    status: 409,
+    sentence: "The lease that the request depends on has ended.",
+    hint: "Stop the work that it protected: somebody else may have it now.",
+  },
   "unknown-keyspace": {
     definite: true,
     status: 404,
