@@ -138,6 +138,12 @@ export function removeOrphans(root) {
 
 /** All of it, in order. `say` gets one line for each thing that is done. */
 export function ensure({ root = ROOT, say = (line) => console.log(line), run = { install, build } } = {}) {
+  ensureInstalled({ root, say, run });
+  ensureBuilt({ root, say, run });
+}
+
+/** Node.js and the packages, without a build. */
+export function ensureInstalled({ root = ROOT, say = (line) => console.log(line), run = { install } } = {}) {
   const old = nodeProblem();
   if (old !== null) fail(old, "Install a newer one from https://nodejs.org.");
 
@@ -146,7 +152,6 @@ export function ensure({ root = ROOT, say = (line) => console.log(line), run = {
     say(`${uninstalled}: running npm ci …`);
     if (!run.install(root)) fail("npm ci failed", "Its own lines above say why; is the registry reachable?");
   }
-  ensureBuilt({ root, say, run });
 }
 
 /** The build alone, where the packages are somebody else's business. */

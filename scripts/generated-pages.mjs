@@ -1,20 +1,23 @@
-/** `npm run errors`: writes the pages that are made from tables in the source: docs/ERRORS.md and docs/CONFIGURATION.md. */
+/** `npm run errors`: writes the files that are made from tables in the source. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
-import { ensure, ROOT } from "./ensure.mjs";
+import { ensureInstalled, ROOT } from "./ensure.mjs";
 
-ensure();
+ensureInstalled();
+const { build } = await import("rolldown");
 
-const built = (path) => import(pathToFileURL(join(ROOT, "dist", path)).href);
-const { errorPage } = await built("core/error-page.js");
-const { configurationPage } = await built("cli/options/page.js");
+/** Bundled from the source, without checking types: the build fails while the client's table of commands is stale. */
+async function load(path) {
+  const { output } = await build({ input: join(ROOT, "src", path), platform: "node", write: false });
+  return import(`data:text/javascript,${encodeURIComponent(output[0].code)}`);
+}
 
-for (const [name, text] of [
-  ["ERRORS.md", errorPage()],
-  ["CONFIGURATION.md", configurationPage()],
+for (const [file, source, make] of [
+  ["src/data/command-ids.ts", "data/command-pages.ts", "clientTable"],
+  ["docs/COMMANDS.md", "data/command-pages.ts", "commandPage"],
+  ["docs/ERRORS.md", "core/error-page.ts", "errorPage"],
+  ["docs/CONFIGURATION.md", "cli/options/page.ts", "configurationPage"],
 ]) {
-  const page = join(ROOT, "docs", name);
-  writeFileSync(page, text);
-  console.log(`written: ${page}`);
+  writeFileSync(join(ROOT, file), (await load(source))[make]());
+  console.log(`written: ${file}`);
 }

@@ -116,7 +116,7 @@ class FakeShard {
     }
   }
 
-  read(command: ClientCommand): Reply {
+  read(command: AnyCommand): Reply {
     const call = callOf(command);
     let step = this.#machine.read(call);
     if (step.type === "load") {
@@ -134,7 +134,7 @@ function operationOf(operation: ClientOperation): Operation {
   return { kind: "transaction", watched: operation.watched, calls: operation.calls.map(callOf) };
 }
 
-function callOf({ name, args }: ClientCommand): CommandCall {
+function callOf({ name, args }: AnyCommand): CommandCall {
   const spec = findCommand(name);
   if (spec === undefined) throw new Error(`no command ${name}`);
   return { spec, args };
@@ -395,3 +395,6 @@ export async function passing<T>({ scheduler }: FakeCluster, promise: Promise<T>
   await watch;
   return promise;
 }
+
+/** Also those that only nodes send. */
+type AnyCommand = Omit<ClientCommand, "name"> & { readonly name: string };

@@ -1,12 +1,13 @@
 /** The client's requests, by the names of commands, as what nodes understand. */
 import type { NumberedCall } from "../data/batch.ts";
+import type { CommandName } from "../data/command-ids.ts";
 import type { ClientRequest as NodeRequest } from "../node/requests/client-request.ts";
 import type { ClientRequest } from "./transport.ts";
 
 /** `specOf`: the command of that name, or for requests that are only written, its number. */
 export function toForwarded<Spec extends NumberedCall["spec"]>(
   request: ClientRequest,
-  specOf: (name: string) => Spec,
+  specOf: (name: CommandName) => Spec,
 ): NodeRequest<{ readonly spec: Spec; readonly args: readonly Uint8Array[] }> {
   const { group, write, consistency, atLeast, maxStaleness, quorum, ack, timeout, envelope } = request;
   const { operation } = request;

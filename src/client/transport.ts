@@ -7,6 +7,7 @@ import type { KvorumError } from "../core/errors.ts";
 import type { GroupId, NodeId } from "../core/ids.ts";
 import type { Ack, Millis } from "../core/machine.ts";
 import type { Reply } from "../core/reply.ts";
+import type { CommandName } from "../data/command-ids.ts";
 import type { Seen } from "../core/seen.ts";
 import type { Envelope } from "../data/delivery.ts";
 import type {
@@ -20,7 +21,7 @@ import type {
 
 /** A command by its name in `src/data`, with its arguments. */
 export interface ClientCommand {
-  readonly name: string;
+  readonly name: CommandName;
   readonly args: readonly Uint8Array[];
 }
 

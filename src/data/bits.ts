@@ -4,6 +4,7 @@ import { Failure, type Reply } from "../core/reply.ts";
 import { failureOrNull, integerArg, keyArg, offsetArg, optionName } from "./arguments.ts";
 import type { Args, CommandSpec } from "./contract.ts";
 import { firstKey, readCommand, writeCommand } from "./define.ts";
+import { CANNOT_MERGE } from "./cannot-merge.ts";
 import { SYNTAX_ERROR, WRONG_TYPE } from "./failures.ts";
 import { bodyOffset, stringValue } from "./header.ts";
 import { EMPTY, findKey, findKeyToWrite, isString, storeKey } from "./keys.ts";
@@ -148,22 +149,41 @@ function findBit(value: Uint8Array, bit: number, firstBit: number, lastBit: numb
 
 export const bitCommands: readonly CommandSpec[] = [
   writeCommand({
+    id: 56,
     name: "setbit",
+    syntax: "key offset bit",
+    doc: ["bitmap", "2.2.0", "Writes one bit and answers what it was"],
     arity: 4,
     keys: firstKey,
+    event: "$ setbit",
+    cannotMerge: CANNOT_MERGE.part,
     validate: validateOffset,
     run: setbit,
   }),
   readCommand({
+    id: 57,
     name: "getbit",
+    syntax: "key offset",
+    doc: ["bitmap", "2.2.0", "Reads one bit"],
     arity: 3,
     keys: firstKey,
     validate: validateOffset,
     run: getbit,
   }),
-  readCommand({ name: "bitcount", arity: -2, keys: firstKey, run: bitcount }),
   readCommand({
+    id: 58,
+    name: "bitcount",
+    syntax: "key [start end [BYTE|BIT]]",
+    doc: ["bitmap", "2.6.0", "Tells how many bits are 1"],
+    arity: -2,
+    keys: firstKey,
+    run: bitcount,
+  }),
+  readCommand({
+    id: 59,
     name: "bitpos",
+    syntax: "key bit [start [end [BYTE|BIT]]]",
+    doc: ["bitmap", "2.8.7", "Tells where the first 0 or 1 is"],
     arity: -3,
     keys: firstKey,
     validate: (args) => failureOrNull(parseBitposBit(args[1]!)),

@@ -4,6 +4,7 @@ import { Failure, type Reply } from "../core/reply.ts";
 import { NOT_AN_INTEGER } from "./failures.ts";
 import type { Args, CommandSpec } from "./contract.ts";
 import { noKeys, readCommand } from "./define.ts";
+import { because } from "./cannot-merge.ts";
 import type { ChangeEvent, KeyChange } from "./history.ts";
 import { parseInteger } from "./numbers.ts";
 import type { ShardContext } from "./shard-state.ts";
@@ -15,9 +16,11 @@ const KINDS = ["set", "delete", "expire", "flush"] as const;
 
 /** `.changes revision prefix`; a revision of -1 asks only for the present one. */
 export const changesCommand: CommandSpec = readCommand({
+  id: 30,
   name: ".changes",
   arity: 3,
   keys: noKeys,
+  cannotMerge: because("watching needs one order for all changes"),
   run(_records, args: Args, { shard }: ShardContext): Reply {
     const { history } = shard;
     const after = parseInteger(args[0]!);

@@ -1,27 +1,53 @@
-/**
- * The numbers that stand for commands in the log. A number is never changed and never given to another command, also not
- * after its command is gone: logs and snapshots of older versions still hold it.
- *
- * 0–15 belong to the framing of a batch (see `batch.ts`). Gaps are left for every type: 224–287 lists, 288–367 sorted
- * sets, 368–399 streams, 512 and above lattices.
- */
-export const COMMAND_IDS = {
-  // internal: 16–31
+/** Written by `npm run errors` from the descriptors: what the typed client knows of commands, without their code. */
+
+const READS = {
   ".version": 16,
   ".scan": 17,
   ".dbsize": 18,
-  ".randomkey": 19,
-  ".next-expiry": 20,
-  ".expire": 21,
-  ".flush": 22,
   ".hscan": 23,
   ".sscan": 24,
+  ".entry": 29,
+  get: 32,
+  mget: 40,
+  strlen: 44,
+  getrange: 45,
+  substr: 46,
+  lcs: 48,
+  getbit: 57,
+  bitcount: 58,
+  bitpos: 59,
+  exists: 82,
+  touch: 83,
+  type: 84,
+  ttl: 89,
+  pttl: 90,
+  expiretime: 91,
+  pexpiretime: 92,
+  object: 97,
+  hget: 131,
+  hmget: 132,
+  hgetall: 133,
+  hexists: 135,
+  hlen: 136,
+  hstrlen: 137,
+  hkeys: 138,
+  hvals: 139,
+  hrandfield: 142,
+  sismember: 178,
+  smismember: 179,
+  smembers: 180,
+  scard: 181,
+  srandmember: 183,
+  sinter: 185,
+  sintercard: 187,
+  sunion: 188,
+  sdiff: 190,
+  ".siblings": 512,
+};
+
+const WRITES = {
   ".session-open": 25,
   ".session-close": 26,
-  ".entry": 29,
-  ".changes": 30,
-  // strings: 32–71
-  get: 32,
   set: 33,
   setnx: 34,
   setex: 35,
@@ -29,80 +55,44 @@ export const COMMAND_IDS = {
   getset: 37,
   getdel: 38,
   getex: 39,
-  mget: 40,
   mset: 41,
   msetnx: 42,
   append: 43,
-  strlen: 44,
-  getrange: 45,
-  substr: 46,
   setrange: 47,
-  lcs: 48,
   setbit: 56,
-  getbit: 57,
-  bitcount: 58,
-  bitpos: 59,
-  // counters: 72–79
   incr: 72,
   decr: 73,
   incrby: 74,
   decrby: 75,
   incrbyfloat: 76,
-  // keys of any type: 80–127
   del: 80,
   unlink: 81,
-  exists: 82,
-  touch: 83,
-  type: 84,
   expire: 85,
   pexpire: 86,
   expireat: 87,
   pexpireat: 88,
-  ttl: 89,
-  pttl: 90,
-  expiretime: 91,
-  pexpiretime: 92,
   persist: 93,
   rename: 94,
   renamenx: 95,
   copy: 96,
-  object: 97,
-  // hashes: 128–175
   hset: 128,
   hsetnx: 129,
   hmset: 130,
-  hget: 131,
-  hmget: 132,
-  hgetall: 133,
   hdel: 134,
-  hexists: 135,
-  hlen: 136,
-  hstrlen: 137,
-  hkeys: 138,
-  hvals: 139,
   hincrby: 140,
   hincrbyfloat: 141,
-  hrandfield: 142,
-  // sets: 176–223
   sadd: 176,
   srem: 177,
-  sismember: 178,
-  smismember: 179,
-  smembers: 180,
-  scard: 181,
   spop: 182,
-  srandmember: 183,
   smove: 184,
-  sinter: 185,
   sinterstore: 186,
-  sintercard: 187,
-  sunion: 188,
   sunionstore: 189,
-  sdiff: 190,
   sdiffstore: 191,
-  // concurrent values of merging keyspaces: 512–519
-  ".siblings": 512,
   ".resolve": 513,
-} as const satisfies Record<string, number>;
+};
 
-export type CommandName = keyof typeof COMMAND_IDS;
+export type ReadName = keyof typeof READS;
+export type WriteName = keyof typeof WRITES;
+export type CommandName = ReadName | WriteName;
+
+export const COMMAND_IDS: Readonly<Record<CommandName, number>> = { ...READS, ...WRITES };

@@ -1,46 +1,10 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { COMMAND_IDS } from "./command-ids.ts";
-import { commandById, findCommand, publicCommands, repliesWithPairs } from "./commands.ts";
+import { allCommands, findCommand } from "./commands.ts";
 import { call, plain, Shard } from "./data.testkit.ts";
 import { tries } from "../../test/extent.ts";
 
 describe("the table of commands", () => {
-  test("every number belongs to one command, beyond the framing of a batch", () => {
-    const ids = Object.values(COMMAND_IDS);
-    expect(new Set(ids).size).toBe(ids.length);
-    expect(Math.min(...ids)).toBeGreaterThanOrEqual(16);
-    for (const [name, id] of Object.entries(COMMAND_IDS)) {
-      expect([name, findCommand(name)?.id, commandById(id)?.name]).toEqual([name, id, name]);
-    }
-    expect(commandById(0)).toBeUndefined();
-    expect(findCommand("__proto__")).toBeUndefined();
-  });
-
-  test("numbers that are in logs stay what they are", () => {
-    const frozen = {
-      ".expire": 21,
-      get: 32,
-      set: 33,
-      incr: 72,
-      del: 80,
-      expire: 85,
-      hset: 128,
-      sadd: 176,
-      sdiffstore: 191,
-    };
-    for (const [name, id] of Object.entries(frozen))
-      expect([name, findCommand(name)?.id]).toEqual([name, id]);
-  });
-
-  test("internal commands are not public", () => {
-    expect(publicCommands.every(({ name }) => /^[a-z]+$/.test(name))).toBe(true);
-    expect(publicCommands.length).toBe(
-      Object.keys(COMMAND_IDS).filter((name) => !name.startsWith(".")).length,
-    );
-    expect([...repliesWithPairs].map(({ name }) => name)).toEqual(["hrandfield"]);
-  });
-
   test("keys are where Redis has them", () => {
     const keysOf = (name: string, ...args: string[]): string[] => {
       const asked = call(name, ...args);
@@ -87,7 +51,7 @@ describe("every command", () => {
     ),
   );
   const anything = fc
-    .tuple(fc.constantFrom(...Object.keys(COMMAND_IDS)), fc.array(word, { maxLength: 7 }))
+    .tuple(fc.constantFrom(...allCommands.map(({ name }) => name)), fc.array(word, { maxLength: 7 }))
     .filter(([name, args]) => {
       const { arity } = findCommand(name)!;
       return arity < 0 ? args.length + 1 >= -arity : args.length + 1 === arity;

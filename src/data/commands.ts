@@ -71,13 +71,8 @@ export function commandById(id: number): CommandSpec | undefined {
   return byId[id];
 }
 
-/** What clients may call, in the order of their numbers. */
-export const publicCommands: readonly CommandSpec[] = all
-  .filter(({ name }) => !name.startsWith("."))
-  .sort((a, b) => a.id - b.id);
+/** In the order of their numbers. */
+export const allCommands: readonly CommandSpec[] = [...all].sort((a, b) => a.id - b.id);
 
-/**
- * Commands that may answer an array of two-element arrays, which RESP3 shows as it is and RESP2 as one flat array
- * (HRANDFIELD with WITHVALUES). Their other replies contain no arrays in arrays, so flattening by one level is always right.
- */
-export const repliesWithPairs: ReadonlySet<CommandSpec> = new Set(randomFieldCommands);
+/** What Redis clients may call. */
+export const publicCommands: readonly CommandSpec[] = allCommands.filter(({ name }) => !name.startsWith("."));

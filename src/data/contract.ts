@@ -5,6 +5,7 @@
  */
 import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../core/records.ts";
 import type { Failure, Reply } from "../core/reply.ts";
+import type { EventRule, KeyEventName } from "./key-events.ts";
 import type { Work } from "./work.ts";
 
 /** Arguments of a command without its name. Views: a command that stores one copies it. */
@@ -26,17 +27,59 @@ export interface CommandContext {
   noteExpiry(at: number): void;
 }
 
-interface CommandBase {
-  /** Lower case, as Redis names it; internal ones start with a dot. */
+/** What a command is told of that names what to do by its first argument, such as CLIENT LIST. */
+export interface SubcommandFacts {
+  /** Counts the command's name and its own; negative means "at least". */
+  readonly arity: number;
+  readonly summary: string;
+  /** Its first argument is a key. */
+  readonly hasKey?: true;
+}
+
+/** How a key is used, in the words of COMMAND GETKEYSANDFLAGS. */
+export type KeyFlags =
+  `${"RO" | "RW" | "OW" | "RM"}${"" | " access"}${"" | " update" | " insert" | " delete"}`;
+
+/** What most commands leave out of their descriptor; `define.ts` has the defaults. */
+export interface CommandTraits {
+  /** The arguments, such as `key [NX|XX] [EX seconds] member [member ...]`. Every public command has it. */
+  readonly syntax: string;
+  /** `since`: the version of Redis that introduced it; null for Kvorum's own. Every public command has it. */
+  readonly doc: readonly [group: string, since: string | null, summary: string] | undefined;
+  /** One for each key; the last holds for all further keys. Default: `RO access`, or `RW access update` for a write. */
+  readonly keyFlags: readonly KeyFlags[];
+  /** How replies are merged when the keys lie in several shards and each shard does its part alone. */
+  readonly acrossShards: "sum" | "array" | undefined;
+  /** The keyspace notification for a key that it changes. One that it removes gets `del`, unless a rule says otherwise. */
+  readonly event: KeyEventName | EventRule | undefined;
+  /** Why keyspaces that merge refuse it, or some of its arguments. They also refuse whatever `merging/` does not implement. */
+  readonly cannotMerge: string | ((args: Args) => string | null) | undefined;
+  readonly subcommands: ReadonlyMap<string, SubcommandFacts> | undefined;
+  /** May answer an array of pairs, which RESP2 shows flat. Its other replies hold no arrays in arrays. */
+  readonly pairs: boolean;
+  /** Makes room, or is needed in order to: taken on a nearly full disk. */
+  readonly frees: boolean;
+  /** Hands out something that must never be handed out twice: not acknowledged by a primary alone. */
+  readonly lasting: boolean;
+  /** If it fails, nothing of the transaction that contains it happens. */
+  readonly guard: boolean;
+  /** The typed client may send it. Default: true for public commands. */
+  readonly forClients: boolean;
+  /** Changes nothing that a user wrote: left out of the report of lost writes. */
+  readonly housekeeping: boolean;
+  /** The first version of the protocol between nodes that knows it: refused while a member runs an older one. */
+  readonly peerVersion: number;
+}
+
+interface CommandBase extends CommandTraits {
+  /** Lower case, as Redis names it, or `family.verb`; internal ones start with a dot. */
   readonly name: string;
-  /** Stands for the name in the log. Never changed, never given to another command. */
+  /** Stands for the name in the log. Never changed, never given to another command: `command-ids.test.ts` has the ranges. */
   readonly id: number;
   /** As in Redis' COMMAND: counts the name; negative means "at least". */
   readonly arity: number;
   /** Positions in `args` that hold keys. */
   keys(args: Args): readonly number[];
-  /** How replies are merged when the keys lie in several shards; without it such a command is refused as cross-shard. */
-  readonly acrossShards?: "sum" | "array";
   /** Refuses malformed arguments before the command is ordered. Arity has been checked. */
   validate?(args: Args): Failure | null;
   /** What has to be loaded before `run`. Most commands need nothing and run without leaving their turn. */

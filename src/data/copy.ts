@@ -4,6 +4,7 @@ import { Failure } from "../core/reply.ts";
 import { failureOrNull, keyArg, optionName } from "./arguments.ts";
 import type { Args, CommandSpec } from "./contract.ts";
 import { firstTwoKeys, writeCommand } from "./define.ts";
+import { CANNOT_MERGE } from "./cannot-merge.ts";
 import { isCutShort, MOST_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "./elements.ts";
 import { COLLECTION_TOO_LARGE, NOT_AN_INTEGER, outsideRange, SYNTAX_ERROR } from "./failures.ts";
 import {
@@ -81,9 +82,15 @@ function* copy(records: RecordWriter, args: Args, context: ShardContext): Work {
 
 export const copyCommands: readonly CommandSpec[] = [
   writeCommand({
+    id: 96,
     name: "copy",
+    syntax: "source destination [DB index] [REPLACE]",
+    doc: ["generic", "6.2.0", "Duplicates a value, with its expiry, under another key"],
     arity: -3,
     keys: firstTwoKeys,
+    keyFlags: ["RO access", "OW update"],
+    event: "g copy_to",
+    cannotMerge: CANNOT_MERGE.moves,
     validate: (args) => failureOrNull(parseOptions(args)),
     ranges,
     run: copy,

@@ -5,6 +5,7 @@ import { Failure, type Reply } from "../core/reply.ts";
 import { failureOrNull, integerArg, keyArg } from "./arguments.ts";
 import type { Args, CommandSpec } from "./contract.ts";
 import { firstKey, writeCommand } from "./define.ts";
+import { CANNOT_MERGE } from "./cannot-merge.ts";
 import { NOT_A_FLOAT, NOT_AN_INTEGER, WOULD_BE_NAN, WOULD_OVERFLOW, WRONG_TYPE } from "./failures.ts";
 import { bodyOffset, stringValue } from "./header.ts";
 import { findKeyToWrite, isString, storeText } from "./keys.ts";
@@ -61,21 +62,57 @@ function incrbyfloat(records: RecordWriter, args: Args, context: ShardContext): 
 }
 
 export const counterCommands: readonly CommandSpec[] = [
-  writeCommand({ name: "incr", arity: 2, keys: firstKey, run: (r, args, c) => addToKey(r, args, c, 1) }),
-  writeCommand({ name: "decr", arity: 2, keys: firstKey, run: (r, args, c) => addToKey(r, args, c, -1) }),
   writeCommand({
+    id: 72,
+    name: "incr",
+    syntax: "key",
+    doc: ["string", "1.0.0", "Adds 1 to a counter"],
+    arity: 2,
+    keys: firstKey,
+    event: "$ incrby",
+    run: (r, args, c) => addToKey(r, args, c, 1),
+  }),
+  writeCommand({
+    id: 73,
+    name: "decr",
+    syntax: "key",
+    doc: ["string", "1.0.0", "Takes 1 from a counter"],
+    arity: 2,
+    keys: firstKey,
+    event: "$ incrby",
+    run: (r, args, c) => addToKey(r, args, c, -1),
+  }),
+  writeCommand({
+    id: 74,
     name: "incrby",
+    syntax: "key amount",
+    doc: ["string", "1.0.0", "Adds a whole number to a counter"],
     arity: 3,
     keys: firstKey,
+    event: "$ incrby",
     validate: (args) => failureOrNull(integerArg(args[1]!)),
     run: incrby,
   }),
   writeCommand({
+    id: 75,
     name: "decrby",
+    syntax: "key amount",
+    doc: ["string", "1.0.0", "Takes a whole number from a counter"],
     arity: 3,
     keys: firstKey,
+    event: "$ incrby",
     validate: (args) => failureOrNull(parseDecrement(args[1]!)),
     run: decrby,
   }),
-  writeCommand({ name: "incrbyfloat", arity: 3, keys: firstKey, run: incrbyfloat }),
+  writeCommand({
+    id: 76,
+    name: "incrbyfloat",
+    syntax: "key amount",
+    doc: ["string", "2.6.0", "Adds a decimal number to a counter"],
+    arity: 3,
+    keys: firstKey,
+    event: "$ incrbyfloat",
+    cannotMerge: CANNOT_MERGE.floats("INCRBY"),
+    run: incrbyfloat,
+  }),
 ];

@@ -1,17 +1,20 @@
-/** How the families of this folder write their commands down. */
+/** A command's descriptor: all that is known of it, written where it is implemented. `contract.ts` explains the fields. */
 import type { RangeRequest, RecordReader, RecordWriter } from "../core/records.ts";
 import type { Failure, Reply } from "../core/reply.ts";
-import { COMMAND_IDS, type CommandName } from "./command-ids.ts";
-import type { Args, ReadCommand, WriteCommand } from "./contract.ts";
+import type { Args, CommandTraits, ReadCommand, WriteCommand } from "./contract.ts";
 import type { ShardContext } from "./shard-state.ts";
 import type { Work } from "./work.ts";
 
-interface Definition {
-  readonly name: CommandName;
+/** What tells apart commands that share an implementation. */
+export interface CommandFacts extends Partial<CommandTraits> {
+  readonly id: number;
+  readonly name: string;
+}
+
+interface Definition extends CommandFacts {
   /** Counts the name; negative means "at least". */
   readonly arity: number;
   readonly keys: (args: Args) => readonly number[];
-  readonly acrossShards?: "sum" | "array";
   readonly validate?: (args: Args) => Failure | null;
   readonly ranges?: (records: RecordReader, args: Args, context: ShardContext) => readonly RangeRequest[];
 }
@@ -28,11 +31,39 @@ interface WriteDefinition extends Definition {
 // ShardContexts; TypeScript lets a method's parameter be narrowed in this way.
 
 export function readCommand(definition: ReadDefinition): ReadCommand {
-  return { access: "read", id: COMMAND_IDS[definition.name], ...definition };
+  return complete("read", definition) as ReadCommand;
 }
 
 export function writeCommand(definition: WriteDefinition): WriteCommand {
-  return { access: "write", id: COMMAND_IDS[definition.name], ...definition };
+  return complete("write", definition) as WriteCommand;
+}
+
+/** Every field, always in this order: the hot path sees objects of one shape. */
+function complete(access: "read" | "write", given: ReadDefinition | WriteDefinition) {
+  return {
+    access,
+    id: given.id,
+    name: given.name,
+    arity: given.arity,
+    keys: given.keys,
+    validate: given.validate,
+    ranges: given.ranges,
+    run: given.run,
+    acrossShards: given.acrossShards,
+    doc: given.doc,
+    event: given.event,
+    cannotMerge: given.cannotMerge,
+    subcommands: given.subcommands,
+    syntax: given.syntax ?? "",
+    keyFlags: given.keyFlags ?? [access === "read" ? "RO access" : "RW access update"],
+    pairs: given.pairs ?? false,
+    frees: given.frees ?? false,
+    lasting: given.lasting ?? false,
+    guard: given.guard ?? false,
+    housekeeping: given.housekeeping ?? false,
+    forClients: given.forClients ?? !given.name.startsWith("."),
+    peerVersion: given.peerVersion ?? 1,
+  } satisfies Record<keyof WriteCommand, unknown>;
 }
 
 const NONE: readonly number[] = [];

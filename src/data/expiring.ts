@@ -3,9 +3,8 @@ import { binaryString } from "../core/bytes.ts";
 import type { RecordWriter } from "../core/records.ts";
 import { Failure, type Reply } from "../core/reply.ts";
 import { keyArg, optionName } from "./arguments.ts";
-import type { CommandName } from "./command-ids.ts";
 import type { Args, CommandSpec } from "./contract.ts";
-import { firstKey, readCommand, writeCommand } from "./define.ts";
+import { firstKey, readCommand, writeCommand, type CommandFacts } from "./define.ts";
 import { expireMoment, EXPIRY_UNITS, type ExpiryUnit } from "./expiry-time.ts";
 import { quotedAtEnd } from "./failures.ts";
 import { expireAt, withExpiry } from "./header.ts";
@@ -42,11 +41,15 @@ export function permits(conditions: ReadonlySet<Condition>, moment: number, curr
   return true;
 }
 
-function expireCommand(name: CommandName, unit: ExpiryUnit): CommandSpec {
+function expireCommand(unit: ExpiryUnit, facts: CommandFacts): CommandSpec {
+  const { name } = facts;
   return writeCommand({
-    name,
+    ...facts,
     arity: -3,
     keys: firstKey,
+    keyFlags: ["RW update"],
+    event: "g expire",
+    frees: true,
     validate(args) {
       const conditions = parseConditions(args);
       if (conditions instanceof Failure) return conditions;
@@ -88,9 +91,10 @@ const NO_KEY = -2;
 const NO_EXPIRY = -1;
 
 /** TTL and its family: -2 without the key, -1 without an expiry. Seconds are rounded to the nearest. */
-function ttlCommand(name: CommandName, { seconds, absolute }: ExpiryUnit): CommandSpec {
+function ttlCommand({ seconds, absolute }: ExpiryUnit, facts: CommandFacts): CommandSpec {
   return readCommand({
-    name,
+    ...facts,
+    syntax: "key",
     arity: 2,
     keys: firstKey,
     run(records, args, context) {
@@ -105,13 +109,59 @@ function ttlCommand(name: CommandName, { seconds, absolute }: ExpiryUnit): Comma
 }
 
 export const expiringCommands: readonly CommandSpec[] = [
-  expireCommand("expire", EXPIRY_UNITS.ex),
-  expireCommand("pexpire", EXPIRY_UNITS.px),
-  expireCommand("expireat", EXPIRY_UNITS.exat),
-  expireCommand("pexpireat", EXPIRY_UNITS.pxat),
-  writeCommand({ name: "persist", arity: 2, keys: firstKey, run: persist }),
-  ttlCommand("ttl", EXPIRY_UNITS.ex),
-  ttlCommand("pttl", EXPIRY_UNITS.px),
-  ttlCommand("expiretime", EXPIRY_UNITS.exat),
-  ttlCommand("pexpiretime", EXPIRY_UNITS.pxat),
+  expireCommand(EXPIRY_UNITS.ex, {
+    id: 85,
+    name: "expire",
+    syntax: "key seconds [NX|XX|GT|LT]",
+    doc: ["generic", "1.0.0", "Lets a key expire in so many seconds"],
+  }),
+  expireCommand(EXPIRY_UNITS.px, {
+    id: 86,
+    name: "pexpire",
+    syntax: "key ms [NX|XX|GT|LT]",
+    doc: ["generic", "2.6.0", "Lets a key expire in so many milliseconds"],
+  }),
+  expireCommand(EXPIRY_UNITS.exat, {
+    id: 87,
+    name: "expireat",
+    syntax: "key unix-seconds [NX|XX|GT|LT]",
+    doc: ["generic", "1.2.0", "Lets a key expire at a time, in seconds since 1970"],
+  }),
+  expireCommand(EXPIRY_UNITS.pxat, {
+    id: 88,
+    name: "pexpireat",
+    syntax: "key unix-ms [NX|XX|GT|LT]",
+    doc: ["generic", "2.6.0", "Lets a key expire at a time, in milliseconds since 1970"],
+  }),
+  writeCommand({
+    id: 93,
+    name: "persist",
+    syntax: "key",
+    doc: ["generic", "2.2.0", "Keeps a key from expiring"],
+    arity: 2,
+    keys: firstKey,
+    keyFlags: ["RW update"],
+    event: "g persist",
+    run: persist,
+  }),
+  ttlCommand(EXPIRY_UNITS.ex, {
+    id: 89,
+    name: "ttl",
+    doc: ["generic", "1.0.0", "Tells the seconds that a key has left"],
+  }),
+  ttlCommand(EXPIRY_UNITS.px, {
+    id: 90,
+    name: "pttl",
+    doc: ["generic", "2.6.0", "Tells the milliseconds that a key has left"],
+  }),
+  ttlCommand(EXPIRY_UNITS.exat, {
+    id: 91,
+    name: "expiretime",
+    doc: ["generic", "7.0.0", "Tells when a key expires, in seconds since 1970"],
+  }),
+  ttlCommand(EXPIRY_UNITS.pxat, {
+    id: 92,
+    name: "pexpiretime",
+    doc: ["generic", "7.0.0", "Tells when a key expires, in milliseconds since 1970"],
+  }),
 ];

@@ -132,9 +132,27 @@ function readNextExpiry(_records: RecordReader, _args: Args, context: ShardConte
 }
 
 export const freeingCommands: readonly CommandSpec[] = [
-  writeCommand({ name: ".expire", arity: 1, keys: noKeys, ranges: rangesOfExpire, run: expire }),
-  writeCommand({ name: ".flush", arity: 1, keys: noKeys, ranges: rangesOfFlush, run: flush }),
+  writeCommand({
+    id: 21,
+    name: ".expire",
+    arity: 1,
+    keys: noKeys,
+    frees: true,
+    housekeeping: true,
+    ranges: rangesOfExpire,
+    run: expire,
+  }),
+  writeCommand({
+    id: 22,
+    name: ".flush",
+    arity: 1,
+    keys: noKeys,
+    frees: true,
+    ranges: rangesOfFlush,
+    run: flush,
+  }),
   readCommand({
+    id: 20,
     name: ".next-expiry",
     arity: 1,
     keys: noKeys,

@@ -5,6 +5,7 @@ import { Failure, type Reply } from "../core/reply.ts";
 import { failureOrNull, integerArg, keyArg } from "./arguments.ts";
 import type { Args, CommandSpec } from "./contract.ts";
 import { firstKey, writeCommand } from "./define.ts";
+import { CANNOT_MERGE } from "./cannot-merge.ts";
 import { NOT_A_FLOAT, VALUE_TOO_LARGE, WOULD_BE_NAN, WOULD_OVERFLOW } from "./failures.ts";
 import { elementSpace } from "./header.ts";
 import { findHashToWrite, storeField } from "./hashes.ts";
@@ -65,16 +66,25 @@ function hincrbyfloat(records: RecordWriter, args: Args, context: ShardContext):
 
 export const hashCounterCommands: readonly CommandSpec[] = [
   writeCommand({
+    id: 140,
     name: "hincrby",
+    syntax: "key field amount",
+    doc: ["hash", "2.0.0", "Adds a whole number to a field"],
     arity: 4,
     keys: firstKey,
+    event: "h hincrby",
     validate: (args) => failureOrNull(integerArg(args[2]!)),
     run: hincrby,
   }),
   writeCommand({
+    id: 141,
     name: "hincrbyfloat",
+    syntax: "key field amount",
+    doc: ["hash", "2.6.0", "Adds a decimal number to a field"],
     arity: 4,
     keys: firstKey,
+    event: "h hincrbyfloat",
+    cannotMerge: CANNOT_MERGE.floats("HINCRBY"),
     validate: (args) => failureOrNull(parseIncrement(args[2]!)),
     run: hincrbyfloat,
   }),

@@ -3,10 +3,11 @@ import { binaryBytes, binaryString } from "../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../core/records.ts";
 import { Failure, MapReply, OK, type Reply } from "../core/reply.ts";
 import { keyArg } from "./arguments.ts";
-import type { CommandName } from "./command-ids.ts";
 import type { Args, CommandSpec } from "./contract.ts";
 import { inOrder, withFields } from "./field-order.ts";
-import { firstKey, readCommand, writeCommand } from "./define.ts";
+import { firstKey, readCommand, writeCommand, type CommandFacts } from "./define.ts";
+import { CANNOT_MERGE } from "./cannot-merge.ts";
+import { removes } from "./key-events.ts";
 import { findCollection, loadWhole, wholeEntries } from "./elements.ts";
 import { VALUE_TOO_LARGE, WRONG_TYPE, wrongArity } from "./failures.ts";
 import { copyOf, elementCount, elementSpace, HASH, headerType, type Header } from "./header.ts";
@@ -146,9 +147,10 @@ function hlen(records: RecordReader, args: Args, context: ShardContext): Reply {
 type Entries = Exclude<ReturnType<typeof wholeEntries>, Failure>;
 
 /** HGETALL, HKEYS and HVALS. */
-function wholeHash(name: CommandName, reply: (entries: Entries) => Work): CommandSpec {
+function wholeHash(reply: (entries: Entries) => Work, facts: CommandFacts): CommandSpec {
   return readCommand({
-    name,
+    ...facts,
+    syntax: "key",
     arity: 2,
     keys: firstKey,
     ranges: (records, args, context) => loadWhole(records, context, keyArg(args, 0), HASH),
@@ -165,19 +167,116 @@ function validateFields(name: "hset" | "hmset"): (args: Args) => Failure | null 
   return (args) => (args.length % 2 === 1 ? null : wrongArity(name));
 }
 
+function* fieldsAndValues(entries: Entries): Work {
+  return new MapReply(yield* mapped(entries, ({ id, value }): [Reply, Reply] => [binaryBytes(id), value]));
+}
+
 export const hashCommands: readonly CommandSpec[] = [
-  writeCommand({ name: "hset", arity: -4, keys: firstKey, validate: validateFields("hset"), run: hset }),
-  writeCommand({ name: "hmset", arity: -4, keys: firstKey, validate: validateFields("hmset"), run: hmset }),
-  writeCommand({ name: "hsetnx", arity: 4, keys: firstKey, run: hsetnx }),
-  writeCommand({ name: "hdel", arity: -3, keys: firstKey, run: hdel }),
-  readCommand({ name: "hget", arity: 3, keys: firstKey, run: hget }),
-  readCommand({ name: "hmget", arity: -3, keys: firstKey, run: hmget }),
-  readCommand({ name: "hexists", arity: 3, keys: firstKey, run: hexists }),
-  readCommand({ name: "hstrlen", arity: 3, keys: firstKey, run: hstrlen }),
-  readCommand({ name: "hlen", arity: 2, keys: firstKey, run: hlen }),
-  wholeHash("hgetall", function* (entries) {
-    return new MapReply(yield* mapped(entries, ({ id, value }): [Reply, Reply] => [binaryBytes(id), value]));
+  writeCommand({
+    id: 128,
+    name: "hset",
+    syntax: "key field value [field value ...]",
+    doc: ["hash", "2.0.0", "Writes fields and counts the new ones"],
+    arity: -4,
+    keys: firstKey,
+    keyFlags: ["RW update"],
+    event: "h hset",
+    validate: validateFields("hset"),
+    run: hset,
   }),
-  wholeHash("hkeys", (entries) => mapped(entries, ({ id }) => binaryBytes(id))),
-  wholeHash("hvals", (entries) => mapped(entries, ({ value }) => value)),
+  writeCommand({
+    id: 130,
+    name: "hmset",
+    syntax: "key field value [field value ...]",
+    doc: ["hash", "2.0.0", "Like HSET, but answers OK"],
+    arity: -4,
+    keys: firstKey,
+    keyFlags: ["RW update"],
+    event: "h hset",
+    validate: validateFields("hmset"),
+    run: hmset,
+  }),
+  writeCommand({
+    id: 129,
+    name: "hsetnx",
+    syntax: "key field value",
+    doc: ["hash", "2.0.0", "Writes a field unless it is taken"],
+    arity: 4,
+    keys: firstKey,
+    keyFlags: ["RW insert"],
+    event: "h hset",
+    cannotMerge: CANNOT_MERGE.first,
+    run: hsetnx,
+  }),
+  writeCommand({
+    id: 134,
+    name: "hdel",
+    syntax: "key field [field ...]",
+    doc: ["hash", "2.0.0", "Removes fields and counts those that were there"],
+    arity: -3,
+    keys: firstKey,
+    keyFlags: ["RW delete"],
+    event: removes("h hdel"),
+    frees: true,
+    run: hdel,
+  }),
+  readCommand({
+    id: 131,
+    name: "hget",
+    syntax: "key field",
+    doc: ["hash", "2.0.0", "Reads one field"],
+    arity: 3,
+    keys: firstKey,
+    run: hget,
+  }),
+  readCommand({
+    id: 132,
+    name: "hmget",
+    syntax: "key field [field ...]",
+    doc: ["hash", "2.0.0", "Reads several fields"],
+    arity: -3,
+    keys: firstKey,
+    run: hmget,
+  }),
+  readCommand({
+    id: 135,
+    name: "hexists",
+    syntax: "key field",
+    doc: ["hash", "2.0.0", "Tells whether a field is there"],
+    arity: 3,
+    keys: firstKey,
+    keyFlags: ["RO"],
+    run: hexists,
+  }),
+  readCommand({
+    id: 137,
+    name: "hstrlen",
+    syntax: "key field",
+    doc: ["hash", "3.2.0", "Counts the bytes in a field"],
+    arity: 3,
+    keys: firstKey,
+    keyFlags: ["RO"],
+    run: hstrlen,
+  }),
+  readCommand({
+    id: 136,
+    name: "hlen",
+    syntax: "key",
+    doc: ["hash", "2.0.0", "Counts the fields"],
+    arity: 2,
+    keys: firstKey,
+    keyFlags: ["RO"],
+    run: hlen,
+  }),
+  wholeHash(fieldsAndValues, { id: 133, name: "hgetall", doc: ["hash", "2.0.0", "Reads a whole hash"] }),
+  wholeHash((entries) => mapped(entries, ({ id }) => binaryBytes(id)), {
+    id: 138,
+    name: "hkeys",
+    doc: ["hash", "2.0.0", "Lists the fields without their values"],
+  }),
+  wholeHash((entries) => mapped(entries, ({ value }) => value), {
+    id: 139,
+    name: "hvals",
+    doc: ["hash", "2.0.0", "Lists the values without their fields"],
+  }),
 ];

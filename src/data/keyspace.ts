@@ -5,6 +5,8 @@ import { OK, Status, type Reply } from "../core/reply.ts";
 import { keyArg } from "./arguments.ts";
 import type { Args, CommandSpec } from "./contract.ts";
 import { allKeys, firstKey, firstTwoKeys, readCommand, writeCommand } from "./define.ts";
+import { CANNOT_MERGE } from "./cannot-merge.ts";
+import { renames } from "./key-events.ts";
 import { NO_SUCH_KEY } from "./failures.ts";
 import { expireAt, typeName, withExpiry } from "./header.ts";
 import { findKey, findKeyToReplace, findKeyToWrite, forgetKey, removeKey, storeKey } from "./keys.ts";
@@ -66,11 +68,84 @@ function move(records: RecordWriter, args: Args, context: ShardContext, replace:
 }
 
 export const keyspaceCommands: readonly CommandSpec[] = [
-  writeCommand({ name: "del", arity: -2, keys: allKeys, acrossShards: "sum", run: del }),
-  writeCommand({ name: "unlink", arity: -2, keys: allKeys, acrossShards: "sum", run: del }),
-  readCommand({ name: "exists", arity: -2, keys: allKeys, acrossShards: "sum", run: exists }),
-  readCommand({ name: "touch", arity: -2, keys: allKeys, acrossShards: "sum", run: exists }),
-  readCommand({ name: "type", arity: 2, keys: firstKey, run: type }),
-  writeCommand({ name: "rename", arity: 3, keys: firstTwoKeys, run: rename }),
-  writeCommand({ name: "renamenx", arity: 3, keys: firstTwoKeys, run: renamenx }),
+  writeCommand({
+    id: 80,
+    name: "del",
+    syntax: "key [key ...]",
+    doc: ["generic", "1.0.0", "Removes keys and counts those that were there"],
+    arity: -2,
+    keys: allKeys,
+    keyFlags: ["RM delete"],
+    frees: true,
+    acrossShards: "sum",
+    run: del,
+  }),
+  writeCommand({
+    id: 81,
+    name: "unlink",
+    syntax: "key [key ...]",
+    doc: ["generic", "4.0.0", "The same as DEL"],
+    arity: -2,
+    keys: allKeys,
+    keyFlags: ["RM delete"],
+    frees: true,
+    acrossShards: "sum",
+    run: del,
+  }),
+  readCommand({
+    id: 82,
+    name: "exists",
+    syntax: "key [key ...]",
+    doc: ["generic", "1.0.0", "Counts how many of the keys are there"],
+    arity: -2,
+    keys: allKeys,
+    keyFlags: ["RO"],
+    acrossShards: "sum",
+    run: exists,
+  }),
+  readCommand({
+    id: 83,
+    name: "touch",
+    syntax: "key [key ...]",
+    doc: ["generic", "3.2.1", "The same as EXISTS: reads leave no trace"],
+    arity: -2,
+    keys: allKeys,
+    keyFlags: ["RO"],
+    acrossShards: "sum",
+    run: exists,
+  }),
+  readCommand({
+    id: 84,
+    name: "type",
+    syntax: "key",
+    doc: ["generic", "1.0.0", "Names the kind of value that a key holds"],
+    arity: 2,
+    keys: firstKey,
+    keyFlags: ["RO"],
+    run: type,
+  }),
+  writeCommand({
+    id: 94,
+    name: "rename",
+    syntax: "key newkey",
+    doc: ["generic", "1.0.0", "Moves a value to another key, replacing what is there"],
+    arity: 3,
+    keys: firstTwoKeys,
+    keyFlags: ["RW access delete", "OW update"],
+    event: renames,
+    cannotMerge: CANNOT_MERGE.moves,
+    run: rename,
+  }),
+  writeCommand({
+    id: 95,
+    name: "renamenx",
+    syntax: "key newkey",
+    doc: ["generic", "1.0.0", "Moves a value to another key unless that is taken"],
+    arity: 3,
+    keys: firstTwoKeys,
+    keyFlags: ["RW access delete", "OW insert"],
+    event: renames,
+    cannotMerge: CANNOT_MERGE.first,
+    run: renamenx,
+  }),
 ];

@@ -138,5 +138,13 @@ function matchReply({ aEnd, bEnd, length }: Match, options: Options): Reply {
 }
 
 export const lcsCommands: readonly CommandSpec[] = [
-  readCommand({ name: "lcs", arity: -3, keys: firstTwoKeys, run: lcs }),
+  readCommand({
+    id: 48,
+    name: "lcs",
+    syntax: "key1 key2 [LEN] [IDX] [MINMATCHLEN length] [WITHMATCHLEN]",
+    doc: ["string", "7.0.0", "Compares two strings by their longest common subsequence"],
+    arity: -3,
+    keys: firstTwoKeys,
+    run: lcs,
+  }),
 ];

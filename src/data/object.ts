@@ -6,7 +6,7 @@ import { binaryBytes, binaryString } from "../core/bytes.ts";
 import type { RangeRequest, RecordReader } from "../core/records.ts";
 import { Failure, Status, type Reply } from "../core/reply.ts";
 import { optionName } from "./arguments.ts";
-import type { Args, CommandSpec } from "./contract.ts";
+import type { Args, CommandSpec, SubcommandFacts } from "./contract.ts";
 import { readCommand, secondKey } from "./define.ts";
 import { NOTHING_TO_LOAD, wholeCollection } from "./elements.ts";
 import { quoted, wrongArity } from "./failures.ts";
@@ -34,22 +34,20 @@ const NO_FREQUENCY = new Failure(
     "policies at runtime LRU and LFU data will take some time to adjust.",
 );
 
+const SUBCOMMAND_FACTS = new Map<string, SubcommandFacts>([
+  ["encoding", { arity: 3, summary: "Names the encoding that Redis would choose", hasKey: true }],
+  ["freq", { arity: 3, summary: "Answers an error: accesses are not counted", hasKey: true }],
+  ["idletime", { arity: 3, summary: "Tells the seconds since the key was written", hasKey: true }],
+  ["refcount", { arity: 3, summary: "Answers 1: values are never shared", hasKey: true }],
+  ["help", { arity: 2, summary: "Lists the subcommands" }],
+]);
+
 const HELP = [
   "OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
-  "ENCODING <key>",
-  "    Return the kind of internal representation used in order to store the value",
-  "    associated with a <key>.",
-  "FREQ <key>",
-  "    Return the access frequency index of the <key>. The returned integer is",
-  "    proportional to the logarithm of the recent access frequency.",
-  "IDLETIME <key>",
-  "    Return the idle time of the <key>, that is the approximated number of",
-  "    seconds elapsed since the last access to the key.",
-  "REFCOUNT <key>",
-  "    Return the number of references of the value associated with the specified",
-  "    <key>.",
-  "HELP",
-  "    Prints this help.",
+  ...[...SUBCOMMAND_FACTS].flatMap(([name, { summary, hasKey }]) => [
+    `${name.toUpperCase()}${hasKey ? " <key>" : ""}`,
+    `    ${summary}.`,
+  ]),
 ].map((line) => new Status(line));
 
 const SUBCOMMANDS: Readonly<Record<string, (header: Header, context: ShardContext) => Reply>> = {
@@ -112,5 +110,17 @@ function isInteger(id: string): boolean {
 }
 
 export const objectCommands: readonly CommandSpec[] = [
-  readCommand({ name: "object", arity: -2, keys: secondKey, validate, ranges, run }),
+  readCommand({
+    id: 97,
+    name: "object",
+    syntax: "subcommand [key]",
+    doc: ["generic", "2.2.3", "Describes how a value is stored"],
+    arity: -2,
+    keys: secondKey,
+    keyFlags: ["RO"],
+    subcommands: SUBCOMMAND_FACTS,
+    validate,
+    ranges,
+    run,
+  }),
 ];

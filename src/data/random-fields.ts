@@ -42,7 +42,7 @@ function ranges(records: RecordReader, args: Args, context: ShardContext): reado
   return sampleRanges(elementSpace(hash), size, wanted, () => context.random());
 }
 
-/** With values: an array of [field, value] pairs, which RESP2 shows flat (see `repliesWithPairs` in commands.ts). */
+/** With values: an array of [field, value] pairs, which RESP2 shows flat. */
 function* hrandfield(records: RecordReader, args: Args, context: ShardContext): Work {
   const options = parseOptions(args);
   if (options instanceof Failure) return options;
@@ -68,9 +68,13 @@ function* hrandfield(records: RecordReader, args: Args, context: ShardContext): 
 
 export const randomFieldCommands: readonly CommandSpec[] = [
   readCommand({
+    id: 142,
     name: "hrandfield",
+    syntax: "key [count [WITHVALUES]]",
+    doc: ["hash", "6.2.0", "Draws fields at random"],
     arity: -2,
     keys: firstKey,
+    pairs: true,
     validate: (args) => failureOrNull(parseOptions(args)),
     ranges,
     run: hrandfield,

@@ -5,6 +5,8 @@ import { Failure, SetReply } from "../core/reply.ts";
 import { countArg, failureOrNull, keyArg, signedCountArg } from "./arguments.ts";
 import type { Args, CommandSpec } from "./contract.ts";
 import { firstKey, readCommand, writeCommand } from "./define.ts";
+import { CANNOT_MERGE } from "./cannot-merge.ts";
+import { removes } from "./key-events.ts";
 import { findCollection, MOST_ELEMENTS, NOTHING_TO_LOAD } from "./elements.ts";
 import { COUNT_TOO_LARGE, SYNTAX_ERROR } from "./failures.ts";
 import { elementCount, elementSpace, SET } from "./header.ts";
@@ -86,15 +88,25 @@ function* srandmember(records: RecordReader, args: Args, context: ShardContext):
 
 export const randomMemberCommands: readonly CommandSpec[] = [
   writeCommand({
+    id: 182,
     name: "spop",
+    syntax: "key [count]",
+    doc: ["set", "1.0.0", "Draws members at random and takes them out"],
     arity: -2,
     keys: firstKey,
+    keyFlags: ["RW access delete"],
+    event: removes("s spop"),
+    cannotMerge: CANNOT_MERGE.takes,
+    frees: true,
     validate: (args) => failureOrNull(popCount(args)),
     ranges: (records, args, context) => loadSample(records, args, context, popCount(args)),
     run: spop,
   }),
   readCommand({
+    id: 183,
     name: "srandmember",
+    syntax: "key [count]",
+    doc: ["set", "1.0.0", "Draws members at random and leaves them in"],
     arity: -2,
     keys: firstKey,
     validate: (args) => failureOrNull(sampleCount(args)),

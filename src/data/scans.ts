@@ -7,7 +7,7 @@ import type { LoadedRange, RangeRequest, RecordReader } from "../core/records.ts
 import { Failure, type Reply } from "../core/reply.ts";
 import { countArg, failureOrNull, keyArg } from "./arguments.ts";
 import type { Args, CommandSpec } from "./contract.ts";
-import { firstKey, noKeys, readCommand } from "./define.ts";
+import { firstKey, noKeys, readCommand, type CommandFacts } from "./define.ts";
 import { findCollection, NOTHING_TO_LOAD } from "./elements.ts";
 import { elementSpace, expireAt, HASH, SET, typeName, type CollectionType } from "./header.ts";
 import { compileGlob } from "./glob.ts";
@@ -64,11 +64,12 @@ function scan(_records: RecordReader, args: Args, context: ShardContext): Reply 
 }
 
 /** `.hscan key from count pattern` and `.sscan key from count pattern`: a hash gives field, value, field, value, … */
-function elementScan(name: ".hscan" | ".sscan", type: CollectionType): CommandSpec {
+function elementScan(type: CollectionType, facts: CommandFacts): CommandSpec {
   return readCommand({
-    name,
+    ...facts,
     arity: 5,
     keys: firstKey,
+    forClients: true,
     validate: (args) => failureOrNull(stepSize(args[2]!)),
     ranges(records, args, context) {
       const header = findCollection(records, context, keyArg(args, 0), type);
@@ -111,14 +112,23 @@ function randomKey(_records: RecordReader, _args: Args, context: ShardContext): 
 
 export const scanCommands: readonly CommandSpec[] = [
   readCommand({
+    id: 17,
     name: ".scan",
     arity: 5,
     keys: noKeys,
+    forClients: true,
     validate: (args) => failureOrNull(stepSize(args[1]!)),
     ranges: rangesOfScan,
     run: scan,
   }),
-  elementScan(".hscan", HASH),
-  elementScan(".sscan", SET),
-  readCommand({ name: ".randomkey", arity: 1, keys: noKeys, ranges: rangesOfRandomKey, run: randomKey }),
+  elementScan(HASH, { id: 23, name: ".hscan" }),
+  elementScan(SET, { id: 24, name: ".sscan" }),
+  readCommand({
+    id: 19,
+    name: ".randomkey",
+    arity: 1,
+    keys: noKeys,
+    ranges: rangesOfRandomKey,
+    run: randomKey,
+  }),
 ];

@@ -6,9 +6,9 @@ import { binaryBytes, binaryString } from "../core/bytes.ts";
 import type { RangeRequest, RecordReader, RecordWriter } from "../core/records.ts";
 import { Failure, SetReply } from "../core/reply.ts";
 import { countArg, failureOrNull, optionName } from "./arguments.ts";
-import type { CommandName } from "./command-ids.ts";
 import type { Args, CommandSpec } from "./contract.ts";
-import { allKeys, readCommand, writeCommand } from "./define.ts";
+import { allKeys, readCommand, writeCommand, type CommandFacts } from "./define.ts";
+import { CANNOT_MERGE } from "./cannot-merge.ts";
 import { findCollection, isCutShort, MOST_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "./elements.ts";
 import { COLLECTION_TOO_LARGE, SYNTAX_ERROR } from "./failures.ts";
 import { elementCount, newCollectionHeader, newElementSpace, SET, type Header } from "./header.ts";
@@ -119,9 +119,10 @@ function* evaluate(
   return yield* operation.combine(records, sets, loaded);
 }
 
-function plainCommand(name: CommandName, operation: Operation): CommandSpec {
+function plainCommand(operation: Operation, facts: CommandFacts): CommandSpec {
   return readCommand({
-    name,
+    ...facts,
+    syntax: "key [key ...]",
     arity: -2,
     keys: allKeys,
     ranges: (records, args, context) => rangesOf(operation, records, context, args),
@@ -132,11 +133,14 @@ function plainCommand(name: CommandName, operation: Operation): CommandSpec {
   });
 }
 
-function storeCommand(name: CommandName, operation: Operation): CommandSpec {
+function storeCommand(operation: Operation, facts: CommandFacts): CommandSpec {
   return writeCommand({
-    name,
+    ...facts,
+    syntax: "destination key [key ...]",
     arity: -3,
     keys: allKeys,
+    event: `s ${facts.name}`,
+    cannotMerge: CANNOT_MERGE.moves,
     ranges: (records, args, context) => rangesOf(operation, records, context, args.slice(1)),
     *run(records, args, context) {
       const members = yield* evaluate(operation, records, context, args.slice(1));
@@ -192,7 +196,10 @@ export function parseSintercard(args: Args): CardinalityQuery | Failure {
 }
 
 const sintercard = readCommand({
+  id: 187,
   name: "sintercard",
+  syntax: "numkeys key [key ...] [LIMIT limit]",
+  doc: ["set", "7.0.0", "Counts what is in all of the sets"],
   arity: -3,
   keys(args) {
     const query = parseSintercard(args);
@@ -213,11 +220,34 @@ const sintercard = readCommand({
 });
 
 export const setAlgebraCommands: readonly CommandSpec[] = [
-  plainCommand("sinter", intersection),
-  plainCommand("sunion", union),
-  plainCommand("sdiff", difference),
-  storeCommand("sinterstore", intersection),
-  storeCommand("sunionstore", union),
-  storeCommand("sdiffstore", difference),
+  plainCommand(intersection, {
+    id: 185,
+    name: "sinter",
+    doc: ["set", "1.0.0", "Lists what is in all of the sets"],
+  }),
+  plainCommand(union, { id: 188, name: "sunion", doc: ["set", "1.0.0", "Lists what is in any of the sets"] }),
+  plainCommand(difference, {
+    id: 190,
+    name: "sdiff",
+    doc: ["set", "1.0.0", "Lists what only the first set has"],
+  }),
+  storeCommand(intersection, {
+    id: 186,
+    name: "sinterstore",
+    doc: ["set", "1.0.0", "Writes the result of SINTER to a key"],
+    keyFlags: ["RW update", "RO access"],
+  }),
+  storeCommand(union, {
+    id: 189,
+    name: "sunionstore",
+    doc: ["set", "1.0.0", "Writes the result of SUNION to a key"],
+    keyFlags: ["OW update", "RO access"],
+  }),
+  storeCommand(difference, {
+    id: 191,
+    name: "sdiffstore",
+    doc: ["set", "1.0.0", "Writes the result of SDIFF to a key"],
+    keyFlags: ["OW update", "RO access"],
+  }),
   sintercard,
 ];

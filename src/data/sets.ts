@@ -5,6 +5,8 @@ import { Failure, SetReply, type Reply } from "../core/reply.ts";
 import { keyArg } from "./arguments.ts";
 import type { Args, CommandSpec } from "./contract.ts";
 import { firstKey, firstTwoKeys, readCommand, writeCommand } from "./define.ts";
+import { CANNOT_MERGE } from "./cannot-merge.ts";
+import { removes } from "./key-events.ts";
 import { findCollection, loadWhole, wholeEntries } from "./elements.ts";
 import { VALUE_TOO_LARGE, WRONG_TYPE } from "./failures.ts";
 import { elementCount, elementSpace, headerType, SET, type Header } from "./header.ts";
@@ -121,14 +123,75 @@ function* smove(records: RecordWriter, args: Args, context: ShardContext): Work 
 }
 
 export const setCommands: readonly CommandSpec[] = [
-  writeCommand({ name: "sadd", arity: -3, keys: firstKey, run: sadd }),
-  writeCommand({ name: "srem", arity: -3, keys: firstKey, run: srem }),
-  writeCommand({ name: "smove", arity: 4, keys: firstTwoKeys, run: smove }),
-  readCommand({ name: "sismember", arity: 3, keys: firstKey, run: sismember }),
-  readCommand({ name: "smismember", arity: -3, keys: firstKey, run: smismember }),
-  readCommand({ name: "scard", arity: 2, keys: firstKey, run: scard }),
+  writeCommand({
+    id: 176,
+    name: "sadd",
+    syntax: "key member [member ...]",
+    doc: ["set", "1.0.0", "Puts members in and counts the new ones"],
+    arity: -3,
+    keys: firstKey,
+    keyFlags: ["RW insert"],
+    event: "s sadd",
+    run: sadd,
+  }),
+  writeCommand({
+    id: 177,
+    name: "srem",
+    syntax: "key member [member ...]",
+    doc: ["set", "1.0.0", "Takes members out and counts those that were there"],
+    arity: -3,
+    keys: firstKey,
+    keyFlags: ["RW delete"],
+    event: removes("s srem"),
+    frees: true,
+    run: srem,
+  }),
+  writeCommand({
+    id: 184,
+    name: "smove",
+    syntax: "source destination member",
+    doc: ["set", "1.0.0", "Takes a member out of one set and puts it into another"],
+    arity: 4,
+    keys: firstTwoKeys,
+    keyFlags: ["RW access delete", "RW insert"],
+    event: (change) => (change.nth % 2 === 0 ? removes("s srem")(change) : ["s sadd"]),
+    cannotMerge: CANNOT_MERGE.moves,
+    run: smove,
+  }),
   readCommand({
+    id: 178,
+    name: "sismember",
+    syntax: "key member",
+    doc: ["set", "1.0.0", "Tells whether a member is there"],
+    arity: 3,
+    keys: firstKey,
+    keyFlags: ["RO"],
+    run: sismember,
+  }),
+  readCommand({
+    id: 179,
+    name: "smismember",
+    syntax: "key member [member ...]",
+    doc: ["set", "6.2.0", "Tells for each member whether it is there"],
+    arity: -3,
+    keys: firstKey,
+    run: smismember,
+  }),
+  readCommand({
+    id: 181,
+    name: "scard",
+    syntax: "key",
+    doc: ["set", "1.0.0", "Counts the members"],
+    arity: 2,
+    keys: firstKey,
+    keyFlags: ["RO"],
+    run: scard,
+  }),
+  readCommand({
+    id: 180,
     name: "smembers",
+    syntax: "key",
+    doc: ["set", "1.0.0", "Reads a whole set"],
     arity: 2,
     keys: firstKey,
     ranges: (records, args, context) => loadWhole(records, context, keyArg(args, 0), SET),

@@ -4,6 +4,7 @@ import { Failure } from "../core/reply.ts";
 import { changesCommand } from "./changes.ts";
 import type { CommandSpec } from "./contract.ts";
 import { firstKey, noKeys, readCommand, writeCommand } from "./define.ts";
+import { because, CANNOT_MERGE } from "./cannot-merge.ts";
 import { countArg, failureOrNull, keyArg } from "./arguments.ts";
 import { expireAt, splitExpiryId, stringValue, typeName } from "./header.ts";
 import { findKey, isString, keyVersion } from "./keys.ts";
@@ -16,16 +17,21 @@ export const shardCommands: readonly CommandSpec[] = [
   changesCommand,
   /** For WATCH: changes with every change of the key; 0 while it does not exist. */
   readCommand({
+    id: 16,
     name: ".version",
     arity: 2,
     keys: firstKey,
+    cannotMerge: because("WATCH needs one order for all changes"),
+    forClients: true,
     run: (records, args, context) => keyVersion(records, context, keyArg(args, 0)),
   }),
   /** For GET with an entity tag: [type, version, milliseconds to live or -1, value or null], all of one moment; null without the key. */
   readCommand({
+    id: 29,
     name: ".entry",
     arity: 2,
     keys: firstKey,
+    forClients: true,
     run(records, args, context) {
       const key = keyArg(args, 0);
       const header = findKey(records, context, key);
@@ -41,9 +47,11 @@ export const shardCommands: readonly CommandSpec[] = [
   }),
   /** Keys that are due and not yet freed do not count, as far as they were loaded. */
   readCommand({
+    id: 18,
     name: ".dbsize",
     arity: 1,
     keys: noKeys,
+    forClients: true,
     ranges: (_records, _args, { shard }) => [{ space: shard.expirySpace, from: "", limit: MOST_DUE_COUNTED }],
     run(_records, _args, context) {
       const expiring = context.loaded[0]?.entries ?? [];
@@ -52,17 +60,28 @@ export const shardCommands: readonly CommandSpec[] = [
   }),
   /** Answers the token of a new session (delivery.ts). */
   writeCommand({
+    id: 25,
     name: ".session-open",
     arity: 1,
     keys: noKeys,
+    cannotMerge: CANNOT_MERGE.sessions,
+    frees: true,
+    forClients: true,
+    lasting: true,
+    housekeeping: true,
     ranges: (_records, _args, { shard }) => rangesOfOpening(shard),
     run: (records, _args, context) => openSession(records, context),
   }),
   /** Ends the session with this token before its time: 1, or 0 when there is none. */
   writeCommand({
+    id: 26,
     name: ".session-close",
     arity: 2,
     keys: noKeys,
+    cannotMerge: CANNOT_MERGE.sessions,
+    frees: true,
+    forClients: true,
+    housekeeping: true,
     validate: ([token]) => failureOrNull(countArg(token!)),
     run: (records, [token], context) => {
       const number = countArg(token!);

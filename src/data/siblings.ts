@@ -26,12 +26,21 @@ export function parseToken(arg: Uint8Array): CausalContext | Failure {
 
 export const siblingCommands: readonly CommandSpec[] = [
   /** `.siblings key [field]`: [token, values, the one that a plain read shows first]. */
-  readCommand({ name: ".siblings", arity: -2, keys: firstKey, run: () => NO_SIBLINGS }),
+  readCommand({
+    id: 512,
+    name: ".siblings",
+    arity: -2,
+    keys: firstKey,
+    forClients: true,
+    run: () => NO_SIBLINGS,
+  }),
   /** `.resolve key token value [field]`: writes the value in the place of what the token's reader had seen. */
   writeCommand({
+    id: 513,
     name: ".resolve",
     arity: -4,
     keys: firstKey,
+    forClients: true,
     run: () => NO_SIBLINGS,
   }),
 ];

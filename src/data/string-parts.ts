@@ -4,6 +4,7 @@ import { Failure, type Reply } from "../core/reply.ts";
 import { failureOrNull, integerArg, keyArg, offsetArg } from "./arguments.ts";
 import type { Args, CommandSpec } from "./contract.ts";
 import { firstKey, readCommand, writeCommand } from "./define.ts";
+import { CANNOT_MERGE } from "./cannot-merge.ts";
 import { VALUE_TOO_LARGE, WRONG_TYPE } from "./failures.ts";
 import { bodyOffset, expireAt, newHeader, STRING, stringValue, type Header } from "./header.ts";
 import { EMPTY, findKey, findKeyToWrite, isString, storeKey } from "./keys.ts";
@@ -102,14 +103,49 @@ export function partOf(value: Uint8Array, asked: Span): Uint8Array {
 const validateSpan = (args: Args): Failure | null => failureOrNull(parseSpan(args));
 
 export const stringPartCommands: readonly CommandSpec[] = [
-  writeCommand({ name: "append", arity: 3, keys: firstKey, run: append }),
   writeCommand({
+    id: 43,
+    name: "append",
+    syntax: "key value",
+    doc: ["string", "2.0.0", "Extends a string at its end"],
+    arity: 3,
+    keys: firstKey,
+    keyFlags: ["RW insert"],
+    event: "$ append",
+    cannotMerge: CANNOT_MERGE.part,
+    run: append,
+  }),
+  writeCommand({
+    id: 47,
     name: "setrange",
+    syntax: "key offset value",
+    doc: ["string", "2.2.0", "Writes bytes at an offset, padding with zeros up to it"],
     arity: 4,
     keys: firstKey,
+    keyFlags: ["RW update"],
+    event: "$ setrange",
+    cannotMerge: CANNOT_MERGE.part,
     validate: (args) => failureOrNull(parseSetrange(args)),
     run: setrange,
   }),
-  readCommand({ name: "getrange", arity: 4, keys: firstKey, validate: validateSpan, run: getrange }),
-  readCommand({ name: "substr", arity: 4, keys: firstKey, validate: validateSpan, run: getrange }),
+  readCommand({
+    id: 45,
+    name: "getrange",
+    syntax: "key start end",
+    doc: ["string", "2.4.0", "Reads the bytes between two offsets, both included"],
+    arity: 4,
+    keys: firstKey,
+    validate: validateSpan,
+    run: getrange,
+  }),
+  readCommand({
+    id: 46,
+    name: "substr",
+    syntax: "key start end",
+    doc: ["string", "1.0.0", "An older name of GETRANGE"],
+    arity: 4,
+    keys: firstKey,
+    validate: validateSpan,
+    run: getrange,
+  }),
 ];

@@ -4,7 +4,9 @@ import type { RecordReader, RecordWriter } from "../core/records.ts";
 import { Failure, OK, type Reply } from "../core/reply.ts";
 import { failureOrNull, keyArg } from "./arguments.ts";
 import type { Args, CommandSpec } from "./contract.ts";
-import { allKeys, everyOtherKey, firstKey, readCommand, writeCommand } from "./define.ts";
+import { allKeys, everyOtherKey, firstKey, readCommand, writeCommand, type CommandFacts } from "./define.ts";
+import { because, CANNOT_MERGE } from "./cannot-merge.ts";
+import { setsString } from "./key-events.ts";
 import { EXPIRY_UNITS, positiveExpireMoment, type ExpiryUnit } from "./expiry-time.ts";
 import { VALUE_TOO_LARGE, WRONG_TYPE, wrongArity } from "./failures.ts";
 import { bodyOffset, expireAt, stringValue, withExpiry, type Header } from "./header.ts";
@@ -108,12 +110,23 @@ function setnx(records: RecordWriter, args: Args, context: ShardContext): Reply 
   return 1;
 }
 
+function whySetCannotMerge(args: Args): string | null {
+  if (args.length === 2) return null;
+  const options = parseStringOptions(args, 2, "set");
+  if (options instanceof Failure) return null;
+  if (options.condition !== null) return CANNOT_MERGE.first;
+  return options.get ? CANNOT_MERGE.previous : null;
+}
+
 /** SETEX and PSETEX: key, duration, value. */
-function setExpiring(name: "setex" | "psetex", unit: ExpiryUnit): CommandSpec {
+function setExpiring(unit: ExpiryUnit, facts: CommandFacts): CommandSpec {
+  const { name } = facts;
   return writeCommand({
-    name,
+    ...facts,
     arity: 4,
     keys: firstKey,
+    keyFlags: ["OW update"],
+    event: setsString,
     validate: (args) => validateDuration(args[1]!, unit, name),
     run(records, args, context) {
       const moment = positiveExpireMoment(args[1]!, unit, context.time, name);
@@ -207,27 +220,129 @@ function* msetnx(records: RecordWriter, args: Args, context: ShardContext): Work
 }
 
 export const stringCommands: readonly CommandSpec[] = [
-  readCommand({ name: "get", arity: 2, keys: firstKey, run: get }),
-  readCommand({ name: "strlen", arity: 2, keys: firstKey, run: strlen }),
-  readCommand({ name: "mget", arity: -2, keys: allKeys, acrossShards: "array", run: mget }),
-  writeCommand({ name: "set", arity: -3, keys: firstKey, validate: validateSet, run: set }),
-  writeCommand({ name: "setnx", arity: 3, keys: firstKey, run: setnx }),
-  setExpiring("setex", EXPIRY_UNITS.ex),
-  setExpiring("psetex", EXPIRY_UNITS.px),
-  writeCommand({ name: "getset", arity: 3, keys: firstKey, run: getset }),
-  writeCommand({ name: "getdel", arity: 2, keys: firstKey, run: getdel }),
+  readCommand({
+    id: 32,
+    name: "get",
+    syntax: "key",
+    doc: ["string", "1.0.0", "Reads a string"],
+    arity: 2,
+    keys: firstKey,
+    run: get,
+  }),
+  readCommand({
+    id: 44,
+    name: "strlen",
+    syntax: "key",
+    doc: ["string", "2.2.0", "Counts the bytes of a string"],
+    arity: 2,
+    keys: firstKey,
+    keyFlags: ["RO"],
+    run: strlen,
+  }),
+  readCommand({
+    id: 40,
+    name: "mget",
+    syntax: "key [key ...]",
+    doc: ["string", "1.0.0", "Reads several strings"],
+    arity: -2,
+    keys: allKeys,
+    acrossShards: "array",
+    run: mget,
+  }),
   writeCommand({
+    id: 33,
+    name: "set",
+    syntax: "key value [NX|XX] [GET] [EX seconds|PX ms|EXAT unix-seconds|PXAT unix-ms|KEEPTTL]",
+    doc: ["string", "1.0.0", "Writes a string, replacing whatever the key held"],
+    arity: -3,
+    keys: firstKey,
+    keyFlags: ["OW update"],
+    event: setsString,
+    cannotMerge: whySetCannotMerge,
+    validate: validateSet,
+    run: set,
+  }),
+  writeCommand({
+    id: 34,
+    name: "setnx",
+    syntax: "key value",
+    doc: ["string", "1.0.0", "Writes a string unless the key is taken"],
+    arity: 3,
+    keys: firstKey,
+    keyFlags: ["OW insert"],
+    event: "$ set",
+    cannotMerge: CANNOT_MERGE.first,
+    run: setnx,
+  }),
+  setExpiring(EXPIRY_UNITS.ex, {
+    id: 35,
+    name: "setex",
+    syntax: "key seconds value",
+    doc: ["string", "2.0.0", "Writes a string that lives for so many seconds"],
+  }),
+  setExpiring(EXPIRY_UNITS.px, {
+    id: 36,
+    name: "psetex",
+    syntax: "key ms value",
+    doc: ["string", "2.6.0", "Writes a string that lives for so many milliseconds"],
+  }),
+  writeCommand({
+    id: 37,
+    name: "getset",
+    syntax: "key value",
+    doc: ["string", "1.0.0", "Swaps a string for another and answers the old one"],
+    arity: 3,
+    keys: firstKey,
+    event: "$ set",
+    cannotMerge: CANNOT_MERGE.previous,
+    run: getset,
+  }),
+  writeCommand({
+    id: 38,
+    name: "getdel",
+    syntax: "key",
+    doc: ["string", "6.2.0", "Reads a string and removes it"],
+    arity: 2,
+    keys: firstKey,
+    keyFlags: ["RW access delete"],
+    cannotMerge: CANNOT_MERGE.previous,
+    frees: true,
+    run: getdel,
+  }),
+  writeCommand({
+    id: 39,
     name: "getex",
+    syntax: "key [EX seconds|PX ms|EXAT unix-seconds|PXAT unix-ms|PERSIST]",
+    doc: ["string", "6.2.0", "Reads a string and changes how long it lives"],
     arity: -2,
     keys: firstKey,
+    event: ({ gone, expires }) => [gone ? "g del" : expires ? "g expire" : "g persist"],
+    cannotMerge: because("it is a read and a write", "use GET and EXPIRE"),
     validate: (args) => failureOrNull(parseStringOptions(args, 1, "getex")),
     run: getex,
   }),
-  writeCommand({ name: "mset", arity: -3, keys: everyOtherKey, validate: validatePairs("mset"), run: mset }),
   writeCommand({
-    name: "msetnx",
+    id: 41,
+    name: "mset",
+    syntax: "key value [key value ...]",
+    doc: ["string", "1.0.1", "Writes several strings, all or none"],
     arity: -3,
     keys: everyOtherKey,
+    keyFlags: ["OW update"],
+    event: "$ set",
+    validate: validatePairs("mset"),
+    run: mset,
+  }),
+  writeCommand({
+    id: 42,
+    name: "msetnx",
+    syntax: "key value [key value ...]",
+    doc: ["string", "1.0.1", "Writes several strings unless one of the keys is taken"],
+    arity: -3,
+    keys: everyOtherKey,
+    keyFlags: ["OW insert"],
+    event: "$ set",
+    cannotMerge: CANNOT_MERGE.first,
     validate: validatePairs("msetnx"),
     run: msetnx,
   }),

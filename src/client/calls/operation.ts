@@ -1,22 +1,25 @@
 /** One command on one key, as plain data: the same for a call of its own and inside a batch. */
 import { binaryBytes } from "../../core/bytes.ts";
 import type { Reply } from "../../core/reply.ts";
+import type { CommandName, ReadName, WriteName } from "../../data/command-ids.ts";
 
 /** `R` is what it results in. Made by a keyspace's operations, and only good in that keyspace. */
 export class Operation<R> {
-  readonly name: string;
+  readonly name: CommandName;
   readonly write: boolean;
   /** As it is inside, with the keyspace's prefix. */
   readonly key: Uint8Array;
   /** After the key. A promise while a schema is thinking about a value. */
-  readonly rest: Args | Promise<Args>;
+  readonly rest: Rest;
   readonly decode: (reply: Reply) => R;
 
+  constructor(access: "read", name: ReadName, key: Uint8Array, rest: Rest, decode: (reply: Reply) => R);
+  constructor(access: "write", name: WriteName, key: Uint8Array, rest: Rest, decode: (reply: Reply) => R);
   constructor(
     access: "read" | "write",
-    name: string,
+    name: CommandName,
     key: Uint8Array,
-    rest: Args | Promise<Args>,
+    rest: Rest,
     decode: (reply: Reply) => R,
   ) {
     this.write = access === "write";
@@ -28,6 +31,7 @@ export class Operation<R> {
 }
 
 export type Args = readonly Uint8Array[];
+type Rest = Args | Promise<Args>;
 
 /** ASCII words and numbers as arguments. */
 export const word = (value: string | number | bigint): Uint8Array => binaryBytes(String(value));

@@ -3,6 +3,7 @@ import { promisesOf } from "../../core/replications.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import { NullArray, type Reply } from "../../core/reply.ts";
+import type { CommandName, ReadName, WriteName } from "../../data/command-ids.ts";
 import type { WatchedKey } from "../../data/contract.ts";
 import { type KeyspaceInfo, type ShardInfo } from "../../node/api.ts";
 import { InvalidValueError } from "../errors.ts";
@@ -49,7 +50,7 @@ export class KeyOperations {
   }
 
   protected read<R>(
-    name: string,
+    name: ReadName,
     key: string,
     rest: Args | Promise<Args>,
     decode: (reply: Reply) => R,
@@ -58,7 +59,7 @@ export class KeyOperations {
   }
 
   protected write<R>(
-    name: string,
+    name: WriteName,
     key: string,
     rest: Args | Promise<Args>,
     decode: (reply: Reply) => R,
@@ -266,6 +267,6 @@ interface KeyTarget {
 
 interface Command {
   readonly kind: "command";
-  readonly name: string;
+  readonly name: CommandName;
   readonly args: Args;
 }

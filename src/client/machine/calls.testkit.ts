@@ -6,7 +6,7 @@ import type { Outcome } from "./outcome.ts";
 
 const utf8 = new TextEncoder();
 
-export const command = (name: string, ...words: readonly string[]): ClientCommand => ({
+export const command = (name: ClientCommand["name"], ...words: readonly string[]): ClientCommand => ({
   name,
   args: words.map((word) => utf8.encode(word)),
 });

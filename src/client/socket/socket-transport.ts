@@ -2,7 +2,6 @@
  * Brings the client's requests to the nodes of a cluster over sockets: one connection a node, opened when the first request
  * for it comes. Who the nodes are it learns from the first that answers.
  */
-import { invariant } from "../../core/assert.ts";
 import { ERRORS, type ErrorCode, KvorumError } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";
@@ -262,10 +261,7 @@ export class SocketTransport implements ClientTransport {
   }
 }
 
-const numberOf = (name: string): { readonly id: number } => {
-  invariant(Object.hasOwn(COMMAND_IDS, name), `src/data has a command ${name}`);
-  return { id: COMMAND_IDS[name as CommandName] };
-};
+const numberOf = (name: CommandName): { readonly id: number } => ({ id: COMMAND_IDS[name] });
 
 const failureOf = (code: ErrorCode, detail: string): Failure =>
   new Failure(`${code.toUpperCase()} ${ERRORS[code].sentence} ${detail}`, code);

@@ -7,11 +7,10 @@ import { Watches } from "../../node/requests/watches.ts";
 import type { Scheduler } from "../../sim/scheduler.ts";
 import type { SimulatedRandom } from "../../sim/simulated-random.ts";
 import { word } from "../calls/operation.ts";
-import type { ClientCommand } from "../transport.ts";
 
 interface WatchableShard {
   readonly history: History;
-  read(command: ClientCommand): Reply;
+  read(command: { readonly name: string; readonly args: readonly Uint8Array[] }): Reply;
 }
 
 interface Node {

@@ -1,7 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { COMMAND_IDS } from "../command-ids.ts";
-import { findCommand } from "../commands.ts";
+import { allCommands, findCommand } from "../commands.ts";
 import { call, type Plain, plain, Shard } from "../data.testkit.ts";
 import { refusalOf } from "./commands.ts";
 import { Replica } from "./merging.testkit.ts";
@@ -16,7 +15,7 @@ const word = fc.constantFrom(
   "-9223372036854775808",
 );
 const anything = fc
-  .tuple(fc.constantFrom(...Object.keys(COMMAND_IDS)), fc.array(word, { maxLength: 6 }))
+  .tuple(fc.constantFrom(...allCommands.map(({ name }) => name)), fc.array(word, { maxLength: 6 }))
   .filter(([name, args]) => {
     const { arity } = findCommand(name)!;
     return arity < 0 ? args.length + 1 >= -arity : args.length + 1 === arity;

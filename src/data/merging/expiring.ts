@@ -4,7 +4,6 @@
  */
 import { Failure, type Reply } from "../../core/reply.ts";
 import { keyArg } from "../arguments.ts";
-import type { CommandName } from "../command-ids.ts";
 import type { Args } from "../contract.ts";
 import { expireMoment, EXPIRY_UNITS, type ExpiryUnit } from "../expiry-time.ts";
 import { parseConditions, permits } from "../expiring.ts";
@@ -31,7 +30,7 @@ function expire(work: Writing, args: Args, name: string, unit: ExpiryUnit): Repl
   return 1;
 }
 
-function expireCommand(name: CommandName, unit: ExpiryUnit): MergingCommand {
+function expireCommand(name: string, unit: ExpiryUnit): MergingCommand {
   return { access: "write", run: (work, args) => expire(work, args, name, unit) };
 }
 

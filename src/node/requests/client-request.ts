@@ -12,20 +12,6 @@ import type { ForwardedRequest } from "./frames.ts";
 
 export type ClientRequest<Call extends NumberedCall = CommandCall> = Omit<ForwardedRequest<Call>, "id">;
 
-/** Commands of nodes that a client may send as well. */
-const INTERNAL: ReadonlySet<string> = new Set([
-  ".version",
-  ".entry",
-  ".scan",
-  ".hscan",
-  ".sscan",
-  ".dbsize",
-  ".siblings",
-  ".resolve",
-  ".session-open",
-  ".session-close",
-]);
-
 /** Longer deadlines than a client's are nobody's. */
 const LONGEST_TIMEOUT_MS = 600_000;
 
@@ -61,7 +47,7 @@ export const nextToAsk = (node: KvorumNode, group: GroupId): NodeId | null =>
 
 function refuse(node: KvorumNode, { group, operation, write }: ClientRequest): Failure | null {
   const calls = callsOf(operation);
-  const hidden = calls.find(({ spec }) => spec.name.startsWith(".") && !INTERNAL.has(spec.name));
+  const hidden = calls.find(({ spec }) => !spec.forClients);
   if (hidden !== undefined) return failureReply("bad-request", `'${hidden.spec.name}' is not for clients.`);
   const writes = operation.kind === "transaction" || operation.spec.access === "write";
   if (writes !== write)

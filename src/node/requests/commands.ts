@@ -77,7 +77,7 @@ export function lasting(
   { spec }: CommandCall,
   options: CallOptions,
 ): CallOptions {
-  if (keyspace?.ack === undefined || spec.name !== ".session-open") return options;
+  if (keyspace?.ack === undefined || !spec.lasting) return options;
   return { ...options, ack: keyspace.ack === "majority" ? "majority" : "all" };
 }
 

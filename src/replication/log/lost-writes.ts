@@ -22,7 +22,7 @@ export function describeLost(entries: readonly Committed<OrderedVocabulary>[]): 
     if (entry.kind !== "command") return [];
     const { time, operations } = decodeBatch(entry.command);
     const at = new Date(time).toISOString();
-    const calls = operations.flatMap(callsOf).filter(({ spec }) => !HOUSEKEEPING.has(spec.name));
+    const calls = operations.flatMap(callsOf).filter(({ spec }) => !spec.housekeeping);
     return calls.map(({ spec, args }) => {
       const write: LostWrite = { at, command: [spec.name, ...args.map(readable)] };
       return `${JSON.stringify(write)}\n`;
@@ -30,9 +30,6 @@ export function describeLost(entries: readonly Committed<OrderedVocabulary>[]): 
   });
   return { writes: lines.length, text: lines.join("") };
 }
-
-/** What nodes and clients do for themselves: nobody has to do it again. */
-const HOUSEKEEPING: ReadonlySet<string> = new Set([".expire", ".session-open", ".session-close"]);
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 

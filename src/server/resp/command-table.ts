@@ -5,6 +5,10 @@ import type { Command, CommandCatalog } from "./session.ts";
 /** A power of two, several times the number of commands, so that few names share a place. */
 const PLACES = 2048;
 
+const LOWER_CASE = Uint8Array.from({ length: 256 }, (_, byte) =>
+  byte >= 0x41 && byte <= 0x5a ? byte | 0x20 : byte,
+);
+
 interface Row {
   /** Lower case. */
   readonly name: Uint8Array;
@@ -20,7 +24,10 @@ export class CommandTable implements CommandCatalog {
   constructor(commands: readonly Command[]) {
     this.all = commands;
     for (const command of commands) {
-      invariant(/^[a-z]+$/.test(command.name), `a command's name is lower-case letters: ${command.name}`);
+      invariant(
+        /^[a-z]+([.-][a-z]+)*$/.test(command.name),
+        `a command's name is lower-case words: ${command.name}`,
+      );
       invariant(!this.#byName.has(command.name), `two commands named ${command.name}`);
       this.#byName.set(command.name, command);
       const name = Buffer.from(command.name, "latin1");
@@ -39,8 +46,7 @@ export class CommandTable implements CommandCatalog {
     for (const { name, command } of this.#places[placeOf(source, start, end)]!) {
       if (name.length !== length) continue;
       let at = 0;
-      // Setting the bit 0x20 makes a letter lower case, and makes a letter of nothing else.
-      while (at < length && (source[start + at]! | 0x20) === name[at]) at++;
+      while (at < length && LOWER_CASE[source[start + at]!] === name[at]) at++;
       if (at === length) return command;
     }
     return undefined;

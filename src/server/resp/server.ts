@@ -8,7 +8,7 @@
  */
 import { createServer, type AddressInfo, type Server, type ServerOpts, type Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
-import { findCommand, publicCommands, repliesWithPairs } from "../../data/commands.ts";
+import { findCommand, publicCommands } from "../../data/commands.ts";
 import { invariant } from "../../core/assert.ts";
 import type { Logger } from "../../core/world.ts";
 import type { CommandSpec } from "../../data/contract.ts";
@@ -23,7 +23,6 @@ import { CommandTable } from "./command-table.ts";
 import { inPeriods } from "../../world/in-periods.ts";
 import { Connection, type ConnectionHost } from "./connection.ts";
 import { CursorTable } from "./cursors.ts";
-import { OBJECT_SUBCOMMANDS } from "./manual.ts";
 import { newStats, type RespOptions, type RespStats } from "./options.ts";
 import type { Command, DataCommand, Door } from "./session.ts";
 import { SESSION_COMMANDS } from "./session/index.ts";
@@ -86,14 +85,13 @@ function commandTable(): { readonly commands: CommandTable; readonly probe: Data
 }
 
 function dataCommand(spec: CommandSpec): DataCommand {
-  const { name, arity } = spec;
-  const subcommands = name === "object" ? OBJECT_SUBCOMMANDS : undefined;
+  const { name, arity, pairs, subcommands } = spec;
   return {
     kind: "data",
     name,
     arity,
     spec,
-    pairs: repliesWithPairs.has(spec),
+    pairs,
     ...(subcommands === undefined ? {} : { subcommands }),
   };
 }

@@ -4,7 +4,7 @@ import type { Consistency } from "../../core/replications.ts";
 import { binaryString } from "../../core/bytes.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { Logger } from "../../core/world.ts";
-import type { Args, CommandSpec } from "../../data/contract.ts";
+import type { Args, CommandSpec, KeyFlags, SubcommandFacts } from "../../data/contract.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import type { Role } from "../../node/catalog/users.ts";
 import type { Access } from "../security/access.ts";
@@ -93,15 +93,6 @@ export interface ServerContext {
   readonly commandsPerSecond: number;
 }
 
-/** What a command is told of that names what to do by its first argument, such as CLIENT LIST. */
-export interface SubcommandFacts {
-  /** Counts the command's name and its own; negative means "at least". */
-  readonly arity: number;
-  readonly summary: string;
-  /** Its first argument is a key. */
-  readonly hasKey?: true;
-}
-
 /** How a command stands in COMMAND, COMMAND DOCS and HELP. */
 export interface CommandManual {
   readonly group: string;
@@ -115,6 +106,8 @@ interface SessionCommandBase extends CommandManual {
   /** As in Redis' COMMAND: counts the name; negative means "at least". */
   readonly arity: number;
   readonly flags: readonly string[];
+  /** Default: `RO access`. */
+  readonly keyFlags?: readonly KeyFlags[];
   /** By name. */
   readonly subcommands?: ReadonlyMap<string, SubcommandFacts>;
   /** For administrators of the cluster only: these subcommands, or all of it. */

@@ -10,6 +10,7 @@ import { ClientDriver } from "../../client/driver.ts";
 import type { CallSpec, Target } from "../../client/machine/call.ts";
 import type { Outcome } from "../../client/machine/outcome.ts";
 import type { ClientOperation, WatchedVersion } from "../../client/transport.ts";
+import type { CommandName } from "../../data/command-ids.ts";
 import type { CommandCall } from "../../data/contract.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedRandom } from "../simulated-random.ts";
@@ -187,7 +188,7 @@ export class TypedClient {
   }
 }
 
-const named = ({ spec, args }: CommandCall) => ({ name: spec.name, args });
+const named = ({ spec, args }: CommandCall) => ({ name: spec.name as CommandName, args });
 
 const single = (call: CommandCall): ClientOperation => ({ kind: "command", ...named(call) });
 

@@ -201,6 +201,7 @@ function transactions(): SessionCommand[] {
     {
       ...facts,
       name: "watch",
+      keyFlags: ["RO"],
       arity: -2,
       since: "2.2.0",
       summary: "Watch the given keys to determine execution of the MULTI/EXEC block",

@@ -1,10 +1,8 @@
 /** COMMAND: what clients and redis-cli learn about our commands, derived from the commands themselves. */
 import { Failure, MapReply, SetReply, Status, type Reply } from "../../../core/reply.ts";
-import type { Args, CommandSpec } from "../../../data/contract.ts";
+import type { Args, CommandSpec, KeyFlags } from "../../../data/contract.ts";
 import { compileGlob } from "../../../data/glob.ts";
 import { SYNTAX_ERROR, textOf } from "../failures.ts";
-import { keyFlags } from "../key-flags.ts";
-import { manualOf } from "../manual.ts";
 import type { Command, CommandCatalog, CommandManual } from "../session.ts";
 import { bulk, bulks, container } from "../values.ts";
 
@@ -49,10 +47,7 @@ export const COMMAND = container(
       arity: -4,
       help: ["GETKEYSANDFLAGS <full-command>", "Return the keys of a full command, and how it uses them."],
       run: ({ server: { commands } }, args) =>
-        getKeys(commands, args, (key, index, command) => {
-          const writes = command.kind === "data" && command.spec.access === "write";
-          return [key, flagsReply(command.name, index, writes)];
-        }),
+        getKeys(commands, args, (key, index, command) => [key, flagsReply(keyFlagsOf(command), index)]),
     },
   },
 );
@@ -74,13 +69,24 @@ interface Entry {
   readonly flags: readonly string[];
   readonly manual: CommandManual;
   readonly access: "read" | "write" | null;
+  readonly keyFlags: readonly KeyFlags[];
   readonly range: KeyRange;
   readonly subcommands: readonly Entry[];
 }
 
+/** Kvorum's own commands claim the version of Redis that it answers as. */
+function manualOf({ doc }: CommandSpec): CommandManual {
+  const [group, since, summary] = doc ?? ["generic", null, ""];
+  return { group, since: since ?? "7.0.0", summary };
+}
+
+const keyFlagsOf = (command: Command): readonly KeyFlags[] =>
+  (command.kind === "data" ? command.spec : command).keyFlags ?? ["RO access"];
+
 function entryOf(command: Command): Entry {
-  const manual = command.kind === "data" ? manualOf(command.name) : command;
+  const manual = command.kind === "data" ? manualOf(command.spec) : command;
   const own = {
+    keyFlags: keyFlagsOf(command),
     flags: command.kind === "data" ? dataFlags(command.spec) : command.flags,
     access: command.kind === "data" ? command.spec.access : null,
   };
@@ -169,10 +175,10 @@ function rangeOf(command: Command): KeyRange {
   return { first: command.key + 1, last: command.key + 1, step: 1 };
 }
 
-function keySpecification({ name, access, range }: Entry): Reply {
+function keySpecification({ keyFlags, range }: Entry): Reply {
   const lastkey = range.last < 0 ? range.last : range.last - range.first;
   return new MapReply([
-    [bulk("flags"), flagsReply(name, 0, access === "write")],
+    [bulk("flags"), flagsReply(keyFlags, 0)],
     [
       bulk("begin_search"),
       new MapReply([
@@ -197,8 +203,8 @@ function keySpecification({ name, access, range }: Entry): Reply {
   ]);
 }
 
-const flagsReply = (command: string, key: number, writes: boolean): Reply =>
-  new SetReply(keyFlags(command, key, writes).map((flag) => new Status(flag)));
+const flagsReply = (all: readonly KeyFlags[], key: number): Reply =>
+  new SetReply((all[key] ?? all.at(-1)!).split(" ").map((flag) => new Status(flag)));
 
 function document({ manual: { group, since, summary }, subcommands }: Entry): Reply {
   const pairs: (readonly [Reply, Reply])[] = [

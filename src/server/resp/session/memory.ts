@@ -1,8 +1,8 @@
 /** MEMORY: an estimate of what a key takes, from its elements or a sample of them. */
 import { Failure, OK, Status, type Reply } from "../../../core/reply.ts";
-import type { Args } from "../../../data/contract.ts";
+import type { Args, SubcommandFacts } from "../../../data/contract.ts";
 import { NOT_AN_INTEGER, SYNTAX_ERROR, unknownSubcommand, wrongArity } from "../failures.ts";
-import type { OrderedCommand, Session, SubcommandFacts } from "../session.ts";
+import type { OrderedCommand, Session } from "../session.ts";
 import { bulk, integer, word } from "../values.ts";
 import { pageOf } from "./pages.ts";
 import { callOptionsOf } from "./call-options.ts";
@@ -27,6 +27,7 @@ const COLLECTIONS: ReadonlyMap<
 export const MEMORY: OrderedCommand = {
   kind: "ordered",
   name: "memory",
+  keyFlags: ["RO"],
   arity: -2,
   group: "server",
   since: "4.0.0",

@@ -1,0 +1,49 @@
+import { expect, test } from "vitest";
+import { allCommands, commandById, findCommand } from "./commands.ts";
+
+/**
+ * Logs on disk hold these numbers, so this list only grows. Each row counts up from its number.
+ *
+ * 0–15 belong to the framing of a batch, and 27 and 28 stay unused. Ranges: 16 internal, 32 strings, 72 counters, 80 keys,
+ * 128 hashes, 176 sets, 224 lists, 288 sorted sets, 368 streams, 400 transactions, 416 locks, 448 queues, 512 lattices.
+ */
+const GIVEN: Readonly<Record<number, string>> = {
+  16: ".version .scan .dbsize .randomkey .next-expiry .expire .flush .hscan .sscan .session-open",
+  26: ".session-close",
+  29: ".entry .changes",
+  32: "get set setnx setex psetex getset getdel getex mget mset msetnx append strlen getrange",
+  46: "substr setrange lcs",
+  56: "setbit getbit bitcount bitpos",
+  72: "incr decr incrby decrby incrbyfloat",
+  80: "del unlink exists touch type expire pexpire expireat pexpireat ttl pttl expiretime",
+  92: "pexpiretime persist rename renamenx copy object",
+  128: "hset hsetnx hmset hget hmget hgetall hdel hexists hlen hstrlen hkeys hvals hincrby",
+  141: "hincrbyfloat hrandfield",
+  176: "sadd srem sismember smismember smembers scard spop srandmember smove sinter sinterstore",
+  187: "sintercard sunion sunionstore sdiff sdiffstore",
+  // Transactions
+
+  // Locks
+
+  // Queues
+
+  // Lattices
+  512: ".siblings .resolve",
+};
+
+test("every command keeps the number that it was given", () => {
+  const given = Object.entries(GIVEN).flatMap(([first, names]) =>
+    names.split(" ").map((name, i) => `${Number(first) + i} ${name}`),
+  );
+  expect(allCommands.map(({ id, name }) => `${id} ${name}`)).toEqual(given);
+});
+
+test("no two commands share a number or a name", () => {
+  for (const spec of allCommands) {
+    expect(commandById(spec.id)).toBe(spec);
+    expect(findCommand(spec.name)).toBe(spec);
+  }
+  expect(allCommands[0]!.id).toBeGreaterThanOrEqual(16);
+  expect(commandById(0)).toBeUndefined();
+  expect(findCommand("__proto__")).toBeUndefined();
+});
