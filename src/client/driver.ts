@@ -1,6 +1,7 @@
 /** Runs the machine: gives it the time, carries its effects out, and calls each caller back once. No promises here. */
 import { unreachable } from "../core/assert.ts";
 import type { KvorumError } from "../core/errors.ts";
+import type { GroupId, NodeId } from "../core/ids.ts";
 import type { Clock, Random, TimerHandle } from "../core/world.ts";
 import type { WatchHandle } from "../node/api.ts";
 import type { CallSpec } from "./machine/call.ts";
@@ -90,6 +91,14 @@ export class ClientDriver {
   /** Asks for the present topology. */
   refresh(): void {
     this.#transport.refresh();
+  }
+
+  groupOfKey(key: Uint8Array): GroupId | null {
+    return this.#machine.groupOfKey(key);
+  }
+
+  leaderOf(group: GroupId): NodeId | null {
+    return this.#machine.leaderOf(group);
   }
 
   status(): ClientStatus {

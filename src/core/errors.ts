@@ -48,6 +48,12 @@ export const ERRORS = {
     sentence: "A key is held by a transaction over several shards that has not ended.",
     hint: "Try again; if it lasts, look for a shard without a leader (kvorum status).",
   },
+  locked: {
+    definite: true,
+    status: 409,
+    sentence: "Somebody else holds the lock.",
+    hint: "Wait for it, or try again later.",
+  },
   fenced: {
     definite: true,
     status: 409,
@@ -300,6 +306,20 @@ export const HTTP_ERRORS = {
 } as const satisfies Record<string, Omit<ErrorRow, "definite">>;
 
 export type HttpErrorCode = keyof typeof HTTP_ERRORS;
+
+const MAY_PASS: ReadonlySet<ErrorCode> = new Set([
+  "not-leader",
+  "no-leader",
+  "overwritten",
+  "overloaded",
+  "contended",
+  "disk-full",
+  "closing",
+  "unreachable",
+]);
+
+/** A definite error that another attempt, a little later or elsewhere, may not meet. */
+export const mayPass = (code: ErrorCode): boolean => MAY_PASS.has(code);
 
 /** An outcome that is an error. `message` says what was wrong and where; the table gives the rest. */
 export class KvorumError extends Error {

@@ -24,6 +24,7 @@ const GIVEN: Readonly<Record<number, string>> = {
   // Transactions
 
   // Locks
+  416: ".weight lock.acquire lock.renew lock.release lock.check lock.info .lock-claim .lock-leave",
 
   // Queues
 

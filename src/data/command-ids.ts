@@ -42,6 +42,8 @@ const READS = {
   sintercard: 187,
   sunion: 188,
   sdiff: 190,
+  "lock.check": 420,
+  "lock.info": 421,
   ".siblings": 512,
 };
 
@@ -88,6 +90,11 @@ const WRITES = {
   sinterstore: 186,
   sunionstore: 189,
   sdiffstore: 191,
+  "lock.acquire": 417,
+  "lock.renew": 418,
+  "lock.release": 419,
+  ".lock-claim": 422,
+  ".lock-leave": 423,
   ".resolve": 513,
 };
 

@@ -10,6 +10,7 @@ import { hashCounterCommands } from "./hash-counters.ts";
 import { hashCommands } from "./hashes.ts";
 import { keyspaceCommands } from "./keyspace.ts";
 import { lcsCommands } from "./lcs.ts";
+import { lockCommands } from "./locks/commands.ts";
 import { objectCommands } from "./object.ts";
 import { randomFieldCommands } from "./random-fields.ts";
 import { randomMemberCommands } from "./random-members.ts";
@@ -34,6 +35,7 @@ const all: readonly CommandSpec[] = [
   ...expiringCommands,
   ...copyCommands,
   ...objectCommands,
+  ...lockCommands,
   ...hashCommands,
   ...hashCounterCommands,
   ...randomFieldCommands,

@@ -5,6 +5,7 @@
  */
 import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../core/records.ts";
 import type { Failure, Reply } from "../core/reply.ts";
+import type { Blocking } from "./blocking.ts";
 import type { EventRule, KeyEventName } from "./key-events.ts";
 import type { Work } from "./work.ts";
 
@@ -63,6 +64,8 @@ export interface CommandTraits {
   readonly lasting: boolean;
   /** If it fails, nothing of the transaction that contains it happens. */
   readonly guard: boolean;
+  /** How it waits, if these arguments ask for that. Only their number has been checked. */
+  readonly blocking: ((args: Args) => Blocking | null) | undefined;
   /** The typed client may send it. Default: true for public commands. */
   readonly forClients: boolean;
   /** Changes nothing that a user wrote: left out of the report of lost writes. */

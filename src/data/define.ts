@@ -53,6 +53,7 @@ function complete(access: "read" | "write", given: ReadDefinition | WriteDefinit
     doc: given.doc,
     event: given.event,
     cannotMerge: given.cannotMerge,
+    blocking: given.blocking,
     subcommands: given.subcommands,
     syntax: given.syntax ?? "",
     keyFlags: given.keyFlags ?? [access === "read" ? "RO access" : "RW access update"],

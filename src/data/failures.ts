@@ -10,6 +10,9 @@ export const NOT_POSITIVE = new Failure("ERR value is out of range, must be posi
 export const WOULD_OVERFLOW = new Failure("ERR increment or decrement would overflow");
 export const WOULD_BE_NAN = new Failure("ERR increment would produce NaN or Infinity");
 export const NO_SUCH_KEY = new Failure("ERR no such key");
+export const LOCK_STAYS = new Failure(
+  "WRONGTYPE A lock cannot be renamed or copied: its fencing tokens belong to its key",
+);
 export const VALUE_TOO_LARGE = new Failure("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
 export const COLLECTION_TOO_LARGE = new Failure(
   "ERR the collection is too large to be read at once; use SSCAN or HSCAN",

@@ -8,8 +8,11 @@ import { allocate } from "./slab.ts";
 export const STRING = 1;
 export const HASH = 2;
 export const SET = 3;
-export type KeyType = typeof STRING | typeof HASH | typeof SET;
-export type CollectionType = typeof HASH | typeof SET;
+export const LOCK = 7;
+export const QUEUE = 9;
+/** Whatever has a space of its own. */
+export type CollectionType = typeof HASH | typeof SET | typeof LOCK | typeof QUEUE;
+export type KeyType = typeof STRING | CollectionType;
 
 const TYPE_MASK = 0x0f;
 const HAS_EXPIRY = 0x80;
@@ -21,7 +24,13 @@ const EXPIRING_BODY = 17;
 
 const TWO_32 = 0x1_0000_0000;
 
-const TYPE_NAMES: Readonly<Record<number, string>> = { [STRING]: "string", [HASH]: "hash", [SET]: "set" };
+const TYPE_NAMES: Readonly<Record<number, string>> = {
+  [STRING]: "string",
+  [HASH]: "hash",
+  [SET]: "set",
+  [LOCK]: "lock",
+  [QUEUE]: "queue",
+};
 
 /** A header record, as the store keeps it. Never changed in place. */
 export type Header = Uint8Array;

@@ -103,6 +103,18 @@ export function storeKey(
   header: Header,
   givesExpiry = false,
 ): void {
+  storeKeyQuietly(records, context, key, old, header);
+  context.shard.history.noteSet(key, header, givesExpiry);
+}
+
+/** The same without telling watchers, for what nobody waits for, such as a renewed lease. */
+export function storeKeyQuietly(
+  records: RecordWriter,
+  context: ShardContext,
+  key: string,
+  old: Header | undefined,
+  header: Header,
+): void {
   const { shard } = context;
   const newExpiry = expireAt(header);
   const oldExpiry = old === undefined ? 0 : expireAt(old);
@@ -119,7 +131,6 @@ export function storeKey(
     if (!isCollection(header) || elementSpace(header) !== elementSpace(old)) records.drop(elementSpace(old));
   }
   if (isCollection(header)) shard.collections++;
-  shard.history.noteSet(key, header, givesExpiry);
   records.put(shard.keySpace, key, header);
 }
 

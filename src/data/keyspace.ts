@@ -1,14 +1,14 @@
 /** Keys of any type: existence, removal, renaming. */
 import { binaryString } from "../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../core/records.ts";
-import { OK, Status, type Reply } from "../core/reply.ts";
+import { Failure, OK, Status, type Reply } from "../core/reply.ts";
 import { keyArg } from "./arguments.ts";
 import type { Args, CommandSpec } from "./contract.ts";
 import { allKeys, firstKey, firstTwoKeys, readCommand, writeCommand } from "./define.ts";
 import { CANNOT_MERGE } from "./cannot-merge.ts";
 import { renames } from "./key-events.ts";
-import { NO_SUCH_KEY } from "./failures.ts";
-import { expireAt, typeName, withExpiry } from "./header.ts";
+import { LOCK_STAYS, NO_SUCH_KEY } from "./failures.ts";
+import { expireAt, headerType, LOCK, typeName, withExpiry } from "./header.ts";
 import { findKey, findKeyToReplace, findKeyToWrite, forgetKey, removeKey, storeKey } from "./keys.ts";
 import type { ShardContext } from "./shard-state.ts";
 import { inPieces, type Work } from "./work.ts";
@@ -43,21 +43,22 @@ function type(records: RecordReader, args: Args, context: ShardContext): Reply {
 
 function rename(records: RecordWriter, args: Args, context: ShardContext): Reply {
   const moved = move(records, args, context, true);
-  return moved === null ? NO_SUCH_KEY : OK;
+  return moved instanceof Failure ? moved : OK;
 }
 
 function renamenx(records: RecordWriter, args: Args, context: ShardContext): Reply {
   const moved = move(records, args, context, false);
-  if (moved === null) return NO_SUCH_KEY;
+  if (moved instanceof Failure) return moved;
   return moved ? 1 : 0;
 }
 
-/** Null without the source. A collection keeps its elements where they are: only the header moves. */
-function move(records: RecordWriter, args: Args, context: ShardContext, replace: boolean): boolean | null {
+/** A collection keeps its elements where they are: only the header moves. */
+function move(records: RecordWriter, args: Args, context: ShardContext, replace: boolean): boolean | Failure {
   const from = keyArg(args, 0);
   const to = keyArg(args, 1);
   const header = findKeyToWrite(records, context, from);
-  if (header === undefined) return null;
+  if (header === undefined) return NO_SUCH_KEY;
+  if (headerType(header) === LOCK) return LOCK_STAYS;
   if (from === to) return false;
   const old = findKeyToWrite(records, context, to);
   if (old !== undefined && !replace) return false;

@@ -5,18 +5,21 @@
 import { binaryBytes, binaryString } from "../core/bytes.ts";
 import type { RangeRequest, RecordReader } from "../core/records.ts";
 import { Failure, Status, type Reply } from "../core/reply.ts";
-import { optionName } from "./arguments.ts";
+import { keyArg, optionName } from "./arguments.ts";
 import type { Args, CommandSpec, SubcommandFacts } from "./contract.ts";
-import { readCommand, secondKey } from "./define.ts";
+import { firstKey, readCommand, secondKey } from "./define.ts";
 import { NOTHING_TO_LOAD, wholeCollection } from "./elements.ts";
 import { quoted, wrongArity } from "./failures.ts";
 import {
   elementCount,
+  elementSpace,
   HASH,
   headerType,
   headerVersion,
   isCollection,
+  SET,
   stringValue,
+  typeName,
   type Header,
 } from "./header.ts";
 import { findKey } from "./keys.ts";
@@ -89,6 +92,7 @@ function ranges(records: RecordReader, args: Args, context: ShardContext): reado
 
 function encodingOf(header: Header, context: ShardContext): string {
   if (!isCollection(header)) return stringEncoding(stringValue(header));
+  if (headerType(header) !== HASH && headerType(header) !== SET) return typeName(header);
   if (elementCount(header) > SMALL_COLLECTION) return "hashtable";
   const entries = context.loaded[0]?.entries ?? [];
   if (headerType(header) === HASH) {
@@ -109,7 +113,29 @@ function isInteger(id: string): boolean {
   return /^(?:0|-?[1-9]\d{0,18})$/.test(id) && BigInt.asIntN(64, BigInt(id)) === BigInt(id);
 }
 
+/** For MEMORY USAGE of any collection: how many records it has, and their bytes as its first ones suggest. */
+const weight = readCommand({
+  id: 416,
+  name: ".weight",
+  arity: 2,
+  keys: firstKey,
+  peerVersion: 4,
+  ranges(records, args, context) {
+    const header = findKey(records, context, keyArg(args, 0));
+    if (header === undefined || !isCollection(header)) return NOTHING_TO_LOAD;
+    return [{ space: elementSpace(header), from: "", limit: SMALL_COLLECTION }];
+  },
+  run(records, args, context) {
+    const header = findKey(records, context, keyArg(args, 0));
+    const sample = context.loaded[0]?.entries ?? [];
+    if (header === undefined || sample.length === 0) return [0, 0];
+    const bytes = sample.reduce((sum, { id, value }) => sum + id.length + value.length, 0);
+    return [elementCount(header), Math.round((bytes * elementCount(header)) / sample.length)];
+  },
+});
+
 export const objectCommands: readonly CommandSpec[] = [
+  weight,
   readCommand({
     id: 97,
     name: "object",

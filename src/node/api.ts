@@ -40,6 +40,11 @@ export interface CallOptions {
   readonly envelope?: Envelope;
 }
 
+export interface BlockOptions extends CallOptions {
+  /** Asked before each attempt: a caller may lose its role while it waits. */
+  readonly refusal?: () => Failure | null;
+}
+
 /** `seen`: the reply shows all of that of its shard; null where it is not known, as in failures. */
 export type ReplyCallback = (reply: Reply, seen: Seen | null) => void;
 
@@ -421,6 +426,11 @@ export interface KvorumNode {
     options: CallOptions,
     done: ReplyCallback,
   ): void;
+  /**
+   * Like `execute`, but a command that asks to wait (`data/blocking.ts`) does so, also through failovers; `timeout` bounds each
+   * attempt. Returns the function that ends the wait when the caller has left. Calls back exactly once, also then.
+   */
+  block(call: CommandCall, options: BlockOptions, done: (reply: Reply) => void): () => void;
   /** The group of a key's shard; null while there are no keyspaces. */
   groupOfKey(key: Uint8Array): GroupId | null;
   /**

@@ -56,6 +56,7 @@ import type { Router } from "./requests/router.ts";
 import { RoutingTable } from "./requests/routing-table.ts";
 import { ShardApplier } from "./shard-applier.ts";
 import { holdingsFor } from "./cluster/spare.ts";
+import { BlockedCalls } from "./requests/blocked-calls.ts";
 import { Watches } from "./requests/watches.ts";
 
 const SWEEP_REPLICAS_MS = 1000;
@@ -70,6 +71,7 @@ export class Node implements KvorumNode {
   readonly #trouble: Trouble;
   readonly #requests: Requests;
   readonly #watches: Watches;
+  readonly #blocked: BlockedCalls;
   readonly channels: Channels;
   readonly lost: LostFiles;
   readonly #onFatal: (error: Error) => void;
@@ -109,6 +111,7 @@ export class Node implements KvorumNode {
       ask: (group, after, prefix, done) => this.#requests.askForChanges(group, after, prefix, done),
     });
     const { clock, random, log: logger } = world;
+    this.#blocked = new BlockedCalls(this, clock);
     this.lost = new LostFiles(world.disk);
     this.channels = new Channels({
       clock,
@@ -563,6 +566,10 @@ export class Node implements KvorumNode {
     this.#requests.transaction(calls, watched, options, done);
   }
 
+  block(...call: Parameters<KvorumNode["block"]>): () => void {
+    return this.#blocked.block(...call);
+  }
+
   watch(group: GroupId, options: WatchOptions, listener: WatchListener): WatchHandle {
     return this.#watches.watch(group, options, listener);
   }
@@ -710,6 +717,7 @@ export class Node implements KvorumNode {
       done();
       return;
     }
+    this.#blocked.close();
     const running = this.#running;
     if (running === null) {
       this.#closing = true;

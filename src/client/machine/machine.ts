@@ -12,7 +12,7 @@
  * What each answer means for a call: the table in `outcome.ts`. A call's states: `call.ts`. A session's: `session.ts`.
  */
 import { unreachable as neverReached } from "../../core/assert.ts";
-import { KvorumError } from "../../core/errors.ts";
+import { KvorumError, mayPass } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
@@ -22,7 +22,7 @@ import { Alarms } from "./alarms.ts";
 import { type Backoff, pauseAfter } from "./backoff.ts";
 import { Call, type CallSpec } from "./call.ts";
 import { Lane } from "./lane.ts";
-import { atAbort, atDeadline, judge, mayPass, type Outcome } from "./outcome.ts";
+import { atAbort, atDeadline, judge, type Outcome } from "./outcome.ts";
 import { chooseNode, Outages, Routes } from "./routes.ts";
 import { Session } from "./session.ts";
 
@@ -119,6 +119,16 @@ export class ClientMachine {
     const effects = this.#effects;
     this.#effects = [];
     return effects;
+  }
+
+  /** Of a whole key; null while its shard is not known. */
+  groupOfKey(key: Uint8Array): GroupId | null {
+    return this.#routes?.groupOfKey(key) ?? null;
+  }
+
+  /** As the last answers have it. */
+  leaderOf(group: GroupId): NodeId | null {
+    return this.#lanes.get(group)?.leader ?? null;
   }
 
   status(): ClientStatus {

@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { ERRORS, type ErrorCode } from "../../core/errors.ts";
+import { ERRORS, type ErrorCode, mayPass } from "../../core/errors.ts";
 import { Failure, OK, type Reply } from "../../core/reply.ts";
-import { atAbort, atDeadline, judge, mayPass, type Repetition, type Verdict } from "./outcome.ts";
+import { atAbort, atDeadline, judge, type Repetition, type Verdict } from "./outcome.ts";
 import { tries } from "../../../test/extent.ts";
 
 const REPETITIONS: readonly Repetition[] = ["read", "at-most-once", "at-least-once", "exactly-once"];

@@ -28,7 +28,7 @@
  * "May pass": not-leader, no-leader, overwritten, overloaded, disk-full, closing, unreachable. A read changes nothing, so its
  * failure is a failure whatever became of its attempts.
  */
-import { ERRORS, type ErrorCode, KvorumError } from "../../core/errors.ts";
+import { ERRORS, type ErrorCode, KvorumError, mayPass } from "../../core/errors.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 
 export type Delivery = "at-most-once" | "at-least-once" | "exactly-once";
@@ -49,19 +49,6 @@ export type Verdict =
       /** What it was sent with does not hold any more. */
       readonly renew: "nothing" | "session" | "route";
     };
-
-const MAY_PASS: ReadonlySet<ErrorCode> = new Set([
-  "not-leader",
-  "no-leader",
-  "overwritten",
-  "overloaded",
-  "disk-full",
-  "closing",
-  "unreachable",
-]);
-
-/** A definite error that another attempt, a little later or elsewhere, may not meet. */
-export const mayPass = (code: ErrorCode): boolean => MAY_PASS.has(code);
 
 /** `othersUnresolved`: another attempt of this call has been sent, and nobody knows what became of it. */
 export function judge(repetition: Repetition, reply: Reply, othersUnresolved: boolean): Verdict {

@@ -51,6 +51,11 @@ export class Routes {
     return DEFAULT_KEYSPACE;
   }
 
+  groupOfKey(key: Uint8Array): GroupId | null {
+    const group = this.groupOf({ kind: "keys", keyspace: this.#keyspaceOf(key), keys: [key] });
+    return group instanceof KvorumError ? null : group;
+  }
+
   groupOf(target: Target): GroupId | KvorumError {
     if (target.kind === "group") return target.group;
     const keyspace = this.#keyspaces.get(target.keyspace);

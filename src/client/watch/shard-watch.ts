@@ -8,13 +8,12 @@
  *      └────── the node ended it, for a reason that passes ┘        compacted, forbidden, … : failed
  * ```
  */
-import { ERRORS, type ErrorCode, KvorumError } from "../../core/errors.ts";
-import type { NodeId } from "../../core/ids.ts";
+import { ERRORS, type ErrorCode, KvorumError, mayPass } from "../../core/errors.ts";
+import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { TimerHandle } from "../../core/world.ts";
-import type { ShardInfo, WatchEvent, WatchHandle } from "../../node/api.ts";
+import type { WatchEvent, WatchHandle } from "../../node/api.ts";
 import type { ClientDriver } from "../driver.ts";
 import { type Backoff, pauseAfter } from "../machine/backoff.ts";
-import { mayPass } from "../machine/outcome.ts";
 
 export interface ShardWatchListener {
   /** It begins after `position`; told once, also where it is what was asked for. */
@@ -25,11 +24,17 @@ export interface ShardWatchListener {
   onFailed(error: KvorumError, resumeFrom: number | null): void;
 }
 
+interface Watched {
+  readonly group: GroupId;
+  /** Rather than at any replica. */
+  readonly atLeader?: boolean;
+}
+
 const BACKOFF: Backoff = { base: 50, cap: 2_000 };
 
 export class ShardWatch {
   readonly #driver: ClientDriver;
-  readonly #shard: ShardInfo;
+  readonly #shard: Watched;
   readonly #prefix: Uint8Array;
   readonly #listener: ShardWatchListener;
   #position: number | null;
@@ -45,7 +50,7 @@ export class ShardWatch {
   /** `from`: null for the present. */
   constructor(
     driver: ClientDriver,
-    shard: ShardInfo,
+    shard: Watched,
     prefix: Uint8Array,
     from: number | null,
     listener: ShardWatchListener,
@@ -113,6 +118,8 @@ export class ShardWatch {
 
   /** A replica, if there is one that did not just fail: it tells without asking others. */
   #choose(): NodeId | null {
+    const leader = this.#shard.atLeader === true ? this.#driver.leaderOf(this.#shard.group) : null;
+    if (leader !== null && leader !== this.#avoid) return leader;
     const { topology, random } = this.#driver;
     const current = topology?.keyspaces
       .flatMap(({ shardList }) => shardList)

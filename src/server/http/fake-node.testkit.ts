@@ -119,6 +119,10 @@ export function fakeNode(changes: Partial<NodeStatus> = {}): FakeNode {
     keyspaceSpec: () => node.state.keyspaces[0] ?? null,
     users: () => node.userList,
     execute: (_call, _options, done) => answer(done),
+    block(_call, _options, done) {
+      answer(done);
+      return () => undefined;
+    },
     executeOn: (_group, _call, _options, done) => answer(done),
     transaction: (_calls, _watched, _options, done) => answer(done),
     groupOfKey: () => groupId(1),

@@ -23,6 +23,8 @@ import { redirection } from "./cluster/redirect.ts";
 import type { CommandTable } from "./command-table.ts";
 import { unknownCommand, wrongArity } from "./failures.ts";
 import {
+  Blocked,
+  BlockingOperation,
   DataOperation,
   ExecOperation,
   NO_ARGS,
@@ -126,6 +128,7 @@ export class Connection implements OperationClient {
   principal: Principal | null = null;
 
   readonly subscriber: Subscriber;
+  readonly blocked = new Blocked();
 
   readonly #socket: Socket;
   readonly #parser: RequestParser;
@@ -285,7 +288,7 @@ export class Connection implements OperationClient {
       this.#refuse(wrongArity(command.name));
       return;
     }
-    const refusal = this.#forbidden(command, args);
+    const refusal = this.forbidden(command, args);
     if (refusal !== null) {
       this.server.shared.monitoring.rejected(command.name);
       this.#refuse(refusal);
@@ -307,7 +310,9 @@ export class Connection implements OperationClient {
     if (this.#transaction !== null && this.#queue(this.#transaction, command, args, bytes)) return;
     switch (command.kind) {
       case "data":
-        this.#submit(new DataOperation(this, command, args, bytes));
+        if ((command.spec.blocking?.(args) ?? null) === null)
+          this.#submit(new DataOperation(this, command, args, bytes));
+        else this.#submit(new BlockingOperation(this, command, args, bytes));
         return;
       case "immediate": {
         const startedAt = performance.now();
@@ -328,7 +333,7 @@ export class Connection implements OperationClient {
     }
   }
 
-  #forbidden(command: Command, args: Args): Failure | null {
+  forbidden(command: Command, args: Args): Failure | null {
     const { access } = this;
     const refusal = refusalOf(command, args, access, this.server.node);
     const user = access?.user ?? null;
@@ -533,6 +538,7 @@ export class Connection implements OperationClient {
   /** The client has sent its last command, and may still wait for replies. */
   #onEnd(): void {
     this.#ending = true;
+    this.blocked.stop();
     this.#scheduleFlush();
   }
 
@@ -543,6 +549,7 @@ export class Connection implements OperationClient {
     this.#parser.stop();
     this.#order.stop();
     this.#window.stop();
+    this.blocked.stop();
     this.#held = null;
     this.#slots = [];
     this.#head = 0;
@@ -741,7 +748,7 @@ export class Connection implements OperationClient {
     }
     // Its user's roles may have changed since, and so may the leader.
     const refusal = transaction.refusal(
-      (command, args) => this.#forbidden(command, args) ?? redirection(this, command, args, true),
+      (command, args) => this.forbidden(command, args) ?? redirection(this, command, args, true),
     );
     if (refusal !== null) {
       this.#push(refusal);

@@ -38,6 +38,7 @@ import {
 } from "../../node/requests/commands.ts";
 import { noMembership } from "../../node/cluster/members.ts";
 import { RoutingTable } from "../../node/requests/routing-table.ts";
+import { BlockedCalls } from "../../node/requests/blocked-calls.ts";
 import { Watches } from "../../node/requests/watches.ts";
 import { NodeClock } from "../../world/node-clock.ts";
 
@@ -80,6 +81,7 @@ export class FakeNode implements KvorumNode {
   readonly #committing = new Set<GroupId>();
   /** Watchers are told as by a node, from the history of the shards here. */
   readonly watches: Watches;
+  readonly #blocked = new BlockedCalls(this, new NodeClock());
   /** Of a node that is alone. */
   channels: Channels = channelsAlone();
   readonly lost = lostFilesIn("/does/not/exist");
@@ -275,6 +277,10 @@ export class FakeNode implements KvorumNode {
       for (const each of queue) each();
     };
     setImmediate(turn);
+  }
+
+  block(...call: Parameters<KvorumNode["block"]>): () => void {
+    return this.#blocked.block(...call);
   }
 
   watch(group: GroupId, options: WatchOptions, listener: WatchListener): WatchHandle {

@@ -20,6 +20,9 @@ import { flattened, type RespVersion } from "./writer.ts";
 /** The connection, as its operations see it. */
 export interface OperationClient extends Session {
   readonly server: OperationServer;
+  readonly blocked: Blocked;
+  /** Why its user may not run this command now, or null. */
+  forbidden(command: Command, args: Args): Failure | null;
   /** An operation whose turn in the order has come. */
   launch(operation: Running): void;
   /** The reply of an operation; later ones of the same operation are ignored. */
@@ -102,6 +105,56 @@ export class DataOperation extends Running {
     const anywhere = isContainer && call.spec.keys(call.args).length === 0 ? node.shards()[0] : undefined;
     if (anywhere === undefined) node.execute(call, this.#options, done);
     else node.executeOn(anywhere.group, call, this.#options, done);
+  }
+}
+
+/** The command for which a connection waits; there is at most one, as it holds up all others. */
+export class Blocked {
+  #cancel: (() => void) | null = null;
+  #stopped = false;
+
+  get waits(): boolean {
+    return this.#cancel !== null;
+  }
+
+  set(cancel: (() => void) | null): void {
+    this.#cancel = cancel;
+    if (this.#stopped) cancel?.();
+  }
+
+  /** The connection is ending: nothing waits from now on. */
+  stop(): void {
+    this.#stopped = true;
+    this.#cancel?.();
+  }
+}
+
+export class BlockingOperation extends Running {
+  readonly access = "barrier";
+  readonly #spec: CommandSpec;
+  readonly #options: CallOptions;
+
+  constructor(connection: OperationClient, command: DataCommand, args: Args, bytes: number) {
+    super(connection, command, args, bytes);
+    this.#spec = command.spec;
+    this.#options = callOptionsFor(connection, { spec: command.spec, args });
+  }
+
+  keys(): string[] {
+    return [];
+  }
+
+  protected execute(): void {
+    const { connection, command, args } = this;
+    const refusal = (): Failure | null => connection.forbidden(command, args);
+    const options = { ...this.#options, refusal };
+    const cancel = connection.server.node.block({ spec: this.#spec, args }, options, (reply) => {
+      connection.blocked.set(null);
+      // Waiting is not slowness, as in Redis' SLOWLOG.
+      this.startedAt = performance.now();
+      connection.answer(this, reply);
+    });
+    if (!this.answered) connection.blocked.set(cancel);
   }
 }
 

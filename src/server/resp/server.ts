@@ -211,7 +211,10 @@ class RespDoor implements RespServer, ConnectionHost {
     }, this.options.closeTimeout);
     if (this.#server.listening) this.#server.close();
     this.#onEmpty = finish;
-    for (const client of this.clients.values()) client.closeAfterReply();
+    for (const client of this.clients.values()) {
+      client.closeAfterReply();
+      client.blocked.stop();
+    }
     for (const client of this.#attached) client.close();
     this.#count();
   }

@@ -62,6 +62,7 @@ export interface Session {
   reset(): void;
   /** Sends what is owed, this command's reply included, and disconnects. Later commands are ignored. */
   closeAfterReply(): void;
+  readonly blocked: { readonly waits: boolean };
   /** Disconnects at once. */
   kill(reason: string): void;
   /** Sends what is owed, this command's reply included; from then on the connection speaks as `src/wire` says. */

@@ -50,6 +50,12 @@ export function write(request: WriteRequest, call: CommandCall): Promise<Reply> 
   return settle((done) => request.incoming.node.execute(call, writeOptions(request), done));
 }
 
+/** A long poll: the command waits if its arguments say so, while the caller is there. */
+export function block(request: WriteRequest, call: CommandCall): Promise<Reply> {
+  const { incoming } = request;
+  return settle((done) => incoming.whenGone(incoming.node.block(call, writeOptions(request), done)));
+}
+
 /** Null: a watched key has another version by now, and nothing was done. Failures of single calls stand among the replies. */
 export async function transact(
   request: WriteRequest,

@@ -38,6 +38,11 @@ export const timeout = duration
   .refine((milliseconds) => milliseconds <= MAX_TIMEOUT_MS, `expected at most ${MAX_TIMEOUT_MS} ms`)
   .meta({ description: "How long the request may take; also as the header Kvorum-Timeout. At most 25s." });
 
+/** Of a long poll. */
+export const wait = timeout.meta({
+  description: "How long to wait for it. At most 25s; default: not at all.",
+});
+
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 
 /** Bytes in JSON: text stands for its UTF-8, anything else is given in base64. */

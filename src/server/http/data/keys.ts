@@ -6,7 +6,7 @@ import { bytesOut, cursorOut, type JsonBytes, jsonOf, PAGING, READING } from "./
 import { notACursor, pageOf } from "./pages.ts";
 import { type DataRoute, route } from "./route.ts";
 
-const TYPES = { value: "string", map: "hash", set: "set" } as const;
+const TYPES = { value: "string", map: "hash", set: "set", lock: "lock", queue: "queue" } as const;
 
 /** However sparse the keys are, one request takes no more steps than this; its page may then be short of its limit. */
 const MOST_STEPS = 16;
@@ -31,7 +31,10 @@ const list = route(
       ...READING,
       ...PAGING,
       prefix: z.string().default("").meta({ description: "Only keys with this prefix." }),
-      type: z.enum(["value", "map", "set"]).optional().meta({ description: "Only keys of this type." }),
+      type: z
+        .enum(["value", "map", "set", "lock", "queue"])
+        .optional()
+        .meta({ description: "Only keys of this type." }),
     },
     body: "none",
     answers: {

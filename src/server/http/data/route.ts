@@ -38,6 +38,8 @@ export interface Incoming {
   readonly headers: IncomingHttpHeaders;
   /** A Buffer for routes that take bytes, parsed JSON for those that take JSON. */
   readonly body: unknown;
+  /** Calls back when the caller has left or the node stops; possibly also after the answer. */
+  whenGone(gone: () => void): void;
 }
 
 export interface RouteInfo {

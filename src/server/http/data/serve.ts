@@ -7,7 +7,7 @@ import { type BodyLimit, parseJson, readBody } from "../body.ts";
 import type { ErrorBody } from "../errors.ts";
 import { HttpProblem, problem } from "../problems.ts";
 import { Addressing } from "./address.ts";
-import { type Answer, type DataRoute, nameless } from "./route.ts";
+import { type Answer, type DataRoute, type Incoming, nameless } from "./route.ts";
 import { DATA_ROUTES } from "./routes.ts";
 import { names } from "./accept.ts";
 import { EVENT_STREAM, openWatch, refusedStream, watchRoute, type WatchStream } from "./watch.ts";
@@ -16,6 +16,10 @@ import { EVENT_STREAM, openWatch, refusedStream, watchRoute, type WatchStream } 
 export const DATA_PATH = "/v1/keyspaces/{keyspace}";
 
 export function serveData(app: FastifyInstance, node: KvorumNode, authentication: Authentication): void {
+  const polls = new Set<() => void>();
+  app.addHook("preClose", async () => {
+    for (const end of polls) end();
+  });
   // Only routes that take bytes take any content type: no form of a web page can PUT.
   for (const takesBytes of [true, false]) {
     void app.register(async (inner) => {
@@ -30,7 +34,8 @@ export function serveData(app: FastifyInstance, node: KvorumNode, authentication
         const body = await readBody(payload, request.headers, limit);
         return takesBytes || body instanceof HttpProblem ? body : parseJson(body, request.headers);
       });
-      for (const route of DATA_ROUTES) if ((route.body === "bytes") === takesBytes) add(inner, node, route);
+      for (const route of DATA_ROUTES)
+        if ((route.body === "bytes") === takesBytes) add(inner, node, route, polls);
     });
   }
   serveWatches(app, node, authentication);
@@ -100,14 +105,22 @@ const STREAM_HEADERS = {
   "x-accel-buffering": "no",
 };
 
-function add(app: FastifyInstance, node: KvorumNode, route: DataRoute): void {
+function add(app: FastifyInstance, node: KvorumNode, route: DataRoute, polls: Set<() => void>): void {
   const lists = DATA_ROUTES.some(({ path }) => path.startsWith(route.path) && isWithin(path, route.path));
   app.route({
     method: route.method,
     url: urlOf(route.path),
     handler: async (request, reply) => {
       if (lists && request.url.split("?", 1)[0]!.endsWith("/")) throw nameless();
-      return send(reply, await route.handle(incomingOf(node, request)));
+      const whenGone = (gone: () => void): void => {
+        if (request.socket.destroyed) return gone();
+        polls.add(gone);
+        reply.raw.once("close", () => {
+          polls.delete(gone);
+          gone();
+        });
+      };
+      return send(reply, await route.handle({ ...incomingOf(node, request), whenGone }));
     },
   });
 }
@@ -115,7 +128,7 @@ function add(app: FastifyInstance, node: KvorumNode, route: DataRoute): void {
 /** Whether `path` is one of the things that `list` has: `/keys/{key}` of `/keys`. */
 const isWithin = (path: string, list: string): boolean => /^\/(\w+\/)?\{\w+\}$/.test(path.slice(list.length));
 
-function incomingOf(node: KvorumNode, request: FastifyRequest): Parameters<DataRoute["handle"]>[0] {
+function incomingOf(node: KvorumNode, request: FastifyRequest): Omit<Incoming, "whenGone"> {
   const keyspace = findKeyspace(node, request);
   if (keyspace instanceof HttpProblem) throw keyspace;
   return {

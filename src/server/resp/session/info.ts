@@ -110,12 +110,12 @@ function serverSection(server: ServerContext, { cluster }: Session): Fields {
   ];
 }
 
-function clientsSection({ stats, options, cursors }: ServerContext): Fields {
+function clientsSection({ clients, stats, options, cursors }: ServerContext): Fields {
   return [
     ["connected_clients", stats.connections],
     ["cluster_connections", 0],
     ["maxclients", options.maxConnections],
-    ["blocked_clients", 0],
+    ["blocked_clients", [...clients.values()].filter(({ blocked }) => blocked.waits).length],
     ["tracking_clients", 0],
     ["client_buffered_bytes", stats.bufferedBytes],
     ["slow_clients_closed", stats.slowClientsClosed],

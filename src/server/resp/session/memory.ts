@@ -59,8 +59,13 @@ function usage(session: Session, args: Args, done: Done): void {
       const type = reply instanceof Status ? reply.text : "";
       const collection = COLLECTIONS.get(type);
       if (type === "none") done(null);
-      else if (collection === undefined) {
+      else if (type === "string") {
         ask(session, "strlen", [key], done, (length) => done(RECORD_BYTES + key.length + Number(length)));
+      } else if (collection === undefined) {
+        ask(session, ".weight", [key], done, (weight) => {
+          const [records, bytes] = weight as readonly [number, number];
+          done(RECORD_BYTES * (records + 1) + key.length + bytes);
+        });
       } else {
         ask(session, collection.count, [key], done, (count) => {
           const page = [key, NOTHING, bulk(String(samples === 0 ? Number(count) : samples)), NOTHING];

@@ -1,0 +1,87 @@
+/** Waiting for a key in the typed client: `core/key-waits.ts` over the client's watches. */
+import { KvorumError, mayPass } from "../../core/errors.ts";
+import { KeyWaits, type NotYet, SOON } from "../../core/key-waits.ts";
+import type { Millis } from "../../core/machine.ts";
+import type { AbortSignalLike } from "../calls/abort-signal.ts";
+import { abortReason } from "../calls/caller.ts";
+import type { ClientDriver } from "../driver.ts";
+import { ShardWatch } from "./shard-watch.ts";
+
+/** Not a field of the driver: programs that never wait do not bundle this. */
+const WAITS = new WeakMap<ClientDriver, KeyWaits>();
+
+/** With callbacks, as the simulator needs them. Closing the client cancels every wait. */
+export function waitsOf(driver: ClientDriver): KeyWaits {
+  const known = WAITS.get(driver);
+  if (known !== undefined) return known;
+  const waits = new KeyWaits({
+    clock: driver.clock,
+    groupOf: (key) => driver.groupOfKey(key),
+    watch(group, prefix, listener) {
+      // Spared followers hear of a change 10 ms after the leader.
+      const watch = new ShardWatch(driver, { group, atLeader: true }, prefix, null, {
+        ...listener,
+        onFailed: () => listener.onEnd(),
+      });
+      watch.start();
+      return watch;
+    },
+  });
+  WAITS.set(driver, waits);
+  if (driver.closed) waits.close();
+  else driver.onClose(() => waits.close());
+  return waits;
+}
+
+/** Another attempt may succeed: the cluster was not reached, or did not answer. */
+export const isPassing = (error: unknown): boolean =>
+  error instanceof KvorumError && (!error.definite || mayPass(error.code));
+
+interface Waiting {
+  /** Whole, with the keyspace's prefix. */
+  readonly key: Uint8Array;
+  /** Names what is waited for: of those who wait for the same thing, only the first tries again. */
+  readonly line: string;
+  /** Default: for ever. */
+  readonly timeout?: Millis | undefined;
+  readonly signal?: AbortSignalLike | undefined;
+}
+
+/**
+ * Repeats `attempt` until it has a value, also after errors that pass and unknown outcomes. At the deadline: undefined, or the
+ * error of the last attempt. Rejects with `aborted` for the signal or a closed client. An attempt that is under way is always
+ * awaited, and its value returned, so that nothing it has taken gets lost.
+ */
+export function waitFor<T>(
+  driver: ClientDriver,
+  { key, line, timeout = Infinity, signal }: Waiting,
+  attempt: () => Promise<{ readonly value: T } | NotYet>,
+): Promise<T | undefined> {
+  if (signal?.aborted === true) return Promise.reject(new KvorumError("aborted", abortReason(signal)));
+  return new Promise((resolve, reject) => {
+    let settle: () => void;
+    const once = async (): Promise<NotYet | null> => {
+      try {
+        const result = await attempt();
+        settle = () => resolve("value" in result ? result.value : undefined);
+        return "value" in result ? null : result;
+      } catch (error) {
+        settle = () => reject(error);
+        return isPassing(error) ? SOON : null;
+      }
+    };
+    const cancel = waitsOf(driver).wait({
+      key,
+      line,
+      timeout,
+      attempt: (tried) => void once().then(tried),
+      ended(end) {
+        signal?.removeEventListener("abort", cancel);
+        if (end !== "cancelled") settle();
+        else if (signal?.aborted === true) reject(new KvorumError("aborted", abortReason(signal)));
+        else reject(new KvorumError("aborted", "The client is closed."));
+      },
+    });
+    signal?.addEventListener("abort", cancel, { once: true });
+  });
+}

@@ -1,0 +1,332 @@
+/**
+ * Waiting without polling, for nodes and typed clients alike: try a command, and try it again when its key has changed or the
+ * time has come that its reply named.
+ *
+ * No wake-up is lost. Changes and attempts are numbered by one counter, and a waiter is due while its key has changed since its
+ * last attempt *began*. The start of a watch counts as a change, which covers whatever happened while nobody was watching.
+ *
+ * Waiters for the same thing form a line, of which only the front tries again: if that fails, the others would too.
+ */
+import { binaryBytes, binaryString } from "./bytes.ts";
+import type { GroupId } from "./ids.ts";
+import type { Millis } from "./machine.ts";
+import type { Clock, TimerHandle } from "./world.ts";
+
+/** An attempt that did not get what it wanted. It must not have changed the key for watchers, or waiters wake each other for ever. */
+export interface NotYet {
+  /** When an attempt may succeed without any change, as at the end of a lease; null: only after a change. */
+  readonly retryAfter: Millis | null;
+  /** When this waiter has to try again wherever it stands, to keep its place in the shard. */
+  readonly refreshAfter?: Millis;
+  /** Its place, where the shard decides the order: the lowest is first. Default: the order of arrival. */
+  readonly rank?: number;
+}
+
+export type WaitEnd = "done" | "timeout" | "cancelled";
+
+export interface Wait {
+  /** Whole, with the keyspace's prefix. */
+  readonly key: Uint8Array;
+  /** Names what is waited for. Waiters for one key share a line if this is equal. */
+  readonly line: string;
+  /** Infinity: for ever. The first attempt is made in any case, at once. */
+  readonly timeout: Millis;
+  /** Calls back once; null ends the wait. It has to see all committed changes: a write, or a linearizable read. */
+  attempt(tried: (notYet: NotYet | null) => void): void;
+  /** Once, and never during an attempt: one that succeeds after the deadline or a cancellation is still `done`. */
+  ended(end: WaitEnd): void;
+}
+
+type Changes = readonly ({ readonly kind: "flush" } | { readonly key: Uint8Array })[];
+
+interface ShardListener {
+  onStart(): void;
+  onEvents(events: readonly { readonly changes: Changes }[]): void;
+  onEnd(): void;
+}
+
+export interface KeyWaitsHost {
+  readonly clock: Pick<Clock, "now" | "setTimer">;
+  groupOf(key: Uint8Array): GroupId | null;
+  /** From the present on. Calls back neither before it returns nor after `close`. */
+  watch(group: GroupId, prefix: Uint8Array, listener: ShardListener): { close(): void };
+}
+
+/** A replica that is cut off reports no changes and no error: a watch that is silent for so long is opened anew. */
+export const LONGEST_SILENCE_MS = 10_000;
+/** After a failure that passes. */
+export const SOON: NotYet & { readonly retryAfter: Millis } = { retryAfter: 100, refreshAfter: 100 };
+/** Attempts of one line. */
+const MOST_AT_A_TIME = 128;
+/** Timers overflow after 24 days. */
+const LONGEST_TIMER_MS = 86_400_000;
+
+interface Waiter {
+  readonly wait: Wait;
+  readonly waited: WaitedKey;
+  readonly line: Line;
+  readonly deadline: Millis;
+  rank: number;
+  /** The counter when its last attempt began. */
+  tried: number;
+  retryAt: Millis;
+  refreshAt: Millis;
+  timer: TimerHandle | null;
+  state: "trying" | "waiting" | "over";
+  inLine: boolean;
+  cancelled: boolean;
+}
+
+interface Line {
+  /** By rank, from the end of their first attempt on. */
+  readonly waiters: Waiter[];
+  /** With those in their first attempt. */
+  size: number;
+  /** Successes in a row. So many try at a time, which serves n waiters in log n round trips when there is enough for all. */
+  streak: number;
+}
+
+interface WaitedKey {
+  readonly name: string;
+  readonly lines: Map<string, Line>;
+  /** The counter at its last change. */
+  changed: number;
+  watch: SharedWatch | null;
+}
+
+/** One for each shard, however many keys are waited for: it covers their common prefix. */
+interface SharedWatch {
+  readonly group: GroupId;
+  readonly keys: Set<WaitedKey>;
+  prefix: string;
+  /** The counter at its start or the last flush; 0 before. */
+  since: number;
+  heard: boolean;
+  handle: { close(): void } | null;
+  timer: TimerHandle | null;
+}
+
+export class KeyWaits {
+  readonly #host: KeyWaitsHost;
+  readonly #keys = new Map<string, WaitedKey>();
+  readonly #watches = new Map<GroupId, SharedWatch>();
+  /** Lines are served in a loop, so that attempts that answer at once do not nest. */
+  readonly #toServe = new Set<Line>();
+  #serving = false;
+  #counter = 0;
+  #closed = false;
+
+  constructor(host: KeyWaitsHost) {
+    this.#host = host;
+  }
+
+  /** Returns the function that cancels it. */
+  wait(wait: Wait): () => void {
+    const name = binaryString(wait.key);
+    const waited: WaitedKey = this.#keys.get(name) ?? { name, lines: new Map(), changed: 0, watch: null };
+    this.#keys.set(name, waited);
+    const line = waited.lines.get(wait.line) ?? { waiters: [], size: 0, streak: 0 };
+    waited.lines.set(wait.line, line);
+    line.size++;
+    const waiter: Waiter = {
+      wait,
+      waited,
+      line,
+      deadline: this.#host.clock.now() + wait.timeout,
+      rank: ++this.#counter,
+      tried: 0,
+      retryAt: Infinity,
+      refreshAt: Infinity,
+      timer: null,
+      state: "waiting",
+      inLine: false,
+      cancelled: false,
+    };
+    this.#try(waiter);
+    return () => this.#cancel(waiter);
+  }
+
+  /** Cancels every wait; later ones end after their first attempt. */
+  close(): void {
+    this.#closed = true;
+    for (const watch of this.#watches.values()) this.#drop(watch);
+    const lines = [...this.#keys.values()].flatMap((waited) => [...waited.lines.values()]);
+    for (const waiter of lines.flatMap(({ waiters }) => waiters)) this.#cancel(waiter);
+  }
+
+  #cancel(waiter: Waiter): void {
+    waiter.cancelled = true;
+    if (waiter.state === "waiting") this.#end(waiter, "cancelled");
+  }
+
+  #try(waiter: Waiter): void {
+    waiter.timer?.cancel();
+    waiter.state = "trying";
+    waiter.tried = this.#counter;
+    waiter.wait.attempt((notYet) => {
+      const { line } = waiter;
+      line.streak = notYet === null ? line.streak + 1 : 0;
+      if (notYet === null) this.#end(waiter, "done");
+      else if (waiter.cancelled || this.#closed) this.#end(waiter, "cancelled");
+      else if (this.#host.clock.now() >= waiter.deadline) this.#end(waiter, "timeout");
+      else this.#stay(waiter, notYet);
+    });
+  }
+
+  #stay(waiter: Waiter, notYet: NotYet): void {
+    const { waiters } = waiter.line;
+    const { rank = waiter.rank } = notYet;
+    if (!waiter.inLine || rank !== waiter.rank) {
+      leaveLine(waiter);
+      waiters.splice(waiters.findLastIndex((other) => other.rank <= rank) + 1, 0, waiter);
+      waiter.rank = rank;
+      waiter.inLine = true;
+    }
+    const { retryAfter, refreshAfter } = this.#watch(waiter.waited) ? notYet : SOON;
+    const now = this.#host.clock.now();
+    waiter.state = "waiting";
+    waiter.retryAt = now + (retryAfter ?? Infinity);
+    waiter.refreshAt = now + (refreshAfter ?? Infinity);
+    this.#setTimer(waiter);
+    this.#serve(waiter.line);
+  }
+
+  #setTimer(waiter: Waiter): void {
+    const { clock } = this.#host;
+    const at = Math.min(waiter.deadline, waiter.retryAt, waiter.refreshAt);
+    if (at === Infinity) return;
+    waiter.timer = clock.setTimer(Math.min(LONGEST_TIMER_MS, Math.max(1, at - clock.now())), () => {
+      const now = clock.now();
+      if (now >= waiter.deadline) this.#end(waiter, "timeout");
+      else if (now >= waiter.refreshAt) this.#try(waiter);
+      else {
+        if (now >= waiter.retryAt) {
+          // Due from now on, as after a change.
+          waiter.retryAt = Infinity;
+          waiter.tried = -1;
+        }
+        this.#setTimer(waiter);
+        this.#serve(waiter.line);
+      }
+    });
+  }
+
+  #serve(line: Line): void {
+    if (this.#closed) return;
+    this.#toServe.add(line);
+    if (this.#serving) return;
+    this.#serving = true;
+    try {
+      for (const next of this.#toServe) {
+        this.#toServe.delete(next);
+        for (const waiter of next.waiters.slice(0, Math.max(1, Math.min(next.streak, MOST_AT_A_TIME))))
+          if (waiter.state === "waiting" && waiter.tried < waiter.waited.changed) this.#try(waiter);
+      }
+    } finally {
+      this.#serving = false;
+    }
+  }
+
+  #end(waiter: Waiter, end: WaitEnd): void {
+    const { wait, waited, line } = waiter;
+    waiter.state = "over";
+    waiter.timer?.cancel();
+    leaveLine(waiter);
+    if (--line.size === 0) waited.lines.delete(wait.line);
+    if (waited.lines.size === 0) {
+      this.#keys.delete(waited.name);
+      waited.watch?.keys.delete(waited);
+    }
+    wait.ended(end);
+    this.#serve(line);
+  }
+
+  #wake(keys: Iterable<WaitedKey>): void {
+    for (const waited of Array.from(keys)) {
+      waited.changed = ++this.#counter;
+      for (const line of Array.from(waited.lines.values())) this.#serve(line);
+    }
+  }
+
+  /** False: the key has no shard now. */
+  #watch(waited: WaitedKey): boolean {
+    if (waited.watch !== null) return true;
+    const { name } = waited;
+    const group = this.#host.groupOf(binaryBytes(name));
+    if (group === null) return false;
+    let watch = this.#watches.get(group);
+    if (watch === undefined) {
+      watch = { group, keys: new Set(), prefix: name, since: 0, heard: false, handle: null, timer: null };
+      this.#watches.set(group, watch);
+      this.#open(watch);
+    } else if (!name.startsWith(watch.prefix)) {
+      watch.prefix = commonPrefix(name, watch.prefix);
+      this.#open(watch);
+    }
+    watch.keys.add(waited);
+    waited.watch = watch;
+    // It may have started while the attempt was under way.
+    waited.changed = Math.max(waited.changed, watch.since);
+    return true;
+  }
+
+  #open(watch: SharedWatch): void {
+    const wakeAll = (): void => {
+      watch.since = ++this.#counter;
+      this.#wake(watch.keys);
+    };
+    watch.handle?.close();
+    watch.since = 0;
+    watch.handle = this.#host.watch(watch.group, binaryBytes(watch.prefix), {
+      onStart: wakeAll,
+      onEvents: (events) => {
+        watch.heard = true;
+        const changed = new Set<WaitedKey>();
+        for (const change of events.flatMap(({ changes }) => changes)) {
+          if (!("key" in change)) return wakeAll();
+          const waited = this.#keys.get(binaryString(change.key));
+          if (waited !== undefined) changed.add(waited);
+        }
+        return this.#wake(changed);
+      },
+      onEnd: () => {
+        watch.since = 0;
+        this.#review(watch, SOON.retryAfter);
+      },
+    });
+    this.#review(watch, LONGEST_SILENCE_MS);
+  }
+
+  /** A watch outlives its waiters until then: whoever takes one thing after the other does not open one for each. */
+  #review(watch: SharedWatch, after: Millis): void {
+    watch.heard = false;
+    watch.timer?.cancel();
+    watch.timer = this.#host.clock.setTimer(after, () => {
+      if (watch.keys.size === 0 || watch.since === 0) {
+        // The attempts meet whatever is wrong for good, such as a dropped keyspace; otherwise they open another watch.
+        this.#drop(watch);
+        this.#wake(watch.keys);
+      } else if (watch.heard) this.#review(watch, LONGEST_SILENCE_MS);
+      else this.#open(watch);
+    });
+  }
+
+  #drop(watch: SharedWatch): void {
+    watch.timer?.cancel();
+    watch.handle?.close();
+    this.#watches.delete(watch.group);
+    for (const waited of watch.keys) waited.watch = null;
+  }
+}
+
+function leaveLine(waiter: Waiter): void {
+  const { waiters } = waiter.line;
+  if (waiter.inLine) waiters.splice(waiters.indexOf(waiter), 1);
+  waiter.inLine = false;
+}
+
+function commonPrefix(a: string, b: string): string {
+  let length = 0;
+  while (length < a.length && a[length] === b[length]) length++;
+  return a.slice(0, length);
+}

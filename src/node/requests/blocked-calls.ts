@@ -1,0 +1,109 @@
+/** Calls that wait at this node for their key: blocking commands of RESP, long polls of HTTP. */
+import { ERRORS, mayPass } from "../../core/errors.ts";
+import { KeyWaits, SOON, type WaitEnd } from "../../core/key-waits.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
+import type { Clock } from "../../core/world.ts";
+import type { Blocking, NamedCall } from "../../data/blocking.ts";
+import type { CommandCall } from "../../data/contract.ts";
+import { internalCall } from "../../data/internal-call.ts";
+import type { BlockOptions, KvorumNode } from "../api.ts";
+import { refuseMalformed } from "./commands.ts";
+import { failureReply } from "./failures.ts";
+
+type Host = Pick<KvorumNode, "execute" | "groupOfKey" | "watch">;
+
+const NO_ENVELOPE = failureReply(
+  "contradiction",
+  "A request that waits consists of many attempts, so it cannot have an idempotency key.",
+);
+
+export class BlockedCalls {
+  readonly #node: Host;
+  readonly #waits: KeyWaits;
+
+  constructor(node: Host, clock: Clock) {
+    this.#node = node;
+    this.#waits = new KeyWaits({
+      clock,
+      groupOf: (key) => node.groupOfKey(key),
+      watch: (group, prefix, listener) => node.watch(group, { prefix }, listener),
+    });
+  }
+
+  /** See `KvorumNode.block`. */
+  block(call: CommandCall, options: BlockOptions, done: (reply: Reply) => void): () => void {
+    const blocking = refuseMalformed(call) === null ? (call.spec.blocking?.(call.args) ?? null) : null;
+    if (blocking === null) this.#node.execute(call, options, done);
+    else if (options.envelope !== undefined) done(NO_ENVELOPE);
+    else return this.#wait(call, blocking, options, done);
+    return () => undefined;
+  }
+
+  close(): void {
+    this.#waits.close();
+  }
+
+  #wait(
+    call: CommandCall,
+    blocking: Blocking,
+    given: BlockOptions,
+    done: (reply: Reply) => void,
+  ): () => void {
+    const attempt = blocking.attempt === undefined ? call : callOf(blocking.attempt);
+    // A read of a replica that lags behind the watch would lose a wake-up.
+    const { refusal, consistency: _consistency, maxStaleness: _maxStaleness, ...options } = given;
+    /** The shard's last reply, and what has failed since; an unknown outcome is not hidden by a definite one. */
+    let last: Reply | undefined;
+    let failure: Failure | null = null;
+    let attempts = 0;
+    let cancelled = false;
+
+    const ended = (end: WaitEnd): void => {
+      // What succeeds at once has not waited, and is answered like any command.
+      const left = end === "cancelled" || (cancelled && attempts > 1);
+      const won = end === "done" && failure === null;
+      const undo = last === undefined || (won && !left) ? null : (blocking.undo?.(last) ?? null);
+      let reply: Reply;
+      if (failure !== null) reply = failure;
+      else if (left && (!won || undo !== null)) reply = failureReply("closing");
+      else reply = blocking.answer === undefined ? last! : blocking.answer(last!);
+      // If it cannot be given back, it ends with its lease.
+      if (undo === null) done(reply);
+      else this.#node.execute(callOf(undo), options, () => done(reply));
+    };
+
+    const cancel = this.#waits.wait({
+      key: call.args[call.spec.keys(call.args)[0]!]!,
+      line: blocking.line ?? call.spec.name,
+      timeout: blocking.timeout,
+      ended,
+      attempt: (tried) => {
+        const answered = (reply: Reply): void => {
+          if (reply instanceof Failure) {
+            if (failure === null || isDefinite(failure)) failure = reply;
+            tried(passes(reply, blocking) ? SOON : null);
+            return;
+          }
+          last = reply;
+          failure = null;
+          tried(blocking.notYet(reply));
+        };
+        attempts++;
+        const refused = refusal?.() ?? null;
+        if (refused === null) this.#node.execute(attempt, options, answered);
+        else answered(refused);
+      },
+    });
+    return () => {
+      cancelled = true;
+      cancel();
+    };
+  }
+}
+
+const callOf = ({ name, args }: NamedCall): CommandCall => internalCall(name, ...args);
+
+const isDefinite = ({ code }: Failure): boolean => code === null || ERRORS[code].definite;
+
+const passes = (failure: Failure, { repeatable }: Blocking): boolean =>
+  isDefinite(failure) ? failure.code !== null && mayPass(failure.code) : repeatable;
