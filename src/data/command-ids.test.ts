@@ -27,6 +27,9 @@ const GIVEN: Readonly<Record<number, string>> = {
   416: ".weight lock.acquire lock.renew lock.release lock.check lock.info .lock-claim .lock-leave",
 
   // Queues
+  448: "queue.add queue.take queue.ack queue.mack queue.fail queue.release queue.renew queue.progress",
+  456: "queue.retry queue.remove queue.drain queue.pause queue.resume queue.limit queue.stats queue.list",
+  464: "queue.job queue.states queue.children queue.schedule queue.unschedule queue.schedules",
 
   // Lattices
   512: ".siblings .resolve",

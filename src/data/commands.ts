@@ -12,6 +12,7 @@ import { keyspaceCommands } from "./keyspace.ts";
 import { lcsCommands } from "./lcs.ts";
 import { lockCommands } from "./locks/commands.ts";
 import { objectCommands } from "./object.ts";
+import { queueCommands } from "./queues/commands.ts";
 import { randomFieldCommands } from "./random-fields.ts";
 import { randomMemberCommands } from "./random-members.ts";
 import { scanCommands } from "./scans.ts";
@@ -42,6 +43,7 @@ const all: readonly CommandSpec[] = [
   ...setCommands,
   ...randomMemberCommands,
   ...setAlgebraCommands,
+  ...queueCommands,
   ...siblingCommands,
 ];
 

@@ -55,6 +55,8 @@ export interface CommandTraits {
   readonly event: KeyEventName | EventRule | undefined;
   /** Why keyspaces that merge refuse it, or some of its arguments. They also refuse whatever `merging/` does not implement. */
   readonly cannotMerge: string | ((args: Args) => string | null) | undefined;
+  /** Adds to the arguments, at the Redis port, what replicas must not look up each for itself. They have not been validated. */
+  readonly resolve: ((args: Args, now: number) => Args) | undefined;
   readonly subcommands: ReadonlyMap<string, SubcommandFacts> | undefined;
   /** May answer an array of pairs, which RESP2 shows flat. Its other replies hold no arrays in arrays. */
   readonly pairs: boolean;

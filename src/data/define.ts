@@ -54,6 +54,7 @@ function complete(access: "read" | "write", given: ReadDefinition | WriteDefinit
     event: given.event,
     cannotMerge: given.cannotMerge,
     blocking: given.blocking,
+    resolve: given.resolve,
     subcommands: given.subcommands,
     syntax: given.syntax ?? "",
     keyFlags: given.keyFlags ?? [access === "read" ? "RO access" : "RW access update"],

@@ -307,6 +307,8 @@ export class Connection implements OperationClient {
       this.#refuse(moved);
       return;
     }
+    if (command.kind === "data" && command.spec.resolve !== undefined)
+      args = command.spec.resolve(args, Date.now());
     if (this.#transaction !== null && this.#queue(this.#transaction, command, args, bytes)) return;
     switch (command.kind) {
       case "data":

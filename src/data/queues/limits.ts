@@ -1,0 +1,40 @@
+/** Bounds, defaults and words of queues. They are part of the log's format: replicas that differ in them would answer differently. */
+
+export const JOB_STATES = ["waiting", "delayed", "blocked", "active", "completed", "dead"] as const;
+export type JobState = (typeof JOB_STATES)[number];
+
+export const isFinished = (state: JobState): boolean => state === "completed" || state === "dead";
+
+/** What a parent knows of a child. */
+export const CHILD_STATES = ["pending", "completed", "dead", "removed"] as const;
+export type ChildState = (typeof CHILD_STATES)[number];
+
+/** What has happened to the jobs of a queue since it was created. `failed` and `expired` count attempts. */
+export const TOTALS = ["added", "started", "completed", "failed", "expired", "dead"] as const;
+export type Total = (typeof TOTALS)[number];
+
+export const DEFAULT_LEASE_MS = 30_000;
+export const DEFAULT_ATTEMPTS = 10;
+export const DEFAULT_BACKOFF_MS = 1000;
+export const DEFAULT_MAX_BACKOFF_MS = 3_600_000;
+export const DEFAULT_KEEP_MS = 300_000;
+
+/** Priorities go from minus this to this. */
+export const TOP_PRIORITY = 100;
+/** Ten years: of delays, backoffs, retention and periods. */
+export const LONGEST_MS = 3650 * 86_400_000;
+export const LONGEST_LEASE_MS = 86_400_000;
+/** The year 2200, which leaves room for the priority in a rank. */
+export const LATEST_TIME = 7_258_118_400_000;
+/** Of attempts, and of what a queue's limits allow. */
+export const MOST_COUNTED = 1_000_000;
+
+/** Of ids, groups and schedules. */
+export const MOST_NAME_BYTES = 256;
+/** Of a job's progress and of its error, which are rewritten with its state. */
+export const MOST_NOTE_BYTES = 2048;
+/** Jobs that one command adds, and children of one job. */
+export const MOST_ADDED = 10_000;
+/** Jobs that any other command deals with. */
+export const MOST_AT_ONCE = 1000;
+export const MOST_SCHEDULES = 1000;

@@ -1,0 +1,52 @@
+/**
+ * Turns the name of a time zone into the table of offsets that a schedule carries. This asks the time zone database of the process, which
+ * differs between machines: it is for whoever sends a schedule, never for a replica that applies one.
+ */
+
+const MINUTE_MS = 60_000;
+const YEARS = 30;
+/** In minutes. No zone changes its offset twice within this. */
+const STEP = 6 * 24 * 60;
+
+/** By canonical name, so there are a few hundred at most. A table takes some 10 ms to make. */
+const tables = new Map<string, { readonly year: number; readonly table: string }>();
+
+/** As `OFFSETS` takes it, for thirty years from the start of the year of `now`; null: there is no such zone. */
+export function offsetsOf(timeZone: string, now: number): string | null {
+  let format: Intl.DateTimeFormat;
+  try {
+    format = new Intl.DateTimeFormat("en-US", { timeZone, timeZoneName: "longOffset", year: "numeric" });
+  } catch (error) {
+    if (error instanceof RangeError) return null;
+    throw error;
+  }
+  const name = format.resolvedOptions().timeZone;
+  const year = new Date(now).getUTCFullYear();
+  const known = tables.get(name);
+  if (known?.year === year) return known.table;
+  const table = tableOf(format, Date.UTC(year, 0) / MINUTE_MS, Date.UTC(year + YEARS, 0) / MINUTE_MS);
+  tables.set(name, { year, table });
+  return table;
+}
+
+function tableOf(format: Intl.DateTimeFormat, from: number, until: number): string {
+  const offsetAt = (minute: number): number => {
+    const [, sign, hours = 0, minutes = 0] =
+      /GMT(\D)(\d+):(\d+)/.exec(format.format(minute * MINUTE_MS)) ?? [];
+    return (sign === "+" ? 1 : -1) * (Number(hours) * 60 + Number(minutes));
+  };
+  let offset = offsetAt(from);
+  let table = `${offset}`;
+  for (let at = from; at < until; at += STEP) {
+    if (offsetAt(at + STEP) === offset) continue;
+    let [low, high] = [at, at + STEP];
+    while (high - low > 1) {
+      const middle = Math.floor((low + high) / 2);
+      if (offsetAt(middle) === offset) low = middle;
+      else high = middle;
+    }
+    offset = offsetAt(high);
+    table += `,${high}:${offset}`;
+  }
+  return table;
+}
