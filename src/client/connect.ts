@@ -34,6 +34,8 @@ import type {
   SetOf,
 } from "./schema/keyspaces.ts";
 import type { ClientTransport } from "./transport.ts";
+import type { Transactional } from "./transactions/scope.ts";
+import type { TransactionOptions } from "./transactions/transact.ts";
 
 /** What a database has besides its keyspaces; `then` would make a promise of it. */
 const RESERVED = ["close", "status", "then"] as const;
@@ -90,7 +92,25 @@ interface Controls {
   status(): ClientStatus;
 }
 
-export type Database<K extends Keyspaces> = { readonly [Name in keyof K]: KeyspaceOf<K[Name]> } & Controls;
+/** The ordered keyspaces, as the function of a transaction has them. */
+export type Transaction<K extends Keyspaces> = {
+  readonly [Name in keyof K]: KeyspaceOf<K[Name]> extends Transactional<infer View> ? View : never;
+};
+
+interface Transactions<K extends Keyspaces> {
+  /**
+   * Runs `body`, and does all of its writes or none, over any shards of ordered keyspaces: strictly serializable, and exactly once. If a key
+   * that it has read changes before the commit, `body` runs again, so it should have no other effects. Answers what it returned last.
+   *
+   * Throws what `body` throws, what one of the writes is refused with, or `conflict` when attempts or time have run out; nothing is written
+   * then. Only after an error that is not `definite` may it have committed.
+   */
+  transaction<R>(body: (tx: Transaction<K>) => R | Promise<R>, options?: TransactionOptions): Promise<R>;
+}
+
+/** A keyspace that is named `transaction` takes the place of that method. */
+export type Database<K extends Keyspaces> = { readonly [Name in keyof K]: KeyspaceOf<K[Name]> } & Controls &
+  Omit<Transactions<K>, keyof K>;
 
 const DEFAULT_OPEN_TIMEOUT_MS = 10_000;
 
@@ -114,10 +134,16 @@ export async function openClient<const K extends Keyspaces>(
   }
   const caller = new Caller(driver, options);
   const controls: Controls = { close: () => driver.close(), status: () => driver.status() };
-  const members = Object.entries<Descriptor>(keyspaces).map(
-    ([name, descriptor]) => [name, handleOf(caller, new Names(name), descriptor)] as const,
-  );
-  return Object.freeze({ ...Object.fromEntries(members), ...controls }) as Database<K>;
+  const transactions: Transactions<K> = {
+    transaction: (body, how) => caller.transact((tx: Transaction<K>) => body(tx), how),
+  };
+  for (const [name, descriptor] of Object.entries<Descriptor>(keyspaces))
+    caller.handles.set(name, handleOf(caller, new Names(name), descriptor));
+  return Object.freeze({
+    ...transactions,
+    ...Object.fromEntries(caller.handles),
+    ...controls,
+  }) as Database<K>;
 }
 
 function refuseNames(names: readonly string[]): void {

@@ -9,7 +9,14 @@ export type {
   ReadOptions,
   WriteOptions,
 } from "./calls/options.ts";
-export { type ClientOptions, type Database, type KeyspaceOf, type Keyspaces, openClient } from "./connect.ts";
+export {
+  type ClientOptions,
+  type Database,
+  type KeyspaceOf,
+  type Keyspaces,
+  openClient,
+  type Transaction,
+} from "./connect.ts";
 export { BatchError, CompactedError, InvalidValueError, type ValueIssue } from "./errors.ts";
 export type { ClientRuntime } from "./driver.ts";
 export type { Operation } from "./calls/operation.ts";
@@ -50,5 +57,7 @@ export {
   type SetOf,
 } from "./schema/keyspaces.ts";
 export type { StandardSchema } from "./schema/standard-schema.ts";
+export type { Fence } from "./transactions/fence.ts";
+export type { TransactionOptions } from "./transactions/transact.ts";
 export type * from "./transport.ts";
 export type { Change, Watch, WatchOptions } from "./watch/watch.ts";

@@ -18,5 +18,5 @@ export function toForwarded<Spec extends NumberedCall["spec"]>(
     return { ...rest, operation: { kind: "command", spec: specOf(name), args, ...wrapped } };
   }
   const calls = operation.calls.map(({ name, args }) => ({ spec: specOf(name), args }));
-  return { ...rest, operation: { kind: "transaction", watched: operation.watched, calls, ...wrapped } };
+  return { ...rest, operation: { ...operation, calls, ...wrapped } };
 }

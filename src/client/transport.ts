@@ -18,6 +18,7 @@ import type {
   WatchListener,
   WatchOptions,
 } from "../node/api.ts";
+import type { TransactionMode } from "../data/batch.ts";
 
 /** A command by its name in `src/data`, with its arguments. */
 export interface ClientCommand {
@@ -35,6 +36,7 @@ export type ClientOperation =
   /** Answers an array of replies, or NULL_ARRAY when a watched key has another version by then. */
   | {
       readonly kind: "transaction";
+      readonly mode?: TransactionMode;
       readonly watched: readonly WatchedVersion[];
       readonly calls: readonly ClientCommand[];
     };

@@ -6,6 +6,7 @@
  * operation    = id varint (16 and above) | arguments                            a command
  *              | 0 | watched | calls                                             a transaction
  *              | 1 | envelope | operation           not more than once (delivery.ts); the operation has no envelope of its own
+ *              | 2 or 3 | watched | calls                                        an atomic transaction, a rehearsal
  * arguments    = count varint | (length varint | bytes) × count
  * watched      = count varint | (key length varint | key | version varint) × count
  * calls        = count varint | (id varint | arguments) × count
@@ -19,6 +20,7 @@ import { decodeEnvelope, encodeEnvelope, type Envelope } from "./delivery.ts";
 const FORMAT = 1;
 const TRANSACTION = 0;
 const ENVELOPE = 1;
+const MODES = { atomic: 2, rehearsal: 3 } as const;
 
 const TIME_OFFSET = 1;
 const SEED_OFFSET = 9;
@@ -42,10 +44,18 @@ export interface NumberedCall {
   readonly args: readonly Uint8Array[];
 }
 
+/**
+ * Without one a transaction is as in Redis: a command that is refused leaves the others done, unless one of them is a guard.
+ * `atomic`: the first refusal undoes everything and is the reply; a watched key that has changed is a `conflict`, and one that was absent
+ * only has to be absent. `rehearsal`: answers the same, and keeps nothing.
+ */
+export type TransactionMode = "atomic" | "rehearsal";
+
 export type Operation<Call extends NumberedCall = CommandCall> = (
   | ({ readonly kind: "command" } & Call)
   | {
       readonly kind: "transaction";
+      readonly mode?: TransactionMode;
       readonly watched: readonly WatchedKey[];
       readonly calls: readonly Call[];
     }
@@ -53,6 +63,8 @@ export type Operation<Call extends NumberedCall = CommandCall> = (
   /** Not to be done more than once. Absent: as often as it is ordered. */
   readonly envelope?: Envelope;
 };
+
+export type Transaction = Extract<Operation, { readonly kind: "transaction" }>;
 
 /** What an operation does, one after the other. */
 export const callsOf = (operation: Operation): readonly CommandCall[] =>
@@ -110,8 +122,8 @@ export function encodeOperation(writer: ByteWriter, operation: Operation<Numbere
     writeCall(writer, operation);
     return;
   }
-  const { watched, calls } = operation;
-  writer.varint(TRANSACTION);
+  const { mode, watched, calls } = operation;
+  writer.varint(mode === undefined ? TRANSACTION : MODES[mode]);
   writer.varint(watched.length);
   for (const { key, version } of watched) {
     writer.bytes(key);
@@ -163,11 +175,13 @@ export function decodeOperation(reader: ByteReader): Operation {
 
 function decodeBare(reader: ByteReader, id: number): Operation {
   if (id === TRANSACTION) return readTransaction(reader);
+  if (id === MODES.atomic) return { ...readTransaction(reader), mode: "atomic" };
+  if (id === MODES.rehearsal) return { ...readTransaction(reader), mode: "rehearsal" };
   const { spec, args } = readCall(reader, id);
   return { kind: "command", spec, args };
 }
 
-function readTransaction(reader: ByteReader): Operation {
+function readTransaction(reader: ByteReader): Transaction {
   const watched: WatchedKey[] = [];
   for (let left = reader.varint(); left > 0; left--) {
     watched.push({ key: reader.bytes(), version: reader.varint() });

@@ -1,8 +1,7 @@
 /** From a call with its options to a promise: the only place where the client has promises and the driver callbacks. */
 import { ACKS, promisesOf } from "../../core/replications.ts";
 import { KvorumError } from "../../core/errors.ts";
-import type { Millis } from "../../core/machine.ts";
-import type { Reply } from "../../core/reply.ts";
+import { NullArray, type Reply } from "../../core/reply.ts";
 import { envelopeProblem, type IdempotencyEnvelope } from "../../data/delivery.ts";
 import { type KeyspaceInfo } from "../../node/api.ts";
 import type { ClientDriver } from "../driver.ts";
@@ -12,7 +11,10 @@ import { encodeText } from "../schema/codec.ts";
 import type { ClientOperation } from "../transport.ts";
 import { mergingRepetition, readProblem, writeProblem } from "./merging.ts";
 import type { AbortSignalLike } from "./abort-signal.ts";
-import type { CallDefaults, OfAck, OfQuorum, ReadOptions, WriteOptions } from "./options.ts";
+import type { Bounds, CallDefaults, OfAck, OfQuorum, ReadOptions, WriteOptions } from "./options.ts";
+import { arrayOf } from "./replies.ts";
+import { type Fence, fenceCheck } from "../transactions/fence.ts";
+import { transact, type TransactionBody, type TransactionOptions } from "../transactions/transact.ts";
 
 const DEFAULT_TIMEOUT_MS = 5_000;
 /** Nodes do not wait longer either. */
@@ -30,6 +32,8 @@ export type WriteKind =
 
 export class Caller {
   readonly driver: ClientDriver;
+  /** The keyspaces of the database, by name. */
+  readonly handles = new Map<string, object>();
   readonly #defaults: CallDefaults;
 
   constructor(driver: ClientDriver, defaults: CallDefaults) {
@@ -96,6 +100,10 @@ export class Caller {
         "An idempotency key needs exactly-once delivery, and a lifetime needs a key.",
       );
     }
+    if (options.fence !== undefined && target.kind === "keys") {
+      const { fence, ...others } = options;
+      return this.#writeFenced(target, operation, fence, kind, others);
+    }
     let idempotency: IdempotencyEnvelope | null = null;
     if (idempotencyKey !== undefined) {
       const key = encodeText(idempotencyKey);
@@ -126,8 +134,35 @@ export class Caller {
     });
   }
 
+  async #writeFenced(
+    { keyspace, keys }: Extract<Target, { kind: "keys" }>,
+    operation: ClientOperation,
+    fence: Fence,
+    kind: WriteKind,
+    options: WriteOptions,
+  ): Promise<Reply> {
+    const check = fenceCheck(fence);
+    const isSingle = operation.kind === "command";
+    const { watched, calls } = isSingle ? { watched: [], calls: [operation] } : operation;
+    const placed = [{ keyspace: null, key: check.args[0]! }, ...keys.map((key) => ({ keyspace, key }))];
+    const reply = await this.write(
+      { kind: "shards", keys: placed, decider: keys[0]! },
+      { kind: "transaction", watched, calls: [check, ...calls] },
+      kind,
+      options,
+    );
+    if (reply instanceof NullArray) return reply;
+    return isSingle ? arrayOf(reply)[1]! : arrayOf(reply).slice(1);
+  }
+
+  /** A transaction over the keyspaces of the database; `Tx` is its `Transaction`. */
+  transact<Tx, R>(body: TransactionBody<Tx, R>, options: TransactionOptions = {}): Promise<R> {
+    return transact(this, body, options);
+  }
+
   /** By the newest topology: a keyspace may have been made anew since it was declared. */
   #keyspace(target: Target): KeyspaceInfo | undefined {
+    if (target.kind === "shards") return undefined;
     return this.driver.topology?.keyspaces.find(({ name, shardList }) =>
       target.kind === "keys"
         ? name === target.keyspace
@@ -168,11 +203,6 @@ export class Caller {
       });
     });
   }
-}
-
-interface Bounds {
-  readonly timeout?: Millis;
-  readonly signal?: AbortSignalLike;
 }
 
 const isRepeatedOtherwise = (delivery: Delivery | undefined): boolean =>

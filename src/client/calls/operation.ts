@@ -2,6 +2,7 @@
 import { binaryBytes } from "../../core/bytes.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { CommandName, ReadName, WriteName } from "../../data/command-ids.ts";
+import type { ClientCommand } from "../transport.ts";
 
 /** `R` is what it results in. Made by a keyspace's operations, and only good in that keyspace. */
 export class Operation<R> {
@@ -35,3 +36,8 @@ type Rest = Args | Promise<Args>;
 
 /** ASCII words and numbers as arguments. */
 export const word = (value: string | number | bigint): Uint8Array => binaryBytes(String(value));
+
+/** Rejects with what a schema has against a value. */
+export function commandsOf(operations: readonly Operation<unknown>[]): Promise<ClientCommand[]> {
+  return Promise.all(operations.map(async ({ name, key, rest }) => ({ name, args: [key, ...(await rest)] })));
+}

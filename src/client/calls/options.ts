@@ -3,8 +3,9 @@ import type { Consistency } from "../../core/replications.ts";
 import type { Ack, Millis } from "../../core/machine.ts";
 import type { AbortSignalLike } from "./abort-signal.ts";
 import type { Delivery } from "../machine/outcome.ts";
+import type { Fence } from "../transactions/fence.ts";
 
-interface Bounds {
+export interface Bounds {
   /** Milliseconds until the call is over, whatever is known by then; at most ten minutes. */
   readonly timeout?: Millis;
   /** Aborted before the call was sent: a definite `aborted`. Later: a read is `aborted`, a write `unknown`. */
@@ -45,13 +46,18 @@ interface Keyed {
   readonly delivery?: "exactly-once";
 }
 
-export type WriteOptions = Bounds & (Delivered<Delivery> | Keyed);
+interface Fenced {
+  /** The write is done only while this lock is held; otherwise a definite `fenced`. */
+  readonly fence?: Fence;
+}
+
+export type WriteOptions = Bounds & Fenced & (Delivered<Delivery> | Keyed);
 
 /**
  * For writes that depend on a version. Not `at-least-once`: a repetition would meet the version that the first attempt left,
  * and report as refused what was done.
  */
-export type ConditionalWriteOptions = Bounds & (Delivered<"exactly-once" | "at-most-once"> | Keyed);
+export type ConditionalWriteOptions = Bounds & Fenced & (Delivered<"exactly-once" | "at-most-once"> | Keyed);
 
 /** What one write waits for. */
 export interface OfAck {

@@ -4,9 +4,14 @@ import { type Operation, word } from "../calls/operation.ts";
 import type { ReadOptions, WriteOptions } from "../calls/options.ts";
 import { bytesOrNull, isOne } from "../calls/replies.ts";
 import { answered, integer, type IntegerType, storedInteger } from "./integers.ts";
-import { Keyspace, KeyOperations } from "./keyspace.ts";
+import { KEY_READS, KEY_WRITES, Keyspace, KeyOperations } from "./keyspace.ts";
 import type { Watch, WatchOptions } from "../watch/watch.ts";
 import type { Names } from "./names.ts";
+import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
+
+/** What transactions have of it. */
+const READS = [...KEY_READS, "get"] as const;
+const WRITES = [...KEY_WRITES, "increment", "decrement", "set", "delete"] as const;
 
 export class CounterOperations<N extends number | bigint = number> extends KeyOperations {
   readonly #type: IntegerType<N>;
@@ -55,6 +60,12 @@ export class CounterKeyspace<N extends number | bigint = number, Choices = unkno
 > {
   constructor(caller: Caller, names: Names, type: IntegerType<N>) {
     super(caller, new CounterOperations(names, type), "string");
+  }
+
+  [WITHIN](
+    scope: TransactionScope,
+  ): Scoped<CounterOperations<N>, (typeof READS)[number], (typeof WRITES)[number]> {
+    return scoped(this.operations, scope, READS, WRITES);
   }
 
   /** 0 for a key that is not there. */

@@ -7,7 +7,7 @@ import type { CommandName, ReadName, WriteName } from "../../data/command-ids.ts
 import type { WatchedKey } from "../../data/contract.ts";
 import { type KeyspaceInfo, type ShardInfo } from "../../node/api.ts";
 import { InvalidValueError } from "../errors.ts";
-import { type Args, Operation, word } from "../calls/operation.ts";
+import { type Args, commandsOf, Operation, word } from "../calls/operation.ts";
 import type { ConditionalWriteOptions, ReadOptions, WriteOptions } from "../calls/options.ts";
 import type { Caller, WriteKind } from "../calls/caller.ts";
 import { noWatching } from "../calls/merging.ts";
@@ -67,6 +67,10 @@ export class KeyOperations {
     return new Operation("write", name, this.names.inside(key), rest, decode);
   }
 }
+
+/** Those of them that transactions have. */
+export const KEY_READS = ["exists", "expiresIn"] as const;
+export const KEY_WRITES = ["expire", "persist"] as const;
 
 /** Milliseconds for Kvorum. Throws a definite `bad-request` for what is no duration. */
 export function wholeMillis(duration: Millis): number {
@@ -222,9 +226,7 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
     kind: Exclude<WriteKind, "harmless">,
     options?: WriteOptions,
   ): Promise<readonly Reply[] | null> {
-    const calls = await Promise.all(
-      operations.map(async ({ name, key, rest }) => ({ name, args: [key, ...(await rest)] })),
-    );
+    const calls = await commandsOf(operations);
     const keys = [...operations, ...watched].map(({ key }) => key);
     const isHarmless = operations.every(({ write }) => !write);
     const reply = await this.#caller.write(

@@ -11,9 +11,14 @@ import type { Values } from "../schema/values.ts";
 import { type ElementOptions, elements } from "./elements.ts";
 import { encodedAll } from "./encoded.ts";
 import { answered, asBigint, asNumber, integer } from "./integers.ts";
-import { Keyspace, KeyOperations, notAString } from "./keyspace.ts";
+import { KEY_READS, KEY_WRITES, Keyspace, KeyOperations, notAString } from "./keyspace.ts";
 import type { Watch, WatchOptions } from "../watch/watch.ts";
 import type { Names } from "./names.ts";
+import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
+
+/** What transactions have of it. */
+const READS = [...KEY_READS, "get", "getMany", "getAll", "has", "size"] as const;
+const WRITES = [...KEY_WRITES, "set", "setMany", "delete", "deleteMany", "increment", "clear"] as const;
 
 export class MapOperations<In, Out> extends KeyOperations {
   readonly #values: Values<In, Out>;
@@ -120,6 +125,12 @@ function fieldName(field: Uint8Array): string {
 export class MapKeyspace<In, Out = In, Choices = unknown> extends Keyspace<MapOperations<In, Out>, Choices> {
   constructor(caller: Caller, names: Names, values: Values<In, Out>) {
     super(caller, new MapOperations(names, values), "hash");
+  }
+
+  [WITHIN](
+    scope: TransactionScope,
+  ): Scoped<MapOperations<In, Out>, (typeof READS)[number], (typeof WRITES)[number]> {
+    return scoped(this.operations, scope, READS, WRITES);
   }
 
   /** Undefined: there is no such field. */

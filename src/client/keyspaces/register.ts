@@ -9,10 +9,15 @@ import type { ConditionalWriteOptions, ReadOptions, WriteOptions } from "../call
 import { accepted, arrayOf, bytesOf, bytesOrNull, isOne, numberOf, textOf } from "../calls/replies.ts";
 import type { Values } from "../schema/values.ts";
 import { checkedVersion } from "./batch.ts";
-import { Keyspace, KeyOperations, wholeMillis } from "./keyspace.ts";
+import { KEY_READS, KEY_WRITES, Keyspace, KeyOperations, wholeMillis } from "./keyspace.ts";
 import type { Watch, WatchOptions } from "../watch/watch.ts";
 import type { Names } from "./names.ts";
 import type { ScanOptions } from "./scan.ts";
+import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
+
+/** What transactions have of it. */
+const READS = [...KEY_READS, "get"] as const;
+const WRITES = [...KEY_WRITES, "set", "delete"] as const;
 
 /** What becomes of the key's expiry. By default a new value never expires. */
 export type Expiry =
@@ -114,6 +119,12 @@ export class RegisterKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
 > {
   constructor(caller: Caller, names: Names, values: Values<In, Out>) {
     super(caller, new RegisterOperations(names, values), "string");
+  }
+
+  [WITHIN](
+    scope: TransactionScope,
+  ): Scoped<RegisterOperations<In, Out>, (typeof READS)[number], (typeof WRITES)[number]> {
+    return scoped(this.operations, scope, READS, WRITES);
   }
 
   /** Undefined: the key is not there. */

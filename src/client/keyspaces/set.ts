@@ -6,9 +6,14 @@ import { arrayOf, bytesOf, isOne, numberOf } from "../calls/replies.ts";
 import type { Values } from "../schema/values.ts";
 import { type ElementOptions, elements } from "./elements.ts";
 import { encodedAll } from "./encoded.ts";
-import { Keyspace, KeyOperations, notAString } from "./keyspace.ts";
+import { KEY_READS, KEY_WRITES, Keyspace, KeyOperations, notAString } from "./keyspace.ts";
 import type { Watch, WatchOptions } from "../watch/watch.ts";
 import type { Names } from "./names.ts";
+import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
+
+/** What transactions have of it. */
+const READS = [...KEY_READS, "has", "hasEach", "size", "all"] as const;
+const WRITES = [...KEY_WRITES, "add", "addAll", "remove", "removeAll", "clear"] as const;
 
 export class SetOperations<In, Out> extends KeyOperations {
   readonly #values: Values<In, Out>;
@@ -68,6 +73,12 @@ export class SetOperations<In, Out> extends KeyOperations {
 export class SetKeyspace<In, Out = In, Choices = unknown> extends Keyspace<SetOperations<In, Out>, Choices> {
   constructor(caller: Caller, names: Names, values: Values<In, Out>) {
     super(caller, new SetOperations(names, values), "set");
+  }
+
+  [WITHIN](
+    scope: TransactionScope,
+  ): Scoped<SetOperations<In, Out>, (typeof READS)[number], (typeof WRITES)[number]> {
+    return scoped(this.operations, scope, READS, WRITES);
   }
 
   /** Whether it is new. */

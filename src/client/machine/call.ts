@@ -11,9 +11,17 @@ import type { Repetition } from "./outcome.ts";
 import type { Queued } from "./queue.ts";
 import type { Session } from "./session.ts";
 
+export interface PlacedKey {
+  /** Where it has to lie; null: wherever it does. */
+  readonly keyspace: string | null;
+  readonly key: Uint8Array;
+}
+
 export type Target =
   /** Where these keys live; they must share a shard. Whole keys, with the prefix of the keyspace. */
   | { readonly kind: "keys"; readonly keyspace: string; readonly keys: readonly Uint8Array[] }
+  /** Of a transaction: any shards of ordered keyspaces. It goes to the one that decides, that of `decider` or else the last one. */
+  | { readonly kind: "shards"; readonly keys: readonly PlacedKey[]; readonly decider: Uint8Array | null }
   | { readonly kind: "group"; readonly group: GroupId };
 
 export interface CallSpec {

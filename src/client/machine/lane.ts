@@ -26,6 +26,11 @@ export class Lane {
    */
   index: LogIndex = 0;
   events: Uint8Array = NO_EVENTS;
+  /**
+   * A transaction that another shard has answered is not in `index`. Sequential reads are linearizable until a call whose order is above this
+   * one has told where the log is. 0: nothing is missing.
+   */
+  unseenUpTo = 0;
   /** Calls that hold one of the lane's slots. */
   inFlight = 0;
   /** Writes that need a session. */

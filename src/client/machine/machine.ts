@@ -285,7 +285,8 @@ export class ClientMachine {
         group: lane.group,
         operation: spec.operation,
         write: spec.write,
-        consistency: spec.consistency,
+        consistency:
+          spec.consistency === "sequential" && lane.unseenUpTo > 0 ? "linearizable" : spec.consistency,
         maxStaleness: spec.maxStaleness,
         quorum: spec.quorum,
         ack: spec.ack,
@@ -333,6 +334,8 @@ export class ClientMachine {
     if (call.lane !== null) {
       this.#learn(call.lane, node, reply, leader);
       if (seen !== null) call.lane.note(seen);
+      const isCurrent = call.spec.consistency !== "stale" && !(reply instanceof Failure);
+      if (isCurrent && call.order > call.lane.unseenUpTo) call.lane.unseenUpTo = 0;
     }
 
     const verdict = judge(call.spec.repetition, reply, call.unresolved);
@@ -473,6 +476,7 @@ export class ClientMachine {
     }
     const { id } = call.settle;
     this.#calls.delete(id);
+    if (outcome.ok) this.#noteOtherShards(call);
     this.#effects.push({ type: "settle", id, outcome });
     const { lane } = call;
     if (lane === null) this.#unrouted.delete(call);
@@ -481,6 +485,14 @@ export class ClientMachine {
       else lane.inFlight--;
       this.#pump(lane);
     }
+  }
+
+  #noteOtherShards({ spec: { target, write }, lane }: Call): void {
+    if (target.kind !== "shards" || !write) return;
+    const groups = this.#routes!.groupsOf(target.keys);
+    // A keyspace has been dropped since.
+    if (groups instanceof KvorumError) return;
+    for (const group of groups) if (group !== lane?.group) this.#lane(group).unseenUpTo = this.#lastOrder;
   }
 
   #onSession(lane: Lane, outcome: Outcome): void {

@@ -25,7 +25,7 @@
  *
  * ³ The keyspace is another one of that name: what earlier attempts may have done was done to the old one.
  *
- * "May pass": not-leader, no-leader, overwritten, overloaded, disk-full, closing, unreachable. A read changes nothing, so its
+ * "May pass": not-leader, no-leader, overwritten, overloaded, disk-full, closing, unreachable, contended. A read changes nothing, so its
  * failure is a failure whatever became of its attempts.
  */
 import { ERRORS, type ErrorCode, KvorumError, mayPass } from "../../core/errors.ts";
@@ -54,10 +54,10 @@ export type Verdict =
 export function judge(repetition: Repetition, reply: Reply, othersUnresolved: boolean): Verdict {
   if (!(reply instanceof Failure)) return settle({ ok: true, reply });
   const { code, message } = reply;
-  if (code === null) {
+  if (code === null || code === "conflict" || code === "fenced") {
     return repetition === "at-least-once" && othersUnresolved
       ? unknown(`an earlier attempt may have been done; a repetition was refused: ${message}`)
-      : failed(refusalCode(message), message);
+      : failed(code ?? refusalCode(message), message);
   }
   const error = new KvorumError(code, message);
   if (code === "session-expired" || code === "wrong-shard") {

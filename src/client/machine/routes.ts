@@ -2,12 +2,12 @@
 import { promisesOf } from "../../core/replications.ts";
 import { binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
-import type { GroupId, NodeId } from "../../core/ids.ts";
+import { type GroupId, groupId, type NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { type KeyspaceInfo, type ShardInfo } from "../../node/api.ts";
 import { hashSlot, shardOfSlot } from "../../placement/hash-slot.ts";
 import type { Topology } from "../transport.ts";
-import type { Call, Target } from "./call.ts";
+import type { Call, PlacedKey, Target } from "./call.ts";
 import type { Lane } from "./lane.ts";
 
 const COLON = 0x3a;
@@ -52,12 +52,42 @@ export class Routes {
   }
 
   groupOfKey(key: Uint8Array): GroupId | null {
-    const group = this.groupOf({ kind: "keys", keyspace: this.#keyspaceOf(key), keys: [key] });
+    const group = this.#groupOfKey({ keyspace: null, key });
     return group instanceof KvorumError ? null : group;
+  }
+
+  /** The shards of a transaction. */
+  groupsOf(keys: readonly PlacedKey[]): ReadonlySet<GroupId> | KvorumError {
+    const groups = new Set<GroupId>();
+    for (const placed of keys) {
+      const group = this.#groupOfKey(placed);
+      if (group instanceof KvorumError) return group;
+      if (this.merges(group)) {
+        const name = this.#keyspaceOf(placed.key);
+        return new KvorumError(
+          "contradiction",
+          `The replicas of "${name}" merge: it has no transactions or fences.`,
+        );
+      }
+      groups.add(group);
+    }
+    return groups;
+  }
+
+  #groupOfKey({ keyspace, key }: PlacedKey): GroupId | KvorumError {
+    return this.groupOf({ kind: "keys", keyspace: keyspace ?? this.#keyspaceOf(key), keys: [key] });
   }
 
   groupOf(target: Target): GroupId | KvorumError {
     if (target.kind === "group") return target.group;
+    if (target.kind === "shards") {
+      const groups = this.groupsOf(target.keys);
+      if (groups instanceof KvorumError) return groups;
+      const { decider } = target;
+      return decider === null
+        ? groupId(Math.max(...groups))
+        : this.#groupOfKey({ keyspace: null, key: decider });
+    }
     const keyspace = this.#keyspaces.get(target.keyspace);
     if (keyspace === undefined) {
       return new KvorumError("unknown-keyspace", `There is no keyspace "${target.keyspace}".`);

@@ -1,0 +1,16 @@
+/** A fenced write is a transaction that begins by checking the lock. */
+import { word } from "../calls/operation.ts";
+import { encodeText } from "../schema/codec.ts";
+import type { ClientCommand } from "../transport.ts";
+
+/** Proof of holding a lock. Plain data, so that it can be passed on to other processes. */
+export interface Fence {
+  /** The lock's whole key, with the prefix of its keyspace. */
+  readonly key: string;
+  readonly token: number;
+}
+
+export const fenceCheck = ({ key, token }: Fence): ClientCommand => ({
+  name: "lock.check",
+  args: [encodeText(key), word(token)],
+});

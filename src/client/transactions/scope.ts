@@ -1,0 +1,38 @@
+/** How a keyspace takes part in transactions. */
+import type { Operation } from "../calls/operation.ts";
+
+/** One run of a transaction's function. */
+export interface TransactionScope {
+  /** Sees the writes before it. The transaction commits only if the key has not changed since. */
+  read<R>(operation: Operation<R>): Promise<R>;
+  /** Done at the commit, with all others or not at all. */
+  write(operation: Operation<unknown>): void;
+}
+
+export const WITHIN: unique symbol = Symbol("within a transaction");
+
+/** `View` is what a transaction's function gets under the keyspace's name. */
+export interface Transactional<View> {
+  [WITHIN](scope: TransactionScope): View;
+}
+
+/** Operations of a keyspace inside a transaction. Writes have no result, as they are done later. */
+export type Scoped<Ops, Reads extends keyof Ops, Writes extends keyof Ops> = {
+  readonly [Name in Reads | Writes]: Ops[Name] extends (...args: infer Args) => Operation<infer Result>
+    ? (...args: Args) => Name extends Reads ? Promise<Result> : void
+    : never;
+};
+
+export function scoped<Ops, Reads extends keyof Ops, Writes extends keyof Ops>(
+  operations: Ops,
+  scope: TransactionScope,
+  reads: readonly Reads[],
+  writes: readonly Writes[],
+): Scoped<Ops, Reads, Writes> {
+  const make = (name: keyof Ops, args: unknown[]): Operation<unknown> =>
+    (operations[name] as (...args: unknown[]) => Operation<unknown>)(...args);
+  const view: Partial<Record<keyof Ops, unknown>> = {};
+  for (const name of reads) view[name] = async (...args: unknown[]) => scope.read(make(name, args));
+  for (const name of writes) view[name] = (...args: unknown[]) => scope.write(make(name, args));
+  return view as Scoped<Ops, Reads, Writes>;
+}

@@ -1,0 +1,92 @@
+/** Runs a transaction's function until it commits. Nothing is held while it runs, so a client that dies leaves nothing behind. */
+import { KvorumError } from "../../core/errors.ts";
+import type { Millis } from "../../core/machine.ts";
+import type { AbortSignalLike } from "../calls/abort-signal.ts";
+import type { Caller } from "../calls/caller.ts";
+import type { Bounds } from "../calls/options.ts";
+import { type Backoff, pauseAfter } from "../machine/backoff.ts";
+import { Attempt, type Snapshot } from "./attempt.ts";
+import type { Fence } from "./fence.ts";
+import { type Transactional, type TransactionScope, WITHIN } from "./scope.ts";
+
+export interface TransactionOptions {
+  /** Milliseconds for all attempts together; at most ten minutes. Default 30 000. */
+  readonly timeout?: Millis;
+  /** How often the function runs at most; then a `conflict` is thrown. Default: until the timeout. */
+  readonly attempts?: number;
+  readonly signal?: AbortSignalLike;
+  /** Commits only while this lock is held; otherwise a definite `fenced`. */
+  readonly fence?: Fence;
+}
+
+/** `scope` takes operations of any keyspace. */
+export type TransactionBody<Tx, R> = (tx: Tx, scope: TransactionScope) => R | Promise<R>;
+
+const DEFAULT_TIMEOUT_MS = 30_000;
+const BACKOFF: Backoff = { base: 2, cap: 250 };
+
+export async function transact<Tx, R>(
+  caller: Caller,
+  body: TransactionBody<Tx, R>,
+  { timeout = DEFAULT_TIMEOUT_MS, attempts = Infinity, signal, fence }: TransactionOptions,
+): Promise<R> {
+  if (!(attempts >= 1 && timeout > 0))
+    throw new KvorumError("bad-request", "A transaction needs at least one attempt, and a timeout above 0.");
+  const { clock, random } = caller.driver;
+  const deadline = clock.now() + timeout;
+  const bounds = (): Bounds => {
+    const left = deadline - clock.now();
+    if (left > 0) return signal === undefined ? { timeout: left } : { timeout: left, signal };
+    throw new KvorumError("aborted", `The transaction did not reach its commit within ${timeout} ms.`);
+  };
+  let snapshot: Snapshot | null = null;
+  for (let made = 1; ; made++) {
+    const began = clock.now();
+    const attempt: Attempt = new Attempt(caller, bounds, snapshot);
+    const outcome = await run(attempt, () => body(viewOf(caller, attempt) as Tx, attempt.scope(null)), fence);
+    if (!(outcome instanceof KvorumError)) return outcome.result;
+    const pause = pauseAfter(made, BACKOFF, random.next());
+    // A conflict is a better end than a commit whose outcome the deadline leaves unknown.
+    if (made >= attempts || clock.now() + pause + 2 * (clock.now() - began) >= deadline) throw outcome;
+    await new Promise<void>((resolve) => void clock.setTimer(pause, resolve));
+    // Who reads many keys would otherwise never find all of them at rest.
+    snapshot = attempt.writes ? null : await attempt.snapshot();
+  }
+}
+
+/** Answers the attempt's own conflict, and throws everything else. */
+async function run<R>(
+  attempt: Attempt,
+  body: () => R | Promise<R>,
+  fence: Fence | undefined,
+): Promise<{ readonly result: R } | KvorumError> {
+  let result: R;
+  try {
+    result = await body();
+  } catch (thrown) {
+    // It may have thrown over a state that never was. Where that cannot be found out, its own error says most.
+    const doubt = await attempt.confirmReads().catch((error: unknown) => error);
+    if (isConflict(doubt)) return doubt;
+    throw thrown;
+  }
+  try {
+    await attempt.commit(fence);
+    return { result };
+  } catch (error) {
+    if (isConflict(error)) return error;
+    throw error;
+  }
+}
+
+const isConflict = (error: unknown): error is KvorumError =>
+  error instanceof KvorumError && error.code === "conflict";
+
+/** A keyspace's part is made when it is first used: most transactions use few of them. */
+function viewOf({ handles }: Caller, attempt: Attempt): unknown {
+  return new Proxy(Object.create(null) as Record<string, unknown>, {
+    get(views, name: string) {
+      const handle = handles.get(name) as Partial<Transactional<unknown>> | undefined;
+      return (views[name] ??= handle?.[WITHIN]?.(attempt.scope(name)));
+    },
+  });
+}
