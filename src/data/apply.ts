@@ -17,22 +17,23 @@ import { invariant } from "../core/assert.ts";
 import { binaryString } from "../core/bytes.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../core/records.ts";
 import { NULL_ARRAY, type Reply } from "../core/reply.ts";
-import type { Batch, Operation } from "./batch.ts";
+import type { Batch, Operation, Transaction } from "./batch.ts";
 import type { CommandCall, WatchedKey } from "./contract.ts";
 import { digestOf } from "./digest.ts";
 import { NOTHING_TO_LOAD } from "./elements.ts";
 import type { History, HistoryLimits } from "./history.ts";
 import { keyVersion } from "./keys.ts";
-import { SeededRandom } from "./random.ts";
+import { OperationContext } from "./operation-context.ts";
 import { recall, remember } from "./remembered.ts";
-import { decodeShardState, encodeShardState, ShardState, type ShardContext } from "./shard-state.ts";
-import { isWork, PAUSE, type PauseStep, PIECE, type Work } from "./work.ts";
-
-/** The host loads these from the shard's records, as they are now, and goes on with what it found, in that order. */
-export interface LoadStep {
-  readonly type: "load";
-  readonly requests: readonly RangeRequest[];
-}
+import { decodeShardState, encodeShardState, ShardState } from "./shard-state.ts";
+import { isWork, type LoadStep, PAUSE, type PauseStep, PIECE, type Work } from "./work.ts";
+import { failureReply } from "./failures.ts";
+import { claimOf, heldSentence, type Obstacle } from "./transactions/holds.ts";
+import { obstaclesToRead, obstacleTo } from "./transactions/obstacles.ts";
+import type { OpenTransactions } from "./transactions/open.ts";
+import { isAllOrNothing, type Task } from "./transactions/perform.ts";
+import type { AttemptId } from "./transactions/steps.ts";
+import { transact } from "./transactions/transact.ts";
 
 export type RunStep =
   | LoadStep
@@ -68,12 +69,6 @@ export interface ShardMachineOptions {
   readonly history?: HistoryLimits;
 }
 
-/** What ranges loaded, for commands that asked for nothing. */
-const NOTHING_LOADED: readonly LoadedRange[] = [];
-
-/** For reads, whose limit no log entry fixes: Redis' own default for proto-max-bulk-len. */
-const READ_LIMIT = 512 * 1024 * 1024;
-
 export class ShardMachine {
   readonly #records: RecordWriter;
   readonly #state: ShardState;
@@ -88,7 +83,7 @@ export class ShardMachine {
     { meta, noteExpiry = () => undefined, history }: ShardMachineOptions = {},
   ) {
     this.#records = records;
-    this.#state = meta === undefined ? new ShardState(history) : decodeShardState(meta, history);
+    this.#state = meta === undefined ? new ShardState(history) : decodeShardState(meta, records, history);
     this.#applying = new OperationContext(this.#state, noteExpiry);
     this.#reading = new OperationContext(this.#state, noteExpiry);
     this.#noteExpiry = noteExpiry;
@@ -107,6 +102,15 @@ export class ShardMachine {
   /** What changed lately. It grows in the course of a batch too, with every operation that is done. */
   get history(): History {
     return this.#state.history;
+  }
+
+  get transactions(): OpenTransactions {
+    return this.#state.transactions;
+  }
+
+  /** What has to end before a read that sees all acknowledged writes can be answered. */
+  obstaclesTo(read: Operation, now: number, waited: boolean): readonly Obstacle<AttemptId>[] {
+    return obstaclesToRead(this.#records, this.#state, read, now, waited);
   }
 
   /** A batch is under way. */
@@ -179,6 +183,8 @@ export class BatchRun {
   #waiting = false;
   /** A command that has paused. */
   #work: Work | null = null;
+  /** A transaction that is all or nothing, and has paused. */
+  #task: Task<Reply> | null = null;
   /** What the last command answered. */
   #reply: Reply = null;
   #done = false;
@@ -218,13 +224,17 @@ export class BatchRun {
 
   /** Does the operation to its end (null), or up to what has to come before. */
   #advance(operation: Operation): LoadStep | PauseStep | null {
+    if (this.#task !== null) return this.#goOn(operation, this.#task);
     const atStart = this.#collected.length === 0 && !this.#waiting && this.#work === null;
     if (atStart && this.#answerFromMemory(operation)) return null;
+    if (atStart && this.#state.transactions.holds.size > 0 && this.#refuseHeld(operation)) return null;
     if (operation.kind === "command") {
       const step = this.#perform(operation);
       if (step === null) this.#finish(operation, this.#reply);
       return step;
     }
+    if (atStart && (operation.step !== undefined || isAllOrNothing(operation)))
+      return this.#goOn(operation, this.#taskOf(operation));
     if (atStart && !this.#unchanged(operation.watched)) {
       this.#finish(operation, NULL_ARRAY);
       return null;
@@ -240,6 +250,29 @@ export class BatchRun {
     this.#collected = [];
     this.#finish(operation, collected);
     return null;
+  }
+
+  #taskOf(transaction: Transaction): Task<Reply> {
+    const { seed, maxValueBytes } = this.#batch;
+    const conditions = { time: this.#state.logTime, seed, maxValueBytes };
+    this.#context.begin(conditions, this.#position);
+    return transact({ records: this.#records, context: this.#context, conditions }, transaction);
+  }
+
+  #goOn(operation: Operation, task: Task<Reply>): LoadStep | PauseStep | null {
+    const { done, value } = task.next(this.#waiting ? this.#context.loaded : undefined);
+    this.#task = done === true ? null : task;
+    this.#waiting = done !== true && value.type === "load";
+    if (done !== true) return value;
+    this.#finish(operation, value);
+    return null;
+  }
+
+  /** True: a prepared transaction holds one of its keys. That is not remembered, so the same request can come again. */
+  #refuseHeld(operation: Operation): boolean {
+    const obstacle = obstacleTo(this.#records, this.#state, claimOf(operation), 0);
+    if (obstacle !== null) this.#replies.push(failureReply("contended", heldSentence(obstacle.key)));
+    return obstacle !== null;
   }
 
   /** Null: the command is done. */
@@ -298,65 +331,5 @@ export class BatchRun {
     return watched.every(
       ({ key, version }) => keyVersion(this.#records, this.#context, binaryString(key)) === version,
     );
-  }
-}
-
-/** One context serves all commands of a run in turn, so that a command costs no allocation here. */
-class OperationContext implements ShardContext {
-  readonly shard: ShardState;
-  readonly noteExpiry: (at: number) => void;
-  time = 0;
-  clock = 0;
-  /** The latest expiry among the keys met that `clock` has reached and the log time has not; 0: there is none. */
-  early = 0;
-  version = 0;
-  maxValueBytes = 0;
-  loaded: readonly LoadedRange[] = NOTHING_LOADED;
-  readonly #random = new SeededRandom();
-  #seed = 0;
-  #position = 0;
-  #seeded = false;
-  #reads = 0;
-
-  constructor(shard: ShardState, noteExpiry: (at: number) => void) {
-    this.shard = shard;
-    this.noteExpiry = noteExpiry;
-  }
-
-  /** For the command at this position of the batch. */
-  begin({ seed, maxValueBytes }: Batch, position: number): void {
-    this.maxValueBytes = maxValueBytes;
-    this.#open(this.shard.logTime, seed, position);
-  }
-
-  /** For a read outside the log: it may differ between replicas, so any seed will do. */
-  beginRead(now: number): void {
-    this.maxValueBytes = READ_LIMIT;
-    this.#open(now, this.shard.version, this.#reads++);
-  }
-
-  #open(clock: number, seed: number, position: number): void {
-    this.time = this.shard.logTime;
-    this.clock = Math.max(this.time, clock);
-    this.early = 0;
-    this.version = this.shard.version;
-    this.loaded = NOTHING_LOADED;
-    this.#seed = seed;
-    this.#position = position;
-    this.#seeded = false;
-  }
-
-  isDue(expiry: number): boolean {
-    if (expiry === 0 || expiry > this.clock) return false;
-    if (expiry > this.time) this.early = Math.max(this.early, expiry);
-    return true;
-  }
-
-  random(): number {
-    if (!this.#seeded) {
-      this.#seeded = true;
-      this.#random.reseed(this.#seed, this.#position);
-    }
-    return this.#random.next();
   }
 }

@@ -45,3 +45,8 @@ export function countArg(arg: Uint8Array, otherwise: Failure = NOT_POSITIVE): nu
 export function failureOrNull(parsed: unknown): Failure | null {
   return parsed instanceof Failure ? parsed : null;
 }
+
+/** An arity counts the name. */
+export function admitsArguments(arity: number, count: number): boolean {
+  return arity >= 0 ? count + 1 === arity : count + 1 >= -arity;
+}

@@ -7,6 +7,7 @@
  *              | 0 | watched | calls                                             a transaction
  *              | 1 | envelope | operation           not more than once (delivery.ts); the operation has no envelope of its own
  *              | 2 or 3 | watched | calls                                        an atomic transaction, a rehearsal
+ *              | 4 | step | transaction (0 or 2)                                 of two-phase commit (transactions/steps.ts)
  * arguments    = count varint | (length varint | bytes) × count
  * watched      = count varint | (key length varint | key | version varint) × count
  * calls        = count varint | (id varint | arguments) × count
@@ -16,10 +17,13 @@ import { ByteReader, ByteWriter, CodecError } from "../core/bytes.ts";
 import { commandById } from "./commands.ts";
 import type { CommandCall, WatchedKey } from "./contract.ts";
 import { decodeEnvelope, encodeEnvelope, type Envelope } from "./delivery.ts";
+import { admitsArguments } from "./arguments.ts";
+import { decodeStep, encodeStep, type Step } from "./transactions/steps.ts";
 
 const FORMAT = 1;
 const TRANSACTION = 0;
 const ENVELOPE = 1;
+const STEP = 4;
 const MODES = { atomic: 2, rehearsal: 3 } as const;
 
 const TIME_OFFSET = 1;
@@ -56,6 +60,8 @@ export type Operation<Call extends NumberedCall = CommandCall> = (
   | {
       readonly kind: "transaction";
       readonly mode?: TransactionMode;
+      /** It is one shard's part of a transaction over several. Only nodes send these. */
+      readonly step?: Step;
       readonly watched: readonly WatchedKey[];
       readonly calls: readonly Call[];
     }
@@ -122,7 +128,11 @@ export function encodeOperation(writer: ByteWriter, operation: Operation<Numbere
     writeCall(writer, operation);
     return;
   }
-  const { mode, watched, calls } = operation;
+  const { mode, step, watched, calls } = operation;
+  if (step !== undefined) {
+    writer.varint(STEP);
+    encodeStep(writer, step);
+  }
   writer.varint(mode === undefined ? TRANSACTION : MODES[mode]);
   writer.varint(watched.length);
   for (const { key, version } of watched) {
@@ -133,7 +143,7 @@ export function encodeOperation(writer: ByteWriter, operation: Operation<Numbere
   for (const call of calls) writeCall(writer, call);
 }
 
-function writeCall(writer: ByteWriter, { spec, args }: NumberedCall): void {
+export function writeCall(writer: ByteWriter, { spec, args }: NumberedCall): void {
   writer.varint(spec.id);
   writer.varint(args.length);
   for (const arg of args) writer.bytes(arg);
@@ -174,24 +184,27 @@ export function decodeOperation(reader: ByteReader): Operation {
 }
 
 function decodeBare(reader: ByteReader, id: number): Operation {
-  if (id === TRANSACTION) return readTransaction(reader);
-  if (id === MODES.atomic) return { ...readTransaction(reader), mode: "atomic" };
-  if (id === MODES.rehearsal) return { ...readTransaction(reader), mode: "rehearsal" };
+  if (id === STEP) return { step: decodeStep(reader), ...readTransaction(reader, reader.varint()) };
+  if (id < STEP) return readTransaction(reader, id);
   const { spec, args } = readCall(reader, id);
   return { kind: "command", spec, args };
 }
 
-function readTransaction(reader: ByteReader): Transaction {
+function readTransaction(reader: ByteReader, id: number): Transaction {
+  const mode = id === MODES.atomic ? "atomic" : id === MODES.rehearsal ? "rehearsal" : null;
+  if (mode === null && id !== TRANSACTION) throw new CodecError(`${id} does not begin a transaction`);
   const watched: WatchedKey[] = [];
   for (let left = reader.varint(); left > 0; left--) {
     watched.push({ key: reader.bytes(), version: reader.varint() });
   }
   const calls: CommandCall[] = [];
   for (let left = reader.varint(); left > 0; left--) calls.push(readCall(reader, reader.varint()));
-  return { kind: "transaction", watched, calls };
+  return mode === null
+    ? { kind: "transaction", watched, calls }
+    : { kind: "transaction", watched, calls, mode };
 }
 
-function readCall(reader: ByteReader, id: number): CommandCall {
+export function readCall(reader: ByteReader, id: number): CommandCall {
   const spec = commandById(id);
   if (spec === undefined) throw new CodecError(`command ${id} is not known here; a newer version wrote it`);
   const count = reader.varint();
@@ -199,9 +212,4 @@ function readCall(reader: ByteReader, id: number): CommandCall {
   const args: Uint8Array[] = [];
   for (let i = 0; i < count; i++) args.push(reader.bytes());
   return { spec, args };
-}
-
-/** An arity counts the name. */
-function admitsArguments(arity: number, count: number): boolean {
-  return arity >= 0 ? count + 1 === arity : count + 1 >= -arity;
 }

@@ -42,6 +42,7 @@ const READS = {
   sintercard: 187,
   sunion: 188,
   sdiff: 190,
+  ".versioned": 400,
   "lock.check": 420,
   "lock.info": 421,
   "queue.stats": 462,

@@ -22,6 +22,7 @@ import { shardCommands } from "./shard-commands.ts";
 import { siblingCommands } from "./siblings.ts";
 import { stringPartCommands } from "./string-parts.ts";
 import { stringCommands } from "./strings.ts";
+import { transferCommands, versionedCommand } from "./transactions/commands.ts";
 
 const all: readonly CommandSpec[] = [
   ...shardCommands,
@@ -44,6 +45,8 @@ const all: readonly CommandSpec[] = [
   ...randomMemberCommands,
   ...setAlgebraCommands,
   ...queueCommands,
+  versionedCommand(findCommand),
+  ...transferCommands,
   ...siblingCommands,
 ];
 

@@ -8,6 +8,7 @@ import type { Failure, Reply } from "../core/reply.ts";
 import type { Blocking } from "./blocking.ts";
 import type { EventRule, KeyEventName } from "./key-events.ts";
 import type { Work } from "./work.ts";
+import type { Plan } from "./transactions/plans.ts";
 
 /** Arguments of a command without its name. Views: a command that stores one copies it. */
 export type Args = readonly Uint8Array[];
@@ -51,6 +52,8 @@ export interface CommandTraits {
   readonly keyFlags: readonly KeyFlags[];
   /** How replies are merged when the keys lie in several shards and each shard does its part alone. */
   readonly acrossShards: "sum" | "array" | undefined;
+  /** How it is done as a transaction when its keys lie in several shards. Every command with several keys has it; `acrossShards` implies one. */
+  readonly apart: ((args: Args) => Plan) | undefined;
   /** The keyspace notification for a key that it changes. One that it removes gets `del`, unless a rule says otherwise. */
   readonly event: KeyEventName | EventRule | undefined;
   /** Why keyspaces that merge refuse it, or some of its arguments. They also refuse whatever `merging/` does not implement. */

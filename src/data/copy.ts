@@ -21,6 +21,7 @@ import { findKey, findKeyToWrite, storeKey } from "./keys.ts";
 import { parseInteger } from "./numbers.ts";
 import type { ShardContext } from "./shard-state.ts";
 import { inPieces, type Work } from "./work.ts";
+import { type Plan, transfer } from "./transactions/plans.ts";
 
 const SAME_OBJECT = new Failure("ERR source and destination objects are the same");
 const NO_SUCH_DATABASE = new Failure("ERR DB index is out of range");
@@ -83,6 +84,12 @@ function* copy(records: RecordWriter, args: Args, context: ShardContext): Work {
   return 1;
 }
 
+function copyApart(args: Args): Plan {
+  const options = parseOptions(args);
+  const replaces = !(options instanceof Failure) && options.replace;
+  return transfer(args, { replaces, keepsSource: true, missing: 0, done: 1 });
+}
+
 export const copyCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 96,
@@ -96,6 +103,7 @@ export const copyCommands: readonly CommandSpec[] = [
     cannotMerge: CANNOT_MERGE.moves,
     validate: (args) => failureOrNull(parseOptions(args)),
     ranges,
+    apart: copyApart,
     run: copy,
   }),
 ];

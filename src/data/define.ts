@@ -4,6 +4,7 @@ import type { Failure, Reply } from "../core/reply.ts";
 import type { Args, CommandTraits, ReadCommand, WriteCommand } from "./contract.ts";
 import type { ShardContext } from "./shard-state.ts";
 import type { Work } from "./work.ts";
+import { keyByKey } from "./transactions/plans.ts";
 
 /** What tells apart commands that share an implementation. */
 export interface CommandFacts extends Partial<CommandTraits> {
@@ -50,6 +51,7 @@ function complete(access: "read" | "write", given: ReadDefinition | WriteDefinit
     ranges: given.ranges,
     run: given.run,
     acrossShards: given.acrossShards,
+    apart: given.apart ?? (given.acrossShards && keyByKey(given.name, given.acrossShards)),
     doc: given.doc,
     event: given.event,
     cannotMerge: given.cannotMerge,

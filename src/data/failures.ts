@@ -1,5 +1,6 @@
-/** Error replies with Redis 7.0's own texts. Those that never vary are shared. */
+/** Error replies: with Redis 7.0's own texts, and for the rows of Kvorum's table. Those that never vary are shared. */
 import { Failure } from "../core/reply.ts";
+import { ERRORS, type ErrorCode } from "../core/errors.ts";
 
 export const WRONG_TYPE = new Failure("WRONGTYPE Operation against a key holding the wrong kind of value");
 export const SYNTAX_ERROR = new Failure("ERR syntax error");
@@ -44,4 +45,30 @@ export function quotedAtEnd(word: string): string {
 function untilNul(word: string): string {
   const end = word.indexOf("\0");
   return end < 0 ? word : word.slice(0, end);
+}
+
+/** Where Redis has a prefix for the same thing, clients know it already. */
+const PREFIXES: Partial<Record<ErrorCode, string>> = {
+  "bad-request": "ERR",
+  "wrong-type": "WRONGTYPE",
+  "cross-shard": "CROSSSLOT",
+  "no-leader": "CLUSTERDOWN",
+  "unknown-keyspace": "ERR",
+  unauthenticated: "NOAUTH",
+  forbidden: "NOPERM",
+  "too-large": "ERR",
+};
+
+/** How errors of Kvorum look to a Redis client: an upper-case prefix, the sentence, whether it is definite, and what to do. */
+export function failureReply(code: ErrorCode, detail = ""): Failure {
+  const row = ERRORS[code];
+  const prefix = PREFIXES[code] ?? code.toUpperCase().replaceAll("-", "");
+  const certainty = row.definite ? "It was not done." : "It may have been done.";
+  return new Failure(`${prefix} ${detail === "" ? row.sentence : detail} ${certainty} ${row.hint}`, code);
+}
+
+/** A key (a binary string) inside a sentence, as redis-cli prints it; a long one is cut. */
+export function textOfKey(key: string): string {
+  const escaped = (char: string): string => `\\x${char.charCodeAt(0).toString(16).padStart(2, "0")}`;
+  return `"${key.slice(0, 200).replace(/[^ -~]|["\\]/g, escaped)}${key.length > 200 ? "..." : ""}"`;
 }

@@ -17,6 +17,9 @@ const MOST_DUE = 200;
 /** Headers of a flushed epoch that one `.expire` walks over, and the keys that a flush deals with by itself. */
 const MOST_SWEPT = 1000;
 
+/** A key that a transaction holds stays as it is, and is looked at again after this time. */
+const HELD_RETRY_MS = 50;
+
 const NOTHING_DUE = -1;
 
 /** The first record beyond those that are removed tells when the next one is due. */
@@ -37,11 +40,15 @@ function rangesOfExpire(
 function expire(records: RecordWriter, _args: Args, context: ShardContext): Reply {
   const [due, sessions, keys, garbage] = context.loaded;
   sweepFirstGarbage(records, context, garbage);
-  const next = expireRemembered(records, context, sessions, keys);
+  let next = expireRemembered(records, context, sessions, keys);
+  let held = 0;
   for (const [i, { id }] of (due?.entries ?? []).entries()) {
     const { expiry, key } = splitExpiryId(id);
-    if (expiry > context.time || i === MOST_DUE) return nextExpiry(context, Math.min(next, expiry));
-    removeDueKey(records, context, id, key, expiry);
+    if (expiry > context.time || (i === MOST_DUE && held < i))
+      return nextExpiry(context, Math.min(next, expiry));
+    if (context.shard.transactions.holds.holderOf(key) === undefined)
+      removeDueKey(records, context, id, key, expiry);
+    else if (++held === 1) next = Math.min(next, context.time + HELD_RETRY_MS);
   }
   return nextExpiry(context, next);
 }

@@ -12,6 +12,7 @@ import { expireAt, headerType, LOCK, typeName, withExpiry } from "./header.ts";
 import { findKey, findKeyToReplace, findKeyToWrite, forgetKey, removeKey, storeKey } from "./keys.ts";
 import type { ShardContext } from "./shard-state.ts";
 import { inPieces, type Work } from "./work.ts";
+import { transfer } from "./transactions/plans.ts";
 
 function* del(records: RecordWriter, args: Args, context: ShardContext): Work {
   let removed = 0;
@@ -135,6 +136,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     keyFlags: ["RW access delete", "OW update"],
     event: renames,
     cannotMerge: CANNOT_MERGE.moves,
+    apart: (args) => transfer(args, { replaces: true, keepsSource: false, missing: NO_SUCH_KEY, done: OK }),
     run: rename,
   }),
   writeCommand({
@@ -147,6 +149,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     keyFlags: ["RW access delete", "OW insert"],
     event: renames,
     cannotMerge: CANNOT_MERGE.first,
+    apart: (args) => transfer(args, { replaces: false, keepsSource: false, missing: NO_SUCH_KEY, done: 1 }),
     run: renamenx,
   }),
 ];

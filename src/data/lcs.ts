@@ -10,6 +10,7 @@ import { stringValue } from "./header.ts";
 import { EMPTY, findKey, isString } from "./keys.ts";
 import { clampToSafe } from "./numbers.ts";
 import type { ShardContext } from "./shard-state.ts";
+import { answering, type Plan } from "./transactions/plans.ts";
 
 /** Cells of the table: the work that one call may cost. Enough for the longest numbers, of 4,933 digits. */
 const MOST_CELLS = 25_000_000;
@@ -55,7 +56,18 @@ function lcs(records: RecordReader, args: Args, context: ShardContext): Reply {
   const a = operand(records, context, args[0]!);
   if (a instanceof Failure) return a;
   const b = operand(records, context, args[1]!);
-  if (b instanceof Failure) return b;
+  return b instanceof Failure ? b : compare(a, b, args);
+}
+
+const lcsApart = (args: Args): Plan => ({
+  asks: args.slice(0, 2).map((key) => ["get", key]),
+  acts(values) {
+    const [a, b] = values.map((value) => value ?? EMPTY);
+    return answering(a instanceof Uint8Array && b instanceof Uint8Array ? compare(a, b, args) : NOT_STRINGS);
+  },
+});
+
+function compare(a: Uint8Array, b: Uint8Array, args: Args): Reply {
   const options = parseOptions(args);
   if (options instanceof Failure) return options;
   if ((a.length + 1) * (b.length + 1) > MOST_CELLS) return TOO_MUCH_WORK;
@@ -145,6 +157,7 @@ export const lcsCommands: readonly CommandSpec[] = [
     doc: ["string", "7.0.0", "Compares two strings by their longest common subsequence"],
     arity: -3,
     keys: firstTwoKeys,
+    apart: lcsApart,
     run: lcs,
   }),
 ];

@@ -17,7 +17,7 @@ import {
 import { decodeShardState } from "./shard-state.ts";
 
 export function checkRecords({ records, machine }: Shard): void {
-  const state = decodeShardState(machine.encodeMeta());
+  const state = decodeShardState(machine.encodeMeta(), records);
   const headers = [...(records.spaces.get(state.keySpace) ?? [])];
   const collections = headers.filter(([, header]) => isCollection(header));
 
@@ -57,6 +57,10 @@ export function checkRecords({ records, machine }: Shard): void {
     }
   }
 
+  // R7: the meta lists the records of open transactions.
+  const { prepared, committed } = state.transactions;
+  expect([prepared.size, committed.size]).toEqual([space("p").length, space("c").length]);
+
   // R5 (and R3, because two owners would make the numbers differ): nothing else is there.
   const garbage = state.garbage.map(({ epoch }) => keySpaceOf(epoch));
   const garbageHeaders = garbage.flatMap((space) => [...(records.spaces.get(space)?.values() ?? [])]);
@@ -68,6 +72,8 @@ export function checkRecords({ records, machine }: Shard): void {
     "i",
     "d",
     "j",
+    "p",
+    "c",
     ...replySpaces,
     state.keySpace,
     expirySpaceOf(state.epoch),

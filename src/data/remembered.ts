@@ -5,13 +5,13 @@
  * The limits here are part of the log's format: replicas that differ in them would answer differently.
  */
 import { ByteReader, ByteWriter, binaryBytes, binaryString } from "../core/bytes.ts";
-import { ERRORS, type ErrorCode } from "../core/errors.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../core/records.ts";
 import { decodeReply, encodeReply } from "../core/reply-codec.ts";
-import { Failure, type Reply } from "../core/reply.ts";
+import type { Reply } from "../core/reply.ts";
 import { type Envelope, type IdempotencyEnvelope, SESSION_WINDOW, type SessionEnvelope } from "./delivery.ts";
 import { copyOf, expiryId, splitExpiryId, u64 } from "./header.ts";
 import type { ShardContext, ShardState } from "./shard-state.ts";
+import { failureReply } from "./failures.ts";
 
 /** A session that is not used for so long (log time) ends. */
 export const SESSION_LIFETIME_MS = 15 * 60_000;
@@ -35,19 +35,11 @@ const KEYS_BY_EXPIRY = "j";
 /** The replies of one session. */
 const repliesOf = (token: number): string => `r${u64(token)}`;
 
-const failure = (code: ErrorCode, prefix: string): Failure => {
-  const { definite, sentence, hint } = ERRORS[code];
-  return new Failure(
-    `${prefix} ${sentence} ${definite ? "It was not done." : "It may have been done."} ${hint}`,
-    code,
-  );
-};
-
-const EXPIRED = failure("session-expired", "SESSIONEXPIRED");
-const ACKNOWLEDGED = failure("acknowledged", "ACKNOWLEDGED");
-const FORGOTTEN = failure("reply-forgotten", "REPLYFORGOTTEN");
-const MISMATCH = failure("idempotency-mismatch", "IDEMPOTENCYMISMATCH");
-const WINDOW_FULL = failure("overloaded", "OVERLOADED");
+const EXPIRED = failureReply("session-expired");
+const ACKNOWLEDGED = failureReply("acknowledged");
+const FORGOTTEN = failureReply("reply-forgotten");
+const MISMATCH = failureReply("idempotency-mismatch");
+const WINDOW_FULL = failureReply("overloaded");
 
 /** The reply of an operation that is not to be done (again); undefined: it is to be done now. */
 export function recall(
@@ -72,13 +64,13 @@ export function remember(
   if (envelope.kind === "session") {
     // The operation itself may have ended the session.
     if (readSession(records, envelope.token) === undefined) return;
-    records.put(repliesOf(envelope.token), u64(envelope.sequence), encoded("", reply));
+    records.put(repliesOf(envelope.token), u64(envelope.sequence), encodeKept("", reply));
     renew(records, context, envelope.token);
     return;
   }
   const key = binaryString(envelope.key);
   const expires = context.time + envelope.lifetime;
-  records.put(KEYS, key, encoded(u64(expires) + digest(), reply));
+  records.put(KEYS, key, encodeKept(u64(expires) + digest(), reply));
   records.put(KEYS_BY_EXPIRY, expiryId(expires, key), NOTHING);
   context.shard.idempotencyKeys++;
   context.noteExpiry(expires);
@@ -155,7 +147,7 @@ function recallInSession(records: RecordWriter, envelope: SessionEnvelope): Repl
   if (sequence < acknowledged) return ACKNOWLEDGED;
   if (sequence >= acknowledged + SESSION_WINDOW) return WINDOW_FULL;
   const remembered = records.get(repliesOf(token), u64(sequence));
-  return remembered === undefined ? undefined : decoded(remembered, 0);
+  return remembered === undefined ? undefined : decodeKept(remembered, 0);
 }
 
 function renew(records: RecordWriter, context: ShardContext, token: number): void {
@@ -188,7 +180,7 @@ function recallByKey(
     forgetKey(records, shard, expiryId(expiry, key));
     return undefined;
   }
-  return head.slice(DIGEST_OFFSET) === digest ? decoded(remembered, REPLY_OFFSET) : MISMATCH;
+  return head.slice(DIGEST_OFFSET) === digest ? decodeKept(remembered, REPLY_OFFSET) : MISMATCH;
 }
 
 function forgetKey(records: RecordWriter, shard: ShardState, id: string): void {
@@ -233,7 +225,8 @@ function expireRange(range: LoadedRange | undefined, time: number, end: (id: str
 const KEPT = 1;
 const NOT_KEPT = 0;
 
-function encoded(head: string, reply: Reply): Uint8Array {
+/** Of a reply that is too long, only that there was one. */
+export function encodeKept(head: string, reply: Reply): Uint8Array {
   const writer = new ByteWriter(32);
   writer.u8(KEPT);
   encodeReply(writer, reply);
@@ -244,7 +237,7 @@ function encoded(head: string, reply: Reply): Uint8Array {
   return bytes;
 }
 
-function decoded(bytes: Uint8Array, offset: number): Reply {
+export function decodeKept(bytes: Uint8Array, offset: number): Reply {
   // A copy: the reply outlives the record, which may be a view of something larger.
   const reader = new ByteReader(copyOf(bytes.subarray(offset)));
   return reader.u8() === KEPT ? decodeReply(reader) : FORGOTTEN;

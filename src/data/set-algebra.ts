@@ -15,7 +15,8 @@ import { elementCount, newCollectionHeader, newElementSpace, SET, type Header } 
 import { EMPTY, findKeyToWrite, removeKey, storeKey } from "./keys.ts";
 import { hasMember } from "./sets.ts";
 import type { ShardContext } from "./shard-state.ts";
-import { filtered, inPieces, mapped, type Work } from "./work.ts";
+import { atOnce, filtered, inPieces, mapped, type Work } from "./work.ts";
+import { type Acts, answering, type Plan, type Words } from "./transactions/plans.ts";
 
 type Operands = readonly (Header | undefined)[];
 
@@ -26,9 +27,17 @@ interface Operation {
   needs(sets: Operands): readonly Header[];
   /** Members in byte order, given what `needs` asked for. */
   combine(records: RecordReader, sets: Operands, loaded: readonly (readonly string[])[]): Members;
+  /** The same of two sets that are both at hand, in byte order. */
+  of(one: readonly string[], other: readonly string[]): readonly string[];
+}
+
+function membersOf(one: readonly string[], other: readonly string[], areInOther: boolean): readonly string[] {
+  const others = new Set(other);
+  return one.filter((member) => others.has(member) === areInOther);
 }
 
 const intersection: Operation = {
+  of: (one, other) => membersOf(one, other, true),
   needs(sets) {
     const smallest = smallestOf(sets);
     return smallest === undefined ? [] : [smallest];
@@ -51,6 +60,7 @@ function smallestOf(sets: Operands): Header | undefined {
 }
 
 const union: Operation = {
+  of: (one, other) => atOnce(merged(one, other)),
   needs: (sets) => [...new Set(sets)].filter((set) => set !== undefined),
   *combine(_records, _sets, [first = [], ...others]) {
     let members = first;
@@ -72,6 +82,7 @@ function* merged(one: readonly string[], other: readonly string[]): Members {
 }
 
 const difference: Operation = {
+  of: (one, other) => membersOf(one, other, false),
   needs: ([first]) => (first === undefined ? [] : [first]),
   *combine(records, sets, [candidates = []]) {
     const others = sets.slice(1);
@@ -119,12 +130,31 @@ function* evaluate(
   return yield* operation.combine(records, sets, loaded);
 }
 
+/** Sets of several shards are all read whole. */
+const apart = (operation: Operation, keys: Args, use: (members: Args) => Acts): Plan => ({
+  asks: keys.map((key) => ["smembers", key]),
+  acts(answers) {
+    const refusal = answers.find((answer) => answer instanceof Failure);
+    if (refusal !== undefined) return answering(refusal);
+    const sets = answers.map((set): readonly string[] =>
+      ((set as SetReply).members as Args).map(binaryString).sort(),
+    );
+    return use(sets.reduce((one, other) => operation.of(one, other)).map(binaryBytes));
+  },
+});
+
+function storing(key: Uint8Array, members: Args): Acts {
+  const clear: Words = ["del", key];
+  return answering(members.length, members.length === 0 ? [clear] : [clear, ["sadd", key, ...members]]);
+}
+
 function plainCommand(operation: Operation, facts: CommandFacts): CommandSpec {
   return readCommand({
     ...facts,
     syntax: "key [key ...]",
     arity: -2,
     keys: allKeys,
+    apart: (args) => apart(operation, args, (members) => answering(new SetReply(members))),
     ranges: (records, args, context) => rangesOf(operation, records, context, args),
     *run(records, args, context) {
       const members = yield* evaluate(operation, records, context, args);
@@ -141,6 +171,7 @@ function storeCommand(operation: Operation, facts: CommandFacts): CommandSpec {
     keys: allKeys,
     event: `s ${facts.name}`,
     cannotMerge: CANNOT_MERGE.moves,
+    apart: (args) => apart(operation, args.slice(1), (members) => storing(args[0]!, members)),
     ranges: (records, args, context) => rangesOf(operation, records, context, args.slice(1)),
     *run(records, args, context) {
       const members = yield* evaluate(operation, records, context, args.slice(1));
@@ -206,6 +237,10 @@ const sintercard = readCommand({
     return query instanceof Failure ? [] : query.keys.map((_, i) => i + 1);
   },
   validate: (args) => failureOrNull(parseSintercard(args)),
+  apart(args) {
+    const { keys, limit } = parseSintercard(args) as CardinalityQuery;
+    return apart(intersection, keys, ({ length }) => answering(Math.min(length, limit || length)));
+  },
   ranges(records, args, context) {
     const query = parseSintercard(args);
     return query instanceof Failure ? NOTHING_TO_LOAD : rangesOf(intersection, records, context, query.keys);

@@ -13,6 +13,7 @@ import { elementCount, elementSpace, headerType, SET, type Header } from "./head
 import { elementSpaceToWrite, EMPTY, findKeyToWrite, storeCollection } from "./keys.ts";
 import type { ShardContext } from "./shard-state.ts";
 import { inPieces, mapped, type Work } from "./work.ts";
+import { moveMember } from "./transactions/plans.ts";
 
 export function findSetToWrite(
   records: RecordWriter,
@@ -156,6 +157,7 @@ export const setCommands: readonly CommandSpec[] = [
     keyFlags: ["RW access delete", "RW insert"],
     event: (change) => (change.nth % 2 === 0 ? removes("s srem")(change) : ["s sadd"]),
     cannotMerge: CANNOT_MERGE.moves,
+    apart: moveMember,
     run: smove,
   }),
   readCommand({

@@ -7,9 +7,11 @@ import type { CommandContext } from "./contract.ts";
 import { keySpaceOf, expirySpaceOf } from "./header.ts";
 import { History, type HistoryLimits } from "./history.ts";
 import { Timeline } from "./timeline.ts";
+import type { RecordReader } from "../core/records.ts";
+import { OpenTransactions } from "./transactions/open.ts";
 
-/** Format 1 had no removals, format 2 no sessions and idempotency keys. */
-const META_FORMAT = 3;
+/** Format 1 had no removals, format 2 no sessions and idempotency keys. Format 3 has no transactions, and is written while there are none: older nodes read it. */
+const META_FORMAT = 4;
 
 const REMOVAL_CLASSES = 64;
 
@@ -35,18 +37,34 @@ export class ShardState {
   /** Remembered ones. */
   idempotencyKeys = 0;
   garbage: Garbage[] = [];
+  readonly transactions = new OpenTransactions();
+  #scratch: ShardState | null = null;
   /** For each class of keys: the number of the command that last removed one of them. */
   readonly #removals = new Float64Array(REMOVAL_CLASSES);
   #epoch = 0;
   /** For watchers; not part of the meta. */
   readonly history: History;
   /** Not part of the meta either. */
-  readonly timeline = new Timeline();
+  readonly timeline: Timeline;
   #keySpace = keySpaceOf(0);
   #expirySpace = expirySpaceOf(0);
 
-  constructor(limits?: HistoryLimits) {
+  constructor(limits?: HistoryLimits, timeline = new Timeline()) {
     this.history = new History(limits);
+    this.timeline = timeline;
+  }
+
+  /** A copy for commands that are only tried; good until the next one is asked for. */
+  scratch(): ShardState {
+    const copy = (this.#scratch ??= new ShardState({ bytes: 0, changes: 0 }, this.timeline));
+    copy.logTime = this.logTime;
+    copy.version = this.version;
+    copy.keys = this.keys;
+    copy.collections = this.collections;
+    copy.sessions = this.sessions;
+    copy.#removals.set(this.#removals);
+    if (copy.epoch !== this.epoch) copy.epoch = this.epoch;
+    return copy;
   }
 
   get epoch(): number {
@@ -108,7 +126,8 @@ export interface ShardContext extends CommandContext {
 
 export function encodeShardState(state: ShardState): Uint8Array {
   const writer = new ByteWriter(48);
-  writer.u8(META_FORMAT);
+  const { transactions } = state;
+  writer.u8(transactions.isBlank ? 3 : META_FORMAT);
   writer.varint(state.logTime);
   writer.varint(state.version);
   writer.u32(state.epoch);
@@ -129,11 +148,16 @@ export function encodeShardState(state: ShardState): Uint8Array {
   }
   writer.varint(state.sessions);
   writer.varint(state.idempotencyKeys);
+  if (!transactions.isBlank) transactions.encodeMeta(writer);
   return writer.finish();
 }
 
 /** Throws `CodecError` on anything that `encodeShardState` did not write. */
-export function decodeShardState(bytes: Uint8Array, limits?: HistoryLimits): ShardState {
+export function decodeShardState(
+  bytes: Uint8Array,
+  records: RecordReader,
+  limits?: HistoryLimits,
+): ShardState {
   const reader = new ByteReader(bytes);
   const format = reader.u8();
   if (format < 1 || format > META_FORMAT)
@@ -156,6 +180,7 @@ export function decodeShardState(bytes: Uint8Array, limits?: HistoryLimits): Sha
     state.sessions = reader.varint();
     state.idempotencyKeys = reader.varint();
   }
+  if (format >= 4) state.transactions.decodeMeta(reader, records);
   reader.end();
   state.history.begin(state.version);
   state.timeline.note(state.version, state.logTime);

@@ -22,6 +22,7 @@ import {
 import type { ShardContext } from "./shard-state.ts";
 import { inPieces, mapped, type Work } from "./work.ts";
 import { parseStringOptions } from "./string-options.ts";
+import { setAll, setAllIfAbsent } from "./transactions/plans.ts";
 
 /** What GET answers for this header. */
 function valueReply(header: Header | undefined): Uint8Array | null | Failure {
@@ -331,6 +332,7 @@ export const stringCommands: readonly CommandSpec[] = [
     keyFlags: ["OW update"],
     event: "$ set",
     validate: validatePairs("mset"),
+    apart: setAll,
     run: mset,
   }),
   writeCommand({
@@ -344,6 +346,7 @@ export const stringCommands: readonly CommandSpec[] = [
     event: "$ set",
     cannotMerge: CANNOT_MERGE.first,
     validate: validatePairs("msetnx"),
+    apart: setAllIfAbsent,
     run: msetnx,
   }),
 ];

@@ -3,6 +3,13 @@
  * to the shard, and no write is seen there, until they are done: their pieces are one step all the same.
  */
 import type { Reply } from "../core/reply.ts";
+import type { RangeRequest } from "../core/records.ts";
+
+/** The host loads these from the shard's records, as they are now, and goes on with what it found, in that order. */
+export interface LoadStep {
+  readonly type: "load";
+  readonly requests: readonly RangeRequest[];
+}
 
 /** There is more to do, in a later turn of the event loop: others may be served meanwhile. */
 export interface PauseStep {

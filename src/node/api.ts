@@ -13,6 +13,7 @@ import type { ReplicaDescription } from "../core/replica-description.ts";
 import type { MeasuredLegs } from "./report/explain.ts";
 import type { LostFiles } from "./storage/lost-files.ts";
 import type { CatalogUser, UserDelete, UserSet } from "./catalog/users.ts";
+import type { TransactionMode } from "../data/batch.ts";
 
 export interface CallOptions {
   /** Milliseconds until the caller gets `timeout`. Default: the node's `requestTimeout`. */
@@ -35,9 +36,13 @@ export interface CallOptions {
   readonly ack?: Ack;
   /**
    * For writes: not to be done more than once, however often it is sent, and so tried again here until the deadline also
-   * where an attempt may have been done. A session's operations lie in one shard: that of its token.
+   * where an attempt may have been done. A session's operations lie in one shard, or are decided by it: that of its token.
    */
   readonly envelope?: Envelope;
+  /** For transactions. Default: as EXEC. */
+  readonly mode?: TransactionMode;
+  /** For transactions: which of their shards decides, and remembers the envelope. Default: that of the first queue, else the last one. */
+  readonly decider?: GroupId;
 }
 
 export interface BlockOptions extends CallOptions {
@@ -298,7 +303,7 @@ export type WatchedChange =
 
 /** What one operation changed, each key once. */
 export interface WatchEvent {
-  /** The same on every replica, and growing; with gaps. A key's version is twice the revision of its last command. */
+  /** The same on every replica, and growing; with gaps. A key's version is at most twice the revision that changed it last. */
   readonly revision: number;
   readonly changes: readonly WatchedChange[];
 }
@@ -417,7 +422,7 @@ export interface KvorumNode {
   /** The same on one shard, for commands without a key (scans, counts). */
   executeOn(group: GroupId, call: CommandCall, options: CallOptions, done: ReplyCallback): void;
   /**
-   * All commands in one atomic step; they must live in one shard. Answers an array of replies, or NULL_ARRAY when a
+   * All commands in one atomic step, over any shards of ordered keyspaces. Answers an array of replies, or NULL_ARRAY when a
    * watched key has another version by then.
    */
   transaction(

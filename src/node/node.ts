@@ -228,6 +228,7 @@ export class Node implements KvorumNode {
       clock: this.#world.clock,
       requestTimeout: this.#options.requestTimeout,
       maxInFlight: this.#options.limits.maxInFlight,
+      commit: (commit, done) => this.#running!.coordinator.commit(commit, done),
       get table() {
         return table();
       },

@@ -60,6 +60,8 @@ import { ShardApplier } from "./shard-applier.ts";
 import { DiskSpace } from "./storage/disk-space.ts";
 import type { OpenStorage } from "./storage/open-storage.ts";
 import { reserveOf, type StorageSizes } from "./storage/volume.ts";
+import { Coordinator } from "./transactions/coordinator.ts";
+import { Recovery } from "./transactions/recovery.ts";
 
 export interface RunningHost {
   readonly world: World;
@@ -107,6 +109,8 @@ export class Running {
   readonly members: Members | null;
   readonly peers: PeerBook;
   readonly views: Views;
+  readonly coordinator: Coordinator;
+  readonly recovery: Recovery;
   readonly #host: RunningHost;
   readonly #elections: Elections;
   /** Tells this life of the node from others. */
@@ -139,6 +143,8 @@ export class Running {
     this.loop = new TurnLoop(clock, this.persister, host.transport, () => this.router);
     this.#epoch = Math.floor(random.next() * 2 ** 32);
     this.router = this.#createRouter();
+    this.coordinator = new Coordinator(host.requests.shards, identity.node, this.#epoch);
+    this.recovery = this.#createRecovery();
     this.#elections = new Elections(clock, random, () => this.#lateness());
     this.replicas = new ReplicaSet(this.#replicaSetHost(), log, state, recovered);
     this.administration = this.#createAdministration();
@@ -201,6 +207,18 @@ export class Running {
       refusesWrite: (operation) => this.#refusesWrite(operation),
       scheduleFlush: () => this.loop.schedule(),
       watch: (request, timeout) => requests.deadlines.watch(request, timeout),
+    });
+  }
+
+  #createRecovery(): Recovery {
+    return new Recovery(this.#host.requests.shards, {
+      isUp: (node) => this.#isUp(node),
+      led: (group) => {
+        const replica = this.replicas.ordered(group);
+        return replica?.isReady === true && replica.applier instanceof ShardApplier
+          ? replica.applier.transactions
+          : null;
+      },
     });
   }
 
@@ -288,6 +306,7 @@ export class Running {
       isLeader: () => replicas().ordered(group)?.isReady ?? false,
       history,
       onChanges: () => watches.onChanges(group),
+      onOpenTransactions: () => this.recovery.watch(group),
       propose: (call, done) => {
         const replica = replicas().ordered(group);
         if (replica?.isLeader === true)

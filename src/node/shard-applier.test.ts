@@ -16,6 +16,7 @@ test("a replica that becomes the leader while a batch waits for the disk orders 
     clock,
     isLeader: () => true,
     history: DEFAULT_HISTORY_LIMITS,
+    onOpenTransactions: () => undefined,
     onChanges: () => undefined,
     propose: ({ spec }) => proposed.push(spec.name),
   });

@@ -11,6 +11,9 @@ import type { History, HistoryLimits } from "../data/history.ts";
 import type { ShardRecords } from "../storage/state/records.ts";
 import type { Applier, ReadRun, Run } from "../replication/hosting/applier.ts";
 import { internalCall } from "../data/internal-call.ts";
+import type { Obstacle } from "../data/transactions/holds.ts";
+import type { OpenTransactions, Prepared } from "../data/transactions/open.ts";
+import type { AttemptId } from "../data/transactions/steps.ts";
 
 export interface ShardApplierHost {
   readonly clock: Clock;
@@ -19,6 +22,8 @@ export interface ShardApplierHost {
   readonly history: HistoryLimits;
   /** A batch was applied, or the state replaced: watchers may have something to hear. */
   onChanges(): void;
+  /** This replica leads, and has to see to it that they end. */
+  onOpenTransactions(): void;
   /** Orders a command of the node's own; null: it was not done here. */
   propose(call: CommandCall, done: (reply: Reply | null) => void): void;
 }
@@ -58,12 +63,27 @@ export class ShardApplier implements Applier {
     return this.#machine.history;
   }
 
+  get transactions(): OpenTransactions {
+    return this.#machine.transactions;
+  }
+
+  get prepared(): ReadonlyMap<AttemptId, Prepared> {
+    return this.transactions.prepared;
+  }
+
+  obstaclesTo(read: Operation, now: Millis, waited: boolean): readonly Obstacle<AttemptId>[] {
+    return this.#machine.obstaclesTo(read, now, waited);
+  }
+
   apply(_index: LogIndex, command: Uint8Array, known: readonly Operation[] | null): Run {
     const run = this.#machine.start(decodeBatch(command, known));
     return {
       next: (loaded?: readonly LoadedRange[]) => {
         const step = run.next(loaded);
-        if (step.type === "done") this.#host.onChanges();
+        if (step.type === "done") {
+          this.#host.onChanges();
+          this.#mindTransactions();
+        }
         return step;
       },
     };
@@ -93,6 +113,7 @@ export class ShardApplier implements Applier {
 
   /** This replica leads from now on: it orders what expires. */
   onLead(): void {
+    this.#mindTransactions();
     // In the middle of a batch that waits for the disk nothing may be read; ordering `.expire` later finds out as well.
     if (this.#machine.busy) {
       this.#noteExpiry(this.#host.clock.wall() + RETRY_MS);
@@ -121,6 +142,10 @@ export class ShardApplier implements Applier {
     this.#timer?.cancel();
     this.#timer = null;
     this.#due = Number.POSITIVE_INFINITY;
+  }
+
+  #mindTransactions(): void {
+    if (this.transactions.size > 0 && this.#host.isLeader()) this.#host.onOpenTransactions();
   }
 
   #open(): ShardMachine {

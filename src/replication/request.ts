@@ -99,7 +99,11 @@ export class Request {
 
   succeed(reply: Reply, seen: Seen): void {
     if (this.settled) return;
-    if (this.doubtful && reply instanceof Failure && reply.code === "session-expired") {
+    if (
+      this.doubtful &&
+      reply instanceof Failure &&
+      (reply.code === "session-expired" || reply.code === "contended")
+    ) {
       this.giveUp("unknown");
       return;
     }

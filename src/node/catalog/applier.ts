@@ -20,6 +20,7 @@ export const encodeCatalogCommand = (command: CatalogCommand): Uint8Array =>
 export class CatalogApplier implements Applier {
   /** Nothing expires here. */
   readonly logTime = Number.POSITIVE_INFINITY;
+  readonly prepared = new Map<never, never>();
   readonly #records: RecordWriter;
   readonly #onChange: (catalog: Catalog) => void;
   #catalog: Catalog;
@@ -49,6 +50,10 @@ export class CatalogApplier implements Applier {
   /** Reads are served from memory; what a request learns is that the catalog is current. */
   read(): Run {
     return { next: () => ({ type: "done", replies: [null] }) };
+  }
+
+  obstaclesTo(): readonly never[] {
+    return [];
   }
 
   meta(): Uint8Array {

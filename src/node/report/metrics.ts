@@ -55,6 +55,10 @@ export function describeMetrics({
       replicas: replicas.length,
       replicas_leading: replicas.filter((replica) => replica.isLeader).length,
       replicas_failed: replicas.filter((replica) => replica.failure !== null).length,
+      transactions_prepared: replicas.reduce(
+        (sum, replica) => sum + (replica.kind === "ordered" ? replica.applier.prepared.size : 0),
+        0,
+      ),
       ...merging.gauges,
     },
   };

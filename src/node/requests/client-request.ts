@@ -33,8 +33,10 @@ export function runClientRequest(node: KvorumNode, request: ClientRequest, done:
     timeout: Math.min(timeout, LONGEST_TIMEOUT_MS),
     ...(envelope === undefined ? {} : { envelope }),
   };
-  if (operation.kind === "transaction") node.transaction(operation.calls, operation.watched, options, done);
-  else if (firstKey(operation) === undefined) node.executeOn(group, operation, options, done);
+  if (operation.kind === "transaction") {
+    const { calls, watched, mode } = operation;
+    node.transaction(calls, watched, { ...options, decider: group, ...(mode && { mode }) }, done);
+  } else if (firstKey(operation) === undefined) node.executeOn(group, operation, options, done);
   else node.execute(operation, options, done);
 }
 
@@ -49,6 +51,8 @@ function refuse(node: KvorumNode, { group, operation, write }: ClientRequest): F
   const calls = callsOf(operation);
   const hidden = calls.find(({ spec }) => !spec.forClients);
   if (hidden !== undefined) return failureReply("bad-request", `'${hidden.spec.name}' is not for clients.`);
+  if (operation.kind === "transaction" && operation.step !== undefined)
+    return failureReply("bad-request", "Steps of two-phase commit are not for clients.");
   const writes = operation.kind === "transaction" || operation.spec.access === "write";
   if (writes !== write)
     return failureReply("bad-request", "The request says of itself wrongly whether it writes.");
@@ -62,7 +66,7 @@ function refuse(node: KvorumNode, { group, operation, write }: ClientRequest): F
   const isWrong =
     keys.length === 0
       ? !node.shards().some((shard) => shard.group === group)
-      : keys.some((key) => node.groupOfKey(key) !== group);
+      : keys.every((key) => node.groupOfKey(key) !== group);
   if (!isWrong) return null;
   // By an old catalog, keys of a newer keyspace lie elsewhere: a client that believed it would give up its session.
   const { obstacle } = node.status();

@@ -3,7 +3,6 @@
  * apart where its replies can be put together again.
  */
 import { ACKS, promisesOf } from "../../core/replications.ts";
-import { binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
@@ -15,6 +14,8 @@ import type { CatalogKeyspace } from "../catalog/state.ts";
 import { failureReply } from "./failures.ts";
 import type { RoutingTable } from "./routing-table.ts";
 import { MAX_OPERATION_BYTES } from "../../core/sizes.ts";
+import type { Ack } from "../../core/machine.ts";
+import type { Operation } from "../../data/batch.ts";
 
 /** One shard's part of a command, and where its keys stood among all keys. */
 export interface Part {
@@ -46,13 +47,13 @@ export const SESSION_ACROSS_SHARDS = failureReply(
   "A session belongs to one shard, and the keys of this command lie in several: send a command for each.",
 );
 
-export const NO_TRANSACTIONS = failureReply(
+const NO_TRANSACTIONS = failureReply(
   "contradiction",
   "Transactions need one order for all commands, which keyspaces that merge do not have: use a raft keyspace.",
 );
 
 /** Only writes wait for replicas, and only some protocols let them choose for which. */
-export function refuseAck(
+function refuseAck(
   keyspace: CatalogKeyspace | undefined,
   access: "read" | "write",
   { ack }: CallOptions,
@@ -69,17 +70,18 @@ export function refuseAck(
 }
 
 /**
- * A session's token is the number of the command that opened it. If that were lost with its primary, another session could get the same one, and each of
- * them be answered what the other has done: it waits for those who will still have it.
+ * What a write waits for that must not be lost with its primary. Tokens of sessions and locks are numbers of commands, which would be given
+ * out again; other shards rely on a step of a transaction.
  */
-export function lasting(
-  keyspace: CatalogKeyspace | undefined,
-  { spec }: CommandCall,
-  options: CallOptions,
-): CallOptions {
-  if (keyspace?.ack === undefined || !spec.lasting) return options;
-  return { ...options, ack: keyspace.ack === "majority" ? "majority" : "all" };
+export function lastingAck(keyspace: CatalogKeyspace | undefined, asked: Ack | undefined): Ack | null {
+  if (keyspace?.ack === undefined) return null;
+  return keyspace.ack === "majority" && asked !== "all" ? "majority" : "all";
 }
+
+export const isLasting = (operation: Operation): boolean =>
+  operation.kind === "command"
+    ? operation.spec.lasting
+    : operation.step !== undefined || operation.calls.some(({ spec }) => spec.lasting);
 
 /** What a command, or how it is asked for, contradicts of the promise of its keyspaces. */
 export function refuseContradiction(
@@ -123,8 +125,8 @@ export function groupOfOneKey(table: RoutingTable, call: CommandCall): GroupId |
   return refuseTooLarge(keyspace, call, keys) === null ? table.groupOfKey(keyspace, key) : null;
 }
 
-/** The parts of a command, one per shard; or the refusal. */
-export function splitByShard(table: RoutingTable, call: CommandCall): readonly Part[] | Failure {
+/** The parts of a command, one per shard; or the refusal. Null: it has to be one step, and so takes a transaction. */
+export function splitByShard(table: RoutingTable, call: CommandCall): readonly Part[] | Failure | null {
   const keys = call.spec.keys(call.args);
   if (keys.length === 0) return failureReply("bad-request", `'${call.spec.name}' names no key.`);
   const first = call.args[keys[0]!]!;
@@ -140,20 +142,12 @@ export function splitByShard(table: RoutingTable, call: CommandCall): readonly P
     return table.groupOfKey(table.keyspaceOfKey(key)!, key);
   });
   if (groups.every((other) => other === group)) return [{ group, call, positions: keys.map((_, i) => i) }];
-  if (call.spec.acrossShards === undefined) return crossShard(call, keys);
+  if (call.spec.acrossShards === undefined) return null;
   return [...new Set(groups)].map((target) => {
     const positions = groups.flatMap((other, i) => (other === target ? [i] : []));
     const args: Args = positions.map((i) => call.args[keys[i]!]!);
     return { group: target, call: { spec: call.spec, args }, positions };
   });
-}
-
-function crossShard(call: CommandCall, keys: readonly number[]): Failure {
-  const [a, b] = keys.map((position) => binaryString(call.args[position]!.subarray(0, 40)));
-  return failureReply(
-    "cross-shard",
-    `Keys in request don't hash to the same slot ('${call.spec.name}' is atomic, and keys such as '${a}' and '${b}' may lie in different shards).`,
-  );
 }
 
 function refuseTooLarge(
@@ -207,45 +201,65 @@ export function mergeReplies(call: CommandCall, parts: readonly Part[], replies:
   return merged;
 }
 
-/** The one group of a transaction, or the refusal. */
-export function groupOfTransaction(
+/** The groups of a transaction in ascending order, or the refusal. */
+export function groupsOfTransaction(
   table: RoutingTable,
   calls: readonly CommandCall[],
   watched: readonly WatchedKey[],
-): GroupId | Failure {
-  let group: GroupId | null = null;
+  options: CallOptions,
+): readonly GroupId[] | Failure {
+  if (table.catalog.keyspaces.length === 0) return NO_KEYSPACES;
+  const groups = new Set(watched.map(({ key }) => table.groupOf(key)));
   let total = 0;
-  const visit = (key: Uint8Array): Failure | null => {
-    const keyspace = table.keyspaceOfKey(key);
-    if (keyspace === undefined) return NO_KEYSPACES;
-    const other = table.groupOfKey(keyspace, key);
-    if (group !== null && other !== group) return CROSS_SHARD_TRANSACTION;
-    group = other;
-    return null;
-  };
-  for (const { key } of watched) {
-    const refusal = visit(key);
-    if (refusal !== null) return refusal;
-  }
+  let hasKeyless = false;
   for (const call of calls) {
     const keys = call.spec.keys(call.args);
-    for (const position of keys) {
-      const refusal = visit(call.args[position]!);
-      if (refusal !== null) return refusal;
+    hasKeyless ||= keys.length === 0;
+    for (const [keyspace, own] of byKeyspace(table, call, keys)) {
+      const tooLarge = refuseTooLarge(keyspace, call, own);
+      if (tooLarge !== null) return tooLarge;
+      for (const at of own) groups.add(table.groupOfKey(keyspace, call.args[at]!));
     }
-    const first = keys[0];
-    const keyspace = first === undefined ? undefined : table.keyspaceOfKey(call.args[first]!);
-    const tooLarge = keyspace === undefined ? null : refuseTooLarge(keyspace, call, keys);
-    if (tooLarge !== null) return tooLarge;
     for (const { length } of call.args) total += length;
   }
   if (total > MAX_OPERATION_BYTES) return tooMuch(total);
-  return group ?? failureReply("bad-request", "A transaction needs at least one command with a key.");
+  if (groups.size === 0)
+    return failureReply("bad-request", "A transaction needs at least one command with a key.");
+  const sorted = [...groups].sort((a, b) => a - b);
+  if (sorted.some((group) => table.merges(group))) return groups.size > 1 ? MERGING_SHARDS : NO_TRANSACTIONS;
+  if (groups.size > 1 && (hasKeyless || options.mode === "rehearsal")) return failureReply("cross-shard");
+  const keyspaces = sorted.map((group) => table.keyspaceOfGroup(group)!);
+  return (
+    refuseAck(keyspaces.find(({ ack }) => ack !== undefined) ?? keyspaces[0], "write", options) ?? sorted
+  );
 }
 
-const NO_KEYSPACES = failureReply("no-leader", "The cluster has no keyspaces yet: it is still starting.");
+function byKeyspace(
+  table: RoutingTable,
+  { args }: CommandCall,
+  keys: readonly number[],
+): Map<CatalogKeyspace, number[]> {
+  const positions = new Map<CatalogKeyspace, number[]>();
+  for (const at of keys) {
+    const keyspace = table.keyspaceOfKey(args[at]!)!;
+    if (positions.get(keyspace)?.push(at) === undefined) positions.set(keyspace, [at]);
+  }
+  return positions;
+}
 
-const CROSS_SHARD_TRANSACTION = failureReply(
+/** The same for every copy of a request, as its envelope is remembered there. Keys of the decider are not held, and everybody wants a queue's. */
+export function deciderOf(
+  table: RoutingTable,
+  calls: readonly CommandCall[],
+  groups: readonly GroupId[],
+): GroupId {
+  const queue = calls.find(({ spec }) => spec.name.startsWith("queue."));
+  return queue === undefined ? groups.at(-1)! : table.groupOf(queue.args[0]!);
+}
+
+const MERGING_SHARDS = failureReply(
   "cross-shard",
-  "Keys in request don't hash to the same slot: the keys of one MULTI/EXEC must lie in one shard.",
+  "Keys in request don't hash to the same slot, and keyspaces that merge have no transactions over several shards.",
 );
+
+const NO_KEYSPACES = failureReply("no-leader", "The cluster has no keyspaces yet: it is still starting.");

@@ -42,7 +42,7 @@ export class Deadlines {
   readonly #expire: (request: Request) => void;
   #state: "new" | "started" | "stopped" = "new";
   #ticking = false;
-  readonly #queues = new Map<Millis, Queue>();
+  readonly #queues = new Map<number, Queue>();
 
   constructor(clock: Clock, expire: (request: Request) => void) {
     this.#clock = clock;
@@ -69,12 +69,13 @@ export class Deadlines {
     this.#queues.clear();
   }
 
-  /** `timeout` is what the request's deadline was made of; there should be few different ones. */
+  /** `timeout` is what the request's deadline was made of. Those that differ by less than a tick share a queue. */
   watch(request: Request, timeout: Millis): void {
-    let queue = this.#queues.get(timeout);
+    const ticks = Math.ceil(timeout / SWEEP_INTERVAL_MS);
+    let queue = this.#queues.get(ticks);
     if (queue === undefined) {
       queue = new Queue();
-      this.#queues.set(timeout, queue);
+      this.#queues.set(ticks, queue);
     }
     queue.push(request);
     this.#tickSoon();
@@ -98,7 +99,7 @@ export class Deadlines {
 
   sweep(): void {
     const now = this.#clock.now();
-    for (const [timeout, queue] of this.#queues) {
+    for (const [ticks, queue] of this.#queues) {
       for (let next = queue.first; next !== undefined; next = queue.first) {
         if (!next.settled) {
           if (next.deadline > now) break;
@@ -107,7 +108,7 @@ export class Deadlines {
         queue.shift();
       }
       // Those in use stay; with another timeout for each request there would be more and more of them.
-      if (queue.first === undefined && this.#queues.size > MOST_IDLE_QUEUES) this.#queues.delete(timeout);
+      if (queue.first === undefined && this.#queues.size > MOST_IDLE_QUEUES) this.#queues.delete(ticks);
     }
   }
 }

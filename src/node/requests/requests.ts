@@ -13,11 +13,11 @@ import { isAbsentVersion } from "../../data/keys.ts";
 import type { CallOptions, ReplyCallback } from "../api.ts";
 import {
   groupOfOneKey,
-  groupOfTransaction,
-  lasting,
+  deciderOf,
+  groupsOfTransaction,
+  isLasting,
+  lastingAck,
   mergeReplies,
-  NO_TRANSACTIONS,
-  refuseAck,
   refuseContradiction,
   refuseEnvelope,
   refuseMalformed,
@@ -32,6 +32,8 @@ import { Request, type RequestSpec } from "../../replication/request.ts";
 import type { Router } from "./router.ts";
 import type { RoutingTable } from "./routing-table.ts";
 import { watchAnew } from "./watch-anew.ts";
+import type { Commit } from "../transactions/attempt.ts";
+import type { Shards } from "../transactions/shards.ts";
 
 export interface RequestsHost {
   readonly clock: Clock;
@@ -48,11 +50,15 @@ export interface RequestsHost {
   readonly router: Router | null;
   /** What is stored here is damaged, and nobody else has it: why, and what to do. Null otherwise. */
   readonly lost: string | null;
+  /** A transaction over several shards. Only while there is a router. */
+  commit(commit: Commit, done: ReplyCallback): void;
 }
 
 export class Requests {
   readonly #host: RequestsHost;
   readonly deadlines: Deadlines;
+  /** For the steps of transactions, which are taken also when clients' requests are too many. */
+  readonly shards: Shards;
   inFlight = 0;
   /** Since the start. */
   readonly counters = { commands: 0, failures: 0, overloaded: 0 };
@@ -60,6 +66,18 @@ export class Requests {
   constructor(host: RequestsHost) {
     this.#host = host;
     this.deadlines = new Deadlines(host.clock, expire);
+    this.shards = {
+      clock: host.clock,
+      isClosing: () => host.closing,
+      isGone: (group) => group < host.table.catalog.nextGroup && host.table.group(group) === undefined,
+      send: (group, step, deadline, ack, done) => {
+        const options = { timeout: Math.max(1, deadline - host.clock.now()), ...(ack && { ack }) };
+        // A catalog from before the start may not know yet what a write has to wait for.
+        const isKnown = host.catalogCurrent && host.table.group(group) !== undefined;
+        if (host.closing || !isKnown) done(failureReply(host.closing ? "closing" : "no-leader"), null);
+        else this.#submit(group, step, true, options, done as ReplyCallback);
+      },
+    };
   }
 
   execute(call: CommandCall, options: CallOptions, done: ReplyCallback): void {
@@ -80,6 +98,10 @@ export class Requests {
     const parts = splitByShard(this.#host.table, call);
     if (parts instanceof Failure) {
       this.#answer(this.#refuseUnlessCurrent([]) ?? parts, done);
+      return;
+    }
+    if (parts === null) {
+      this.#executeAsTransaction(call, options, done);
       return;
     }
     const contradiction =
@@ -107,6 +129,14 @@ export class Requests {
     });
   }
 
+  #executeAsTransaction(call: CommandCall, options: CallOptions, done: ReplyCallback): void {
+    if (options.envelope?.kind === "session") this.#answer(SESSION_ACROSS_SHARDS, done);
+    else
+      this.#transaction([call], [], options, (reply) =>
+        done(Array.isArray(reply) ? (reply as readonly Reply[])[0]! : reply, null),
+      );
+  }
+
   executeOn(group: GroupId, call: CommandCall, options: CallOptions, done: ReplyCallback): void {
     this.counters.commands++;
     const refusal =
@@ -119,8 +149,7 @@ export class Requests {
       this.#answer(refusal, done);
       return;
     }
-    const how = lasting(this.#host.table.keyspaceOfGroup(group), call, options);
-    this.#submit(group, { kind: "command", ...call }, call.spec.access === "write", how, done);
+    this.#submit(group, { kind: "command", ...call }, call.spec.access === "write", options, done);
   }
 
   transaction(
@@ -130,52 +159,62 @@ export class Requests {
     done: ReplyCallback,
   ): void {
     this.counters.commands += calls.length;
+    this.#transaction(calls, watched, options, done);
+  }
+
+  /** Once more, as long as it was refused for keys that nobody has touched. In an envelope the shard remembers the refusal. */
+  #transaction(
+    calls: readonly CommandCall[],
+    watched: readonly WatchedKey[],
+    options: CallOptions,
+    done: ReplyCallback,
+  ): void {
     const refusal = this.#refuse() ?? this.#refuseUnlessCurrent([]) ?? refuseEnvelope("write", options);
     if (refusal !== null) {
       this.#answer(refusal, done);
       return;
     }
-    const group = groupOfTransaction(this.#host.table, calls, watched);
-    if (group instanceof Failure) this.#answer(group, done);
-    else if (this.#host.table.merges(group)) this.#answer(NO_TRANSACTIONS, done);
-    else {
-      const contradiction = refuseAck(this.#host.table.keyspaceOfGroup(group), "write", options);
-      const deadline = this.#host.clock.now() + (options.timeout ?? this.#host.requestTimeout);
-      if (contradiction === null) this.#transact(group, calls, watched, options, deadline, done);
-      else this.#answer(contradiction, done);
+    const { table, clock, requestTimeout } = this.#host;
+    const groups = groupsOfTransaction(table, calls, watched, options);
+    if (groups instanceof Failure) {
+      this.#answer(groups, done);
+      return;
     }
-  }
-
-  /** Once more, as long as it was refused for keys that nobody has touched. In an envelope the shard remembers the refusal. */
-  #transact(
-    group: GroupId,
-    calls: readonly CommandCall[],
-    watched: readonly WatchedKey[],
-    options: CallOptions,
-    deadline: Millis,
-    done: ReplyCallback,
-  ): void {
-    const left = (): CallOptions => ({ ...options, timeout: deadline - this.#host.clock.now() });
-    const mayRepeat =
-      options.envelope === undefined && watched.some(({ version }) => isAbsentVersion(version));
-    this.#submit(group, { kind: "transaction", calls, watched }, true, left(), (reply, seen) => {
+    const { envelope, mode, ack } = options;
+    const deadline = clock.now() + (options.timeout ?? requestTimeout);
+    const left = (): CallOptions => ({ ...options, timeout: deadline - clock.now() });
+    const groupOf = (key: Uint8Array): GroupId => table.groupOf(key);
+    const mayRepeat = envelope === undefined && watched.some(({ version }) => isAbsentVersion(version));
+    const answered: ReplyCallback = (reply, seen) => {
       if (!(reply instanceof NullArray) || !mayRepeat || left().timeout! <= 0) {
         done(reply, seen);
         return;
       }
-      const ask = (call: CommandCall, answer: (reply: Reply) => void): void =>
-        this.#submit(group, { kind: "command", ...call }, false, left(), answer, { leaderOnly: true });
+      const ask = (key: Uint8Array, call: CommandCall, answer: (reply: Reply) => void): void =>
+        this.#submit(groupOf(key), { kind: "command", ...call }, false, left(), answer, { leaderOnly: true });
       const shard = {
         version: (key: Uint8Array, answer: (reply: Reply) => void) =>
-          ask(internalCall(".version", key), answer),
+          ask(key, internalCall(".version", key), answer),
         changes: (after: number, prefix: Uint8Array, answer: (reply: Reply) => void) =>
-          ask(internalCall(".changes", binaryBytes(String(after)), prefix), answer),
+          ask(prefix, internalCall(".changes", binaryBytes(String(after)), prefix), answer),
       };
       watchAnew(shard, watched, (anew) => {
         if (anew === null) done(reply, seen);
-        else this.#transact(group, calls, anew, options, deadline, done);
+        else this.#transaction(calls, anew, left(), done);
       });
-    });
+    };
+    const transaction = {
+      kind: "transaction",
+      calls,
+      watched,
+      ...(mode && { mode }),
+      ...(envelope && { envelope }),
+    } as const;
+    if (groups.length === 1) this.#submit(groups[0]!, transaction, true, options, answered);
+    else {
+      const decider = options.decider ?? deciderOf(table, calls, groups);
+      this.#host.commit({ transaction, groupOf, groups, decider, deadline, ack }, answered);
+    }
   }
 
   /** In this turn or a later one. What a lagging replica remembers is as true as what the leader does. */
@@ -245,7 +284,9 @@ export class Requests {
         atLeast: options.atLeast ?? 0,
         maxStaleness: options.maxStaleness ?? null,
         quorum: options.quorum ?? null,
-        ack: options.ack ?? null,
+        ack: isLasting(operation)
+          ? lastingAck(this.#host.table.keyspaceOfGroup(group), options.ack)
+          : (options.ack ?? null),
         deadline,
       },
       router.retry,

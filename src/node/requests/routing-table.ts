@@ -57,6 +57,11 @@ export class RoutingTable {
     return this.#default;
   }
 
+  /** Only once there are keyspaces. */
+  groupOf(key: Uint8Array): GroupId {
+    return this.groupOfKey(this.keyspaceOfKey(key)!, key);
+  }
+
   groupOfKey(keyspace: CatalogKeyspace, key: Uint8Array): GroupId {
     return keyspace.groups[shardOfSlot(hashSlot(key), keyspace.shards)]!;
   }

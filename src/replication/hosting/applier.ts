@@ -3,6 +3,9 @@ import type { LogIndex, Millis } from "../../core/machine.ts";
 import type { LoadedRange, RangeRequest } from "../../core/records.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { Operation } from "../../data/batch.ts";
+import type { Obstacle } from "../../data/transactions/holds.ts";
+import type { Prepared } from "../../data/transactions/open.ts";
+import type { AttemptId } from "../../data/transactions/steps.ts";
 
 export type RunStep =
   | { readonly type: "load"; readonly requests: readonly RangeRequest[] }
@@ -33,6 +36,10 @@ export interface Applier {
   apply(index: LogIndex, command: Uint8Array, known: readonly Operation[] | null): Run;
   /** Starts a read of the present state, without what has expired by `now` (wall clock). Never changes anything. */
   read(operation: Operation, now: Millis): ReadRun;
+  /** Transactions over several shards that hold keys here. */
+  readonly prepared: ReadonlyMap<AttemptId, Prepared>;
+  /** Those of them that a read has to wait for. `waited`: it has done so before. */
+  obstaclesTo(read: Operation, now: Millis, waited: boolean): readonly Obstacle<AttemptId>[];
   /** What has to survive besides the records; stored with the applied index, atomically. */
   meta(): Uint8Array;
   /** After a snapshot was installed: take over its records and meta. */

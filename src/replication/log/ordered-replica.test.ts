@@ -33,6 +33,8 @@ function alone(applied: (command: Uint8Array, known: readonly Operation[] | null
       return { next: () => ({ type: "done", replies: [OK, OK] }) };
     },
     read: () => ({ next: () => ({ type: "done", replies: [OK] }) }),
+    prepared: new Map(),
+    obstaclesTo: () => [],
     meta: () => new Uint8Array(0),
     restore: () => undefined,
     close: () => undefined,

@@ -30,6 +30,7 @@ import type { ReplicaDescription } from "../../core/replica-description.ts";
 import type { Hosted, Place } from "../hosted.ts";
 import type { ReplicaHost } from "../replica.ts";
 import type { Request } from "../request.ts";
+import { Admission, operationsAfter } from "./admission.ts";
 import { ApplyQueue, type CommandEntry } from "./apply-queue.ts";
 import { Demand } from "./demand.ts";
 import { Drain } from "./drain.ts";
@@ -63,6 +64,7 @@ export class OrderedReplica implements Hosted {
 
   readonly #gate: LeaseGate;
   readonly #proposals = new Proposals();
+  readonly #admission: Admission;
   readonly #queue: ApplyQueue;
   readonly #reads: Reads;
   readonly #snapshots: SnapshotTransfers;
@@ -125,6 +127,12 @@ export class OrderedReplica implements Hosted {
       records,
       runs,
     );
+    this.#admission = new Admission({
+      ...parts,
+      prepared: () => applier.prepared,
+      unapplied: () => [...operationsAfter(machine, this.appliedIndex), ...this.#proposals.batch],
+      order: (request) => this.#collect(request),
+    });
     this.#reads = new Reads(
       {
         ...parts,
@@ -325,6 +333,10 @@ export class OrderedReplica implements Hosted {
 
   /** A write, to be ordered with everything else of this turn. Only at the leader. */
   propose(request: Request): void {
+    this.#admission.take(request);
+  }
+
+  #collect(request: Request): void {
     if (this.#proposals.isBatchEmpty) this.#host.schedule(this);
     this.#proposals.collect(request);
     if (this.#proposals.isBatchFull) this.#proposeBatch();
@@ -383,6 +395,7 @@ export class OrderedReplica implements Hosted {
    */
   drain(drained: () => void): void {
     this.#drain.begin(drained);
+    this.#dismissWaiting();
     this.#host.schedule(this);
   }
 
@@ -419,6 +432,7 @@ export class OrderedReplica implements Hosted {
   flushTurn(): void {
     this.#turn++;
     if (this.#isStopped) return;
+    this.#admission.endTurn();
     if (!this.#proposals.isBatchEmpty) this.#proposeBatch();
     this.#reads.endTurn();
     this.#pump();
@@ -483,6 +497,8 @@ export class OrderedReplica implements Hosted {
         this.#settle(effect.id, effect.outcome);
         break;
       case "leader":
+        this.#admission.onLeaderChange();
+        if (!this.isLeader) this.#dismissWaiting();
         this.#host.onLeaderChange(this);
         break;
       case "set-timer":
@@ -546,6 +562,10 @@ export class OrderedReplica implements Hosted {
     return requestId(this.#nextRequest++);
   }
 
+  #dismissWaiting(): void {
+    for (const request of this.#admission.takeAll()) request.fail("not-leader", "", this.leader);
+  }
+
   #proposeBatch(): void {
     this.#needLease();
     const { ack } = this.#protocol;
@@ -573,12 +593,14 @@ export class OrderedReplica implements Hosted {
     const requests = this.#proposals.get(id)?.requests ?? this.#reads.takeAsked(id);
     this.#proposals.delete(id);
     if (outcome.ok) return;
+    this.#admission.review();
     for (const request of requests) request.fail(outcome.error, "", outcome.leader ?? null);
   }
 
   /** Requests whose deadline passed are settled already; what only serves them is forgotten here. */
   sweep(): void {
     this.#proposals.sweep();
+    this.#admission.review();
     this.#reads.sweep();
   }
 
@@ -588,7 +610,9 @@ export class OrderedReplica implements Hosted {
     this.#snapshots.stop();
     this.#timers.cancelAll();
     this.#stepper.stop();
-    const requests = [...this.#proposals.takeAll(), ...this.#reads.takeAll(), ...this.#gate.takeAll()];
+    const requests = [this.#proposals, this.#admission, this.#reads, this.#gate].flatMap((part) =>
+      part.takeAll(),
+    );
     const admins = [...this.#admins.values()];
     const questions = [...this.#leadershipQuestions.values()];
     this.#admins.clear();
@@ -629,8 +653,10 @@ export class OrderedReplica implements Hosted {
 
   #onApplied(entry: CommandEntry, replies: readonly Reply[]): void {
     this.#snapshots.storeWhatWaited();
+    const proposal = entry.request === null ? undefined : this.#proposals.get(entry.request);
+    this.#admission.onApplied(proposal?.operations ?? null);
     if (entry.request === null) return;
-    const requests = this.#proposals.get(entry.request)?.requests ?? [];
+    const requests = proposal?.requests ?? [];
     this.#proposals.delete(entry.request);
     this.#gate.answerWrites(requests, () =>
       requests.forEach((request, i) => request.succeed(replies[i]!, entry.index)),

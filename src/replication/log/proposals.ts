@@ -23,6 +23,10 @@ export class Proposals {
     return this.#requests.length === 0;
   }
 
+  get batch(): readonly Operation[] {
+    return this.#operations;
+  }
+
   get isBatchFull(): boolean {
     return this.#batch.byteLength >= MAX_BATCH_BYTES;
   }

@@ -14,6 +14,9 @@ import type { ApplyQueue } from "./apply-queue.ts";
 import type { LeaseGate } from "./lease-gate.ts";
 import type { Runs } from "./runs.ts";
 import type { Unfinished } from "./unfinished.ts";
+import { heldSentence, type Obstacle } from "../../data/transactions/holds.ts";
+import type { AttemptId } from "../../data/transactions/steps.ts";
+import { hasWaitedEnough } from "./admission.ts";
 
 /** How long a linearizable read waits for this replica to catch up. */
 const PATIENCE_MS = 500;
@@ -43,7 +46,13 @@ interface WaitingReads {
   /** When the group was asked for the index; null: it was not. */
   readonly asked: Millis | null;
   readonly reads: readonly Request[];
+  /** Transactions that hold what is to be read, and have to end first. */
+  readonly obstacles?: readonly Obstacle<AttemptId>[];
 }
+
+/** Any state will do for it, also one without transactions that have been acknowledged. */
+const takesAnyState = ({ consistency, maxStaleness, atLeast }: Request): boolean =>
+  consistency !== "linearizable" && maxStaleness === null && indexOf(atLeast) === 0;
 
 export interface ReadsHost {
   readonly clock: Clock;
@@ -209,7 +218,12 @@ export class Reads {
     return this.#loading === 0 ? Math.max(1, room) : room;
   }
 
-  #isServed({ index, logTime }: WaitingReads): boolean {
+  #obstacleAmong(obstacles: WaitingReads["obstacles"]): Obstacle<AttemptId> | undefined {
+    return obstacles?.find(({ holder }) => this.#applier.prepared.has(holder));
+  }
+
+  #isServed({ index, logTime, obstacles }: WaitingReads): boolean {
+    if (this.#obstacleAmong(obstacles) !== undefined) return false;
     return index <= this.#queue.appliedIndex && logTime <= this.#applier.logTime;
   }
 
@@ -231,6 +245,17 @@ export class Reads {
       const finish: (() => void)[] = [];
       for (const request of reads) {
         if (request.settled) continue;
+        if (this.#applier.prepared.size > 0 && !takesAnyState(request)) {
+          const obstacles = this.#applier.obstaclesTo(
+            request.operation,
+            now,
+            waiting.obstacles !== undefined,
+          );
+          if (obstacles.length > 0) {
+            this.#waiting.push({ ...waiting, obstacles, reads: [request] });
+            continue;
+          }
+        }
         const run = this.#applier.read(request.operation, now);
         const step = forOneTurn(this.#host.clock, run);
         if (step.type === "early") {
@@ -312,10 +337,20 @@ export class Reads {
     for (const [id, { requests }] of this.#asked) {
       if (requests.every((request) => request.settled)) this.#asked.delete(id);
     }
+    this.#refuseHeld();
     const isAwaited = ({ reads }: WaitingReads): boolean => reads.some((read) => !read.settled);
     this.#waiting = this.#waiting.filter(isAwaited);
     this.#toLoad = this.#toLoad.filter(isAwaited);
     this.#passOn();
+  }
+
+  #refuseHeld(): void {
+    const now = this.#host.clock.now();
+    for (const { obstacles, reads, since } of this.#waiting) {
+      const obstacle = this.#obstacleAmong(obstacles);
+      if (obstacle !== undefined && hasWaitedEnough(reads[0]!, since, now))
+        reads[0]!.giveUp("contended", heldSentence(obstacle.key));
+    }
   }
 
   /** A follower that catches up, by a snapshot for example, may take minutes: its leader can answer now. */
@@ -327,7 +362,11 @@ export class Reads {
     if (late.length === 0) return;
     this.#waiting = this.#waiting.filter((waiting) => !isLate(waiting));
     for (const waiting of late) {
-      if (waiting.asked === null && waiting.index <= this.#queue.appliedIndex) {
+      if (
+        waiting.asked === null &&
+        waiting.obstacles === undefined &&
+        waiting.index <= this.#queue.appliedIndex
+      ) {
         this.#waiting.push({ ...waiting, now: 0, logTime: 0 });
         continue;
       }

@@ -14,6 +14,13 @@ export const METRIC_HELP: Readonly<Record<string, string>> = {
   requests_forwarded_total:
     "Requests sent on to a leader on another node. A high share of commands_total costs throughput: use a cluster-aware or typed client.",
 
+  transactions_committed_total: "Transactions over several shards that this node coordinated and committed.",
+  transactions_failed_total:
+    "Those that ended otherwise: refused, recognised as a repetition, or with an unknown outcome.",
+  transactions_repeated_total: "Attempts that the coordinator made again, after a held key or a failover.",
+  transactions_recovered_total:
+    "Prepared parts of transactions that this node finished without their coordinator.",
+  transactions_prepared: "Parts of transactions that hold keys in the replicas of this node.",
   writes_lost_total:
     "Writes that this node had acknowledged as a primary, alone, before another one took over without them. `kvorum lost` prints them. Only keyspaces with `ack primary` can lose any.",
 

@@ -31,7 +31,7 @@ import type { Channels } from "../../node/channels/channels.ts";
 import { type CatalogGroup, type CatalogKeyspace, EMPTY_CATALOG } from "../../node/catalog/state.ts";
 import type { CatalogUser } from "../../node/catalog/users.ts";
 import {
-  groupOfTransaction,
+  groupsOfTransaction,
   mergeReplies,
   refuseMalformed,
   splitByShard,
@@ -41,6 +41,9 @@ import { RoutingTable } from "../../node/requests/routing-table.ts";
 import { BlockedCalls } from "../../node/requests/blocked-calls.ts";
 import { Watches } from "../../node/requests/watches.ts";
 import { NodeClock } from "../../world/node-clock.ts";
+
+/** Transactions over several shards take a real node. */
+const NO_COORDINATOR = new Failure("CROSSSLOT Keys in request don't hash to the same slot", "cross-shard");
 
 export interface FakeNodeOptions {
   readonly shards?: number;
@@ -172,7 +175,7 @@ export class FakeNode implements KvorumNode {
       done(refusal, null);
       return;
     }
-    const parts = splitByShard(this.#table, call);
+    const parts = splitByShard(this.#table, call) ?? NO_COORDINATOR;
     if (parts instanceof Failure) {
       done(parts, null);
       return;
@@ -204,7 +207,8 @@ export class FakeNode implements KvorumNode {
   ): void {
     this.calls++;
     this.lastOptions = options;
-    const group = groupOfTransaction(this.#table, calls, watched);
+    const groups = groupsOfTransaction(this.#table, calls, watched, options);
+    const group = groups instanceof Failure ? groups : groups.length === 1 ? groups[0]! : NO_COORDINATOR;
     if (group instanceof Failure) done(group, null);
     else this.#commit(group, () => done(transact(this.#shard(group), calls, watched), INDEX));
   }

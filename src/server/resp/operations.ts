@@ -1,5 +1,5 @@
 /** Commands under way: what each does when its turn in the order of its connection has come. */
-import { binaryString } from "../../core/bytes.ts";
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { Failure, OK, type Reply } from "../../core/reply.ts";
 import type { Args, CommandSpec } from "../../data/contract.ts";
 import type { CallOptions } from "../../node/api.ts";
@@ -35,6 +35,13 @@ interface OperationServer extends ServerContext {
 }
 
 export const NO_ARGS: Args = [];
+
+/** A transaction over several shards reaches them later than what is pipelined behind it would. */
+function spansShards({ server: { node } }: OperationClient, keys: readonly Uint8Array[]): boolean {
+  if (keys.length < 2) return false;
+  const group = node.groupOfKey(keys[0]!);
+  return keys.some((key) => node.groupOfKey(key) !== group);
+}
 
 export abstract class Running extends Operation implements Slot {
   readonly connection: OperationClient;
@@ -85,7 +92,14 @@ export class DataOperation extends Running {
   constructor(connection: OperationClient, command: DataCommand, args: Args, bytes: number) {
     super(connection, command, args, bytes);
     const { spec, pairs } = command;
-    this.access = spec.access;
+    const isTransaction =
+      spec.apart !== undefined &&
+      spec.acrossShards === undefined &&
+      spansShards(
+        connection,
+        spec.keys(args).map((at) => args[at]!),
+      );
+    this.access = isTransaction ? "barrier" : spec.access;
     this.#spec = spec;
     this.#pairs = pairs;
     this.#options = callOptionsFor(connection, { spec, args });
@@ -228,7 +242,9 @@ export class ExecOperation extends Running {
     watches: Watches,
   ) {
     super(connection, command, NO_ARGS, transaction.bytes);
-    this.access = transaction.access(watches);
+    this.access = spansShards(connection, transaction.keys(watches).map(binaryBytes))
+      ? "barrier"
+      : transaction.access(watches);
     this.#transaction = transaction;
     this.#options = transaction.options(connection);
     this.#watches = watches;

@@ -9,7 +9,7 @@
  *  - a read waits for the earlier writes of its keys, and a write for the earlier reads of its keys (a read served under a
  *    lease could otherwise be overtaken by either);
  *  - an exclusive operation (a transaction that also reads) waits for everything on its keys, and holds it up;
- *  - a barrier (a command over the whole store, such as DBSIZE) waits for everything, and holds up everything.
+ *  - a barrier (a command over the whole store, such as DBSIZE, or a transaction over several shards) waits for everything, and holds up everything.
  *
  * Waiting is per key and first come, first served. An operation asks for all its keys at once, so none can wait in a
  * circle. As long as all that is under way is of one kind, keys are not even looked at.

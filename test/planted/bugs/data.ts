@@ -52,20 +52,17 @@ export const DATA_BUGS: readonly PlantedBug[] = [
     name: "transaction-in-pieces",
     breaks: "The commands of a transaction are ordered one by one: others come between them.",
     file: "src/node/requests/requests.ts",
-    find: `this.#transact(group, calls, watched, options, deadline, done);`,
-    replace: `{
-      const replies: Reply[] = [];
-      const next = (): void => {
-        const call = calls[replies.length];
-        if (call === undefined) done(replies);
-        else
-          this.#submit(group, { kind: "command", ...call }, call.spec.access === "write", options, (reply) => {
-            replies.push(reply);
-            next();
-          });
-      };
-      next();
-    }`,
+    find: `if (groups.length === 1) this.#submit(groups[0]!, transaction, true, options, answered);`,
+    replace: `const replies = [];
+    const next = () => {
+      if (replies.length === calls.length) return done(replies, null);
+      this.#submit(groups[0]!, { kind: "command", ...calls[replies.length] }, true, options, (reply) => {
+        if (reply instanceof Failure) return done(failureReply("unknown"), null);
+        replies.push(reply);
+        next();
+      });
+    };
+    if (groups.length === 1) next();`,
     scenarios: ["transactions"],
   },
   {
@@ -81,8 +78,8 @@ export const DATA_BUGS: readonly PlantedBug[] = [
     name: "repeat-done-again",
     breaks: "What a session sends again is done again: its replies are remembered and never looked for.",
     file: "src/data/remembered.ts",
-    find: `return remembered === undefined ? undefined : decoded(remembered, 0);`,
-    replace: `return remembered === undefined || sequence > 1 ? undefined : decoded(remembered, 0);`,
+    find: `return remembered === undefined ? undefined : decodeKept(remembered, 0);`,
+    replace: `return remembered === undefined || sequence > 1 ? undefined : decodeKept(remembered, 0);`,
     scenarios: ["retries"],
   },
   {

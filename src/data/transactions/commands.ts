@@ -1,0 +1,134 @@
+/** Commands that only transactions need: a read with its key's version, and a key's way from one shard to another. */
+import { binaryString, ByteReader, ByteWriter } from "../../core/bytes.ts";
+import type { RecordReader, RecordWriter } from "../../core/records.ts";
+import { Failure, OK } from "../../core/reply.ts";
+import { MAX_VALUE_BYTES } from "../../core/sizes.ts";
+import { admitsArguments, failureOrNull, keyArg } from "../arguments.ts";
+import type { Args, CommandSpec, ReadCommand } from "../contract.ts";
+import { firstKey, readCommand, writeCommand } from "../define.ts";
+import { isCutShort, MOST_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "../elements.ts";
+import { VALUE_TOO_LARGE } from "../failures.ts";
+import {
+  copyOf,
+  elementCount,
+  elementSpace,
+  expireAt,
+  HASH,
+  type Header,
+  headerType,
+  isCollection,
+  SET,
+  stringValue,
+  typeName,
+  withNewCollectionId,
+} from "../header.ts";
+import { findKey, findKeyToReplace, keyVersion, storeKey, storeString } from "../keys.ts";
+import type { ShardContext } from "../shard-state.ts";
+import { inPieces, isWork, type Work } from "../work.ts";
+import { readList } from "./steps.ts";
+
+const NO_READ = new Failure("ERR only a read of one key can be asked for with its version");
+const TOO_LARGE_TO_MOVE = new Failure("ERR the collection is too large to be brought to another shard");
+
+/** `.versioned key command [argument ...]` answers the key's version and the command's reply. */
+export function versionedCommand(find: (name: string) => CommandSpec | undefined): CommandSpec {
+  const inner = ([key, name, ...rest]: Args): { spec: ReadCommand; args: Args } | Failure => {
+    const spec = find(binaryString(name!));
+    const args = [key!, ...rest];
+    if (spec?.access !== "read" || spec === versioned || !spec.forClients) return NO_READ;
+    if (!admitsArguments(spec.arity, args.length)) return NO_READ;
+    const keys = spec.keys(args);
+    return keys.length === 1 && keys[0] === 0 ? (spec.validate?.(args) ?? { spec, args }) : NO_READ;
+  };
+  const versioned: CommandSpec = readCommand({
+    id: 400,
+    name: ".versioned",
+    arity: -3,
+    keys: firstKey,
+    forClients: true,
+    peerVersion: 4,
+    validate: (args) => failureOrNull(inner(args)),
+    ranges(records, args, context) {
+      const read = inner(args);
+      if (read instanceof Failure) return NOTHING_TO_LOAD;
+      return read.spec.ranges?.(records, read.args, context) ?? NOTHING_TO_LOAD;
+    },
+    *run(records, args, context) {
+      const read = inner(args);
+      if (read instanceof Failure) return read;
+      const result = read.spec.run(records, read.args, context);
+      return [keyVersion(records, context, keyArg(args, 0)), isWork(result) ? yield* result : result];
+    },
+  });
+  return versioned;
+}
+
+/** Tokens of locks and jobs are command numbers, which mean nothing in another shard. */
+function refuseExport(collection: Header): Failure | null {
+  if (headerType(collection) !== HASH && headerType(collection) !== SET)
+    return new Failure(`WRONGTYPE A ${typeName(collection)} cannot be brought to another shard`);
+  return elementCount(collection) > MOST_ELEMENTS ? TOO_LARGE_TO_MOVE : null;
+}
+
+/** header | count varint | (id | value) × count, each with its length; null without the key. */
+function* exportKey(records: RecordReader, args: Args, context: ShardContext): Work {
+  const header = findKey(records, context, keyArg(args, 0));
+  if (header === undefined) return null;
+  const refusal = isCollection(header) ? refuseExport(header) : null;
+  if (refusal !== null) return refusal;
+  const elements = context.loaded[0]?.entries ?? [];
+  const writer = new ByteWriter(header.length + 16);
+  writer.bytes(header);
+  writer.varint(elements.length);
+  yield* inPieces(elements, ({ id, value }) => {
+    writer.binary(id);
+    writer.bytes(value);
+  });
+  return isCutShort(context) || writer.length - header.length > MAX_VALUE_BYTES
+    ? TOO_LARGE_TO_MOVE
+    : writer.finish();
+}
+
+function* importKey(records: RecordWriter, args: Args, context: ShardContext): Work {
+  const key = keyArg(args, 0);
+  const reader = new ByteReader(args[1]!);
+  const source = reader.bytes();
+  const elements = readList(reader, () => ({ id: reader.binary(), value: reader.bytes() }));
+  const values = isCollection(source) ? elements.map(({ value }) => value) : [stringValue(source)];
+  if (values.some(({ length }) => length > context.maxValueBytes)) return VALUE_TOO_LARGE;
+  const old = findKeyToReplace(records, context, key);
+  if (!isCollection(source)) {
+    storeString(records, context, key, old, values[0]!, expireAt(source));
+    return OK;
+  }
+  const header = withNewCollectionId(source, context.version);
+  const space = elementSpace(header);
+  yield* inPieces(elements, ({ id, value }) => records.put(space, id, copyOf(value)));
+  storeKey(records, context, key, old, header);
+  return OK;
+}
+
+export const transferCommands: readonly CommandSpec[] = [
+  readCommand({
+    id: 401,
+    name: ".export",
+    arity: 2,
+    keys: firstKey,
+    peerVersion: 4,
+    ranges(records, args, context) {
+      const header = findKey(records, context, keyArg(args, 0));
+      const loads = header !== undefined && isCollection(header) && refuseExport(header) === null;
+      return loads ? [wholeCollection(header)] : NOTHING_TO_LOAD;
+    },
+    run: exportKey,
+  }),
+  writeCommand({
+    id: 402,
+    name: ".import",
+    arity: 3,
+    keys: firstKey,
+    event: "g restore",
+    peerVersion: 4,
+    run: importKey,
+  }),
+];

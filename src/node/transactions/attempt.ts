@@ -1,0 +1,282 @@
+/**
+ * One attempt to commit a transaction over several shards (src/data/transactions/SPEC.md).
+ *
+ * ```
+ *  prepare ──▶ extend* ──▶ decide ──────────────▶ committed: finish everywhere
+ *     │          │           │  └─ no answer ─▶ inquire ─▶ committed, again, or unknown
+ *     └──────────┴───────────┴─ refused, held, lost ─────▶ abort everywhere: answered, or again
+ * ```
+ */
+import { binaryString } from "../../core/bytes.ts";
+import { ERRORS } from "../../core/errors.ts";
+import type { GroupId } from "../../core/ids.ts";
+import type { Ack, Millis } from "../../core/machine.ts";
+import { Failure, NULL_ARRAY, type Reply } from "../../core/reply.ts";
+import type { Seen } from "../../core/seen.ts";
+import { MAX_OPERATION_BYTES } from "../../core/sizes.ts";
+import type { Transaction } from "../../data/batch.ts";
+import type { CommandCall, WatchedKey } from "../../data/contract.ts";
+import { digestOf } from "../../data/digest.ts";
+import { failureReply } from "../../data/failures.ts";
+import { decodeKept, encodeKept } from "../../data/remembered.ts";
+import { completed } from "../../data/transactions/decider.ts";
+import { isAllOrNothing } from "../../data/transactions/perform.ts";
+import {
+  type AttemptId,
+  type Receipt,
+  type Step,
+  VERDICT,
+  type Verdict,
+} from "../../data/transactions/steps.ts";
+import { type GroupOf, type Hand, keysOf, Rounds, spansShards } from "./rounds.ts";
+import { finishAt, insist, type Shards, type StepCallback } from "./shards.ts";
+
+export interface Commit {
+  readonly transaction: Transaction;
+  readonly groupOf: GroupOf;
+  /** In ascending order. */
+  readonly groups: readonly GroupId[];
+  readonly decider: GroupId;
+  readonly deadline: Millis;
+  readonly ack: Ack | undefined;
+}
+
+export interface Tactics {
+  /** Prepares one shard after the other, and waits at each for its keys. */
+  readonly inOrder: boolean;
+  readonly patience: Millis;
+}
+
+export type Ending =
+  | {
+      readonly type: "committed";
+      readonly reply: Reply;
+      readonly seen: Seen | null;
+      readonly participants: readonly GroupId[];
+    }
+  | { readonly type: "answered"; readonly reply: Reply; readonly seen: Seen | null }
+  /** It had no effect, and another one may succeed, with a stamp above `floor`. */
+  | { readonly type: "again"; readonly why: Failure; readonly floor: number };
+
+/** Each round tries all earlier writes again. */
+const MOST_ROUNDS = 256;
+
+const GIVEN_UP = failureReply("no-leader", "A shard of the transaction did not answer in time.");
+const TOO_MANY_ROUNDS = failureReply(
+  "too-large",
+  `More than ${MOST_ROUNDS} commands over several shards depend on each other in this transaction.`,
+);
+const TOO_MANY_BYTES = failureReply(
+  "too-large",
+  `The transaction would bring more than ${MAX_OPERATION_BYTES} bytes to one shard.`,
+);
+
+/** What belongs to one shard, besides the calls of a round. */
+interface Part {
+  readonly watched: WatchedKey[];
+  readonly later: { readonly reads: string[]; readonly writes: string[] };
+  bytes: number;
+}
+
+const isDefinite = ({ code }: Failure): boolean => code === null || ERRORS[code].definite;
+
+export class Attempt {
+  readonly #shards: Shards;
+  readonly #id: AttemptId;
+  readonly #commit: Commit;
+  readonly #end: (ending: Ending) => void;
+  readonly #rounds: Rounds;
+  readonly #parts: ReadonlyMap<GroupId, Part>;
+  /** Who was asked to prepare. */
+  readonly #participants: GroupId[] = [];
+  /** The decider's calls, where it does them as it decides, and prepares nothing. */
+  #own: Hand | null = null;
+  #extensions = 0;
+
+  constructor(shards: Shards, id: AttemptId, commit: Commit, end: (ending: Ending) => void) {
+    this.#shards = shards;
+    this.#id = id;
+    this.#commit = commit;
+    this.#end = end;
+    const { transaction, groups, groupOf } = commit;
+    this.#rounds = new Rounds(transaction.calls, groupOf);
+    this.#parts = new Map(
+      groups.map((group) => [group, { watched: [], later: { reads: [], writes: [] }, bytes: 0 }]),
+    );
+    for (const watched of transaction.watched) this.#parts.get(groupOf(watched.key))!.watched.push(watched);
+  }
+
+  start({ inOrder, patience }: Tactics): void {
+    const { transaction, groups, groupOf, decider } = this.#commit;
+    const hands = this.#rounds.deal();
+    for (const call of this.#rounds.left) {
+      for (const key of keysOf(call)) {
+        const { later } = this.#parts.get(groupOf(key))!;
+        (call.spec.access === "read" ? later.reads : later.writes).push(binaryString(key));
+      }
+    }
+    const isSimple = !transaction.calls.some((call) => spansShards(call, groupOf));
+    if (isSimple && (!inOrder || decider === groups.at(-1)))
+      this.#own = hands.get(decider) ?? { calls: [], places: [], replies: [] };
+    const asked = groups.filter((group) => this.#own === null || group !== decider);
+    const waits = inOrder || asked.length === 1;
+    const prepare = (group: GroupId): Step => {
+      this.#participants.push(group);
+      return {
+        type: "prepare",
+        id: this.#id,
+        waits,
+        decider,
+        patience,
+        later: this.#parts.get(group)!.later,
+      };
+    };
+    const from = (next: number): void => {
+      if (next === asked.length) this.#goOn();
+      else this.#round([asked[next]!], hands, prepare, () => from(next + 1));
+    };
+    if (inOrder) from(0);
+    else this.#round(asked, hands, prepare, () => this.#goOn());
+  }
+
+  /** Sends to all at once. Ends the attempt as soon as one does not agree. */
+  #round(
+    groups: readonly GroupId[],
+    hands: ReadonlyMap<GroupId, Hand>,
+    stepFor: (group: GroupId) => Step,
+    agreed: () => void,
+  ): void {
+    let open = groups.length;
+    let isOver = false;
+    if (open === 0) agreed();
+    for (const group of groups) {
+      if (isOver) return;
+      const hand = hands.get(group);
+      this.#send(group, stepFor(group), hand?.calls ?? [], (answer) => {
+        if (isOver) return;
+        if (answer instanceof Failure || answer[0] !== VERDICT.done) {
+          isOver = true;
+          if (!(answer instanceof Failure) && answer[0] === VERDICT.answered) this.#refuse(answer[1]);
+          else this.#giveUp(answer);
+          return;
+        }
+        if (hand !== undefined) hand.replies = answer[1] as readonly Reply[];
+        if (--open === 0) agreed();
+      });
+    }
+  }
+
+  #send(group: GroupId, step: Step, calls: readonly CommandCall[], done: StepCallback): void {
+    const { transaction, deadline, ack } = this.#commit;
+    const part = this.#parts.get(group)!;
+    // A prepared part is one record, which names its keys a second time.
+    for (const call of calls)
+      for (const { length } of [...call.args, ...keysOf(call)]) part.bytes += length + 1;
+    if (part.bytes > MAX_OPERATION_BYTES) {
+      done([VERDICT.answered, TOO_MANY_BYTES], null);
+      return;
+    }
+    const watched = part.watched.splice(0);
+    const mode = isAllOrNothing(transaction) ? ({ mode: "atomic" } as const) : {};
+    this.#shards.send(group, { kind: "transaction", watched, calls, step, ...mode }, deadline, ack, done);
+  }
+
+  #goOn(): void {
+    const { replies } = this.#rounds;
+    let refusal = this.#rounds.collect();
+    if (isAllOrNothing(this.#commit.transaction))
+      refusal ??= replies.find((reply) => reply instanceof Failure);
+    if (refusal !== undefined) this.#refuse(refusal);
+    else if (this.#rounds.left.length === 0) this.#decide();
+    else if (++this.#extensions > MOST_ROUNDS) this.#refuse(TOO_MANY_ROUNDS);
+    else {
+      const hands = this.#rounds.deal();
+      const extend = { type: "extend", id: this.#id } as const;
+      this.#round(
+        [...hands.keys()],
+        hands,
+        () => extend,
+        () => this.#goOn(),
+      );
+    }
+  }
+
+  #decide(): void {
+    const { decider, groups, deadline } = this.#commit;
+    const id = this.#id;
+    const receipt = this.#receipt(this.#rounds.replies, this.#own?.places ?? []);
+    const waits = decider === groups.at(-1);
+    const step = { type: "decide", id, waits, participants: this.#participants, receipt } as const;
+    this.#send(decider, step, this.#own?.calls ?? [], (answer, seen) => {
+      if (!(answer instanceof Failure) || isDefinite(answer)) {
+        this.#onDecided(answer, seen);
+        return;
+      }
+      const inquired: StepCallback = (outcome, index) => {
+        // What is prepared stays so, until its shards have found out for themselves.
+        if (outcome instanceof Failure) this.#answer(answer, null);
+        else if (outcome[0] === VERDICT.forgotten) this.#onDecided([VERDICT.answered, answer], null);
+        else this.#onDecided(outcome, index);
+      };
+      insist(this.#shards, decider, { type: "inquire", id }, inquired, deadline);
+    });
+  }
+
+  #onDecided(answer: Verdict | Failure, seen: Seen | null): void {
+    if (answer instanceof Failure || answer[0] === VERDICT.aborted) {
+      this.#giveUp(answer);
+      return;
+    }
+    const [verdict, own] = answer;
+    if (verdict === VERDICT.done) {
+      const others = { reply: this.#rounds.replies, places: this.#own?.places ?? [] };
+      const reply = own instanceof Failure ? own : completed(others, own as readonly Reply[]);
+      this.#end({ type: "committed", reply, seen, participants: this.#participants });
+    } else {
+      this.#abort();
+      this.#answer(own, seen);
+    }
+  }
+
+  /** What refuses a repeated request may be the effect of its first copy: only the decider knows. */
+  #refuse(refusal: Reply): void {
+    this.#abort();
+    const receipt = this.#receipt(refusal, []);
+    if (receipt === null) {
+      this.#answer(refusal, null);
+      return;
+    }
+    const { decider, deadline } = this.#commit;
+    const done: StepCallback = (answer, seen) =>
+      this.#answer(answer instanceof Failure ? answer : answer[1], seen);
+    insist(this.#shards, decider, { type: "refuse", receipt }, done, deadline);
+  }
+
+  #receipt(whole: Reply, places: readonly number[]): Receipt | null {
+    const { transaction } = this.#commit;
+    const { envelope } = transaction;
+    if (envelope === undefined) return null;
+    const digest = envelope.kind === "idempotency" ? digestOf(transaction) : "";
+    // What is too long to be remembered need not go through the decider's log.
+    const reply = decodeKept(encodeKept("", whole), 0);
+    return { envelope, digest, reply, places: Array.isArray(reply) ? places : [] };
+  }
+
+  #giveUp(answer: Verdict | Failure): void {
+    this.#abort();
+    if (answer instanceof Failure)
+      this.#end({ type: "again", why: isDefinite(answer) ? answer : GIVEN_UP, floor: 0 });
+    else this.#end({ type: "again", why: GIVEN_UP, floor: answer[1] as number });
+  }
+
+  #abort(): void {
+    finishAt(this.#shards, this.#participants, this.#id, false);
+  }
+
+  /** A guard makes every part atomic, and a changed key a conflict there; who has not asked for that mode hears what EXEC answers. */
+  #answer(reply: Reply, seen: Seen | null): void {
+    const isChanged = reply instanceof Failure && reply.code === "conflict";
+    const isExec = this.#commit.transaction.mode === undefined;
+    this.#end({ type: "answered", reply: isChanged && isExec ? NULL_ARRAY : reply, seen });
+  }
+}

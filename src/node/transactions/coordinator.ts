@@ -1,0 +1,79 @@
+/** Commits the transactions over several shards that come in at this node. It keeps nothing that must outlive the process. */
+import type { GroupId, NodeId } from "../../core/ids.ts";
+import { type AttemptId, attemptId } from "../../data/transactions/steps.ts";
+import type { ReplyCallback } from "../api.ts";
+import { Attempt, type Commit, type Tactics } from "./attempt.ts";
+import { finishAt, insist, type Shards } from "./shards.ts";
+
+/** So long participants wait for a coordinator that seems to be up; twice as long after each attempt that was given up. */
+export const PATIENCE_MS = 2000;
+const LONGEST_PATIENCE_MS = 32_000;
+const RETRY_MS = 20;
+/** Decisions that are finished within so long are forgotten by one step. */
+const FORGET_MS = 100;
+
+export class Coordinator {
+  /** Since the start. */
+  readonly counters = { committed: 0, failed: 0, repeated: 0 };
+  readonly #shards: Shards;
+  readonly #self: NodeId;
+  readonly #life: number;
+  #stamp = 0;
+  readonly #finished = new Map<GroupId, AttemptId[]>();
+
+  constructor(shards: Shards, self: NodeId, life: number) {
+    this.#shards = shards;
+    this.#self = self;
+    this.#life = life;
+  }
+
+  commit(commit: Commit, done: ReplyCallback): void {
+    this.#attempt(commit, { inOrder: false, patience: PATIENCE_MS }, done);
+  }
+
+  #attempt(commit: Commit, tactics: Tactics, done: ReplyCallback): void {
+    const shards = this.#shards;
+    const { clock } = shards;
+    // The clock only keeps the stamps of different nodes close: any number above the decider's floor will do.
+    this.#stamp = Math.max(this.#stamp + 1, Math.floor(clock.wall()) * 1000);
+    const id = attemptId(this.#stamp, this.#self, this.#life);
+    const began = clock.now();
+    new Attempt(shards, id, commit, (ending) => {
+      if (ending.type === "committed") {
+        finishAt(shards, ending.participants, id, true, (everywhere) => {
+          if (everywhere) this.#forget(commit.decider, id);
+        });
+      }
+      if (ending.type !== "again") {
+        this.counters[ending.type === "committed" ? "committed" : "failed"]++;
+        done(ending.reply, ending.seen);
+        return;
+      }
+      this.#stamp = Math.max(this.#stamp, ending.floor);
+      const { code } = ending.why;
+      const mayPass = code === "no-leader" || (code === "contended" && !tactics.inOrder);
+      if (!mayPass || shards.isClosing() || clock.now() + RETRY_MS >= commit.deadline) {
+        this.counters.failed++;
+        done(ending.why, null);
+        return;
+      }
+      this.counters.repeated++;
+      const wasSlow = clock.now() - began > tactics.patience;
+      const patience = Math.min(LONGEST_PATIENCE_MS, tactics.patience * (wasSlow ? 2 : 1));
+      const again = (): void => this.#attempt(commit, { inOrder: true, patience }, done);
+      if (code === "contended") again();
+      else clock.setTimer(RETRY_MS, again);
+    }).start(tactics);
+  }
+
+  #forget(decider: GroupId, id: AttemptId): void {
+    const ids = this.#finished.get(decider) ?? [];
+    this.#finished.set(decider, ids);
+    if (ids.push(id) > 1) return;
+    this.#shards.clock.setTimer(FORGET_MS, () => {
+      this.#finished.delete(decider);
+      // What the decider does not hear, its recovery finds out.
+      insist(this.#shards, decider, { type: "forget", ids, orphaned: false }, () => undefined);
+    });
+  }
+}

@@ -1,0 +1,99 @@
+/** Finishes, at the shards that this node leads, what coordinators have left behind. Safe at any time, also beside a living coordinator. */
+import type { GroupId, NodeId } from "../../core/ids.ts";
+import type { Millis } from "../../core/machine.ts";
+import { Failure } from "../../core/reply.ts";
+import type { OpenTransactions } from "../../data/transactions/open.ts";
+import { type AttemptId, coordinatorOf, VERDICT } from "../../data/transactions/steps.ts";
+import { PATIENCE_MS } from "./coordinator.ts";
+import { finishAt, insist, type Shards } from "./shards.ts";
+
+export interface RecoveryHost {
+  /** Null: the shard is not led here. */
+  led(group: GroupId): OpenTransactions | null;
+  isUp(node: NodeId): boolean;
+}
+
+const TICK_MS = 50;
+/** A decision holds nobody up, and its coordinator may still ask for it. */
+const KEEP_DECISION_MS = 5 * PATIENCE_MS;
+
+interface Sighting {
+  readonly since: Millis;
+  isTended: boolean;
+}
+
+export class Recovery {
+  /** Prepared parts that were finished here without their coordinators, since the start. */
+  recovered = 0;
+  readonly #shards: Shards;
+  readonly #host: RecoveryHost;
+  readonly #groups = new Set<GroupId>();
+  readonly #sightings = new WeakMap<object, Sighting>();
+  #isTicking = false;
+
+  constructor(shards: Shards, host: RecoveryHost) {
+    this.#shards = shards;
+    this.#host = host;
+  }
+
+  /** The shard has open transactions. */
+  watch(group: GroupId): void {
+    this.#groups.add(group);
+    if (this.#isTicking) return;
+    this.#isTicking = true;
+    this.#shards.clock.setTimer(TICK_MS, () => this.#tick());
+  }
+
+  #tick(): void {
+    const groups = [...this.#groups];
+    this.#groups.clear();
+    this.#isTicking = false;
+    if (this.#shards.isClosing()) return;
+    for (const group of groups) {
+      const open = this.#host.led(group);
+      if (open === null || open.size === 0) continue;
+      this.watch(group);
+      for (const [id, prepared] of open.prepared) {
+        const patience = this.#host.isUp(coordinatorOf(id)) ? prepared.patience : 0;
+        this.#tend(prepared, patience, (done) => this.#resolve(group, id, prepared.decider, done));
+      }
+      for (const [id, committed] of open.committed)
+        this.#tend(committed, KEEP_DECISION_MS, (done) =>
+          this.#complete(group, id, committed.participants, done),
+        );
+    }
+  }
+
+  /** Work that fails is begun again by a later tick. */
+  #tend(record: object, after: Millis, work: (done: () => void) => void): void {
+    const now = this.#shards.clock.now();
+    const sighting = this.#sightings.get(record) ?? { since: now, isTended: false };
+    this.#sightings.set(record, sighting);
+    if (sighting.isTended || now - sighting.since < after) return;
+    sighting.isTended = true;
+    work(() => void (sighting.isTended = false));
+  }
+
+  #resolve(group: GroupId, id: AttemptId, decider: GroupId, done: () => void): void {
+    const finish = (commit: boolean): void =>
+      finishAt(this.#shards, [group], id, commit, (finished) => {
+        if (finished) this.recovered++;
+        done();
+      });
+    if (this.#shards.isGone(decider)) {
+      finish(false);
+      return;
+    }
+    insist(this.#shards, decider, { type: "inquire", id }, (outcome) => {
+      if (outcome instanceof Failure) done();
+      else finish(outcome[0] === VERDICT.done);
+    });
+  }
+
+  #complete(group: GroupId, id: AttemptId, participants: readonly GroupId[], done: () => void): void {
+    finishAt(this.#shards, participants, id, true, (everywhere) => {
+      if (everywhere) insist(this.#shards, group, { type: "forget", ids: [id], orphaned: true }, done);
+      else done();
+    });
+  }
+}

@@ -1,0 +1,113 @@
+/**
+ * The commands of a transaction, dealt out to shards. That takes one round, unless a command has keys in several shards and must look at
+ * some before it writes others: its writes come a round later, and so do later commands on its keys.
+ */
+import { binaryString } from "../../core/bytes.ts";
+import type { GroupId } from "../../core/ids.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
+import { commandNamed } from "../../data/commands.ts";
+import type { CommandCall } from "../../data/contract.ts";
+import type { Acts, Plan, Words } from "../../data/transactions/plans.ts";
+
+export type GroupOf = (key: Uint8Array) => GroupId;
+
+export const keysOf = ({ spec, args }: CommandCall): Uint8Array[] => spec.keys(args).map((at) => args[at]!);
+
+export function spansShards(call: CommandCall, groupOf: GroupOf): boolean {
+  const keys = keysOf(call);
+  return keys.length > 1 && new Set(keys.map(groupOf)).size > 1;
+}
+
+/** What one shard gets in a round; `replies` are to be filled in. */
+export interface Hand {
+  readonly calls: CommandCall[];
+  /** For each call, which of the transaction's commands it belongs to. */
+  readonly places: number[];
+  replies: readonly Reply[];
+}
+
+interface Pending {
+  readonly place: number;
+  readonly call: CommandCall;
+  /** Null: all its keys are in one shard. */
+  readonly plan: Plan | null;
+  /** Known once the plan's questions are answered. */
+  acts: Acts | null;
+}
+
+export class Rounds {
+  /** For each command; null until it is known. */
+  readonly replies: Reply[];
+  readonly #groupOf: GroupOf;
+  #pending: Pending[];
+  #collectors: (() => Failure | undefined)[] = [];
+
+  constructor(calls: readonly CommandCall[], groupOf: GroupOf) {
+    this.#groupOf = groupOf;
+    this.replies = calls.map(() => null);
+    this.#pending = calls.flatMap((call, place): Pending[] => {
+      if (!spansShards(call, groupOf)) return [{ place, call, plan: null, acts: null }];
+      this.replies[place] = call.spec.validate?.(call.args) ?? null;
+      if (this.replies[place] !== null) return [];
+      const plan = call.spec.apart!(call.args);
+      return [{ place, call, plan, acts: plan.asks.length === 0 ? plan.acts([]) : null }];
+    });
+  }
+
+  /** Commands that are not dealt out completely. */
+  get left(): readonly CommandCall[] {
+    return this.#pending.map(({ call }) => call);
+  }
+
+  deal(): Map<GroupId, Hand> {
+    const hands = new Map<GroupId, Hand>();
+    const give = (call: CommandCall, place: number): (() => Reply) => {
+      const group = this.#groupOf(keysOf(call)[0]!);
+      const hand = hands.get(group) ?? { calls: [], places: [], replies: [] };
+      hands.set(group, hand);
+      hand.places.push(place);
+      const at = hand.calls.push(call) - 1;
+      return () => hand.replies[at] ?? null;
+    };
+    const unsettled = new Set<string>();
+    this.#pending = this.#pending.filter((pending) => {
+      const { place, call, plan, acts } = pending;
+      const giveAll = (commands: readonly Words[]): (() => Reply[]) => {
+        const given = commands.map(([name, ...args]) => give({ spec: commandNamed(name), args }, place));
+        return () => given.map((reply) => reply());
+      };
+      if (unsettled.size > 0 && keysOf(call).some((key) => unsettled.has(binaryString(key)))) {
+        // It waits for an earlier command.
+      } else if (plan === null) {
+        const reply = give(call, place);
+        this.#collectors.push(() => void (this.replies[place] = reply()));
+        return false;
+      } else if (acts === null) {
+        const answers = giveAll(plan.asks);
+        this.#collectors.push(() => void (pending.acts = plan.acts(answers())));
+      } else {
+        const replies = giveAll(acts.commands);
+        this.#collectors.push(() => this.#conclude(place, acts, replies()));
+        return false;
+      }
+      for (const key of keysOf(call)) unsettled.add(binaryString(key));
+      return true;
+    });
+    return hands;
+  }
+
+  #conclude(place: number, acts: Acts, replies: readonly Reply[]): Failure | undefined {
+    const refusal = replies.find((reply) => reply instanceof Failure);
+    if (refusal === undefined) this.replies[place] = acts.reply(replies);
+    return refusal;
+  }
+
+  /** Takes in the replies of the last round. A failure: one part of a command was refused, so the others must not be done. */
+  collect(): Failure | undefined {
+    for (const collect of this.#collectors.splice(0)) {
+      const refusal = collect();
+      if (refusal !== undefined) return refusal;
+    }
+    return undefined;
+  }
+}

@@ -1,0 +1,65 @@
+/** How coordinators, and those who take over from them, talk to shards. */
+import type { GroupId } from "../../core/ids.ts";
+import type { Ack, Millis } from "../../core/machine.ts";
+import { Failure } from "../../core/reply.ts";
+import type { Seen } from "../../core/seen.ts";
+import type { Clock } from "../../core/world.ts";
+import type { Transaction } from "../../data/batch.ts";
+import type { AttemptId, Step, Verdict } from "../../data/transactions/steps.ts";
+
+export type StepCallback = (answer: Verdict | Failure, seen: Seen | null) => void;
+
+export interface Shards {
+  readonly clock: Clock;
+  /** It is applied at most once, and answered when no failover can undo it, or later if `ack` asks for more. */
+  send(group: GroupId, step: Transaction, deadline: Millis, ack: Ack | undefined, done: StepCallback): void;
+  /** Its keyspace was dropped. */
+  isGone(group: GroupId): boolean;
+  isClosing(): boolean;
+}
+
+const RETRY_MS = 20;
+/** So long a step is repeated that no client waits for; then it is left to recovery. */
+const INSIST_MS = 5000;
+
+/** For steps that can be repeated without harm. A failure is the last one. */
+export function insist(
+  shards: Shards,
+  group: GroupId,
+  step: Step,
+  done: StepCallback,
+  deadline: Millis = shards.clock.now() + INSIST_MS,
+): void {
+  const { clock } = shards;
+  shards.send(
+    group,
+    { kind: "transaction", watched: [], calls: [], step },
+    deadline,
+    undefined,
+    (answer, seen) => {
+      if (answer instanceof Failure && !shards.isClosing() && clock.now() + RETRY_MS < deadline)
+        clock.setTimer(RETRY_MS, () => insist(shards, group, step, done, deadline));
+      else done(answer, seen);
+    },
+  );
+}
+
+/** Tells participants the outcome. `done` hears whether all of them have it. */
+export function finishAt(
+  shards: Shards,
+  participants: readonly GroupId[],
+  id: AttemptId,
+  commit: boolean,
+  done?: (everywhere: boolean) => void,
+): void {
+  const groups = participants.filter((group) => !shards.isGone(group));
+  let open = groups.length;
+  let everywhere = true;
+  if (open === 0) done?.(true);
+  for (const group of groups) {
+    insist(shards, group, { type: "finish", id, commit }, (answer) => {
+      if (answer instanceof Failure) everywhere = false;
+      if (--open === 0) done?.(everywhere);
+    });
+  }
+}

@@ -1,0 +1,51 @@
+/** Stories about transactions over several shards. */
+import { binaryBytes } from "../../core/bytes.ts";
+import type { WatchedKey } from "../../data/contract.ts";
+import { type Asked, plain, Story } from "../../sim/stories.testkit.ts";
+import { commandCall } from "../../sim/workloads/workload.ts";
+import type { CallOptions, KeyspaceDeclaration } from "../api.ts";
+
+export class TransactionStory extends Story {
+  /** Keyspaces `a`, `b` and `c`, of one shard each. */
+  constructor(how: Omit<KeyspaceDeclaration, "name"> = {}, seed = 1) {
+    super({ seed, defaultShards: 1 });
+    for (const name of ["a", "b", "c"])
+      this.admin("n1", { type: "keyspace-create", spec: { name, shards: 1, ...how } });
+    this.pass(1500);
+    for (const name of ["a", "b", "c"]) this.do("n1", `del ${name}:k`);
+  }
+
+  /** Commands, separated by semicolons. */
+  begin(host: string, text: string, options: CallOptions = {}, watched: readonly WatchedKey[] = []): Asked {
+    const calls = text.split("; ").map((one) => commandCall(...(one.split(" ") as [string, ...string[]])));
+    const asked: Asked = { answer: undefined, index: null, done: false };
+    this.host(host).node!.transaction(calls, watched, options, (reply) => {
+      asked.answer = plain(reply);
+      asked.done = true;
+    });
+    return asked;
+  }
+
+  exec(...transaction: Parameters<TransactionStory["begin"]>): unknown {
+    return this.answers([this.begin(...transaction)])[0];
+  }
+
+  answers(asked: readonly Asked[]): unknown[] {
+    this.until("all answers", () => asked.every(({ done }) => done));
+    return asked.map(({ answer }) => answer);
+  }
+
+  watch(key: string): WatchedKey {
+    return { key: binaryBytes(key), version: this.do("n1", `.version ${key}`) as number };
+  }
+
+  /** Summed over the nodes that are up. */
+  metric(name: string): number {
+    const all = this.cluster.hosts.flatMap(({ node }) => (node === null ? [] : [node.metrics()]));
+    return all.reduce((sum, { counters, gauges }) => sum + (counters[name] ?? gauges[name]!), 0);
+  }
+
+  untilPrepared(): void {
+    this.until("a prepared part", () => this.metric("transactions_prepared") > 0);
+  }
+}
