@@ -72,6 +72,12 @@ export const ERRORS = {
     sentence: "The request contradicts a guarantee of the keyspace.",
     hint: "Choose another option, or a keyspace whose protocol supports it.",
   },
+  "upgrade-pending": {
+    definite: true,
+    status: 409,
+    sentence: "The request needs a newer version of Kvorum than a member of the cluster runs.",
+    hint: "Upgrade and start every node, or remove those that are gone (kvorum node remove).",
+  },
   exists: {
     definite: true,
     status: 409,

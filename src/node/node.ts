@@ -31,7 +31,7 @@ import type {
   WatchListener,
   WatchOptions,
 } from "./api.ts";
-import { type Catalog, EMPTY_CATALOG } from "./catalog/state.ts";
+import { type Catalog, committedVersion, EMPTY_CATALOG } from "./catalog/state.ts";
 import type { CatalogUser } from "./catalog/users.ts";
 import { Channels } from "./channels/channels.ts";
 import { LostFiles } from "./storage/lost-files.ts";
@@ -44,6 +44,7 @@ import {
   type TellHoldings,
 } from "./cluster/formation.ts";
 import { saveIdentity } from "./cluster/identity.ts";
+import { laggards } from "./cluster/upgrade.ts";
 import type { MeasuredLegs } from "./report/explain.ts";
 import { Loads } from "./cluster/loads.ts";
 import { type OpenStorage, openStorage } from "./storage/open-storage.ts";
@@ -80,6 +81,7 @@ export class Node implements KvorumNode {
   #table = new RoutingTable(EMPTY_CATALOG);
   #leaderlessSweeps = 0;
   #catalogCurrent = false;
+  #isCommitting = false;
   #ready = false;
   #readyCallbacks: (() => void)[] = [];
   #waiting: { reason: string; since: number } | null;
@@ -362,18 +364,20 @@ export class Node implements KvorumNode {
         this.#catalogCurrent = true;
         this.#onCatalog(this.#table.catalog);
         this.#announceAddresses(running);
+        this.#commitToVersion(running);
         this.#checkReady();
       };
+      // Were everything else gone from the directory later, this tells.
       if (this.#identity.served === true) serve();
-      else this.#noteServed(serve);
+      else this.#note({ served: true }, serve);
     });
   }
 
-  /** Were everything else gone from the directory later, this tells. On a full disk it is left to the next start. */
-  #noteServed(done: () => void): void {
-    const served: Identity = { ...this.#identity, served: true };
-    saveIdentity(this.#world.disk, served, (error) => {
-      if (error === null) this.#identity = served;
+  /** Adds to the identity. On a full disk it is left to the next time. */
+  #note(news: Pick<Identity, "served" | "peerVersion">, done: () => void): void {
+    const noted: Identity = { ...this.#identity, ...news };
+    saveIdentity(this.#world.disk, noted, (error) => {
+      if (error === null) this.#identity = noted;
       else if (error.kind !== "full") {
         this.#trouble.failed(error);
         return;
@@ -382,16 +386,39 @@ export class Node implements KvorumNode {
     });
   }
 
-  /** This node was started with other addresses than the catalog knows: tell everybody. */
+  /** Steps 1 and 2 of `cluster/upgrade.ts`. */
+  #commitToVersion(running: Running): void {
+    const peerVersion = committedVersion(this.#options.addresses);
+    if (committedVersion(this.#identity) >= peerVersion || this.#isCommitting || !this.#catalogCurrent)
+      return;
+    // Healing writes the identity too.
+    if (this.#trouble.isDamaged || this.#identity.damaged !== undefined) return;
+    if (laggards(this.#table.catalog, peerVersion, (node) => running.versionOf(node)).length > 0) return;
+    this.#isCommitting = true;
+    this.#note({ peerVersion }, () => {
+      this.#isCommitting = false;
+      if (this.#identity.peerVersion !== peerVersion) return;
+      this.#world.log.info(
+        { peerVersion },
+        "all nodes are upgraded: older versions refuse this data directory from now on",
+      );
+      this.#announceAddresses(running);
+    });
+  }
+
+  /** This node has other addresses, or another version, than the catalog knows: tell everybody. */
   #announceAddresses(running: Running): void {
     const { node } = running.identity;
     const known = this.#table.catalog.nodes.find((candidate) => candidate.id === node);
-    const { addresses } = this.#options;
+    const { peerVersion: _running, ...places } = this.#options.addresses;
+    const { peerVersion } = this.#identity;
+    const addresses = peerVersion === undefined ? places : { ...places, peerVersion };
     if (known === undefined || this.#closing || running !== this.#running) return;
     const { peer, resp, http, cluster, zone } = known;
     const now = { peer: addresses.peer, resp: addresses.resp, http: addresses.http };
     const announced = { ...now, cluster: addresses.cluster, zone: addresses.zone };
-    if (JSON.stringify({ peer, resp, http, cluster, zone }) === JSON.stringify(announced)) return;
+    const isThere = JSON.stringify({ peer, resp, http, cluster, zone }) === JSON.stringify(announced);
+    if (isThere && committedVersion(known) >= committedVersion(addresses)) return;
     running.administration.change({ type: "node-update", node, addresses }, (result) => {
       if (!result.ok) this.#world.clock.setTimer(1000, () => this.#announceAddresses(running));
     });
@@ -539,6 +566,7 @@ export class Node implements KvorumNode {
     router.sweep();
     this.#report.obstacle();
     this.#finishHealing(running);
+    this.#commitToVersion(running);
     const { compareEvery, compareLoad } = this.#options.integrity;
     running.comparisons.tend(replicas.all(), compareEvery, compareLoad / 100);
     this.#leaderlessSweeps = replicas.ordered(SYSTEM_GROUP)?.leader === null ? this.#leaderlessSweeps + 1 : 0;

@@ -325,7 +325,7 @@ export class Running {
       table,
       replica: (group) => this.replicas.ordered(group),
       isUp: (node) => transport.isUp(node),
-      versionOf: (node) => (node === this.identity.node ? Infinity : transport.versionOf(node)),
+      versionOf: (node) => this.versionOf(node),
       maxShards: options.limits.maxShards,
       leadership: (group) => this.leaderships.describe(group),
       send: (to, frame) => this.#send(to, frame),
@@ -496,6 +496,11 @@ export class Running {
   #send(to: NodeId, frame: Uint8Array): boolean {
     this.loop.schedule();
     return this.#host.transport.send(to, frame);
+  }
+
+  /** What a member speaks at the moment; 0: it cannot be reached. */
+  versionOf(node: NodeId): number {
+    return node === this.identity.node ? Infinity : this.#host.transport.versionOf(node);
   }
 
   #isUp(node: NodeId): boolean {

@@ -1,7 +1,7 @@
 /** One server process: the real world, a node in it, and the doors in front. */
 import { createServer, type Socket } from "node:net";
 import { isAbsolute, resolve } from "node:path";
-import type { Address, Logger, World } from "../core/world.ts";
+import { PEER_VERSION, type Address, type Logger, type World } from "../core/world.ts";
 import type { KvorumNode } from "../node/api.ts";
 import type { Identity } from "../node/cluster/formation.ts";
 import { loadIdentity } from "../node/cluster/identity.ts";
@@ -184,6 +184,7 @@ function nodeOptions(
       http: ports.http === null ? "" : formatAddress({ host, port: ports.http }),
       ...(ports.cluster === null ? {} : { cluster: formatAddress({ host, port: ports.cluster }) }),
       ...(options.zone === null ? {} : { zone: options.zone }),
+      peerVersion: PEER_VERSION,
     },
     initial: alone
       ? [{ name: options.name, peer }]

@@ -97,6 +97,8 @@ export class SimulatedHost {
   #armed: ArmedCrash | null = null;
   /** How late its event loop is said to run at least, in milliseconds: turns take no time here, only pauses do. */
   loopLag = 0;
+  /** The version that it says it runs from its next start on; null: it says none, as versions before 4. */
+  peerVersion: number | null = null;
   /** Why the last start came to nothing. */
   refusal: string | null = null;
 
@@ -287,6 +289,7 @@ export class SimulatedHost {
       peer: address,
       resp: `${this.name}:${RESP_PORT + this.#moves * STRIDE}`,
       http: `${this.name}:${HTTP_PORT + this.#moves * STRIDE}`,
+      ...(this.peerVersion === null ? {} : { peerVersion: this.peerVersion }),
     };
     return {
       name: this.name,

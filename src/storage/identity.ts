@@ -4,7 +4,7 @@
  */
 import { nodeId } from "../core/ids.ts";
 import type { NodeId } from "../core/ids.ts";
-import { DiskError } from "../core/world.ts";
+import { DiskError, PEER_VERSION } from "../core/world.ts";
 import type { Disk, Done } from "../core/world.ts";
 import { decodeChecked, encodeChecked } from "./checked-json.ts";
 
@@ -16,13 +16,16 @@ export interface DirectoryIdentity {
   /** 32 hex digits; null while the node belongs to no cluster. */
   readonly cluster: string | null;
   readonly node: NodeId | null;
+  /** Log and state may hold whatever this version of the nodes' protocol knows. */
+  readonly peerVersion?: number;
 }
 
 /** What else was written is handed back as it is, for its owner to check. */
 export type StoredIdentity = DirectoryIdentity & { readonly [field: string]: unknown };
 
 const PATH = "identity.json";
-const FORMAT = 1;
+/** The newest. The format is the `peerVersion`, or 1 without one: every release refuses a higher one before it touches anything. */
+const FORMAT = PEER_VERSION;
 
 /** Null when the directory has none: it was never used. A file without a checksum, as Kvorum 0.1.0 wrote it, gets one. */
 export function readIdentity(disk: Disk, done: Done<StoredIdentity | null>): void {
@@ -47,7 +50,8 @@ export function readIdentity(disk: Disk, done: Done<StoredIdentity | null>): voi
 
 /** Durable when done. All fields of `identity` are written; they are plain data. */
 export function writeIdentity(disk: Disk, identity: DirectoryIdentity, done: Done): void {
-  disk.replace(PATH, encodeChecked({ format: FORMAT, ...identity }), done);
+  const { peerVersion: format = 1, ...rest } = identity;
+  disk.replace(PATH, encodeChecked({ format, ...rest }), done);
 }
 
 /** Why a node of that name, in that cluster if it is known, must not use this directory; null when it may. */
@@ -84,13 +88,21 @@ function parse(object: Readonly<Record<string, unknown>>): StoredIdentity | Disk
   }
   const wrong = (field: string, expected: string): DiskError =>
     damaged(`"${field}" is ${JSON.stringify(object[field])}, ${expected} is expected`);
-  if (format !== FORMAT) return wrong("format", String(FORMAT));
+  if (typeof format !== "number" || !Number.isInteger(format) || format < 1)
+    return wrong("format", `1 to ${FORMAT}`);
   if (typeof name !== "string" || name === "") return wrong("name", "a name");
   if (!isHex(instance)) return wrong("instance", "a string of 32 hex digits");
   if (cluster !== null && !isHex(cluster)) return wrong("cluster", "a string of 32 hex digits, or null");
   if (node !== null && !isNodeId(node)) return wrong("node", "an id, or null");
   const { format: _, ...rest } = object;
-  return { ...rest, name, instance, cluster, node: node === null ? null : nodeId(node) };
+  return {
+    ...rest,
+    ...(format === 1 ? {} : { peerVersion: format }),
+    name,
+    instance,
+    cluster,
+    node: node === null ? null : nodeId(node),
+  };
 }
 
 const isHex = (value: unknown): value is string => typeof value === "string" && /^[0-9a-f]{32}$/.test(value);

@@ -1,4 +1,5 @@
 import type { Millis } from "../core/machine.ts";
+import { PEER_VERSION } from "../core/world.ts";
 
 /** Every limit of the TCP transport. Nodes of one cluster should agree on `maxFrameBytes`. */
 export interface TcpOptions {
@@ -21,7 +22,7 @@ export interface TcpOptions {
   readonly backoffMax: Millis;
   /** How long `close` waits for bytes to be taken by peers. Default 500 ms. */
   readonly closeTimeout: Millis;
-  /** The protocol versions that this node speaks: from 2 on it knows groups that sleep, from 3 on keyspaces with a primary. */
+  /** The protocol versions that this node speaks. */
   readonly versions: { readonly min: number; readonly max: number };
 }
 
@@ -36,7 +37,7 @@ export const DEFAULT_TCP_OPTIONS: TcpOptions = {
   backoffMin: 10,
   backoffMax: 1000,
   closeTimeout: 500,
-  versions: { min: 1, max: 3 },
+  versions: { min: 1, max: PEER_VERSION },
 };
 
 /** A connection is given up after this many heartbeat intervals of silence. */

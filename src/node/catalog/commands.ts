@@ -17,6 +17,8 @@ import {
   type CatalogGroup,
   type CatalogKeyspace,
   type CatalogNode,
+  clusterVersion,
+  committedVersion,
   DEFAULT_KEYSPACE,
   type NodeAddresses,
 } from "./state.ts";
@@ -155,6 +157,13 @@ function joinNode(catalog: Catalog, name: string, instance: string, addresses: N
   const same = catalog.nodes.find((node) => node.instance === instance);
   if (same !== undefined) {
     return accept(catalog, {}, `${name} is node ${same.id} already`, { node: same.id });
+  }
+  if (committedVersion(addresses) < clusterVersion(catalog)) {
+    return refuse(
+      catalog,
+      "contradiction",
+      `${name} runs an older version of Kvorum than the cluster: upgrade it.`,
+    );
   }
   const id = nodeId(catalog.nextNode);
   const joined: CatalogNode = { ...addresses, id, name, instance, leaving: false };

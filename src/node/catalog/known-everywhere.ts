@@ -5,16 +5,17 @@
 import type { NodeId } from "../../core/ids.ts";
 import { isReplication, promisesOf } from "../../core/replications.ts";
 import type { KeyspaceDeclaration } from "../api.ts";
+import { laggards } from "../cluster/upgrade.ts";
 import type { Catalog } from "./state.ts";
 
 /** Which nodes may not know the keyspace's protocol, and what to do; null: all do. `versionOf`: 0 for a node that cannot be reached. */
 export function unknownTo(
-  { nodes }: Catalog,
+  catalog: Catalog,
   { replication = "raft" }: KeyspaceDeclaration,
   versionOf: (node: NodeId) => number,
 ): string | null {
   const since = isReplication(replication) ? (promisesOf(replication).since ?? 0) : 0;
-  const doubtful = since === 0 ? [] : nodes.filter(({ id }) => versionOf(id) < since);
+  const doubtful = laggards(catalog, since, versionOf);
   if (doubtful.length === 0) return null;
   const names = doubtful.map(({ name }) => name).join(", ");
   return `All nodes have to know the replication "${replication}", and ${names} cannot be asked or runs an older version: start or upgrade it, or remove it.`;

@@ -15,6 +15,11 @@ export interface NodeAddresses {
   readonly cluster?: string;
   /** Where it stands: replicas of one shard go to different zones, where there are several. */
   readonly zone?: string;
+  /**
+   * The version of the nodes' protocol to which it has committed (`cluster/upgrade.ts`). It stands among the addresses because older
+   * versions copy these into their catalog as they are. A node that is started without one, as simulated ones are, takes all for its equals.
+   */
+  readonly peerVersion?: number;
 }
 
 export interface CatalogNode extends NodeAddresses {
@@ -62,6 +67,14 @@ export interface Catalog {
   /** Who takes part in publish/subscribe. */
   readonly channels: ChannelMembership;
 }
+
+/** Versions before 4 did not say. */
+export const committedVersion = ({ peerVersion = 1 }: Pick<NodeAddresses, "peerVersion">): number =>
+  peerVersion;
+
+/** What every member understands, now and from now on. */
+export const clusterVersion = ({ nodes }: Catalog): number =>
+  nodes.length === 0 ? 1 : Math.min(...nodes.map(committedVersion));
 
 /** At most this many nodes vote in the system group: more would slow its commits without surviving more that matters. */
 export const MAX_SYSTEM_VOTERS = 5;

@@ -41,6 +41,8 @@ export interface Identity {
   readonly founding: boolean;
   /** The node has served from this directory: since then there is something in the log, or in the state store. Absent in those of Kvorum 0.1.0. */
   readonly served?: true;
+  /** The version to which the directory is committed (`upgrade.ts`). */
+  readonly peerVersion?: number;
   /** What was here before was damaged, and is kept until everything is back from the others; `moved`: to `folder`. */
   readonly damaged?: { readonly problem: string; readonly folder: string; readonly moved: boolean };
   /** When it was damaged and got everything from the others, in wall-clock time; the latest last. */
@@ -496,8 +498,11 @@ export class Formation {
     });
   }
 
-  #establish(identity: EstablishedIdentity): void {
+  #establish(given: EstablishedIdentity): void {
     if (this.#closed) return;
+    // The others have been told so, with the addresses.
+    const { peerVersion } = this.#options.addresses;
+    const identity = peerVersion === undefined ? given : { ...given, peerVersion };
     this.#host.save(identity, () => {
       if (this.#closed) return;
       this.#identity = identity;
@@ -579,6 +584,7 @@ function isAddresses(value: unknown): value is NodeAddresses {
     typeof candidate.peer?.host === "string" &&
     Number.isInteger(candidate.peer?.port) &&
     (candidate.cluster === undefined || typeof candidate.cluster === "string") &&
+    (candidate.peerVersion === undefined || Number.isInteger(candidate.peerVersion)) &&
     (candidate.zone === undefined || typeof candidate.zone === "string")
   );
 }

@@ -30,7 +30,7 @@ export function loadIdentity(disk: Disk, name: string, random: Random, done: Don
       });
       return;
     }
-    const { members, founding, served, damaged, healings } = stored;
+    const { members, founding, served, damaged, healings, peerVersion } = stored;
     const refusal = checkIdentity(stored, { name });
     if (refusal !== null) done(refusal);
     else if (!Array.isArray(members) || typeof founding !== "boolean") {
@@ -45,6 +45,7 @@ export function loadIdentity(disk: Disk, name: string, random: Random, done: Don
         node,
         founding,
         members: members as readonly CatalogNode[],
+        ...(peerVersion === undefined ? {} : { peerVersion }),
         ...(served === true ? { served } : {}),
         ...(healings === undefined ? {} : { healings: healings as NonNullable<Identity["healings"]> }),
         ...(damaged === undefined ? {} : { damaged: damaged as NonNullable<Identity["damaged"]> }),

@@ -3,19 +3,27 @@ import { promisesOf } from "../../core/replications.ts";
 import { binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { hashSlot, shardOfSlot } from "../../placement/hash-slot.ts";
-import { type Catalog, type CatalogGroup, type CatalogKeyspace, DEFAULT_KEYSPACE } from "../catalog/state.ts";
+import {
+  type Catalog,
+  type CatalogGroup,
+  type CatalogKeyspace,
+  clusterVersion,
+  DEFAULT_KEYSPACE,
+} from "../catalog/state.ts";
 
 const COLON = 0x3a;
 const MAX_NAME = 63;
 
 export class RoutingTable {
   readonly catalog: Catalog;
+  readonly clusterVersion: number;
   readonly #keyspaces: ReadonlyMap<string, CatalogKeyspace>;
   readonly #groups: ReadonlyMap<GroupId, CatalogGroup>;
   readonly #default: CatalogKeyspace | undefined;
 
   constructor(catalog: Catalog) {
     this.catalog = catalog;
+    this.clusterVersion = clusterVersion(catalog);
     this.#keyspaces = new Map(catalog.keyspaces.map((keyspace) => [keyspace.name, keyspace]));
     this.#groups = new Map(catalog.groups.map((group) => [group.id, group]));
     this.#default = this.#keyspaces.get(DEFAULT_KEYSPACE);

@@ -1,0 +1,44 @@
+/**
+ * Rolling upgrades. A replica that meets an unknown command in its log takes itself for damaged, so what is new in a version is
+ * refused until every member has *committed* to that version:
+ *
+ * 1. A node commits once it sees that all members run the version; until then it can go back. A new directory is committed at once.
+ * 2. It writes that into its identity, after which older versions refuse the directory, and only then tells the catalog.
+ * 3. The catalog lets nobody join who is older than all members are (`clusterVersion`).
+ *
+ * So the cluster's version never falls, holds for members that are down, and an outdated catalog only errs towards refusing.
+ */
+import type { NodeId } from "../../core/ids.ts";
+import type { Failure } from "../../core/reply.ts";
+import { type Catalog, type CatalogNode, committedVersion } from "../catalog/state.ts";
+import { failureReply } from "../requests/failures.ts";
+
+/** What a node speaks at the moment; 0: it cannot be reached. */
+type VersionOf = (node: NodeId) => number;
+
+/** The members that are not known to run `version`. */
+export const laggards = ({ nodes }: Catalog, version: number, versionOf: VersionOf): readonly CatalogNode[] =>
+  nodes.filter((node) => committedVersion(node) < version && versionOf(node.id) < version);
+
+/** Something that needs a version to which the cluster has not committed. */
+export interface Novelty {
+  readonly version: number;
+  /** The subject of a sentence. */
+  readonly what: string;
+  readonly code: "upgrade-pending" | "cross-shard";
+}
+
+export function refuseNovelty(
+  catalog: Catalog,
+  { version, what, code }: Novelty,
+  versionOf: VersionOf,
+): Failure {
+  const reasons = laggards(catalog, version, versionOf).map(({ id, name }) =>
+    versionOf(id) === 0 ? `${name} is down and may run an older version` : `${name} runs an older version`,
+  );
+  if (reasons.length > 0)
+    return failureReply(code, `${what} needs all nodes upgraded: ${reasons.join(", ")}.`);
+  // A matter of moments, so an error after which clients try again.
+  const names = catalog.nodes.filter((node) => committedVersion(node) < version).map(({ name }) => name);
+  return failureReply("no-leader", `${what} has to wait for ${names.join(", ")} to complete the upgrade.`);
+}
