@@ -15,10 +15,10 @@ export interface AccessOptions {
   readonly corsOrigins: readonly string[];
 }
 
-const DATA = "/v1/keyspaces";
+const DATA = /^\/v1\/(keyspaces|transactions)/;
 const METHODS = "GET, HEAD, PUT, POST, DELETE";
 const REQUEST_HEADERS =
-  "content-type, authorization, if-match, if-none-match, idempotency-key, idempotency-expires, kvorum-timeout, last-event-id";
+  "content-type, authorization, if-match, if-none-match, idempotency-key, idempotency-expires, kvorum-fence, kvorum-timeout, last-event-id";
 const RESPONSE_HEADERS = "etag, kvorum-ttl, kvorum-expires-in, retry-after";
 const PREFLIGHT_SECONDS = "600";
 
@@ -52,7 +52,7 @@ export function guardAccess(app: FastifyInstance, options: AccessOptions): void 
     const { host, origin } = request.headers;
     if (!guard.knowsHost(host)) return refuseHost(reply, host);
     const path = route ?? request.url;
-    const data = path.startsWith(DATA);
+    const data = DATA.test(path);
     if (data && invites) void reply.header("vary", "origin");
     if (data && guard.isInvited(origin)) {
       void reply.header("access-control-allow-origin", origin);

@@ -5,10 +5,12 @@
  */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { invariant } from "../../core/assert.ts";
+import type { Role } from "../../node/catalog/users.ts";
 import type { Access, Need } from "../security/access.ts";
 import type { LoginOutcome, Principal, Security } from "../security/security.ts";
 import { parseToken } from "../security/token.ts";
 import { errorAnswer } from "./errors.ts";
+import { problem } from "./problems.ts";
 
 /** `data`: reading or writing in the keyspace that the path names, by the method. `sees`: being told about it. */
 type RouteNeed = "open" | "login" | "admin" | "data" | "sees";
@@ -27,6 +29,7 @@ const NEEDS: Readonly<Record<string, RouteNeed>> = {
   "/v1/channels": "login",
   "/v1/keyspaces": "login",
   "/v1/admin": "login",
+  "/v1/transactions": "login",
   "/v1/users": "admin",
   "/v1/keyspaces/:keyspace/explain": "sees",
 };
@@ -48,6 +51,8 @@ interface Caller {
 export interface Authentication {
   /** Who has sent this request, and what they may do. Not of open routes. */
   accessOf(request: FastifyRequest): Access;
+  /** For what only the body or a header tells. Throws an `HttpProblem` unless the caller has the role. */
+  demand(request: FastifyRequest, keyspace: string, role: Role): void;
   /** For answers that take long: called once the caller may no longer have the rest. Otherwise the connection is cut. */
   whenRevoked(request: FastifyRequest, revoked: Caller["revoked"]): void;
 }
@@ -56,6 +61,9 @@ export interface Authentication {
 export function authenticate(app: FastifyInstance, security: Security, openMetrics: boolean): Authentication {
   const callers = new WeakMap<FastifyRequest, Caller>();
   const underWay = new Set<FastifyRequest>();
+  const audit = (request: FastifyRequest, { user }: Access, address: string): void => {
+    if (user !== null) security.audit.refused(user, address, "http", `${request.method} ${routeOf(request)}`);
+  };
 
   app.addHook("onRequest", async (request, reply) => {
     const need = needOf(request, openMetrics);
@@ -67,8 +75,7 @@ export function authenticate(app: FastifyInstance, security: Security, openMetri
     const access = security.access(principal, address);
     if (access === null) return refuse(reply, "unauthenticated", "Not logged in.");
     if (!access.allows(need)) {
-      if (access.user !== null)
-        security.audit.refused(access.user, address, "http", `${request.method} ${routeOf(request)}`);
+      audit(request, access, address);
       return refuse(reply, "forbidden", `The user ${access.user ?? ""} lacks the role for this.`);
     }
     const revoked = (): void => void reply.raw.destroy();
@@ -96,6 +103,12 @@ export function authenticate(app: FastifyInstance, security: Security, openMetri
   };
   return {
     accessOf: (request) => callerOf(request).access,
+    demand(request, keyspace, role) {
+      const { access, address } = callerOf(request);
+      if (access.in(keyspace, role)) return;
+      audit(request, access, address);
+      throw problem("forbidden", `The user ${access.user ?? ""} lacks the role ${role} in "${keyspace}".`);
+    },
     whenRevoked: (request, revoked) => void (callerOf(request).revoked = revoked),
   };
 }

@@ -8,6 +8,7 @@ import { adminSchema } from "./admin-schema.ts";
 import { DATA_PATH } from "./data/serve.ts";
 import type { HeaderName, RouteInfo } from "./data/route.ts";
 import { DATA_ROUTES } from "./data/routes.ts";
+import { transactionRoute } from "./data/transactions.ts";
 import { LINES_TYPE } from "./lines.ts";
 import { watchRoute } from "./data/watch.ts";
 
@@ -37,7 +38,7 @@ const GROUPS: Readonly<Record<string, string>> = {
   Counters: "64-bit counters.",
   Sets: "Sets of members under one key.",
   Maps: "Fields with values under one key.",
-  Batches: "Several operations in one atomic step.",
+  Batches: "Several operations in one atomic step: within a shard, or as a transaction over any.",
   Watching: "Changes as they happen.",
   Cluster: "State and administration of the cluster.",
 };
@@ -48,6 +49,9 @@ const HEADERS: Readonly<Record<HeaderName, string>> = {
   "idempotency-key":
     "1 to 128 visible ASCII characters: a repeated request with the same key is not done again, and gets the " +
     "first answer. Remembered for an hour, or as long as the header `Idempotency-Expires` says (at most 7d).",
+  "kvorum-fence":
+    "`keyspace/lock=token`, the lock's name percent-encoded; several are separated by commas. Unless each token still " +
+    "holds its lock, nothing is done and the answer is 409 `fenced`.",
   "last-event-id": "The id of the last event received: the stream resumes after it.",
 };
 
@@ -188,7 +192,7 @@ function get(path: string, id: string, summary: string, schema: z.ZodType, type?
 export function openApi(version: string): OpenApi {
   const data = [...DATA_ROUTES, watchRoute].map((route) => ({ ...route, path: `${DATA_PATH}${route.path}` }));
   const paths: Record<string, Record<string, Operation>> = {};
-  for (const route of [...data, ...OTHER_ROUTES])
+  for (const route of [...data, transactionRoute, ...OTHER_ROUTES])
     (paths[route.path] ??= {})[route.method.toLowerCase()] = operationOf(route);
   return {
     openapi: "3.1.0",

@@ -1,36 +1,22 @@
 /** Several operations as one step, atomic within one shard. */
 import { z } from "zod";
-import { Failure, type Reply } from "../../../core/reply.ts";
-import type { CommandCall, WatchedKey } from "../../../data/contract.ts";
+import { Failure } from "../../../core/reply.ts";
+import type { WatchedKey } from "../../../data/contract.ts";
+import { problem } from "../problems.ts";
 import { commandCall, preconditionFailed, problemOf, read, transact, type WriteRequest } from "./calls.ts";
-import { countOf } from "./counters.ts";
-import { bytes, bytesOut, integer, integerOut, jsonDuration, jsonOf, WRITING } from "./inputs.ts";
+import { bytes, WRITING } from "./inputs.ts";
+import { callOf, expectedVersion, operationAt, resultOf, RESULTS } from "./operations.ts";
 import { type DataRoute, route } from "./route.ts";
-
-const key = bytes;
-const operation = z.discriminatedUnion("op", [
-  z.strictObject({ op: z.literal("get"), key }),
-  z.strictObject({ op: z.literal("put"), key, value: bytes, ttl: jsonDuration.optional() }),
-  z.strictObject({ op: z.literal("delete"), key }),
-  z.strictObject({ op: z.literal("increment"), key, by: integer.default("1") }),
-  z.strictObject({ op: z.literal("add"), key, members: z.array(bytes).min(1) }),
-  z.strictObject({ op: z.literal("remove"), key, members: z.array(bytes).min(1) }),
-  z.strictObject({ op: z.literal("setField"), key, field: bytes, value: bytes }),
-  z.strictObject({ op: z.literal("removeField"), key, field: bytes }),
-]);
-type Operation = z.infer<typeof operation>;
 
 const MOST_OPERATIONS = 1000;
 
 const body = z.strictObject({
-  operations: z.array(operation).min(1).max(MOST_OPERATIONS),
+  operations: z
+    .array(operationAt({ key: bytes }))
+    .min(1)
+    .max(MOST_OPERATIONS),
   if: z
-    .array(
-      z.strictObject({
-        key,
-        version: z.int().min(0).nullable().meta({ description: "The number in its ETag; null: absent." }),
-      }),
-    )
+    .array(z.strictObject({ key: bytes, version: expectedVersion }))
     .max(MOST_OPERATIONS)
     .default([])
     .meta({ description: "Keys and the versions that they must still have." }),
@@ -42,16 +28,7 @@ const error = z.strictObject({
   hint: z.string(),
   definite: z.boolean(),
 });
-const results = z.array(
-  z.union([
-    z.strictObject({ value: z.union([bytesOut, integerOut, z.null()]) }),
-    z.strictObject({ deleted: z.boolean() }),
-    z.strictObject({ added: z.int() }),
-    z.strictObject({ removed: z.int() }),
-    z.strictObject({ error }),
-    z.strictObject({}),
-  ]),
-);
+const results = z.array(z.union([...RESULTS, z.strictObject({ error })]));
 
 const batch = route(
   {
@@ -65,7 +42,7 @@ const batch = route(
       "because of its key's type has `{ error }` as its result; the others are done. With `if`, " +
       "nothing is done unless every key there still has its version.",
     query: WRITING,
-    headers: ["idempotency-key"],
+    headers: ["idempotency-key", "kvorum-fence"],
     body,
     answers: {
       200: {
@@ -79,15 +56,28 @@ const batch = route(
   async (request) => {
     const calls = request.body.operations.map((each) => callOf(each, request.keyOf(each.key)));
     const watched = await watchedKeys(request);
+    refuseSeveralShards(request);
     const replies = await transact(request, calls, watched);
     if (replies === null) throw preconditionFailed("A key of `if` has another version.");
-    return { body: { results: request.body.operations.map((each, i) => resultOf(each, replies[i]!)) } };
+    const { operations } = request.body;
+    const each = replies.map((reply, i) =>
+      reply instanceof Failure ? problemOf(reply).body : resultOf(operations[i]!, reply),
+    );
+    return { body: { results: each } };
   },
 );
 
 export const batchRoutes: readonly DataRoute[] = [batch];
 
 type Request = WriteRequest<z.infer<typeof body>>;
+
+function refuseSeveralShards({ incoming, body, keyOf }: Request): void {
+  const groups = new Set(
+    [...body.operations, ...body.if].map(({ key }) => incoming.node.groupOfKey(keyOf(key))),
+  );
+  if (groups.size > 1)
+    throw problem("cross-shard", "The keys of a batch must be in one shard; /v1/transactions takes any.");
+}
 
 /** A key that has to be absent is watched under the version that its absence has now. */
 async function watchedKeys(request: Request): Promise<readonly WatchedKey[]> {
@@ -101,47 +91,4 @@ async function watchedKeys(request: Request): Promise<readonly WatchedKey[]> {
       return { key: inside, version: present };
     }),
   );
-}
-
-function callOf(operation: Operation, inside: Uint8Array): CommandCall {
-  switch (operation.op) {
-    case "get":
-      return commandCall("get", inside);
-    case "put":
-      return operation.ttl === undefined
-        ? commandCall("set", inside, operation.value)
-        : commandCall("set", inside, operation.value, "px", operation.ttl);
-    case "delete":
-      return commandCall("del", inside);
-    case "increment":
-      return commandCall("incrby", inside, operation.by);
-    case "add":
-      return commandCall("sadd", inside, ...operation.members);
-    case "remove":
-      return commandCall("srem", inside, ...operation.members);
-    case "setField":
-      return commandCall("hset", inside, operation.field, operation.value);
-    case "removeField":
-      return commandCall("hdel", inside, operation.field);
-  }
-}
-
-function resultOf({ op }: Operation, reply: Reply): object {
-  if (reply instanceof Failure) return problemOf(reply).body;
-  switch (op) {
-    case "get":
-      return { value: reply === null ? null : jsonOf(reply as Uint8Array) };
-    case "put":
-      return {};
-    case "delete":
-      return { deleted: reply === 1 };
-    case "increment":
-      return { value: countOf(reply) };
-    case "add":
-    case "setField":
-      return { added: reply };
-    case "remove":
-    case "removeField":
-      return { removed: reply };
-  }
 }

@@ -11,6 +11,7 @@ import type { Args, CommandCall, WatchedKey } from "../../../data/contract.ts";
 import { type IdempotencyEnvelope, MAX_IDEMPOTENCY_LIFETIME_MS } from "../../../data/delivery.ts";
 import type { CallOptions } from "../../../node/api.ts";
 import { type HttpProblem, httpProblem, problem } from "../problems.ts";
+import { fencesOf } from "./fences.ts";
 import { parseDuration, timeout } from "./inputs.ts";
 import type { Checked, Incoming } from "./route.ts";
 
@@ -31,9 +32,15 @@ type ReadRequest = Checked<
 const DEFAULT_REMEMBERED_MS = 3_600_000;
 const IDEMPOTENCY_KEY = /^[\x21-\x7e]{1,128}$/;
 
-export function commandCall(name: string, ...args: readonly (Uint8Array | string | number)[]): CommandCall {
+type Argument = Uint8Array | string | number;
+
+/** Lists from a body are passed as they are: spread out, a long one would overflow the stack. */
+export function commandCall(name: string, ...args: readonly (Argument | readonly Argument[])[]): CommandCall {
   const spec = commandNamed(name);
-  return { spec, args: args.map((arg) => (arg instanceof Uint8Array ? arg : Buffer.from(String(arg)))) };
+  return {
+    spec,
+    args: args.flat().map((arg) => (arg instanceof Uint8Array ? arg : Buffer.from(String(arg)))),
+  };
 }
 
 export function read(request: ReadRequest, call: CommandCall): Promise<Reply> {
@@ -46,7 +53,9 @@ export function readShard(request: ReadRequest, group: GroupId, name: string, ar
   return settle((done) => request.incoming.node.executeOn(group, commandCall(name, ...args), options, done));
 }
 
-export function write(request: WriteRequest, call: CommandCall): Promise<Reply> {
+export async function write(request: WriteRequest, call: CommandCall): Promise<Reply> {
+  if (request.incoming.headers["kvorum-fence"] !== undefined)
+    return succeeded((await transact(request, [call], []))?.[0]);
   return settle((done) => request.incoming.node.execute(call, writeOptions(request), done));
 }
 
@@ -56,17 +65,29 @@ export function block(request: WriteRequest, call: CommandCall): Promise<Reply> 
   return settle((done) => incoming.whenGone(incoming.node.block(call, writeOptions(request), done)));
 }
 
-/** Null: a watched key has another version by now, and nothing was done. Failures of single calls stand among the replies. */
+/**
+ * Null: a watched key has another version by now, and nothing was done. Failures of single calls stand among the replies,
+ * unless a `mode` or a fence makes it all or nothing.
+ */
 export async function transact(
   request: WriteRequest,
   calls: readonly CommandCall[],
   watched: readonly WatchedKey[],
+  manner: Pick<CallOptions, "mode"> = {},
 ): Promise<readonly Reply[] | null> {
-  const options = writeOptions(request);
-  const reply = await settle((done) => request.incoming.node.transaction(calls, watched, options, done));
+  const { incoming } = request;
+  const options = { ...writeOptions(request), ...manner };
+  const guards = fencesOf(incoming).map(({ key, token }) => commandCall("lock.check", key, token));
+  const reply = await new Promise<Reply>((done) =>
+    incoming.node.transaction([...guards, ...calls], watched, options, done),
+  );
+  if (reply instanceof Failure) {
+    const refusal = problemOf(reply);
+    throw reply.code === "conflict" ? preconditionFailed(refusal.message) : refusal;
+  }
   if (reply instanceof NullArray) return null;
   invariant(Array.isArray(reply), "a transaction answers an array");
-  return reply as readonly Reply[];
+  return (reply as readonly Reply[]).slice(guards.length);
 }
 
 /** The reply of one call of a transaction. */

@@ -43,7 +43,7 @@ const increment = route(
     summary: "Add to a counter",
     description: "Not idempotent: send an `Idempotency-Key` if the request may be repeated.",
     query: WRITING,
-    headers: ["idempotency-key"],
+    headers: ["idempotency-key", "kvorum-fence"],
     body: z.strictObject({ by: integer.default("1") }).default({ by: "1" }),
     answers: { 200: counter },
   },

@@ -59,7 +59,7 @@ const set = route(
     group: "Maps",
     summary: "Set fields atomically",
     query: WRITING,
-    headers: ["idempotency-key"],
+    headers: ["idempotency-key", "kvorum-fence"],
     body: z.strictObject({ fields: z.array(z.strictObject({ name: bytes, value: bytes })).min(1) }),
     answers: {
       200: { description: "How many were new.", schema: z.strictObject({ added: z.int() }) },
@@ -67,7 +67,7 @@ const set = route(
   },
   async (request) => {
     const pairs = request.body.fields.flatMap(({ name, value }) => [name, value]);
-    return { body: { added: await write(request, commandCall("hset", request.key, ...pairs)) } };
+    return { body: { added: await write(request, commandCall("hset", request.key, pairs)) } };
   },
 );
 
@@ -79,12 +79,12 @@ const remove = route(
     group: "Maps",
     summary: "Remove fields",
     query: WRITING,
-    headers: ["idempotency-key"],
+    headers: ["idempotency-key", "kvorum-fence"],
     body: z.strictObject({ fields: z.array(bytes).min(1) }),
     answers: { 200: { description: "How many existed.", schema: z.strictObject({ removed: z.int() }) } },
   },
   async (request) => {
-    const removed = await write(request, commandCall("hdel", request.key, ...request.body.fields));
+    const removed = await write(request, commandCall("hdel", request.key, request.body.fields));
     return { body: { removed } };
   },
 );
@@ -118,7 +118,7 @@ const putField = route(
     group: "Maps",
     summary: "Set one field to the body's bytes",
     query: WRITING,
-    headers: ["idempotency-key"],
+    headers: ["idempotency-key", "kvorum-fence"],
     body: "bytes",
     answers: { 204: { description: "Done.", schema: null } },
   },
@@ -137,7 +137,7 @@ const increment = route(
     group: "Maps",
     summary: "Add to a field that holds an integer",
     query: WRITING,
-    headers: ["idempotency-key"],
+    headers: ["idempotency-key", "kvorum-fence"],
     body: z.strictObject({ by: integer.default("1") }).default({ by: "1" }),
     answers: { 200: { description: "The field.", schema: z.strictObject({ value: integerOut }) } },
   },

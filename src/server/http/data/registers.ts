@@ -83,7 +83,7 @@ const put = route(
       }),
       keepTtl: flag.meta({ description: "The key keeps its expiry." }),
     },
-    headers: ["if-match", "if-none-match", "idempotency-key"],
+    headers: ["if-match", "if-none-match", "idempotency-key", "kvorum-fence"],
     body: "bytes",
     answers: {
       204: {
@@ -125,7 +125,7 @@ const remove = route(
     group: "Values",
     summary: "Delete a key of any type",
     query: WRITING,
-    headers: ["if-match", "idempotency-key"],
+    headers: ["if-match", "idempotency-key", "kvorum-fence"],
     body: "none",
     answers: {
       200: {
@@ -156,7 +156,7 @@ const expire = route(
     group: "Values",
     summary: "Set or remove the expiry of a key of any type",
     query: WRITING,
-    headers: ["idempotency-key"],
+    headers: ["idempotency-key", "kvorum-fence"],
     body: z.strictObject({
       ttl: jsonDuration.nullable().meta({ description: "Time to live; null removes the expiry." }),
     }),

@@ -11,7 +11,7 @@ import type { Addressing } from "./address.ts";
 import type { COMMON } from "./inputs.ts";
 
 /** Headers that a route heeds, besides those of every request. */
-export type HeaderName = "if-match" | "if-none-match" | "idempotency-key" | "last-event-id";
+export type HeaderName = "if-match" | "if-none-match" | "idempotency-key" | "kvorum-fence" | "last-event-id";
 
 export interface Answer {
   /** Default 200. */
@@ -31,6 +31,7 @@ interface AnswerInfo {
 
 export interface Incoming {
   readonly node: KvorumNode;
+  /** The one in the path; where that names none, the default one. */
   readonly keyspace: KeyspaceInfo;
   readonly addressing: Addressing;
   readonly params: Readonly<Record<string, string>>;
@@ -40,11 +41,15 @@ export interface Incoming {
   readonly body: unknown;
   /** Calls back when the caller has left or the node stops; possibly also after the answer. */
   whenGone(gone: () => void): void;
+  /** For keyspaces that a body or a header names. Throws unless the caller has the role there. */
+  demand(keyspace: string, role: "read" | "write"): void;
+  /** Throws if there is no such keyspace. */
+  addressingOf(keyspace: string): Addressing;
 }
 
 export interface RouteInfo {
   readonly method: "GET" | "PUT" | "POST" | "DELETE";
-  /** Below /v1/keyspaces/{keyspace}, with parameters in braces. */
+  /** With parameters in braces. Those of `DATA_ROUTES` are below /v1/keyspaces/{keyspace}. */
   readonly path: string;
   /** `operationId` of OpenAPI. */
   readonly id: string;
@@ -96,13 +101,17 @@ export function route<Q extends typeof COMMON & z.ZodRawShape, B extends "none" 
   run: (checked: Checked<z.infer<z.ZodObject<Q>>, BodyOf<B>>) => Promise<Answer>,
 ): DataRoute {
   const query = z.strictObject(definition.query);
-  const { body } = definition;
+  const { body, method, headers = [] } = definition;
+  const refusesFence = method !== "GET" && !headers.includes("kvorum-fence");
   return {
-    headers: [],
     ...definition,
+    headers,
     query,
     async handle(incoming) {
       const { params, addressing } = incoming;
+      // Ignored, it would let through what the caller wants to be kept out.
+      if (refusesFence && incoming.headers["kvorum-fence"] !== undefined)
+        throw problem("bad-request", "Malformed: Kvorum-Fence: this route takes none.");
       const checkedQuery = check(query, incoming.query, "the query");
       const encoding = (checkedQuery as { keyEncoding: "utf8" | "base64url" }).keyEncoding;
       const checkedBody = typeof body === "string" ? incoming.body : check(body, incoming.body, "the body");
@@ -146,6 +155,15 @@ export const nameless = (): HttpProblem =>
     "bad-request",
     'A name is missing in the path. To list, leave out the slash at the end. Names that URLs cannot hold are given in base64url, with keyEncoding=base64url: "." is Lg, ".." is Li4, the empty one is =.',
   );
+
+/** A key of any keyspace that the caller may read, as the shards know it. Others do not learn whether the keyspace exists. */
+export function keyIn(
+  incoming: Incoming,
+  { keyspace, key }: { readonly keyspace: string; readonly key: Uint8Array },
+): Uint8Array {
+  incoming.demand(keyspace, "read");
+  return insideOrRefuse(incoming.addressingOf(keyspace), key);
+}
 
 function insideOrRefuse(addressing: Addressing, key: Uint8Array): Uint8Array {
   const inside = addressing.inside(key);

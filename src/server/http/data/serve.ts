@@ -2,6 +2,7 @@
 import type { IncomingMessage } from "node:http";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import type { KeyspaceInfo, KvorumNode } from "../../../node/api.ts";
+import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import type { Authentication } from "../authentication.ts";
 import { type BodyLimit, parseJson, readBody } from "../body.ts";
 import type { ErrorBody } from "../errors.ts";
@@ -9,6 +10,7 @@ import { HttpProblem, problem } from "../problems.ts";
 import { Addressing } from "./address.ts";
 import { type Answer, type DataRoute, type Incoming, nameless } from "./route.ts";
 import { DATA_ROUTES } from "./routes.ts";
+import { transactionRoute } from "./transactions.ts";
 import { names } from "./accept.ts";
 import { EVENT_STREAM, openWatch, refusedStream, watchRoute, type WatchStream } from "./watch.ts";
 
@@ -25,17 +27,21 @@ export function serveData(app: FastifyInstance, node: KvorumNode, authentication
     void app.register(async (inner) => {
       inner.removeAllContentTypeParsers();
       inner.addContentTypeParser("*", async (request: FastifyRequest, payload: IncomingMessage) => {
-        const keyspace = findKeyspace(node, request);
+        const name = nameInPath(request);
+        const keyspace = name === undefined ? null : findKeyspace(node.keyspaces(), name);
         if (keyspace instanceof HttpProblem) {
           payload.resume();
           return keyspace;
         }
-        const limit = takesBytes ? valueLimit(keyspace) : jsonLimit(keyspace);
+        const limit =
+          keyspace === null ? TRANSACTION_LIMIT : takesBytes ? valueLimit(keyspace) : jsonLimit(keyspace);
         const body = await readBody(payload, request.headers, limit);
         return takesBytes || body instanceof HttpProblem ? body : parseJson(body, request.headers);
       });
+      const door = { node, authentication, polls };
       for (const route of DATA_ROUTES)
-        if ((route.body === "bytes") === takesBytes) add(inner, node, route, polls);
+        if ((route.body === "bytes") === takesBytes) add(inner, door, urlOf(route.path), route);
+      if (!takesBytes) add(inner, door, transactionRoute.path, transactionRoute);
     });
   }
   serveWatches(app, node, authentication);
@@ -51,6 +57,9 @@ const jsonLimit = ({ name, limits }: KeyspaceInfo): BodyLimit => ({
   bytes: Math.ceil((limits.maxValueBytes * 4) / 3) + ENVELOPE_BYTES,
   of: `a request to '${name}'`,
 });
+
+/** A value of the size that keyspaces allow by default fits in base64. */
+const TRANSACTION_LIMIT: BodyLimit = { bytes: 32 * 1024 * 1024, of: "a transaction" };
 
 /** Of JSON around a value: keys, names and the like. */
 const ENVELOPE_BYTES = 64 * 1024;
@@ -76,7 +85,7 @@ function serveWatches(app: FastifyInstance, node: KvorumNode, authentication: Au
       return refusedStream((JSON.parse(String(payload)) as ErrorBody).error);
     },
     handler: async (request, reply) => {
-      const { keyspace, addressing } = incomingOf(node, request);
+      const { keyspace, addressing } = incomingOf(node, authentication, request);
       const lastEventId = request.headers["last-event-id"]?.toString();
       const stream = await openWatch({ node, keyspace, addressing, query: request.query, lastEventId });
       streams.add(stream);
@@ -105,11 +114,23 @@ const STREAM_HEADERS = {
   "x-accel-buffering": "no",
 };
 
-function add(app: FastifyInstance, node: KvorumNode, route: DataRoute, polls: Set<() => void>): void {
+interface Door {
+  readonly node: KvorumNode;
+  readonly authentication: Authentication;
+  /** What ends the long polls that are under way. */
+  readonly polls: Set<() => void>;
+}
+
+function add(
+  app: FastifyInstance,
+  { node, authentication, polls }: Door,
+  url: string,
+  route: DataRoute,
+): void {
   const lists = DATA_ROUTES.some(({ path }) => path.startsWith(route.path) && isWithin(path, route.path));
   app.route({
     method: route.method,
-    url: urlOf(route.path),
+    url,
     handler: async (request, reply) => {
       if (lists && request.url.split("?", 1)[0]!.endsWith("/")) throw nameless();
       const whenGone = (gone: () => void): void => {
@@ -120,7 +141,7 @@ function add(app: FastifyInstance, node: KvorumNode, route: DataRoute, polls: Se
           gone();
         });
       };
-      return send(reply, await route.handle({ ...incomingOf(node, request), whenGone }));
+      return send(reply, await route.handle({ ...incomingOf(node, authentication, request), whenGone }));
     },
   });
 }
@@ -128,13 +149,29 @@ function add(app: FastifyInstance, node: KvorumNode, route: DataRoute, polls: Se
 /** Whether `path` is one of the things that `list` has: `/keys/{key}` of `/keys`. */
 const isWithin = (path: string, list: string): boolean => /^\/(\w+\/)?\{\w+\}$/.test(path.slice(list.length));
 
-function incomingOf(node: KvorumNode, request: FastifyRequest): Omit<Incoming, "whenGone"> {
-  const keyspace = findKeyspace(node, request);
-  if (keyspace instanceof HttpProblem) throw keyspace;
+function incomingOf(
+  node: KvorumNode,
+  authentication: Authentication,
+  request: FastifyRequest,
+): Omit<Incoming, "whenGone"> {
+  const keyspaces = node.keyspaces();
+  const named = (name: string): KeyspaceInfo => {
+    const found = findKeyspace(keyspaces, name);
+    if (found instanceof HttpProblem) throw found;
+    return found;
+  };
+  const addressings = new Map<string, Addressing>();
+  const addressingOf = (name: string): Addressing => {
+    if (!addressings.has(name)) addressings.set(name, new Addressing(named(name).name, keyspaces));
+    return addressings.get(name)!;
+  };
+  const keyspace = named(nameInPath(request) ?? DEFAULT_KEYSPACE);
   return {
     node,
     keyspace,
-    addressing: new Addressing(keyspace.name, node.keyspaces()),
+    addressing: addressingOf(keyspace.name),
+    addressingOf,
+    demand: (name, role) => authentication.demand(request, name, role),
     params: request.params as Readonly<Record<string, string>>,
     query: request.query,
     headers: request.headers,
@@ -142,11 +179,13 @@ function incomingOf(node: KvorumNode, request: FastifyRequest): Omit<Incoming, "
   };
 }
 
-function findKeyspace(node: KvorumNode, request: FastifyRequest): KeyspaceInfo | HttpProblem {
-  const { keyspace: name } = request.params as { readonly keyspace: string };
-  const found = node.keyspaces().find((keyspace) => keyspace.name === name);
+const nameInPath = ({ params }: FastifyRequest): string | undefined =>
+  (params as { readonly keyspace?: string }).keyspace;
+
+function findKeyspace(keyspaces: readonly KeyspaceInfo[], name: string): KeyspaceInfo | HttpProblem {
+  const found = keyspaces.find((keyspace) => keyspace.name === name);
   if (found !== undefined) return found;
-  if (node.keyspaces().length === 0)
+  if (keyspaces.length === 0)
     return problem("no-leader", "The cluster has no keyspaces yet: it is still starting.");
   return problem("unknown-keyspace", `There is no keyspace "${name}".`);
 }

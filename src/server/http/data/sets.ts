@@ -63,14 +63,14 @@ const add = route(
     group: "Sets",
     summary: "Add members",
     query: WRITING,
-    headers: ["idempotency-key"],
+    headers: ["idempotency-key", "kvorum-fence"],
     body: members,
     answers: {
       200: { description: "How many were new.", schema: z.strictObject({ added: z.int() }) },
     },
   },
   async (request) => {
-    const added = await write(request, commandCall("sadd", request.key, ...request.body.members));
+    const added = await write(request, commandCall("sadd", request.key, request.body.members));
     return { body: { added } };
   },
 );
@@ -83,12 +83,12 @@ const remove = route(
     group: "Sets",
     summary: "Remove members",
     query: WRITING,
-    headers: ["idempotency-key"],
+    headers: ["idempotency-key", "kvorum-fence"],
     body: members,
     answers: { 200: { description: "How many existed.", schema: z.strictObject({ removed: z.int() }) } },
   },
   async (request) => {
-    const removed = await write(request, commandCall("srem", request.key, ...request.body.members));
+    const removed = await write(request, commandCall("srem", request.key, request.body.members));
     return { body: { removed } };
   },
 );

@@ -1,0 +1,80 @@
+/** Operations on any ordered keyspaces, all or none. */
+import { z } from "zod";
+import { invariant } from "../../../core/assert.ts";
+import type { WatchedKey } from "../../../data/contract.ts";
+import { isAbsentVersion } from "../../../data/keys.ts";
+import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
+import { transact } from "./calls.ts";
+import { bytes, WRITING } from "./inputs.ts";
+import { callOf, expectedVersion, operationAt, resultOf, RESULTS } from "./operations.ts";
+import { type DataRoute, keyIn, route } from "./route.ts";
+
+/** They are checked in one piece, while the node does nothing else. */
+const MOST_OPERATIONS = 20_000;
+
+/** In an atomic transaction every version of an absent key stands for "absent". */
+const ABSENT = 1;
+
+const place = { keyspace: z.string().max(63).default(DEFAULT_KEYSPACE), key: bytes };
+
+const version = expectedVersion.refine(
+  (given) => given === null || !isAbsentVersion(given),
+  "no key ever has this version: expected the number in an ETag, or null",
+);
+
+/** Too many are refused before each of them is looked at. */
+const bounded = <List extends z.ZodArray>(list: List) =>
+  z.preprocess((given, context) => {
+    if (Array.isArray(given) && given.length > MOST_OPERATIONS)
+      context.addIssue(`expected at most ${MOST_OPERATIONS}, not ${given.length}`);
+    return given;
+  }, list.max(MOST_OPERATIONS));
+
+export const transactionRoute: DataRoute = route(
+  {
+    method: "POST",
+    path: "/v1/transactions",
+    id: "transaction",
+    group: "Batches",
+    summary: "Operations on several keyspaces and shards, all or none",
+    description:
+      "Strictly serializable over any keyspaces that do not merge. Each operation sees those before it. If one is refused, " +
+      "its error is the answer and nothing is done. Needs the role `write` where it writes, and `read` where it only reads.",
+    query: WRITING,
+    headers: ["idempotency-key", "kvorum-fence"],
+    body: z.strictObject({
+      operations: bounded(z.array(operationAt(place)).min(1)),
+      if: bounded(z.array(z.strictObject({ ...place, version })))
+        .default([])
+        .meta({ description: "Keys and the versions that they must still have." }),
+    }),
+    answers: {
+      200: {
+        description: "One result for each operation, in order.",
+        schema: z.strictObject({ results: z.array(z.union(RESULTS)) }),
+      },
+      409: {
+        description: "A key has another type, the fence is stale, or a keyspace merges; nothing was changed.",
+        schema: null,
+      },
+      412: {
+        description: "The key that the message names has another version; nothing was changed.",
+        schema: null,
+      },
+    },
+  },
+  async (request) => {
+    const { incoming, body } = request;
+    const calls = body.operations.map((each) => {
+      const call = callOf(each, keyIn(incoming, each));
+      incoming.demand(each.keyspace, call.spec.access);
+      return call;
+    });
+    const watched = body.if.map(
+      (each): WatchedKey => ({ key: keyIn(incoming, each), version: each.version ?? ABSENT }),
+    );
+    const replies = await transact(request, calls, watched, { mode: "atomic" });
+    invariant(replies !== null, "an atomic transaction names the key that has changed");
+    return { body: { results: body.operations.map((each, i) => resultOf(each, replies[i]!)) } };
+  },
+);
