@@ -150,6 +150,13 @@ describe("COMMAND", () => {
     const docs = mapOf(await call("COMMAND", "DOCS"));
     expect(docs.size).toBe(await call("COMMAND", "COUNT"));
     for (const doc of docs.values()) expect(mapOf(doc).get("summary")).not.toBe("");
+    const hset = (mapOf(docs.get("hset")!).get("arguments") as readonly Wire[]).map((each) =>
+      Object.fromEntries(mapOf(each)),
+    );
+    expect(hset).toMatchObject([
+      { type: "key" },
+      { name: "field_value", type: "block", flags: ["+multiple"] },
+    ]);
     expect(mapOf(mapOf(await call("COMMAND", "DOCS", "get")).get("get")!).get("group")).toBe("string");
   });
 

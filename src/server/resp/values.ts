@@ -60,7 +60,7 @@ export function container(
     multi: "queue",
     subcommands: new Map([
       ...[...all].map(([name, { arity, help }]) => [name, { arity, summary: help[1] }] as const),
-      ["help", { arity: 2, summary: "Return helpful text about the different subcommands." }],
+      ["help", { arity: 2, summary: "Lists the subcommands" }],
     ]),
     admin: new Set([...all].flatMap(([name, { admin }]) => (admin === true ? [name] : []))),
     run(session, args) {

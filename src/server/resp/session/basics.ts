@@ -21,7 +21,7 @@ export const BASIC_COMMANDS: readonly SessionCommand[] = [
     name: "ping",
     arity: -1,
     since: "1.0.0",
-    summary: "Ping the server",
+    summary: "Answers PONG, or its argument",
     multi: "queue",
     run(session: Session, args: Args): Reply {
       if (args.length > 1) return wrongArity("ping");
@@ -34,7 +34,7 @@ export const BASIC_COMMANDS: readonly SessionCommand[] = [
     name: "echo",
     arity: 2,
     since: "1.0.0",
-    summary: "Echo the given string",
+    summary: "Answers its argument",
     multi: "queue",
     run: (_session: Session, args: Args): Reply => args[0]!,
   },
@@ -44,7 +44,7 @@ export const BASIC_COMMANDS: readonly SessionCommand[] = [
     name: "quit",
     arity: -1,
     since: "1.0.0",
-    summary: "Close the connection",
+    summary: "Ends the connection after the pending replies",
     multi: "now",
     run(session: Session): Reply {
       session.closeAfterReply();
@@ -57,7 +57,7 @@ export const BASIC_COMMANDS: readonly SessionCommand[] = [
     name: "reset",
     arity: 1,
     since: "6.2.0",
-    summary: "Reset the connection",
+    summary: "Makes the connection as it was when it was opened",
     multi: "now",
     run(session: Session): Reply {
       session.reset();
@@ -69,7 +69,7 @@ export const BASIC_COMMANDS: readonly SessionCommand[] = [
     name: "select",
     arity: 2,
     since: "1.0.0",
-    summary: "Change the selected database for the current connection (there is only 0)",
+    summary: "Accepts database 0, the only one",
     multi: "queue",
     run(_session: Session, args: Args): Reply {
       const database = integer(args[0]);
@@ -86,7 +86,7 @@ export const BASIC_COMMANDS: readonly SessionCommand[] = [
     name: "time",
     arity: 1,
     since: "2.6.0",
-    summary: "Return the current server time",
+    summary: "Reads this node's clock",
     multi: "queue",
     run() {
       const now = Date.now();
@@ -100,7 +100,7 @@ export const BASIC_COMMANDS: readonly SessionCommand[] = [
     name: "lolwut",
     arity: -1,
     since: "5.0.0",
-    summary: "Display some computer art and the version",
+    summary: "Names the version",
     multi: "queue",
     run: (session) =>
       bulk(`three of them, and two suffice\n\nKvorum ver. ${session.server.node.status().version}\n`),
@@ -158,7 +158,7 @@ export const BASIC_COMMANDS: readonly SessionCommand[] = [
     name: "asking",
     arity: 1,
     since: "3.0.0",
-    summary: "Sent by cluster clients after an -ASK redirect; any node takes any key here",
+    summary: "Does nothing: any node takes any key",
     multi: "queue",
     run: () => OK,
   },
@@ -189,14 +189,20 @@ function transactions(): SessionCommand[] {
     flags: ["noscript", "loading", "stale", "fast"],
   } as const;
   return [
-    { ...facts, name: "multi", arity: 1, since: "1.2.0", summary: "Mark the start of a transaction block" },
-    { ...facts, name: "exec", arity: 1, since: "1.2.0", summary: "Execute all commands issued after MULTI" },
+    {
+      ...facts,
+      name: "multi",
+      arity: 1,
+      since: "1.2.0",
+      summary: "Begins to queue commands for a transaction",
+    },
+    { ...facts, name: "exec", arity: 1, since: "1.2.0", summary: "Runs the queued commands as one step" },
     {
       ...facts,
       name: "discard",
       arity: 1,
       since: "2.0.0",
-      summary: "Discard all commands issued after MULTI",
+      summary: "Drops the queued commands",
     },
     {
       ...facts,
@@ -204,8 +210,8 @@ function transactions(): SessionCommand[] {
       keyFlags: ["RO"],
       arity: -2,
       since: "2.2.0",
-      summary: "Watch the given keys to determine execution of the MULTI/EXEC block",
+      summary: "Lets the next EXEC do nothing if one of these keys changes",
     },
-    { ...facts, name: "unwatch", arity: 1, since: "2.2.0", summary: "Forget about all watched keys" },
+    { ...facts, name: "unwatch", arity: 1, since: "2.2.0", summary: "Takes back every WATCH" },
   ];
 }

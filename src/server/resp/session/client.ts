@@ -28,7 +28,7 @@ export const CLIENT = container(
     name: "client",
     group: "connection",
     since: "2.4.0",
-    summary: "A container for client connection commands",
+    summary: "Names, lists and ends connections",
   },
   {
     id: {

@@ -17,7 +17,7 @@ const CLUSTER_FACTS = {
   name: "cluster",
   group: "cluster",
   since: "3.0.0",
-  summary: "A container for Redis Cluster commands",
+  summary: "Describes slots and nodes to cluster-aware clients",
 } as const;
 
 export const CLUSTER = container(CLUSTER_FACTS, {

@@ -5,9 +5,10 @@ import { compileGlob } from "../../../data/glob.ts";
 import { SYNTAX_ERROR, textOf } from "../failures.ts";
 import type { Command, CommandCatalog, CommandManual } from "../session.ts";
 import { bulk, bulks, container } from "../values.ts";
+import { argumentsOf } from "./syntax.ts";
 
 export const COMMAND = container(
-  { name: "command", group: "server", since: "2.8.13", summary: "Get array of command details" },
+  { name: "command", group: "server", since: "2.8.13", summary: "Describes the commands" },
   {
     count: {
       arity: 2,
@@ -70,6 +71,8 @@ interface Entry {
   readonly manual: CommandManual;
   readonly access: "read" | "write" | null;
   readonly keyFlags: readonly KeyFlags[];
+  /** Empty: not described. */
+  readonly syntax: string;
   readonly range: KeyRange;
   readonly subcommands: readonly Entry[];
 }
@@ -95,11 +98,13 @@ function entryOf(command: Command): Entry {
     name: `${command.name}|${name}`,
     arity,
     manual: { ...manual, summary },
+    syntax: hasKey === true ? "key" : "",
     range: hasKey === true ? SECOND_KEY : NO_KEYS,
     subcommands: [],
   }));
   const range = subcommands.length > 0 ? NO_KEYS : rangeOf(command);
-  return { ...own, name: command.name, arity: command.arity, manual, range, subcommands };
+  const syntax = command.kind === "data" && subcommands.length === 0 ? command.spec.syntax : "";
+  return { ...own, name: command.name, arity: command.arity, manual, syntax, range, subcommands };
 }
 
 const withSubcommands = (commands: CommandCatalog): readonly Entry[] =>
@@ -206,12 +211,13 @@ function keySpecification({ keyFlags, range }: Entry): Reply {
 const flagsReply = (all: readonly KeyFlags[], key: number): Reply =>
   new SetReply((all[key] ?? all.at(-1)!).split(" ").map((flag) => new Status(flag)));
 
-function document({ manual: { group, since, summary }, subcommands }: Entry): Reply {
+function document({ manual: { group, since, summary }, syntax, subcommands }: Entry): Reply {
   const pairs: (readonly [Reply, Reply])[] = [
     [bulk("summary"), bulk(summary)],
     [bulk("since"), bulk(since)],
     [bulk("group"), bulk(group)],
   ];
+  if (syntax !== "") pairs.push([bulk("arguments"), argumentsOf(syntax)]);
   if (subcommands.length > 0) {
     const described = subcommands.map((each) => [bulk(each.name), document(each)] as const);
     pairs.push([bulk("subcommands"), new MapReply(described)]);

@@ -13,7 +13,7 @@ export const CONFIG = container(
     name: "config",
     group: "server",
     since: "2.0.0",
-    summary: "A container for server configuration commands",
+    summary: "Reads and changes this node's settings",
   },
   {
     get: {

@@ -13,7 +13,7 @@ export const DIAGNOSTIC_COMMANDS: readonly SessionCommand[] = [
       name: "slowlog",
       group: "server",
       since: "2.2.12",
-      summary: "A container for slow log commands",
+      summary: "Shows the commands that took long",
     },
     {
       get: {
@@ -47,7 +47,7 @@ export const DIAGNOSTIC_COMMANDS: readonly SessionCommand[] = [
       name: "latency",
       group: "server",
       since: "2.8.13",
-      summary: "A container for latency diagnostics",
+      summary: "Shows how long commands take",
     },
     {
       latest: { arity: 2, help: ["LATEST", "Return an empty list."], run: () => [] },
@@ -73,12 +73,12 @@ export const DIAGNOSTIC_COMMANDS: readonly SessionCommand[] = [
       name: "module",
       group: "server",
       since: "4.0.0",
-      summary: "A container for module commands (there are none)",
+      summary: "Answers that there are no modules",
     },
     { list: { arity: 2, help: ["LIST", "Return an empty list."], run: () => [] } },
   ),
   container(
-    { name: "acl", group: "server", since: "6.0.0", summary: "A container for Access List Control commands" },
+    { name: "acl", group: "server", since: "6.0.0", summary: "Tells about users" },
     {
       whoami: {
         arity: 2,

@@ -39,7 +39,7 @@ export const HELLO_COMMANDS: readonly LoginCommand[] = [
     name: "auth",
     arity: -2,
     since: "1.0.0",
-    summary: "Authenticate to the server",
+    summary: "Logs in",
     run(session, args, done) {
       if (args.length > 2) done(SYNTAX_ERROR);
       else if (args.length === 2)

@@ -40,7 +40,7 @@ export const INFO: OrderedCommand = {
   arity: -1,
   group: "server",
   since: "1.0.0",
-  summary: "Get information and statistics about the server",
+  summary: "Reports this node's state and counters",
   flags: ["loading", "stale"],
   run(session, args, done) {
     const { server } = session;

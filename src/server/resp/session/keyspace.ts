@@ -35,7 +35,7 @@ export const KEYSPACE_COMMANDS: readonly OrderedCommand[] = [
     arity: 2,
     group: "generic",
     since: "1.0.0",
-    summary: "Find all keys matching the given pattern (SCAN does the same in pieces)",
+    summary: "Lists the keys that fit a pattern; SCAN does so in pieces",
     flags: ["readonly"],
     run(session, args, done) {
       const portions = portionsOf(session);
@@ -49,7 +49,7 @@ export const KEYSPACE_COMMANDS: readonly OrderedCommand[] = [
     arity: 1,
     group: "generic",
     since: "1.0.0",
-    summary: "Return a random key",
+    summary: "Draws a key at random",
     flags: ["readonly"],
     run: randomKey,
   },

@@ -16,7 +16,7 @@ import { WIRE_VERSION } from "../../../wire/messages.ts";
 import { bulk, container, integer, word } from "../values.ts";
 
 export const KVORUM = container(
-  { name: "kvorum", group: "kvorum", since: "0.1.0", summary: "A container for commands of Kvorum itself" },
+  { name: "kvorum", group: "kvorum", since: "0.1.0", summary: "Kvorum's own settings and reports" },
   {
     status: {
       arity: 2,

@@ -34,9 +34,9 @@ export const MEMORY: OrderedCommand = {
   summary: "Estimate the memory that a key takes: MEMORY USAGE <key> [SAMPLES <count>]",
   flags: ["readonly"],
   subcommands: new Map<string, SubcommandFacts>([
-    ["doctor", { arity: 2, summary: "Outputs memory problems report" }],
-    ["purge", { arity: 2, summary: "Ask the allocator to release memory" }],
-    ["usage", { arity: -3, summary: "Estimate the memory usage of a key", hasKey: true }],
+    ["doctor", { arity: 2, summary: "Points to INFO memory" }],
+    ["purge", { arity: 2, summary: "Does nothing" }],
+    ["usage", { arity: -3, summary: "Tells roughly how many bytes a key takes", hasKey: true }],
   ]),
   keysRead: (args) => (args.length > 1 ? [1] : []),
   run(session, args, done) {

@@ -15,7 +15,7 @@ const PUBSUB_FACTS = {
   name: "pubsub",
   group: "pubsub",
   since: "2.8.0",
-  summary: "A container for publish/subscribe commands",
+  summary: "Counts channels and subscribers",
 } as const;
 
 export const PUBSUB_COMMANDS: readonly SessionCommand[] = [
@@ -25,7 +25,7 @@ export const PUBSUB_COMMANDS: readonly SessionCommand[] = [
     name: "publish",
     arity: 3,
     flags: ["pubsub", "loading", "stale", "fast"],
-    summary: "Posts a message to a channel.",
+    summary: "Sends a message to a channel's subscribers at all nodes",
     everywhere: "write",
     run: ({ server }: Session, [channel, message]: Args, done: (reply: Reply) => void): void =>
       server.node.channels.publish(channel!, message!, done),
@@ -35,7 +35,7 @@ export const PUBSUB_COMMANDS: readonly SessionCommand[] = [
     kind: "subscription",
     name: "subscribe",
     arity: -2,
-    summary: "Listens for messages published to channels.",
+    summary: "Joins channels by name",
     run: (session, args, done) => listen(session, args, done, () => session.subscriber.subscribe(args, done)),
   },
   {
@@ -43,7 +43,7 @@ export const PUBSUB_COMMANDS: readonly SessionCommand[] = [
     kind: "subscription",
     name: "psubscribe",
     arity: -2,
-    summary: "Listens for messages published to channels that match one or more patterns.",
+    summary: "Joins channels by pattern",
     run: (session, args, done) =>
       listen(session, args, done, () => session.subscriber.subscribePatterns(args, done)),
   },
@@ -52,7 +52,7 @@ export const PUBSUB_COMMANDS: readonly SessionCommand[] = [
     kind: "subscription",
     name: "unsubscribe",
     arity: -1,
-    summary: "Stops listening to messages posted to channels.",
+    summary: "Takes back a SUBSCRIBE",
     run: (session, args, done) => session.subscriber.unsubscribe(args, done),
   },
   {
@@ -60,7 +60,7 @@ export const PUBSUB_COMMANDS: readonly SessionCommand[] = [
     kind: "subscription",
     name: "punsubscribe",
     arity: -1,
-    summary: "Stops listening to messages published to channels that match one or more patterns.",
+    summary: "Takes back a PSUBSCRIBE",
     run: (session, args, done) => session.subscriber.unsubscribePatterns(args, done),
   },
   container(PUBSUB_FACTS, {

@@ -37,12 +37,12 @@ export const SCAN_COMMANDS: readonly OrderedCommand[] = [
     arity: -2,
     group: "generic",
     since: "2.8.0",
-    summary: "Incrementally iterate the keys of all keyspaces",
+    summary: "Lists the keys of all keyspaces, page by page",
     flags: ["readonly"],
     run: scan,
   },
-  elementScan("hscan", "hash", "Incrementally iterate hash fields and associated values"),
-  elementScan("sscan", "set", "Incrementally iterate Set elements"),
+  elementScan("hscan", "hash", "Reads a hash page by page"),
+  elementScan("sscan", "set", "Reads a set page by page"),
 ];
 
 function scan(session: Session, args: Args, done: Done): void {
