@@ -268,6 +268,54 @@ const transaction = fc
 /** Redis runs these within a transaction, Kvorum does not. */
 const OVER_ALL_SHARDS = new Set(["KEYS", "RANDOMKEY"]);
 
+/** Shows all that these keys hold. */
+export const stateOf = (keys: readonly string[]): Command[] =>
+  keys.flatMap((each) => ["TYPE", "GET", "HGETALL", "SMEMBERS", "PTTL"].map((name) => [name, each]));
+
+const severalKeys = fc.oneof(
+  command("MSET", listOf(pair)),
+  command("MSETNX", listOf(pair, 1, 2)),
+  command("RENAME", key, key),
+  command("RENAMENX", key, key),
+  command("COPY", key, key, maybe(word("REPLACE"))),
+  command("SMOVE", key, key, member),
+  command("LCS", key, key),
+  command("SINTERCARD", word("2"), key, key),
+  ...["SINTER", "SUNION", "SDIFF", "MGET", "EXISTS", "DEL"].map((name) => command(name, listOf(key, 1, 3))),
+  ...["SINTERSTORE", "SUNIONSTORE", "SDIFFSTORE"].map((name) => command(name, key, listOf(key, 1, 3))),
+);
+
+const aroundSeveralKeys = fc.oneof(
+  { weight: 8, arbitrary: severalKeys },
+  { weight: 4, arbitrary: command("SADD", key, listOf(member)) },
+  { weight: 1, arbitrary: command("HSET", key, listOf(field)) },
+  { weight: 1, arbitrary: command("EXPIRE", key, word("5000", "90000")) },
+  { weight: 2, arbitrary: command("DEL", key) },
+  { weight: 2, arbitrary: fc.constantFrom(...stateOf(KEYS)) },
+  { weight: 3, arbitrary: disturbed.filter(([name]) => !OVER_ALL_SHARDS.has(name!.toUpperCase())) },
+);
+
+/** Mostly commands with several keys, alone and in transactions, with and without changes of watched keys. */
+export const entangled = (maxLength: number): fc.Arbitrary<Command[]> =>
+  fc
+    .array(
+      fc
+        .tuple(
+          fc.subarray([...KEYS], { maxLength: 2 }),
+          fc.array(aroundSeveralKeys, { maxLength: 3 }),
+          fc.array(aroundSeveralKeys, { maxLength: 6 }),
+        )
+        .map(([watched, before, within]): Command[] => [
+          watched.length === 0 ? ["UNWATCH"] : ["WATCH", ...watched],
+          ...before,
+          ["MULTI"],
+          ...within,
+          ["EXEC"],
+        ]),
+      { maxLength, size: "max" },
+    )
+    .map((groups) => groups.flat());
+
 export const sequences = (maxLength: number): fc.Arbitrary<Command[]> =>
   fc
     .array(

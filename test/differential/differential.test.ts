@@ -12,7 +12,7 @@ import {
 } from "../../src/server/resp/client.testkit.ts";
 import { FakeNode } from "../../src/server/resp/fake-node.testkit.ts";
 import { tries } from "../extent.ts";
-import { CHANGES, type Command, CONVERSATION, KEYS, sequences } from "./commands.testkit.ts";
+import { CHANGES, type Command, CONVERSATION, KEYS, sequences, stateOf } from "./commands.testkit.ts";
 import { differences } from "./comparison.testkit.ts";
 import { redisIsInstalled, startRedis, type RunningRedis } from "./redis.testkit.ts";
 
@@ -60,13 +60,7 @@ describe.skipIf(!redisIsInstalled())("as Redis", () => {
         // RESET would leave RESP3; an unfinished transaction or watch of a shrunk sequence must not leak.
         for (const client of both) await client.pipeline(["DISCARD"], ["UNWATCH"], ["FLUSHALL"]);
         expect(await compare(both, commands)).toEqual([]);
-        const state = KEYS.flatMap((key): Command[] => [
-          ["TYPE", key],
-          ["GET", key],
-          ["HGETALL", key],
-          ["SMEMBERS", key],
-          ["PTTL", key],
-        ]);
+        const state = stateOf(KEYS);
         expect(
           await compare(both, [["DISCARD"], ["EXISTS", ...KEYS], ["DBSIZE"], ["KEYS", "*"], ...state]),
         ).toEqual([]);

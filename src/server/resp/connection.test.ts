@@ -171,13 +171,6 @@ describe("transactions", () => {
     }
   });
 
-  test("keys of several shards are refused in clear words", async () => {
-    const [a, b] = FakeNode.apart();
-    const replies = await client.pipeline(["MULTI"], ["SET", a, 1], ["SET", b, 1], ["EXEC"], ["GET", a]);
-    expect(replies[3]).toMatch(/^-CROSSSLOT /);
-    expect(replies[4]).toBeNull();
-  });
-
   test("a watched key that changes aborts, one that does not lets it through", async () => {
     const other = await running.connect();
     await client.call("WATCH", "a", "a", "b{a}");

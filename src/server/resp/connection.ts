@@ -19,6 +19,7 @@ import type { Args } from "../../data/contract.ts";
 import type { Access as Rights } from "../security/access.ts";
 import type { Principal } from "../security/security.ts";
 import { refusalOf } from "./authorise.ts";
+import { crossSlotOfCommand, crossSlotOfTransaction } from "./cluster/cross-slot.ts";
 import { redirection } from "./cluster/redirect.ts";
 import type { CommandTable } from "./command-table.ts";
 import { unknownCommand, wrongArity } from "./failures.ts";
@@ -302,7 +303,10 @@ export class Connection implements OperationClient {
       }
     }
     this.lastCommand = fullName(command, args);
-    const moved = redirection(this, command, args, this.#transaction !== null);
+    const isQueued = this.#transaction !== null;
+    const moved =
+      redirection(this, command, args, isQueued) ??
+      (isQueued ? null : crossSlotOfCommand(this, command, args));
     if (moved !== null) {
       this.#refuse(moved);
       return;
@@ -749,9 +753,10 @@ export class Connection implements OperationClient {
       return;
     }
     // Its user's roles may have changed since, and so may the leader.
-    const refusal = transaction.refusal(
-      (command, args) => this.forbidden(command, args) ?? redirection(this, command, args, true),
-    );
+    const refusal =
+      transaction.refusal(
+        (command, args) => this.forbidden(command, args) ?? redirection(this, command, args, true),
+      ) ?? crossSlotOfTransaction(this, transaction, watches);
     if (refusal !== null) {
       this.#push(refusal);
       return;

@@ -472,3 +472,19 @@ describe("the slot map", () => {
     ]);
   });
 });
+
+test("what is atomic over several shards is CROSSSLOT, and never reaches the node", async () => {
+  const [a, b] = [keyIn(0), keyIn(3)];
+  for (const commands of [
+    [["MSET", a, "1", b, "1"]],
+    [["SUNION", a, b]],
+    [["MULTI"], ["SET", a, "1"], ["SET", b, "1"], ["EXEC"]],
+    [["MULTI"], ["DEL", a, b], ["EXEC"]],
+  ])
+    expect((await client.pipeline(...commands)).at(-1)).toMatch(/^-CROSSSLOT /);
+  expect(node.calls).toBe(0);
+  const watched = await client.pipeline(["WATCH", a], ["MULTI"], ["SET", b, "1"], ["EXEC"]);
+  expect([watched.at(-1), node.calls]).toEqual([expect.stringMatching(/^-CROSSSLOT /), 1]);
+  expect(await client.call("MSET", a, "1", keyIn(0, "other"), "2")).toBe("+OK");
+  expect(await client.call("MGET", a, b)).toEqual(["1", null]);
+});

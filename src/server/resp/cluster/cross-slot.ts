@@ -1,0 +1,42 @@
+/** CROSSSLOT: clients that are redirected expect, as from Redis Cluster, that nothing atomic spans several shards. */
+import { binaryBytes } from "../../../core/bytes.ts";
+import type { Failure } from "../../../core/reply.ts";
+import type { Args } from "../../../data/contract.ts";
+import { failureReply } from "../../../node/requests/failures.ts";
+import type { Command, Session } from "../session.ts";
+import type { Transaction, Watches } from "../transaction.ts";
+
+type Client = Pick<Session, "cluster" | "server">;
+
+const CROSS_SLOT = failureReply(
+  "cross-shard",
+  "Keys in request don't hash to the same slot: only connections that are not redirected take keys of several shards together.",
+);
+
+export function crossSlotOfCommand(client: Client, command: Command, args: Args): Failure | null {
+  if (client.cluster === null || command.kind !== "data" || command.spec.acrossShards !== undefined)
+    return null;
+  const positions = command.spec.keys(args);
+  if (positions.length < 2) return null;
+  const refusal = crossSlot(
+    client,
+    positions.map((position) => args[position]!),
+  );
+  // What is malformed is told so, wherever its keys are.
+  return refusal === null ? null : (command.spec.validate?.(args) ?? refusal);
+}
+
+export const crossSlotOfTransaction = (
+  client: Client,
+  transaction: Transaction,
+  watches: Watches,
+): Failure | null =>
+  client.cluster === null
+    ? null
+    : crossSlot(
+        client,
+        transaction.keys(watches).map((key) => binaryBytes(key)),
+      );
+
+const crossSlot = ({ server: { node } }: Client, keys: Args): Failure | null =>
+  new Set(keys.map((key) => node.groupOfKey(key))).size > 1 ? CROSS_SLOT : null;
