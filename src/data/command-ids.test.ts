@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { PEER_VERSION } from "../core/world.ts";
 import { allCommands, commandById, findCommand } from "./commands.ts";
 
 /**
@@ -41,6 +42,11 @@ test("every command keeps the number that it was given", () => {
     names.split(" ").map((name, i) => `${Number(first) + i} ${name}`),
   );
   expect(allCommands.map(({ id, name }) => `${id} ${name}`)).toEqual(given);
+});
+
+test("commands that came after the first release wait for all nodes to know them", () => {
+  const later = allCommands.filter(({ id }) => id > 191 && id !== 512 && id !== 513);
+  expect(later.filter(({ peerVersion }) => peerVersion < 4 || peerVersion > PEER_VERSION)).toEqual([]);
 });
 
 test("no two commands share a number or a name", () => {

@@ -44,7 +44,7 @@ import {
   type TellHoldings,
 } from "./cluster/formation.ts";
 import { saveIdentity } from "./cluster/identity.ts";
-import { laggards } from "./cluster/upgrade.ts";
+import { laggards, noveltyOf, refuseNovelty } from "./cluster/upgrade.ts";
 import type { MeasuredLegs } from "./report/explain.ts";
 import { Loads } from "./cluster/loads.ts";
 import { type OpenStorage, openStorage } from "./storage/open-storage.ts";
@@ -226,10 +226,16 @@ export class Node implements KvorumNode {
     const waitingFor = (): string => this.#waiting?.reason ?? "nothing";
     const router = (): Router | null => this.#running?.router ?? null;
     const lost = (): string | null => this.#trouble.lost;
+    const ownVersion = committedVersion(this.#options.addresses);
     return {
       clock: this.#world.clock,
       requestTimeout: this.#options.requestTimeout,
       maxInFlight: this.#options.limits.maxInFlight,
+      refuseNovelty: (operation, shards) => {
+        const { catalog, clusterVersion } = this.#table;
+        const novelty = clusterVersion >= ownVersion ? null : noveltyOf(operation, shards, clusterVersion);
+        return novelty && refuseNovelty(catalog, novelty, (node) => this.#running!.versionOf(node));
+      },
       commit: (commit, done) => this.#running!.coordinator.commit(commit, done),
       get table() {
         return table();
@@ -418,7 +424,7 @@ export class Node implements KvorumNode {
     const now = { peer: addresses.peer, resp: addresses.resp, http: addresses.http };
     const announced = { ...now, cluster: addresses.cluster, zone: addresses.zone };
     const isThere = JSON.stringify({ peer, resp, http, cluster, zone }) === JSON.stringify(announced);
-    if (isThere && committedVersion(known) >= committedVersion(addresses)) return;
+    if (isThere && committedVersion(known) >= committedVersion(this.#identity)) return;
     running.administration.change({ type: "node-update", node, addresses }, (result) => {
       if (!result.ok) this.#world.clock.setTimer(1000, () => this.#announceAddresses(running));
     });

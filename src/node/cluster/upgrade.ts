@@ -10,6 +10,7 @@
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Failure } from "../../core/reply.ts";
+import { callsOf, type Operation } from "../../data/batch.ts";
 import { type Catalog, type CatalogNode, committedVersion } from "../catalog/state.ts";
 import { failureReply } from "../requests/failures.ts";
 
@@ -20,12 +21,31 @@ type VersionOf = (node: NodeId) => number;
 export const laggards = ({ nodes }: Catalog, version: number, versionOf: VersionOf): readonly CatalogNode[] =>
   nodes.filter((node) => committedVersion(node) < version && versionOf(node.id) < version);
 
-/** Something that needs a version to which the cluster has not committed. */
-export interface Novelty {
+/** Something that not every version understands. */
+interface Novelty {
   readonly version: number;
   /** The subject of a sentence. */
   readonly what: string;
   readonly code: "upgrade-pending" | "cross-shard";
+}
+
+const ACROSS_SHARDS: Novelty = {
+  version: 4,
+  what: "An atomic operation over several shards",
+  code: "cross-shard",
+};
+const WITH_MODE: Novelty = { version: 4, what: "An all-or-nothing transaction", code: "upgrade-pending" };
+
+/** What of the operation, done in so many shards, is newer than `version`. */
+export function noveltyOf(operation: Operation, shards: number, version: number): Novelty | null {
+  const spec = callsOf(operation).find((call) => call.spec.peerVersion > version)?.spec;
+  if (spec !== undefined) {
+    const what = spec.name.startsWith(".") ? "This request" : spec.name.toUpperCase();
+    return { version: spec.peerVersion, what, code: "upgrade-pending" };
+  }
+  const hasMode = operation.kind === "transaction" && operation.mode !== undefined;
+  const novelty = hasMode ? WITH_MODE : shards > 1 ? ACROSS_SHARDS : null;
+  return novelty !== null && novelty.version > version ? novelty : null;
 }
 
 export function refuseNovelty(

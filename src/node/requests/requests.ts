@@ -50,6 +50,8 @@ export interface RequestsHost {
   readonly router: Router | null;
   /** What is stored here is damaged, and nobody else has it: why, and what to do. Null otherwise. */
   readonly lost: string | null;
+  /** Null: every member understands the operation, done in so many shards. Only while there is a router. */
+  refuseNovelty(operation: Operation, shards: number): Failure | null;
   /** A transaction over several shards. Only while there is a router. */
   commit(commit: Commit, done: ReplyCallback): void;
 }
@@ -213,7 +215,9 @@ export class Requests {
     if (groups.length === 1) this.#submit(groups[0]!, transaction, true, options, answered);
     else {
       const decider = options.decider ?? deciderOf(table, calls, groups);
-      this.#host.commit({ transaction, groupOf, groups, decider, deadline, ack }, answered);
+      const tooNew = this.#host.refuseNovelty(transaction, groups.length);
+      if (tooNew !== null) this.#answer(tooNew, done);
+      else this.#host.commit({ transaction, groupOf, groups, decider, deadline, ack }, answered);
     }
   }
 
@@ -270,6 +274,11 @@ export class Requests {
     done: ReplyCallback,
     { leaderOnly = false } = {},
   ): void {
+    const tooNew = this.#host.refuseNovelty(operation, 1);
+    if (tooNew !== null) {
+      this.#answer(tooNew, done);
+      return;
+    }
     const router = this.#host.router!;
     const timeout = options.timeout ?? this.#host.requestTimeout;
     const deadline = this.#host.clock.now() + timeout;

@@ -110,7 +110,7 @@ test("a page of an invited origin passes the preflight for every route of the da
     const url = `${door.url}${path.replace("{keyspace}", "default").replace(/\{\w+\}/g, "x")}`;
     const asked = { ...headers, "access-control-request-method": method.toUpperCase() };
     const response = await fetch(url, { method: "OPTIONS", headers: asked });
-    const isData = path.startsWith("/v1/keyspaces");
+    const isData = path.startsWith("/v1/keyspaces") || path === "/v1/transactions";
     const allowed = response.headers.get("access-control-allow-methods")?.split(", ") ?? [];
     expect([path, allowed.includes(method.toUpperCase())]).toEqual([path, isData]);
     const stranger = await fetch(url, {

@@ -1,6 +1,6 @@
 /** `Kvorum-Fence: keyspace/lock=token, …`: a write is done only while these tokens hold their locks. */
 import { problem } from "../problems.ts";
-import { type Incoming, keyIn } from "./route.ts";
+import { type Incoming, keyIn, refuseMerging } from "./route.ts";
 
 interface Fence {
   /** As the shards know it. */
@@ -13,6 +13,7 @@ const FENCE = /^([^/\s]{1,63})\/(.*)=(\d{1,16})$/;
 export function fencesOf(incoming: Incoming): readonly Fence[] {
   const header = incoming.headers["kvorum-fence"];
   if (header === undefined) return [];
+  refuseMerging(incoming.keyspace);
   return String(header)
     .split(",")
     .map((text) => {

@@ -5,7 +5,8 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { z } from "zod";
 import { binaryString } from "../../../core/bytes.ts";
-import type { KeyspaceInfo, KvorumNode } from "../../../node/api.ts";
+import { promisesOf } from "../../../core/replications.ts";
+import type { KeyspaceInfo, KeyspaceSpec, KvorumNode } from "../../../node/api.ts";
 import { type HttpProblem, issuesOf, problem } from "../problems.ts";
 import type { Addressing } from "./address.ts";
 import type { COMMON } from "./inputs.ts";
@@ -156,13 +157,23 @@ export const nameless = (): HttpProblem =>
     'A name is missing in the path. To list, leave out the slash at the end. Names that URLs cannot hold are given in base64url, with keyEncoding=base64url: "." is Lg, ".." is Li4, the empty one is =.',
   );
 
-/** A key of any keyspace that the caller may read, as the shards know it. Others do not learn whether the keyspace exists. */
+/** A key of a transaction or a fence, as the shards know it. Who may not read the keyspace does not learn whether it exists. */
 export function keyIn(
   incoming: Incoming,
   { keyspace, key }: { readonly keyspace: string; readonly key: Uint8Array },
 ): Uint8Array {
   incoming.demand(keyspace, "read");
-  return insideOrRefuse(incoming.addressingOf(keyspace), key);
+  const inside = insideOrRefuse(incoming.addressingOf(keyspace), key);
+  refuseMerging(incoming.node.keyspaceSpec(inside)!);
+  return inside;
+}
+
+export function refuseMerging({ name, replication }: KeyspaceSpec): void {
+  if (promisesOf(replication).ordered) return;
+  throw problem(
+    "contradiction",
+    `'${name}' is a ${replication} keyspace: keyspaces that merge have no transactions and no fences.`,
+  );
 }
 
 function insideOrRefuse(addressing: Addressing, key: Uint8Array): Uint8Array {

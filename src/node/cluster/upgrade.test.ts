@@ -1,0 +1,73 @@
+/** Rolling upgrades, in virtual time. */
+import { expect, test } from "vitest";
+import { PEER_VERSION } from "../../core/world.ts";
+import { plain, Story } from "../../sim/stories.testkit.ts";
+import { commandCall } from "../../sim/workloads/workload.ts";
+
+const ACROSS = "mset k0 a k1 b k2 c";
+const LOCK = "lock.acquire report me 1000";
+
+/** Three old nodes. The simulated network has one version for all connections: it is raised with the last node. */
+function oldCluster(): { story: Story; upgrade: (name: string) => void } {
+  const versions = { min: 1, max: 3 };
+  const story = new Story({ tcp: { versions } });
+  const upgrade = (name: string): void => {
+    story.host(name).peerVersion = PEER_VERSION;
+    if (story.cluster.hosts.every(({ peerVersion }) => peerVersion !== null)) versions.max = PEER_VERSION;
+    restart(story, name);
+  };
+  return { story, upgrade };
+}
+
+function restart(story: Story, ...names: string[]): void {
+  for (const name of names) story.host(name).crash("process");
+  for (const name of names) story.host(name).start();
+  story.ready();
+  story.pass(3000);
+}
+
+function formatOf(story: Story, name: string): number {
+  const text = new TextDecoder().decode(story.host(name).disk.peek("identity.json"));
+  return (JSON.parse(text) as { format: number }).format;
+}
+
+test("given an old member, then what is new is refused in its name, also when it is down, and directories stay as they were", () => {
+  const { story, upgrade } = oldCluster();
+  upgrade("n1");
+  expect(story.do("n1", LOCK)).toMatch(/^UPGRADEPENDING .*n3 runs an older version. It was not done/);
+  expect(story.do("n1", ACROSS)).toMatch(/^CROSSSLOT .*n3 runs an older version/);
+  const set = commandCall("set", "k0", "1");
+  const answers: unknown[] = [];
+  for (const [calls, options] of [
+    [[set], { mode: "atomic" }],
+    [[commandCall("lock.check", "{k0}", "1"), set], {}],
+    [[set, commandCall("set", "k1", "1")], {}],
+  ] as const)
+    story
+      .host("n1")
+      .node!.transaction(calls, [], options, (reply) => answers.push(String(plain(reply)).split(" ")[0]));
+  expect(answers).toEqual(["UPGRADEPENDING", "UPGRADEPENDING", "CROSSSLOT"]);
+  expect(story.do("n1", "del k0 k1 k2")).toBe(0);
+
+  story.host("n3").crash("process");
+  restart(story, "n1");
+  expect(story.do("n1", LOCK)).toMatch(/^UPGRADEPENDING .*n3 is down/);
+  expect(formatOf(story, "n1")).toBe(1);
+});
+
+test("given that all were upgraded, then it works with a node down and after restarts, and only new nodes join", () => {
+  const { story, upgrade } = oldCluster();
+  for (const name of ["n1", "n2", "n3"]) upgrade(name);
+  expect(["n1", "n2", "n3"].map((name) => formatOf(story, name))).toEqual([4, 4, 4]);
+  story.host("n3").crash("process");
+  restart(story, "n1", "n2");
+  expect(story.do("n1", ACROSS)).toBe("OK");
+
+  const joiner = story.cluster.addHost("n4", ["n1"]);
+  joiner.start();
+  story.pass(3000);
+  expect(joiner.node!.status().waiting?.reason).toContain("n4 runs an older version");
+  upgrade("n4");
+  expect(formatOf(story, "n4")).toBe(4);
+  expect(story.do("n4", LOCK)).toEqual(expect.any(Number));
+});
