@@ -23,7 +23,7 @@ const GIVEN: Readonly<Record<number, string>> = {
   176: "sadd srem sismember smismember smembers scard spop srandmember smove sinter sinterstore",
   187: "sintercard sunion sunionstore sdiff sdiffstore",
   // Transactions
-  400: ".versioned .export .import",
+  400: ".versioned .export .import .part",
 
   // Locks
   416: ".weight lock.acquire lock.renew lock.release lock.check lock.info .lock-claim .lock-leave",

@@ -22,7 +22,7 @@ import { shardCommands } from "./shard-commands.ts";
 import { siblingCommands } from "./siblings.ts";
 import { stringPartCommands } from "./string-parts.ts";
 import { stringCommands } from "./strings.ts";
-import { transferCommands, versionedCommand } from "./transactions/commands.ts";
+import { partCommand, transferCommands, versionedCommand } from "./transactions/commands.ts";
 
 const all: readonly CommandSpec[] = [
   ...shardCommands,
@@ -46,6 +46,7 @@ const all: readonly CommandSpec[] = [
   ...setAlgebraCommands,
   ...queueCommands,
   versionedCommand(findCommand),
+  partCommand(commandNamed),
   ...transferCommands,
   ...siblingCommands,
 ];

@@ -145,7 +145,8 @@ const apart = (operation: Operation, keys: Args, use: (members: Args) => Acts): 
 
 function storing(key: Uint8Array, members: Args): Acts {
   const clear: Words = ["del", key];
-  return answering(members.length, members.length === 0 ? [clear] : [clear, ["sadd", key, ...members]]);
+  const commands: Words[] = members.length === 0 ? [clear] : [clear, ["sadd", key, ...members]];
+  return { ...answering(members.length, commands), asWhole: true };
 }
 
 function plainCommand(operation: Operation, facts: CommandFacts): CommandSpec {

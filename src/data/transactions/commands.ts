@@ -63,6 +63,25 @@ export function versionedCommand(find: (name: string) => CommandSpec | undefined
   return versioned;
 }
 
+/** `.part key whole command [argument ...]` does a write as part of the command `whole`, after which keyspace notifications name it. */
+export function partCommand(named: (name: string) => CommandSpec): CommandSpec {
+  const specAt = (args: Args, at: number): CommandSpec => named(binaryString(args[at]!));
+  const inner = (args: Args): Args => [args[0]!, ...args.slice(3)];
+  return writeCommand({
+    id: 403,
+    name: ".part",
+    arity: -4,
+    keys: firstKey,
+    peerVersion: 4,
+    ranges: (records, args, context) =>
+      specAt(args, 2).ranges?.(records, inner(args), context) ?? NOTHING_TO_LOAD,
+    run(records, args, context) {
+      context.shard.history.command = specAt(args, 1).id;
+      return specAt(args, 2).run(records, inner(args), context);
+    },
+  });
+}
+
 /** Tokens of locks and jobs are command numbers, which mean nothing in another shard. */
 function refuseExport(collection: Header): Failure | null {
   if (headerType(collection) !== HASH && headerType(collection) !== SET)
@@ -127,7 +146,6 @@ export const transferCommands: readonly CommandSpec[] = [
     name: ".import",
     arity: 3,
     keys: firstKey,
-    event: "g restore",
     peerVersion: 4,
     run: importKey,
   }),

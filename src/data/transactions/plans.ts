@@ -13,6 +13,8 @@ export interface Plan {
 export interface Acts {
   /** If one of them is refused, the whole transaction is. */
   readonly commands: readonly Words[];
+  /** Keyspace notifications name the whole command: those of its parts would be others than Redis sends. */
+  readonly asWhole?: true;
   reply(replies: readonly Reply[]): Reply;
 }
 
@@ -63,7 +65,7 @@ export const transfer = ([from, to]: Args, { replaces, keepsSource, missing, don
     if (taken === 1 && !replaces) return answering(0);
     if (value instanceof Failure) return answering(value);
     const store: Words = [".import", to!, value as Uint8Array];
-    return answering(done, keepsSource ? [store] : [["del", from!], store]);
+    return { ...answering(done, keepsSource ? [store] : [["del", from!], store]), asWhole: true };
   },
 });
 

@@ -2,7 +2,7 @@
  * The commands of a transaction, dealt out to shards. That takes one round, unless a command has keys in several shards and must look at
  * some before it writes others: its writes come a round later, and so do later commands on its keys.
  */
-import { binaryString } from "../../core/bytes.ts";
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { commandNamed } from "../../data/commands.ts";
@@ -17,6 +17,14 @@ export function spansShards(call: CommandCall, groupOf: GroupOf): boolean {
   const keys = keysOf(call);
   return keys.length > 1 && new Set(keys.map(groupOf)).size > 1;
 }
+
+const partOf = ({ spec }: CommandCall, [name, key, ...rest]: Words): Words => [
+  ".part",
+  key!,
+  binaryBytes(spec.name),
+  binaryBytes(name),
+  ...rest,
+];
 
 /** What one shard gets in a round; `replies` are to be filled in. */
 export interface Hand {
@@ -86,7 +94,9 @@ export class Rounds {
         const answers = giveAll(plan.asks);
         this.#collectors.push(() => void (pending.acts = plan.acts(answers())));
       } else {
-        const replies = giveAll(acts.commands);
+        const replies = giveAll(
+          acts.asWhole ? acts.commands.map((words) => partOf(call, words)) : acts.commands,
+        );
         this.#collectors.push(() => this.#conclude(place, acts, replies()));
         return false;
       }

@@ -155,7 +155,7 @@ describe("COMMAND", () => {
     );
     expect(hset).toMatchObject([
       { type: "key" },
-      { name: "field_value", type: "block", flags: ["+multiple"] },
+      { name: "field_value", type: "block", flags: { set: ["+multiple"] } },
     ]);
     expect(mapOf(mapOf(await call("COMMAND", "DOCS", "get")).get("get")!).get("group")).toBe("string");
   });

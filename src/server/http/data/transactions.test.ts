@@ -134,14 +134,14 @@ test("every kind of write is done under a token that holds its lock, and refused
   const token = String(await run("lock.acquire", "März, 1=2", "me", "600000"));
   const fence = { "kvorum-fence": `default/${encodeURIComponent("März, 1=2")}=${token}` };
   for (const [route, body] of writes)
-    expect(await ask(route, body, fence), route).not.toHaveProperty("error");
+    expect({ route, ...(await ask(route, body, fence)) }).not.toHaveProperty("error");
   expect(await ask(writes[1]![0], undefined, fence)).toEqual({ status: 200, value: 5 });
   const two = { "kvorum-fence": `${fence["kvorum-fence"]}, stock/other=1` };
   expect(await ask(writes[0]![0], 1, two)).toMatchObject(refused(409, "fenced"));
   expect(await ask("PUT /keyspaces/likes/keys/f", 1, fence)).toMatchObject(refused(409, "contradiction"));
   await run("lock.release", "März, 1=2", token);
   for (const [route, body] of writes)
-    expect(await ask(route, body, fence), route).toMatchObject(refused(409, "fenced"));
+    expect({ route, ...(await ask(route, body, fence)) }).toMatchObject(refused(409, "fenced"));
   expect(await values("orders/f")).toEqual(["5"]);
 });
 
