@@ -46,7 +46,7 @@ const all: readonly CommandSpec[] = [
   ...setAlgebraCommands,
   ...queueCommands,
   versionedCommand(findCommand),
-  partCommand(commandNamed),
+  partCommand(findCommand),
   ...transferCommands,
   ...siblingCommands,
 ];

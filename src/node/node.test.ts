@@ -363,14 +363,14 @@ describe("keyspaces", () => {
     expect(story.do("n1", "get small:1")).toBe("1234567890");
   });
 
-  test("commands over several shards come together where that is not atomic anyway, and are refused where it is", () => {
+  test("commands over several shards come together where that is not atomic anyway, and are a transaction where it is", () => {
     const story = new Story();
     for (let i = 0; i < 12; i++) story.do("n1", `set k${i} ${i}`);
     expect(story.do("n2", "mget k0 k1 nothing k11")).toEqual(["0", "1", null, "11"]);
     expect(story.do("n3", "exists k0 k1 k2 nothing k3")).toBe(4);
     expect(story.do("n1", "del k0 k1 k2 k3 k4 k5")).toBe(6);
-    expect(story.do("n1", "mset k0 a k1 b k2 c")).toMatch(/^CROSSSLOT /);
-    expect(story.do("n1", "get k0")).toBe(null);
+    expect(story.do("n1", "mset k0 a k1 b k2 c")).toBe("OK");
+    expect(story.do("n1", "get k0")).toBe("a");
     expect(story.do("n1", "mset {t}a 1 {t}b 2")).toBe("OK");
   });
 });

@@ -398,7 +398,7 @@ export class Node implements KvorumNode {
     if (committedVersion(this.#identity) >= peerVersion || this.#isCommitting || !this.#catalogCurrent)
       return;
     // Healing writes the identity too.
-    if (this.#trouble.isDamaged || this.#identity.damaged !== undefined) return;
+    if (this.#closing || this.#trouble.isDamaged || this.#identity.damaged !== undefined) return;
     if (laggards(this.#table.catalog, peerVersion, (node) => running.versionOf(node)).length > 0) return;
     this.#isCommitting = true;
     this.#note({ peerVersion }, () => {
@@ -487,7 +487,9 @@ export class Node implements KvorumNode {
 
   #onPeerUp(peer: NodeId): void {
     this.#world.log.debug({ peer }, "peer up");
-    this.#running?.onPeerUp(peer);
+    if (this.#running === null) return;
+    this.#running.onPeerUp(peer);
+    this.#commitToVersion(this.#running);
   }
 
   #onPeerDown(peer: NodeId): void {

@@ -55,7 +55,7 @@ describe.skipIf(!redisIsInstalled())("over several shards as in Redis", () => {
         const [theirs, ours] = await Promise.all(both.map((client) => client.pipeline(...commands)));
         expect(differences(commands, theirs!, ours!)).toEqual([]);
       }),
-      { ...tries(Number(process.env.N ?? 60)), seed: Number(version) },
+      { ...tries(60), seed: Number(version) },
     );
     for (const client of both) await client.close();
   });

@@ -28,6 +28,7 @@ import { inPieces, isWork, type Work } from "../work.ts";
 import { readList } from "./steps.ts";
 
 const NO_READ = new Failure("ERR only a read of one key can be asked for with its version");
+const NO_PART = new Failure("ERR that is no part of a command");
 const TOO_LARGE_TO_MOVE = new Failure("ERR the collection is too large to be brought to another shard");
 
 /** `.versioned key command [argument ...]` answers the key's version and the command's reply. */
@@ -64,20 +65,27 @@ export function versionedCommand(find: (name: string) => CommandSpec | undefined
 }
 
 /** `.part key whole command [argument ...]` does a write as part of the command `whole`, after which keyspace notifications name it. */
-export function partCommand(named: (name: string) => CommandSpec): CommandSpec {
-  const specAt = (args: Args, at: number): CommandSpec => named(binaryString(args[at]!));
-  const inner = (args: Args): Args => [args[0]!, ...args.slice(3)];
+export function partCommand(find: (name: string) => CommandSpec | undefined): CommandSpec {
+  const inner = ([key, ...words]: Args): { whole: CommandSpec; spec: CommandSpec; args: Args } | null => {
+    const [whole, spec] = words.slice(0, 2).map((name) => find(binaryString(name)));
+    const args = [key!, ...words.slice(2)];
+    return whole && spec && admitsArguments(spec.arity, args.length) ? { whole, spec, args } : null;
+  };
   return writeCommand({
     id: 403,
     name: ".part",
     arity: -4,
     keys: firstKey,
     peerVersion: 4,
-    ranges: (records, args, context) =>
-      specAt(args, 2).ranges?.(records, inner(args), context) ?? NOTHING_TO_LOAD,
+    ranges(records, args, context) {
+      const part = inner(args);
+      return part?.spec.ranges?.(records, part.args, context) ?? NOTHING_TO_LOAD;
+    },
     run(records, args, context) {
-      context.shard.history.command = specAt(args, 1).id;
-      return specAt(args, 2).run(records, inner(args), context);
+      const part = inner(args);
+      if (part === null) return NO_PART;
+      context.shard.history.command = part.whole.id;
+      return part.spec.run(records, part.args, context);
     },
   });
 }

@@ -50,7 +50,7 @@ const HEADERS: Readonly<Record<HeaderName, string>> = {
     "1 to 128 visible ASCII characters: a repeated request with the same key is not done again, and gets the " +
     "first answer. Remembered for an hour, or as long as the header `Idempotency-Expires` says (at most 7d).",
   "kvorum-fence":
-    "`keyspace/lock=token`, the lock's name percent-encoded; several are separated by commas. Unless each token still " +
+    "`key=token` of a lock's fence, the key percent-encoded; several are separated by commas. Unless each token still " +
     "holds its lock, nothing is done and the answer is 409 `fenced`.",
   "last-event-id": "The id of the last event received: the stream resumes after it.",
 };

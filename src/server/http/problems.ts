@@ -32,10 +32,15 @@ export function httpProblem(...given: Parameters<typeof refusal>): HttpProblem {
   return new HttpProblem(status, body);
 }
 
-/** One sentence that names every field that is wrong; `whole` stands for the value itself. */
+const MOST_ISSUES = 20;
+
+/** One sentence that names the fields that are wrong; `whole` stands for the value itself. */
 export function issuesOf(error: z.ZodError, whole: string): string {
+  const more = error.issues.length - MOST_ISSUES;
   return error.issues
+    .slice(0, MOST_ISSUES)
     .map(({ path, message }) => `${path.length === 0 ? whole : path.join(".")}: ${message}`)
+    .concat(more > 0 ? `and ${more} more` : [])
     .join("; ");
 }
 

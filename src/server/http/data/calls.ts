@@ -11,7 +11,7 @@ import type { Args, CommandCall, WatchedKey } from "../../../data/contract.ts";
 import { type IdempotencyEnvelope, MAX_IDEMPOTENCY_LIFETIME_MS } from "../../../data/delivery.ts";
 import type { CallOptions } from "../../../node/api.ts";
 import { type HttpProblem, httpProblem, problem } from "../problems.ts";
-import { fencesOf } from "./fences.ts";
+import { type Fence, fencesOf } from "./fences.ts";
 import { parseDuration, timeout } from "./inputs.ts";
 import type { Checked, Incoming } from "./route.ts";
 
@@ -73,11 +73,11 @@ export async function transact(
   request: WriteRequest,
   calls: readonly CommandCall[],
   watched: readonly WatchedKey[],
-  manner: Pick<CallOptions, "mode"> = {},
+  { fence, ...manner }: Pick<CallOptions, "mode"> & { readonly fence?: Fence | undefined } = {},
 ): Promise<readonly Reply[] | null> {
   const { incoming } = request;
   const options = { ...writeOptions(request), ...manner };
-  const guards = fencesOf(incoming).map(({ key, token }) => commandCall("lock.check", key, token));
+  const guards = fencesOf(incoming, fence).map(({ key, token }) => commandCall("lock.check", key, token));
   const reply = await new Promise<Reply>((done) =>
     incoming.node.transaction([...guards, ...calls], watched, options, done),
   );

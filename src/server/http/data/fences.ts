@@ -1,30 +1,37 @@
-/** `Kvorum-Fence: keyspace/lock=token, …`: a write is done only while these tokens hold their locks. */
+/** A write with fences is done only while their tokens hold their locks. */
+import { z } from "zod";
 import { problem } from "../problems.ts";
-import { type Incoming, keyIn, refuseMerging } from "./route.ts";
+import { bytes } from "./inputs.ts";
+import { type Incoming, refuseMerging } from "./route.ts";
 
-interface Fence {
-  /** As the shards know it. */
+export const fence = z.strictObject({ key: bytes, token: z.int().min(1) }).meta({
+  description:
+    "As acquiring a lock answers it: the lock's whole key, with its keyspace's prefix, and the token.",
+});
+
+export interface Fence {
   readonly key: Uint8Array;
-  readonly token: string;
+  readonly token: number;
 }
 
-const FENCE = /^([^/\s]{1,63})\/(.*)=(\d{1,16})$/;
+/** Those of the header `Kvorum-Fence: key=token, …`, and that of the body. Throws unless the caller may read their locks. */
+export function fencesOf(incoming: Incoming, inBody: Fence | undefined): readonly Fence[] {
+  const fences = incoming.headers["kvorum-fence"]?.toString().split(",").map(parseFence) ?? [];
+  if (inBody !== undefined) fences.push(inBody);
+  for (const { key } of fences) {
+    const keyspace = incoming.node.keyspaceSpec(key)!;
+    incoming.demand(keyspace.name, "read");
+    refuseMerging(keyspace);
+    refuseMerging(incoming.keyspace);
+  }
+  return fences;
+}
 
-export function fencesOf(incoming: Incoming): readonly Fence[] {
-  const header = incoming.headers["kvorum-fence"];
-  if (header === undefined) return [];
-  refuseMerging(incoming.keyspace);
-  return String(header)
-    .split(",")
-    .map((text) => {
-      const [, keyspace, name, token] = FENCE.exec(text.trim()) ?? [];
-      if (keyspace === undefined || name === undefined || token === undefined)
-        throw problem(
-          "bad-request",
-          "Malformed: Kvorum-Fence: expected keyspace/lock=token, such as default/report=42.",
-        );
-      return { key: keyIn(incoming, { keyspace, key: percentDecoded(name) }), token };
-    });
+function parseFence(text: string): Fence {
+  const [, key, token] = /^(.*)=(\d{1,15})$/.exec(text.trim()) ?? [];
+  if (key === undefined)
+    throw problem("bad-request", "Malformed: Kvorum-Fence: expected key=token, such as locks:report=42.");
+  return { key: percentDecoded(key), token: Number(token) };
 }
 
 /** Headers come as one char for each byte, so UTF-8 that was sent without escapes is right as well. */

@@ -157,7 +157,7 @@ export const nameless = (): HttpProblem =>
     'A name is missing in the path. To list, leave out the slash at the end. Names that URLs cannot hold are given in base64url, with keyEncoding=base64url: "." is Lg, ".." is Li4, the empty one is =.',
   );
 
-/** A key of a transaction or a fence, as the shards know it. Who may not read the keyspace does not learn whether it exists. */
+/** A key of a transaction, as the shards know it. Who may not read the keyspace does not learn whether it exists. */
 export function keyIn(
   incoming: Incoming,
   { keyspace, key }: { readonly keyspace: string; readonly key: Uint8Array },

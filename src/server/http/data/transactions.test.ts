@@ -132,14 +132,17 @@ test("every kind of write is done under a token that holds its lock, and refused
     ["PUT /keyspaces/orders/maps/g/fields/x", 1],
   ];
   const token = String(await run("lock.acquire", "März, 1=2", "me", "600000"));
-  const fence = { "kvorum-fence": `default/${encodeURIComponent("März, 1=2")}=${token}` };
+  const fence = { "kvorum-fence": `${encodeURIComponent("März, 1=2")}=${token}` };
   for (const [route, body] of writes)
     expect({ route, ...(await ask(route, body, fence)) }).not.toHaveProperty("error");
   expect(await ask(writes[1]![0], undefined, fence)).toEqual({ status: 200, value: 5 });
-  const two = { "kvorum-fence": `${fence["kvorum-fence"]}, stock/other=1` };
+  const two = { "kvorum-fence": `${fence["kvorum-fence"]}, stock:other=1` };
   expect(await ask(writes[0]![0], 1, two)).toMatchObject(refused(409, "fenced"));
   expect(await ask("PUT /keyspaces/likes/keys/f", 1, fence)).toMatchObject(refused(409, "contradiction"));
+  const inBody = { operations: [op("get", "orders/f")], fence: { key: "März, 1=2", token: Number(token) } };
+  expect((await ask("POST /transactions", inBody)).results).toEqual([{ value: "5" }]);
   await run("lock.release", "März, 1=2", token);
+  expect(await ask("POST /transactions", inBody)).toMatchObject(refused(409, "fenced"));
   for (const [route, body] of writes)
     expect({ route, ...(await ask(route, body, fence)) }).toMatchObject(refused(409, "fenced"));
   expect(await values("orders/f")).toEqual(["5"]);
@@ -153,7 +156,7 @@ test("roles hold for each operation, precondition and fence", async () => {
     await transact([own, op("get", "default/r")], [], as("ada")),
     await transact([own, op("get", "nowhere/r")], [], as("ada")),
     await transact([own], [{ key: "r", version: null }], as("ada")),
-    await ask("PUT /keyspaces/orders/keys/r", 7, { ...as("ada"), "kvorum-fence": "default/lock=1" }),
+    await ask("PUT /keyspaces/orders/keys/r", 7, { ...as("ada"), "kvorum-fence": "lock=1" }),
   ])
     expect(answer).toMatchObject(refused(403, "forbidden"));
   expect(await values("orders/r")).toEqual(["1"]);
@@ -162,6 +165,7 @@ test("roles hold for each operation, precondition and fence", async () => {
 test("what cannot be done is refused with its cause", async () => {
   const one = op("increment", "orders/x");
   for (const [answer, expected] of [
+    [await transact(Array.from({ length: 50 }, () => ({}))), refused(400, "bad-request", "and 30 more")],
     [await transact([]), refused(400, "bad-request", "operations")],
     [
       await transact(Array.from({ length: 20_001 }, () => one)),
@@ -171,7 +175,7 @@ test("what cannot be done is refused with its cause", async () => {
     [await transact([one, op("get", "likes/x")]), refused(409, "contradiction", "merge")],
     [await transact([one, op("get", "default/stock:x")]), refused(400, "bad-request", "keyspace stock")],
     [await transact([one], [{ key: "x", version: 1 }]), refused(400, "bad-request", "if.0.version")],
-    [await transact([one], [], { "kvorum-fence": "42" }), refused(400, "bad-request", "keyspace/lock=token")],
+    [await transact([one], [], { "kvorum-fence": "42" }), refused(400, "bad-request", "key=token")],
     [await transact([one], [], { origin: "https://other.example" }), refused(403, "forbidden-origin")],
   ] as const)
     expect(answer).toMatchObject(expected);

@@ -5,6 +5,7 @@ import type { WatchedKey } from "../../../data/contract.ts";
 import { isAbsentVersion } from "../../../data/keys.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { transact } from "./calls.ts";
+import { fence } from "./fences.ts";
 import { bytes, WRITING } from "./inputs.ts";
 import { callOf, expectedVersion, operationAt, resultOf, RESULTS } from "./operations.ts";
 import { type DataRoute, keyIn, route } from "./route.ts";
@@ -47,6 +48,7 @@ export const transactionRoute: DataRoute = route(
       if: bounded(z.array(z.strictObject({ ...place, version })))
         .default([])
         .meta({ description: "Keys and the versions that they must still have." }),
+      fence: fence.optional(),
     }),
     answers: {
       200: {
@@ -73,7 +75,7 @@ export const transactionRoute: DataRoute = route(
     const watched = body.if.map(
       (each): WatchedKey => ({ key: keyIn(incoming, each), version: each.version ?? ABSENT }),
     );
-    const replies = await transact(request, calls, watched, { mode: "atomic" });
+    const replies = await transact(request, calls, watched, { mode: "atomic", fence: body.fence });
     invariant(replies !== null, "an atomic transaction names the key that has changed");
     return { body: { results: body.operations.map((each, i) => resultOf(each, replies[i]!)) } };
   },
