@@ -1,18 +1,20 @@
-/** `npm run exactly-once [-- INCREMENTS]`: test/client/exactly-once.test.ts with more of them (100,000), and what it measured. */
+/** `npm run exactly-once [-- COUNT [increments|jobs]]`: a test of exactly-once with more of them (100,000), and what it measured. */
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { ensure, ROOT } from "./ensure.mjs";
 
-const [increments = "100000"] = process.argv.slice(2);
-if (!/^[1-9][0-9]*$/.test(increments)) {
-  console.error(`"${increments}" is no number of increments.`);
+const TESTS = { increments: "test/client/exactly-once.test.ts", jobs: "test/queues/exactly-once.test.ts" };
+
+const [count = "100000", what = "increments"] = process.argv.slice(2);
+if (!/^[1-9][0-9]*$/.test(count) || !Object.hasOwn(TESTS, what)) {
+  console.error(`"${count} ${what}" is no number of increments or jobs.`);
   process.exit(2);
 }
 ensure();
-const args = ["run", "test/client/exactly-once.test.ts", "--disable-console-intercept"];
+const args = ["run", TESTS[what], "--disable-console-intercept"];
 const { status } = spawnSync(join(ROOT, "node_modules/.bin/vitest"), args, {
   cwd: ROOT,
   stdio: "inherit",
-  env: { ...process.env, EXACTLY_ONCE_INCREMENTS: increments },
+  env: { ...process.env, [`EXACTLY_ONCE_${what.toUpperCase()}`]: count },
 });
 process.exitCode = status ?? 1;

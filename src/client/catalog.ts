@@ -45,12 +45,14 @@ export function missing(declared: Declarations, { keyspaces }: Topology): Keyspa
   const there = new Set(keyspaces.map(({ name }) => name));
   return Object.entries(declared)
     .filter(([name]) => !there.has(name))
-    .map(([name, { options }]) => definitionOf(name, options));
+    .map(([name, descriptor]) => definitionOf(name, descriptor));
 }
 
 /** Without what a JavaScript caller may have put there besides. */
-function definitionOf(name: string, options: KeyspaceOptions): KeyspaceDefinition {
-  const { replication, replicas, shards, limits, quorum, conflicts, placement, ack } = options;
+function definitionOf(name: string, descriptor: Descriptor): KeyspaceDefinition {
+  const { replication, replicas, limits, quorum, conflicts, placement, ack } = descriptor.options;
+  const shards =
+    descriptor.options.shards ?? (descriptor.kind === "opened" ? descriptor.defaultShards : undefined);
   return {
     name,
     ...(replication === undefined ? {} : { replication }),

@@ -19,6 +19,8 @@ import { SiblingRegisterKeyspace } from "./keyspaces/sibling-register.ts";
 import { SetKeyspace } from "./keyspaces/set.ts";
 import type { ClientStatus, MachineOptions } from "./machine/machine.ts";
 import { opened } from "./opening.ts";
+import type { QueueOf } from "./queues/declare.ts";
+import type { QueueKeyspace } from "./queues/keyspace.ts";
 import type {
   Acked,
   BigintCounter,
@@ -30,6 +32,7 @@ import type {
   MergingMapOf,
   MergingRegister,
   MergingSetOf,
+  Opened,
   Register,
   SetOf,
 } from "./schema/keyspaces.ts";
@@ -45,8 +48,8 @@ type Reserved = { readonly [Name in (typeof RESERVED)[number]]?: never };
 /** Keyspaces by name: lower-case letters, digits, dots, dashes and underscores, with a letter first. */
 export type Keyspaces = Readonly<Record<string, Descriptor>>;
 
-/** What a declared keyspace is to its users. */
-export type KeyspaceOf<D> =
+/** What a declared keyspace is to its users. `Tx`: the transactions of its database. */
+export type KeyspaceOf<D, Tx = unknown> =
   D extends Register<infer In, infer Out>
     ? RegisterKeyspace<In, Out, ChoicesOf<D>>
     : D extends Counter
@@ -57,7 +60,11 @@ export type KeyspaceOf<D> =
           ? SetKeyspace<In, Out, ChoicesOf<D>>
           : D extends MapOf<infer In, infer Out>
             ? MapKeyspace<In, Out, ChoicesOf<D>>
-            : MergingKeyspaceOf<D>;
+            : D extends QueueOf<infer In, infer Out, infer Result>
+              ? QueueKeyspace<In, Out, Result, Tx>
+              : D extends Opened<infer Handle>
+                ? Handle
+                : MergingKeyspaceOf<D>;
 
 /** What a write can choose there besides what all can. */
 type ChoicesOf<D> = D extends Acked ? OfAck : unknown;
@@ -86,7 +93,7 @@ export type ClientOptions<K extends Keyspaces> = CallDefaults & {
 };
 
 interface Controls {
-  /** Settles every open call with what is known, and lets go of the transport. */
+  /** Settles every open call with what is known, gives up its locks and ephemeral keys, and lets go of the transport. */
   close(): void;
   /** Counts of what is going on. */
   status(): ClientStatus;
@@ -109,7 +116,9 @@ interface Transactions<K extends Keyspaces> {
 }
 
 /** A keyspace that is named `transaction` takes the place of that method. */
-export type Database<K extends Keyspaces> = { readonly [Name in keyof K]: KeyspaceOf<K[Name]> } & Controls &
+export type Database<K extends Keyspaces> = {
+  readonly [Name in keyof K]: KeyspaceOf<K[Name], Transaction<K>>;
+} & Controls &
   Omit<Transactions<K>, keyof K>;
 
 const DEFAULT_OPEN_TIMEOUT_MS = 10_000;
@@ -154,6 +163,8 @@ function refuseNames(names: readonly string[]): void {
 
 function handleOf(caller: Caller, names: Names, descriptor: Descriptor): KeyspaceOf<Descriptor> {
   switch (descriptor.kind) {
+    case "opened":
+      return descriptor.open(caller, names);
     case "register":
       return new SiblingRegisterKeyspace(caller, names, descriptor.values);
     case "counter":

@@ -18,7 +18,7 @@ import type { ClientTransport, Topology } from "./transport.ts";
 
 /** Time and chance for the client. `Clock` and `Random` of a `World` fit. */
 export interface ClientRuntime {
-  readonly clock: Pick<Clock, "now" | "setTimer">;
+  readonly clock: Pick<Clock, "now" | "setTimer"> & Partial<Pick<Clock, "defer">>;
   readonly random: Pick<Random, "next">;
 }
 

@@ -61,3 +61,18 @@ export type { Fence } from "./transactions/fence.ts";
 export type { TransactionOptions } from "./transactions/transact.ts";
 export type * from "./transport.ts";
 export type { Change, Watch, WatchOptions } from "./watch/watch.ts";
+export type {
+  FailOptions,
+  JobOptions,
+  JobSettings,
+  NewJob,
+  QueueLimits,
+  ScheduleOptions,
+} from "../data/queues/calls.ts";
+export type { JobState } from "../data/queues/limits.ts";
+export type { Child, Enqueued, JobInfo, JobPage, QueueStats, ScheduleInfo } from "../data/queues/replies.ts";
+export type { ConsumeOptions, Consumer } from "./queues/consumer.ts";
+export { queue, type QueueOf, type QueueOptions } from "./queues/declare.ts";
+export type { QueueInTransaction } from "./queues/enqueue.ts";
+export type { Job, JobHandler, JobOutcome } from "./queues/job.ts";
+export type { ListOptions, QueueKeyspace, ResultOptions } from "./queues/keyspace.ts";

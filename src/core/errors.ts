@@ -60,6 +60,18 @@ export const ERRORS = {
     sentence: "The lease that the request depends on has ended.",
     hint: "Stop the work that it protected: somebody else may have it now.",
   },
+  "unknown-job": {
+    definite: true,
+    status: 404,
+    sentence: "The queue has no job with this id.",
+    hint: "A completed job is forgotten after its keep time: choose a longer one.",
+  },
+  "job-dead": {
+    definite: true,
+    status: 409,
+    sentence: "The job has used up its attempts, and is a dead letter.",
+    hint: "Mend what its error names, and retry it.",
+  },
   "unknown-keyspace": {
     definite: true,
     status: 404,

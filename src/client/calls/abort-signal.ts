@@ -5,3 +5,8 @@ export interface AbortSignalLike {
   addEventListener(type: "abort", listener: () => void, options?: { readonly once?: boolean }): void;
   removeEventListener(type: "abort", listener: () => void): void;
 }
+
+/** One that the client hands out: the program's own `AbortSignal` where it has that type, so that `fetch` takes it. */
+export type RealAbortSignal = typeof globalThis extends { AbortSignal: { prototype: infer Signal } }
+  ? Signal
+  : AbortSignalLike & { throwIfAborted(): void };

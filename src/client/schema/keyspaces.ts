@@ -5,6 +5,8 @@
 import type { Ack } from "../../core/machine.ts";
 import type { AckedReplication, Conflicts, QuorumSpec } from "../../core/replications.ts";
 import type { KeyspaceLimits, Placement } from "../../node/api.ts";
+import type { Caller } from "../calls/caller.ts";
+import type { Names } from "../keyspaces/names.ts";
 import type { Codec } from "./codec.ts";
 import type { InputOf, OutputOf, StandardSchema } from "./standard-schema.ts";
 import { type Values, valuesOf } from "./values.ts";
@@ -134,7 +136,16 @@ type Merging =
   | MergingSetOf<never, unknown>
   | MergingMapOf<never, unknown>;
 
-export type Descriptor = Ordered | Merging;
+/** A kind of keyspace that brings its own code, so that programs which do not declare it do not bundle it. */
+export interface Opened<Handle> {
+  readonly kind: "opened";
+  readonly options: OrderedOptions;
+  /** For `ensure`, unless the options name a number; not compared with the catalog. */
+  readonly defaultShards?: number;
+  open(caller: Caller, names: Names): Handle;
+}
+
+export type Descriptor = Ordered | Merging | Opened<object>;
 
 type AnyValueOptions = KeyspaceOptions & {
   readonly schema?: StandardSchema;

@@ -1,0 +1,156 @@
+/**
+ * Queues beside BullMQ on one Redis with `appendfsync always`, in one run. Producer and worker are this process, with a connection each; jobs
+ * have 100 bytes, handlers do nothing, and a job counts when its acknowledgement is confirmed. Needs a build, `redis-server`, and npm once.
+ *
+ *   node bench/queues.mjs [--only bullmq,1,3,depth] [--seconds 2] [--depth 1000000] [--port 24100] [--profile FOLDER]
+ */
+import { parseArgs } from "node:util";
+import { sleep } from "./lib/cluster.mjs";
+import { startBullmq, startKvorum } from "./lib/job-queues.mjs";
+import { table } from "./lib/table.mjs";
+
+const { values: options } = parseArgs({
+  options: {
+    only: { type: "string", default: "bullmq,1,3,depth" },
+    seconds: { type: "string", default: "2" },
+    depth: { type: "string", default: "1000000" },
+    port: { type: "string", default: "24100" },
+    profile: { type: "string" },
+  },
+});
+const DURATION_MS = Number(options.seconds) * 1000;
+const PORT = Number(options.port);
+const NODE_FLAGS = options.profile === undefined ? [] : ["--cpu-prof", `--cpu-prof-dir=${options.profile}`];
+const DATA = { text: "x".repeat(89) };
+const THOUSAND = Array.from({ length: 1000 }, () => DATA);
+
+const nothing = () => undefined;
+const commit = (_data, job) => job.commit((tx) => tx.effects.increment(job.id));
+
+/** `run` answers how many jobs it has dealt with. */
+async function measured(store, run) {
+  const [began, servers, own] = [performance.now(), store.cpu(), process.cpuUsage()];
+  const jobs = await run();
+  const rate = Math.round((1000 * jobs) / (performance.now() - began)).toLocaleString("en");
+  const { user, system } = process.cpuUsage(own);
+  return `${rate} (${Math.round((store.cpu() - servers) / jobs)} + ${Math.round((user + system) / jobs)})`;
+}
+
+/** How often `callers` loops get through `call`. */
+async function repeated(callers, call) {
+  const end = performance.now() + DURATION_MS;
+  let calls = 0;
+  const loop = async () => {
+    for (; performance.now() < end; calls++) await call();
+  };
+  await Promise.all(Array.from({ length: callers }, loop));
+  return calls;
+}
+
+async function fill(jobs, count) {
+  for (let added = 0; added < count; added += 1000) await jobs.addMany(THOUSAND);
+}
+
+/** Until `count` jobs are completed or the time is over. */
+async function worked(store, name, { count, concurrency, handler = nothing }) {
+  const jobs = store.open(name);
+  await fill(jobs, count);
+  let stop;
+  const figure = await measured(store, () => {
+    let completed = 0;
+    const end = performance.now() + DURATION_MS;
+    return new Promise((resolve) => {
+      stop = jobs.work(concurrency, handler, () => {
+        if (++completed === count || performance.now() > end) resolve(completed);
+      });
+    });
+  });
+  await stop();
+  return figure;
+}
+
+/** From the call of enqueue to the start of the handler, at a worker that is idle. */
+async function latency(store) {
+  const jobs = store.open("latency");
+  const times = [];
+  let completed;
+  const stop = jobs.work(
+    8,
+    ({ at }) => void times.push(performance.now() - at),
+    () => completed(),
+  );
+  await sleep(200);
+  while (times.length < 500) {
+    await Promise.all([
+      new Promise((resolve) => (completed = resolve)),
+      jobs.add({ ...DATA, at: performance.now() }),
+    ]);
+    await sleep(4);
+  }
+  await stop();
+  times.sort((a, b) => a - b);
+  return [0.5, 0.99].map((share) => times[Math.floor(share * times.length)].toFixed(2)).join(" / ");
+}
+
+async function compare(store) {
+  await worked(store, "warm-up", { count: 20_000, concurrency: 16 });
+  const jobs = store.open("added");
+  return {
+    "": store.title,
+    "enqueue to start, p50 / p99 ms": await latency(store),
+    "work, concurrency 1": await worked(store, "one", { count: 5000, concurrency: 1 }),
+    "work, concurrency 8": await worked(store, "eight", { count: 20_000, concurrency: 8 }),
+    "work, concurrency 100": await worked(store, "hundred", { count: 50_000, concurrency: 100 }),
+    "work with job.commit, 100": store.commits
+      ? await worked(store, "commit", { count: 20_000, concurrency: 100, handler: commit })
+      : "",
+    "enqueue, 100 callers": await measured(store, () => repeated(100, () => jobs.add(DATA))),
+    "enqueue, 1000 a call": await measured(
+      store,
+      async () => 1000 * (await repeated(1, () => jobs.addMany(THOUSAND))),
+    ),
+  };
+}
+
+/** The queue keeps its length: for every 200 jobs that are completed, 200 are added. */
+async function atDepth(depth) {
+  const store = await startKvorum(1, PORT, NODE_FLAGS);
+  await worked(store, "warm-up", { count: 50_000, concurrency: 100 });
+  const jobs = store.open("deep");
+  await fill(jobs, depth);
+  const refills = [];
+  let completed = 0;
+  const stop = jobs.work(100, nothing, () => {
+    if (++completed % 200 === 0) refills.push(jobs.addMany(THOUSAND.slice(0, 200)));
+  });
+  const figure = await measured(store, () => sleep(4 * DURATION_MS).then(() => completed));
+  await stop();
+  await Promise.all(refills);
+  await store.stop();
+  return [depth.toLocaleString("en"), figure];
+}
+
+const parts = options.only.split(",");
+const columns = [];
+for (const part of parts.filter((name) => name !== "depth")) {
+  if (!/^(bullmq|[1-9])$/.test(part))
+    throw new Error(`--only takes bullmq, depth and numbers of nodes, not "${part}".`);
+  const store = await (part === "bullmq" ? startBullmq(PORT) : startKvorum(Number(part), PORT, NODE_FLAGS));
+  columns.push(await compare(store));
+  await store.stop();
+}
+console.log("Jobs per second (microseconds of CPU for each: servers + client)\n");
+if (columns.length > 0) {
+  const [header, ...rows] = Object.keys(columns[0]).map((name) => [
+    name,
+    ...columns.map((column) => column[name]),
+  ]);
+  console.log(`${table(header, rows)}\n`);
+}
+if (parts.includes("depth"))
+  console.log(
+    table(
+      ["jobs waiting", "enqueued and worked, 1 node"],
+      [await atDepth(1000), await atDepth(Number(options.depth))],
+    ),
+  );

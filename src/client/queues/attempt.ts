@@ -1,0 +1,259 @@
+/** One attempt at a job: from its take until it has an outcome and its handler, if any, has ended. */
+import { KvorumError } from "../../core/errors.ts";
+import type { Millis } from "../../core/machine.ts";
+import { type Ack, type FailOptions, type QueueCall, queueCalls } from "../../data/queues/calls.ts";
+import { MOST_NOTE_BYTES } from "../../data/queues/limits.ts";
+import type { Child, TakenJob } from "../../data/queues/replies.ts";
+import type { RealAbortSignal } from "../calls/abort-signal.ts";
+import type { TransactionOptions } from "../transactions/transact.ts";
+import { isPassing } from "../watch/waiting.ts";
+import { deferred, type Gathered } from "./gathered.ts";
+import { type Job, type JobHandler, type JobOutcome, PROGRESS } from "./job.ts";
+import type { Leased, Leases } from "./leases.ts";
+import type { Declared, Remote } from "./remote.ts";
+
+/** A larger result travels alone, so that a full batch of acknowledgements fits into a request. */
+const GATHERED_RESULT_BYTES = 4096;
+
+/** The consumer, as its attempts see it. */
+export interface Worker<Data, Result, Tx> {
+  readonly remote: Remote;
+  readonly declared: Declared<never, Data, Result>;
+  readonly leases: Leases;
+  readonly acks: Gathered<Ack, boolean>;
+  write<R>(call: QueueCall<R>): Promise<R>;
+  report(error: unknown, job: Job<Data, Result, Tx>): void;
+  /** Resolves when there is room for another handler. */
+  started(attempt: Attempt<Data, Result, Tx>): Promise<void>;
+  /** Its work is done: the next job can be asked for together with its acknowledgement. */
+  vacated(attempt: Attempt<Data, Result, Tx>): void;
+  ended(attempt: Attempt<Data, Result, Tx>): void;
+}
+
+export class Attempt<Data, Result, Tx> implements Job<Data, Result, Tx>, Leased {
+  readonly id: string;
+  readonly receipt: string;
+  readonly attempt: number;
+  readonly attempts: number;
+  readonly idempotencyKey: string;
+  readonly group: string | null;
+  readonly addedAt: number;
+  readonly #worker: Worker<Data, Result, Tx>;
+  readonly #bytes: Uint8Array;
+  #data: Data | undefined;
+  readonly #controller = new AbortController();
+  readonly #outcome = deferred<JobOutcome>();
+  #hasOutcome = false;
+  #handler: "none" | "running" | "ended" = "none";
+  /** The last try to settle it, and how many are under way. */
+  #settlement: Promise<unknown> | null = null;
+  #settling = 0;
+  #loss: KvorumError | null = null;
+
+  constructor(worker: Worker<Data, Result, Tx>, taken: TakenJob) {
+    this.#worker = worker;
+    this.#bytes = taken.data;
+    this.id = taken.id;
+    this.receipt = taken.receipt;
+    this.attempt = taken.attempt;
+    this.attempts = taken.attempts;
+    this.idempotencyKey = taken.idempotencyKey;
+    this.group = taken.group;
+    this.addedAt = taken.addedAt;
+  }
+
+  get data(): Data {
+    return (this.#data ??= this.#worker.declared.values.decode(this.#bytes));
+  }
+
+  get signal(): RealAbortSignal {
+    return this.#controller.signal;
+  }
+
+  get outcome(): Promise<JobOutcome> {
+    return this.#outcome.promise;
+  }
+
+  get hasOutcome(): boolean {
+    return this.#hasOutcome;
+  }
+
+  get isSettling(): boolean {
+    return this.#settling > 0;
+  }
+
+  /** Nothing is under way that would give it an outcome. */
+  get isUnattended(): boolean {
+    return !this.#hasOutcome && this.#handler !== "running" && !this.isSettling;
+  }
+
+  run(handler: JobHandler<Data, Result>): Promise<void> {
+    if (this.#handler !== "none" || (this.#settlement !== null && this.#loss === null))
+      return Promise.reject(new KvorumError("bad-request", "This job has been run or settled already."));
+    this.#worker.leases.check(this);
+    if (this.#loss !== null) return Promise.resolve();
+    this.#handler = "running";
+    const room = this.#worker.started(this);
+    void this.#run(handler);
+    return room;
+  }
+
+  async #run(handler: JobHandler<Data, Result>): Promise<void> {
+    const worker = this.#worker;
+    let conclude: () => Promise<unknown>;
+    try {
+      const result = await handler(this.data, this.signal);
+      // A commit that has failed fails the job, also if the handler has caught that or has not waited for it.
+      if (this.#settlement !== null && !this.#hasOutcome) await this.#settlement;
+      // A handler that was told to stop may have returned with half of its work done.
+      if (this.#loss !== null && !this.#hasOutcome) throw this.#loss;
+      conclude = () => this.#complete(result);
+    } catch (error) {
+      worker.report(error, this);
+      conclude = () => this.fail(error);
+    }
+    worker.vacated(this);
+    try {
+      if (!this.#hasOutcome && this.#loss === null) await conclude();
+    } catch (error) {
+      worker.report(error, this);
+    }
+    // A stopping consumer may be giving it back, and reports what comes of that.
+    if (this.isSettling) await Promise.allSettled([this.#settlement]);
+    this.#handler = "ended";
+    this.#end("lost");
+  }
+
+  /** The work is done, and must not be repeated because its result cannot be stored. */
+  async #complete(result: Result | void): Promise<void> {
+    let bytes: Uint8Array | undefined;
+    try {
+      if (result !== undefined) bytes = await this.#encode(result);
+    } catch (error) {
+      this.#worker.report(error, this);
+    }
+    await this.#settle(this.#acknowledge(bytes));
+  }
+
+  ack(result?: Result): Promise<void> {
+    return this.#settle(this.#encode(result).then((bytes) => this.#acknowledge(bytes)));
+  }
+
+  async #acknowledge(result: Uint8Array | undefined): Promise<JobOutcome> {
+    const ack = { receipt: this.receipt, result };
+    if (result !== undefined && result.length > GATHERED_RESULT_BYTES)
+      await this.#worker.write(queueCalls.ack(ack));
+    else if (!(await this.#worker.acks.ask(ack)))
+      throw new KvorumError("fenced", "The job's lease had ended before it was acknowledged.");
+    return "completed";
+  }
+
+  async #encode(result: Result | void): Promise<Uint8Array | undefined> {
+    if (result === undefined) return undefined;
+    const bytes = await this.#worker.declared.results.encode(result);
+    const { maxValueBytes } = this.#worker.remote;
+    if (bytes.length <= maxValueBytes) return bytes;
+    throw new KvorumError(
+      "too-large",
+      `The job's result has ${bytes.length} bytes, and the keyspace takes ${maxValueBytes}.`,
+    );
+  }
+
+  async commit<R extends Result | void>(
+    body: (tx: Tx) => R | Promise<R>,
+    options?: TransactionOptions,
+  ): Promise<R> {
+    const { remote } = this.#worker;
+    const committed = remote.caller.transact<Tx, R>(async (tx, scope) => {
+      // The shard of the first command for a queue decides, and its keys are not held. The result follows when it is known.
+      const ack = deferred<QueueCall<void>>();
+      scope.write(remote.operation("queue.ack", ack.promise));
+      const result = await body(tx);
+      ack.resolve(queueCalls.ack({ receipt: this.receipt, result: await this.#encode(result) }));
+      return result;
+    }, options);
+    await this.#settle(committed.then(() => "completed"));
+    return committed;
+  }
+
+  fail(reason: unknown, options?: FailOptions): Promise<void> {
+    const failed = this.#worker.write(
+      queueCalls.fail(this.receipt, inWords(reason).slice(0, MOST_NOTE_BYTES), options),
+    );
+    return this.#settle(failed.then((state) => (state === "dead" ? "dead" : "failed")));
+  }
+
+  release({ delay }: { readonly delay?: Millis } = {}): Promise<void> {
+    return this.#settle(this.#worker.write(queueCalls.release(this.receipt, delay)).then(() => "released"));
+  }
+
+  async progress(value: unknown): Promise<void> {
+    await this.#worker.write(queueCalls.progress(this.receipt, await PROGRESS.encode(value)));
+  }
+
+  async children(): Promise<Child<Result>[]> {
+    const { remote, declared } = this.#worker;
+    // Its id may have passed to a job that replaces it.
+    const id = `@${this.receipt.split("-")[1]}`;
+    const all: Child<Result>[] = [];
+    for (let cursor: string | null | undefined; cursor !== null;) {
+      const page = await remote.read(queueCalls.children(id, cursor), { consistency: "linearizable" });
+      for (const child of page.jobs)
+        all.push({ ...child, result: child.result && declared.results.decode(child.result) });
+      cursor = page.cursor;
+    }
+    return all;
+  }
+
+  /** Tells the handler to stop. */
+  abort(why: KvorumError): void {
+    this.#loss ??= why;
+    this.#controller.abort(why);
+  }
+
+  lose(why: KvorumError): void {
+    this.abort(why);
+    if (!this.isUnattended) return;
+    this.#end("lost");
+    this.#worker.report(why, this);
+  }
+
+  /** After an error the job is still this worker's to settle, unless its lease is gone, which the next renewal shows. */
+  #settle(sent: Promise<JobOutcome>): Promise<void> {
+    this.#settling++;
+    const settlement = sent.then(
+      (outcome) => {
+        this.#settling--;
+        return this.#end(outcome);
+      },
+      (error: unknown) => {
+        this.#settling--;
+        // Whoever cannot reach the queue must not keep the job by renewals once it can again.
+        if (this.isUnattended && (this.#loss !== null || isPassing(error))) this.#end("lost");
+        throw error;
+      },
+    );
+    this.#settlement = settlement;
+    return settlement;
+  }
+
+  /** The first outcome counts. */
+  #end(outcome: JobOutcome): void {
+    this.#hasOutcome = true;
+    this.#outcome.resolve(outcome);
+    this.#worker.leases.drop(this);
+    if (this.#handler !== "running") this.#worker.ended(this);
+  }
+}
+
+/** With the stack, which is what one wants to see in a dead letter. */
+function inWords(error: unknown): string {
+  if (error instanceof Error)
+    return error.stack?.includes(error.message) === true ? error.stack : String(error);
+  if (typeof error !== "object") return String(error);
+  try {
+    return JSON.stringify(error);
+  } catch {
+    return "An object was thrown that JSON cannot show.";
+  }
+}

@@ -1,0 +1,289 @@
+/**
+ * Takes jobs while a loop asks for them and fewer than `concurrency` are at work.
+ *
+ * ```
+ *        stop(), signal, break, a lasting error              all jobs are settled, or the grace is over
+ *  open ────────────────────────────────────────▶ stopping ─────────────────────────────────────────────▶ stopped
+ * ```
+ */
+import { KvorumError } from "../../core/errors.ts";
+import type { NotYet } from "../../core/key-waits.ts";
+import type { Millis } from "../../core/machine.ts";
+import { type QueueCall, queueCalls } from "../../data/queues/calls.ts";
+import { DEFAULT_LEASE_MS, LONGEST_LEASE_MS, MOST_AT_ONCE } from "../../data/queues/limits.ts";
+import type { AbortSignalLike } from "../calls/abort-signal.ts";
+import type { ClientDriver } from "../driver.ts";
+import { isPassing, waitFor } from "../watch/waiting.ts";
+import { Attempt, type Worker } from "./attempt.ts";
+import { afterTurn, type Deferred, deferred, Gathered } from "./gathered.ts";
+import type { Job } from "./job.ts";
+import { Leases } from "./leases.ts";
+import type { Declared, Remote } from "./remote.ts";
+
+export interface ConsumeOptions<Data = unknown, Result = unknown, Tx = unknown> {
+  /** Jobs at a time, up to 10 000. Default 1. */
+  readonly concurrency?: number;
+  /** Milliseconds after which the jobs of a worker that has died go to another; renewed while it lives. 100 to a day. Default 30 000. */
+  readonly lease?: Millis;
+  /** Stops the consumer, as `stop` does. */
+  readonly signal?: AbortSignalLike;
+  /** Milliseconds that handlers have to finish when it stops; then their signals abort and their jobs are given back. Up to a day. Default 30 000. */
+  readonly grace?: Millis;
+  /**
+   * Gets what handlers throw, leases that are lost, and (without a job) the first error of each outage. If it throws, the consumer stops and
+   * the loop throws that. Default: `console.error`.
+   */
+  readonly onError?: (error: unknown, job: Job<Data, Result, Tx> | undefined) => void;
+}
+
+const MOST_CONCURRENCY = 10_000;
+const SHORTEST_LEASE_MS = 100;
+const DEFAULT_GRACE_MS = 30_000;
+/** Of takes and acknowledgements: they outlast a failover, as one with an unknown outcome costs its jobs an attempt. */
+const PATIENCE_MS = 30_000;
+/** After the grace, for giving jobs back. Those for which that is too short return with their leases. */
+const LAST_WORDS_MS = 2000;
+
+function checked(name: string, value: number, least: number, most: number): number {
+  if (Number.isInteger(value) && value >= least && value <= most) return value;
+  throw new KvorumError("bad-request", `${name} must be a whole number from ${least} to ${most}.`);
+}
+
+export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIterable<Job<Data, Result, Tx>> {
+  readonly #driver: ClientDriver;
+  readonly #worker: Worker<Data, Result, Tx>;
+  readonly #concurrency: number;
+  readonly #lease: Millis;
+  readonly #grace: Millis;
+  readonly #onError: ConsumeOptions<Data, Result, Tx>["onError"];
+  /** Attempts that have not ended; those of them that count against the concurrency; those that `run` has started. */
+  readonly #open = new Set<Attempt<Data, Result, Tx>>();
+  readonly #working = new Set<Attempt<Data, Result, Tx>>();
+  readonly #running = new Set<Attempt<Data, Result, Tx>>();
+  /** Taken, and not yet given to the loop. */
+  readonly #ready: Attempt<Data, Result, Tx>[] = [];
+  /** There while the loop waits, for a job or for room. */
+  #change: Deferred<void> | null = null;
+  #isTaking = false;
+  #isCutOff = false;
+  readonly #stopping = new AbortController();
+  #stopped: Promise<void> | null = null;
+  #isOver = false;
+  #failure: { readonly error: unknown } | null = null;
+  readonly #unlisten: () => void;
+
+  constructor(
+    remote: Remote,
+    declared: Declared<never, Data, Result>,
+    options: ConsumeOptions<Data, Result, Tx>,
+  ) {
+    const { concurrency = 1, lease = DEFAULT_LEASE_MS, grace = DEFAULT_GRACE_MS, signal } = options;
+    const { driver } = remote.caller;
+    this.#driver = driver;
+    this.#concurrency = checked("concurrency", concurrency, 1, MOST_CONCURRENCY);
+    this.#lease = checked("lease", lease, SHORTEST_LEASE_MS, LONGEST_LEASE_MS);
+    this.#grace = checked("grace", grace, 0, LONGEST_LEASE_MS);
+    this.#onError = options.onError;
+    const write = <R>(call: QueueCall<R>): Promise<R> =>
+      remote.write(call, { delivery: "exactly-once", timeout: PATIENCE_MS });
+    this.#worker = {
+      remote,
+      declared,
+      write,
+      leases: new Leases(remote, lease),
+      acks: new Gathered(driver.clock, (acks) => write(queueCalls.ackMany(acks))),
+      report: (error, job) => this.#report(error, job),
+      started: async (attempt) => {
+        this.#running.add(attempt);
+        while (this.#running.size >= concurrency && !this.#isOver) await this.#changed();
+      },
+      vacated: (attempt) => {
+        this.#working.delete(attempt);
+        this.#takeSoon();
+      },
+      ended: (attempt) => {
+        this.#open.delete(attempt);
+        this.#working.delete(attempt);
+        this.#running.delete(attempt);
+        this.#wake();
+      },
+    };
+    const stop = (): void => void this.stop();
+    const stopMinding = driver.onClose(() => this.#onClose());
+    signal?.addEventListener("abort", stop);
+    this.#unlisten = () => {
+      stopMinding();
+      signal?.removeEventListener("abort", stop);
+    };
+    if (signal?.aborted === true || driver.closed) stop();
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  /** Waits through outages. Throws what will not pass, such as `forbidden`, once the running handlers have ended. */
+  async next(): Promise<IteratorResult<Job<Data, Result, Tx>, undefined>> {
+    while (this.#stopped === null) {
+      const attempt = this.#ready.shift();
+      if (attempt === undefined) await this.#changed();
+      else if (!attempt.hasOutcome) return { done: false, value: attempt };
+    }
+    return this.#end();
+  }
+
+  /** The loop was left. A job that it has dropped loses an attempt: it may be what made the loop throw. */
+  return(): Promise<IteratorReturnResult<undefined>> {
+    void this.stop();
+    for (const attempt of this.#open)
+      if (attempt.isUnattended)
+        this.#see(attempt, attempt.fail("The worker's loop ended without settling the job.", { delay: 0 }));
+    return this.#end();
+  }
+
+  /** Takes no more jobs, gives back those that have not begun, and waits for the others, for up to `grace`. Then the loop ends. */
+  stop(): Promise<void> {
+    return (this.#stopped ??= this.#stop());
+  }
+
+  async #stop(): Promise<void> {
+    const { clock } = this.#driver;
+    this.#stopping.abort();
+    this.#giveBack(this.#ready.splice(0));
+    let isLate = false;
+    let timer = clock.setTimer(this.#grace, () => {
+      isLate = true;
+      this.#abandon(
+        new KvorumError("aborted", `The consumer has stopped, and its grace of ${this.#grace} ms is over.`),
+      );
+      this.#giveBack([...this.#open]);
+      timer = clock.setTimer(LAST_WORDS_MS, () => this.#giveUp());
+      this.#wake();
+    });
+    const isBusy = (): boolean =>
+      this.#isTaking || (isLate ? [...this.#open].some(({ isSettling }) => isSettling) : this.#open.size > 0);
+    while (isBusy() && !this.#isOver) await this.#changed();
+    timer.cancel();
+    this.#worker.leases.close();
+    this.#unlisten();
+    this.#giveUp();
+  }
+
+  #onClose(): void {
+    this.#ready.length = 0;
+    this.#abandon(new KvorumError("aborted", "The client is closed."));
+    this.#giveUp();
+    void this.stop();
+  }
+
+  #abandon(why: KvorumError): void {
+    for (const attempt of this.#open) attempt.abort(why);
+  }
+
+  #giveUp(): void {
+    this.#isOver = true;
+    for (const attempt of this.#open)
+      if (attempt.isUnattended) attempt.lose(attempt.signal.reason as KvorumError);
+    this.#wake();
+  }
+
+  async #end(): Promise<IteratorReturnResult<undefined>> {
+    await this.#stopped;
+    if (this.#failure !== null) throw this.#failure.error;
+    return { done: true, value: undefined };
+  }
+
+  #giveBack(attempts: readonly Attempt<Data, Result, Tx>[]): void {
+    for (const attempt of attempts)
+      if (!attempt.hasOutcome && !attempt.isSettling) this.#see(attempt, attempt.release());
+  }
+
+  /** For settlements that nobody else waits for. */
+  #see(attempt: Attempt<Data, Result, Tx>, settlement: Promise<void>): void {
+    void settlement.catch((error: unknown) => this.#report(error, attempt)).then(() => this.#wake());
+  }
+
+  #changed(): Promise<void> {
+    this.#change ??= deferred();
+    this.#takeSoon();
+    return this.#change.promise;
+  }
+
+  #wake(): void {
+    this.#change?.resolve();
+    this.#change = null;
+  }
+
+  #takeSoon(): void {
+    if (
+      this.#isTaking ||
+      this.#change === null ||
+      this.#working.size >= this.#concurrency ||
+      this.#stopping.signal.aborted
+    )
+      return;
+    this.#isTaking = true;
+    afterTurn(this.#driver.clock, () => void this.#takeSome());
+  }
+
+  async #takeSome(): Promise<void> {
+    const { signal } = this.#stopping;
+    try {
+      await waitFor(this.#driver, { key: this.#worker.remote.key, line: "take", signal }, () =>
+        this.#take().catch((error: unknown) => {
+          if (isPassing(error) && !this.#isCutOff && !signal.aborted) this.#report(error, undefined);
+          this.#isCutOff = true;
+          throw error;
+        }),
+      );
+    } catch (error) {
+      if (!signal.aborted) this.#fail(error);
+    }
+    if (signal.aborted) this.#giveBack(this.#ready.splice(0));
+    this.#isTaking = false;
+    this.#wake();
+  }
+
+  async #take(): Promise<{ readonly value: null } | NotYet> {
+    const worker = this.#worker;
+    const { clock } = this.#driver;
+    // They may free the next job of a group.
+    worker.acks.flush();
+    const count = Math.min(MOST_AT_ONCE, this.#concurrency - this.#working.size);
+    let askedAt = clock.now();
+    const taken = await worker.write(queueCalls.take({ count, lease: this.#lease }));
+    this.#isCutOff = false;
+    let { jobs } = taken;
+    if (jobs.length === 0) return { retryAfter: taken.dueIn };
+    if (clock.now() - askedAt > this.#lease / 2) {
+      // The take has lived through a failover or a stall, and nobody knows when its leases began.
+      askedAt = clock.now();
+      const holds = await Promise.all(jobs.map(({ receipt }) => worker.leases.renew(receipt)));
+      jobs = jobs.filter((_job, i) => holds[i]);
+    }
+    for (const job of jobs) {
+      const attempt = new Attempt(worker, job);
+      if (!this.#isOver) worker.leases.keep(attempt, askedAt);
+      this.#open.add(attempt);
+      this.#working.add(attempt);
+      this.#ready.push(attempt);
+    }
+    return { value: null };
+  }
+
+  #report(error: unknown, job: Job<Data, Result, Tx> | undefined): void {
+    try {
+      if (this.#onError !== undefined) return this.#onError(error, job);
+      const where =
+        job === undefined ? "" : `, job ${JSON.stringify(job.id)}, attempt ${job.attempt} of ${job.attempts}`;
+      console.error("%s", `Queue ${this.#worker.remote.names.keyspace}${where}:`, error);
+    } catch (thrown) {
+      this.#fail(thrown);
+    }
+  }
+
+  #fail(error: unknown): void {
+    this.#failure ??= { error };
+    void this.stop();
+  }
+}

@@ -1,0 +1,50 @@
+/** `jobs: queue<T>()` among the keyspaces of a client. */
+import { DEFAULT_QUEUE, type JobSettings } from "../../data/queues/calls.ts";
+import type { Codec } from "../schema/codec.ts";
+import type {
+  CheckedOptions,
+  EncodedOptions,
+  Opened,
+  OrderedOptions,
+  TypedOptions,
+} from "../schema/keyspaces.ts";
+import type { InputOf, OutputOf, StandardSchema } from "../schema/standard-schema.ts";
+import { type ValueOptions, type Values, valuesOf } from "../schema/values.ts";
+import { QueueKeyspace } from "./keyspace.ts";
+import { Remote } from "./remote.ts";
+
+export type QueueOptions<Result = unknown> = OrderedOptions & {
+  /** For the jobs and schedules that this client adds, where they do not say otherwise. */
+  readonly defaults?: JobSettings;
+  /** How results become bytes. Default: JSON. */
+  readonly results?: Codec<Result>;
+};
+
+export interface QueueOf<In, Out = In, Result = unknown> extends Opened<object> {
+  readonly values: Values<In, Out>;
+  readonly results: Pick<Values<Result, Result>, "decode">;
+}
+
+/** Jobs with data of one type, each leased to one worker at a time. A queue lies in one shard, so its keyspace is created with one. */
+export function queue<S extends StandardSchema, Result = unknown>(
+  options: CheckedOptions<S, QueueOptions<Result>>,
+): QueueOf<InputOf<S>, OutputOf<S>, NoInfer<Result>>;
+export function queue<T, Result = unknown>(
+  options: EncodedOptions<T, QueueOptions<Result>>,
+): QueueOf<T, T, NoInfer<Result>>;
+export function queue<T, Result = unknown>(
+  options?: TypedOptions<T, QueueOptions<Result>>,
+): QueueOf<NoInfer<T>, NoInfer<T>, NoInfer<Result>>;
+export function queue(options: QueueOptions & ValueOptions<unknown, unknown> = {}): QueueOf<unknown> {
+  const values = valuesOf(options);
+  const results = valuesOf(options.results === undefined ? {} : { codec: options.results });
+  const declared = { values, results, defaults: options.defaults };
+  return {
+    kind: "opened",
+    defaultShards: 1,
+    options,
+    values,
+    results,
+    open: (caller, names) => new QueueKeyspace(new Remote(caller, names, DEFAULT_QUEUE), declared),
+  };
+}

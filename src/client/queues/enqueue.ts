@@ -1,0 +1,127 @@
+/** From the jobs that an application gives to the commands that add them. */
+import { KvorumError } from "../../core/errors.ts";
+import { type JobOptions, type JobSettings, type NewJob, queueCalls } from "../../data/queues/calls.ts";
+import { MOST_AT_ONCE } from "../../data/queues/limits.ts";
+import type { Enqueued } from "../../data/queues/replies.ts";
+import type { WriteOptions } from "../calls/options.ts";
+import type { TransactionScope } from "../transactions/scope.ts";
+import { type Declared, Remote } from "./remote.ts";
+
+type Encoding<In> = Pick<Declared<In, unknown, never>, "values" | "defaults">;
+
+/** Of one command: its data, and its reply, which a session has to remember. */
+const PART_BYTES = 4 * 1024 * 1024;
+const PART_REPLY_BYTES = 60 * 1024;
+const REPLY_BYTES_PER_JOB = 32;
+
+export function withDefaults<T extends JobSettings>(defaults: JobSettings | undefined, given: T): T {
+  if (defaults === undefined) return given;
+  const missing = Object.entries(defaults).filter(([name]) => given[name as keyof JobSettings] === undefined);
+  return { ...given, ...Object.fromEntries(missing) };
+}
+
+/** A promise only where a schema answers with one, so that jobs leave in the order of the calls. */
+function encoded<In>(encoding: Encoding<In>, jobs: readonly NewJob<In>[]): NewJob[] | Promise<NewJob[]> {
+  const pending: Promise<unknown>[] = [];
+  const encode = (job: NewJob<In>): NewJob => {
+    const data = encoding.values.encode(job.data);
+    if (data instanceof Promise) {
+      const filled = data.then((bytes) => (made.data = bytes));
+      // Another job may throw before anybody waits for this one.
+      filled.catch(() => undefined);
+      pending.push(filled);
+    }
+    const made: NewJob & { data: Uint8Array } = {
+      ...withDefaults(encoding.defaults, job),
+      data: data as Uint8Array,
+      children: job.children?.map(encode),
+    };
+    return made;
+  };
+  const all = jobs.map(encode);
+  return pending.length === 0 ? all : Promise.all(pending).then(() => all);
+}
+
+/** Over a job and its descendants. */
+const total = <T>(job: NewJob<T>, of: (job: NewJob<T>) => number): number =>
+  (job.children ?? []).reduce((sum, child) => sum + total(child, of), of(job));
+
+/** A job is never parted from its children. */
+function partsOf<T>(jobs: readonly NewJob<T>[], bytesOf: (job: NewJob<T>) => number): NewJob<T>[][] {
+  const parts: NewJob<T>[][] = [];
+  let room = { jobs: 0, bytes: 0, reply: 0 };
+  const fits = (job: NewJob<T>): boolean => {
+    room.jobs -= total(job, () => 1);
+    room.bytes -= total(job, bytesOf);
+    room.reply -= REPLY_BYTES_PER_JOB + 3 * String(job.id ?? "").length;
+    return Math.min(room.jobs, room.bytes, room.reply) >= 0;
+  };
+  for (const job of jobs) {
+    if (fits(job)) {
+      parts.at(-1)!.push(job);
+    } else {
+      parts.push([job]);
+      room = { jobs: MOST_AT_ONCE, bytes: PART_BYTES, reply: PART_REPLY_BYTES };
+      fits(job);
+    }
+  }
+  return parts;
+}
+
+export async function enqueue<In>(
+  remote: Remote,
+  encoding: Encoding<In>,
+  jobs: readonly NewJob<In>[],
+  options?: WriteOptions,
+): Promise<Enqueued[]> {
+  const all = encoded(encoding, jobs);
+  const parts = partsOf(all instanceof Promise ? await all : all, ({ data }) => data.length);
+  if (parts.length > 1 && options?.idempotencyKey !== undefined)
+    throw new KvorumError(
+      "contradiction",
+      "So many jobs take several writes, and an idempotency key stands for one. Give the jobs ids.",
+    );
+  const done: Enqueued[] = [];
+  try {
+    for (const part of parts) done.push(...(await remote.write(queueCalls.add(part), options)));
+  } catch (error) {
+    if (done.length === 0 || !(error instanceof KvorumError)) throw error;
+    // A definite error would say that nothing was done.
+    throw new KvorumError(
+      "unknown",
+      `The first ${done.length} of ${jobs.length} jobs were enqueued. Then: ${error.message}`,
+    );
+  }
+  return done;
+}
+
+/** A queue inside a transaction. Jobs are added at the commit; give an `id` to one that you want to find again. */
+export interface QueueInTransaction<In> {
+  enqueue(data: In, options?: JobOptions<In>): void;
+  enqueueMany(jobs: readonly NewJob<In>[]): void;
+  /** Another queue of the keyspace. */
+  named(name: string): QueueInTransaction<In>;
+}
+
+export function within<In>(
+  scope: TransactionScope,
+  remote: Remote,
+  encoding: Encoding<In>,
+): QueueInTransaction<In> {
+  const enqueueMany = (jobs: readonly NewJob<In>[]): void => {
+    for (const part of partsOf(jobs, () => 0)) {
+      const all = encoded(encoding, part);
+      scope.write(
+        remote.operation(
+          "queue.add",
+          all instanceof Promise ? all.then(queueCalls.add) : queueCalls.add(all),
+        ),
+      );
+    }
+  };
+  return {
+    enqueue: (data, options) => enqueueMany([{ ...options, data }]),
+    enqueueMany,
+    named: (name) => within(scope, new Remote(remote.caller, remote.names, name), encoding),
+  };
+}

@@ -1,0 +1,57 @@
+/** What is asked for in one turn of the event loop leaves as one command. */
+import { MOST_AT_ONCE } from "../../data/queues/limits.ts";
+import type { ClientRuntime } from "../driver.ts";
+
+type Clock = ClientRuntime["clock"];
+
+export function afterTurn(clock: Clock, run: () => void): void {
+  // Web pages have no setImmediate, by which the real clock defers.
+  if (clock.defer === undefined || !("setImmediate" in globalThis)) clock.setTimer(0, run);
+  else clock.defer(run);
+}
+
+export class Gathered<Item, Answer> {
+  readonly #clock: Clock;
+  readonly #send: (items: readonly Item[]) => Promise<readonly Answer[]>;
+  #open: {
+    readonly items: Item[];
+    readonly answers: Promise<readonly Answer[]>;
+    readonly leave: () => void;
+  } | null = null;
+
+  constructor(clock: Clock, send: (items: readonly Item[]) => Promise<readonly Answer[]>) {
+    this.#clock = clock;
+    this.#send = send;
+  }
+
+  ask(item: Item): Promise<Answer> {
+    if (this.#open === null) {
+      const items: Item[] = [];
+      const { promise: answers, resolve } = deferred<readonly Answer[]>();
+      this.#open = { items, answers, leave: () => resolve(this.#send(items)) };
+      afterTurn(this.#clock, () => this.flush());
+    }
+    const { items, answers } = this.#open;
+    const index = items.push(item) - 1;
+    if (items.length === MOST_AT_ONCE) this.flush();
+    return answers.then((all) => all[index]!);
+  }
+
+  flush(): void {
+    const open = this.#open;
+    this.#open = null;
+    open?.leave();
+  }
+}
+
+export interface Deferred<T> {
+  readonly promise: Promise<T>;
+  readonly resolve: (value: T | Promise<T>) => void;
+}
+
+/** `Promise.withResolvers`, which Node 20 lacks. */
+export function deferred<T>(): Deferred<T> {
+  let resolve!: Deferred<T>["resolve"];
+  const promise = new Promise<T>((given) => (resolve = given));
+  return { promise, resolve };
+}

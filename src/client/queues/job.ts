@@ -1,0 +1,55 @@
+/** A job as a worker has it. */
+import type { Millis } from "../../core/machine.ts";
+import type { FailOptions } from "../../data/queues/calls.ts";
+import type { Child } from "../../data/queues/replies.ts";
+import type { RealAbortSignal } from "../calls/abort-signal.ts";
+import { valuesOf } from "../schema/values.ts";
+import type { TransactionOptions } from "../transactions/transact.ts";
+
+/** Progress is JSON in every queue. */
+export const PROGRESS = /* @__PURE__ */ valuesOf<unknown, unknown>({});
+
+/** How an attempt ended. `failed`: there will be another. `lost`: the lease ended first, or no answer came; the queue knows what holds. */
+export type JobOutcome = "completed" | "failed" | "dead" | "released" | "lost";
+
+/** What it returns is the job's result, unless it has settled the job itself. */
+export type JobHandler<Data, Result> = (
+  data: Data,
+  signal: RealAbortSignal,
+) => Result | void | Promise<Result | void>;
+
+/** `ack`, `commit`, `fail` and `release` settle it. They throw a definite `fenced` once the lease has ended. */
+export interface Job<Data, Result = unknown, Tx = unknown> {
+  readonly id: string;
+  /** Throws `invalid-value` if the queue's codec cannot read it. */
+  readonly data: Data;
+  /** From 1 to `attempts`. */
+  readonly attempt: number;
+  readonly attempts: number;
+  /** The same in every attempt, and no other job's: for services that recognize a repeated request. */
+  readonly idempotencyKey: string;
+  readonly group: string | null;
+  /** Milliseconds since 1970, by the cluster's clock. */
+  readonly addedAt: number;
+  /** Aborts when the lease may be lost, or a stopping consumer waits no longer. */
+  readonly signal: RealAbortSignal;
+  /** Never rejects. */
+  readonly outcome: Promise<JobOutcome>;
+
+  /**
+   * Starts the handler, acknowledges the job when it returns, and fails it when it throws. **Resolves when the consumer has room for another
+   * handler**, so a loop that awaits it runs `concurrency` jobs at a time; `outcome` waits for this job. Errors go to the consumer's `onError`.
+   */
+  run(handler: JobHandler<Data, Result>): Promise<void>;
+  /** Commits the writes of `body` and the acknowledgement in one transaction: both happen once, or neither. What it returns is the result. */
+  commit<R extends Result | void>(body: (tx: Tx) => R | Promise<R>, options?: TransactionOptions): Promise<R>;
+  ack(result?: Result): Promise<void>;
+  /** Counts the attempt: the job is tried again after its backoff, or is a dead letter. */
+  fail(error: unknown, options?: FailOptions): Promise<void>;
+  /** Gives it back without counting the attempt. */
+  release(options?: { readonly delay?: Millis }): Promise<void>;
+  /** Up to 2 KiB of JSON, which `get` shows, also to a later attempt. */
+  progress(value: unknown): Promise<void>;
+  /** With their results, in the order in which they were added. */
+  children(): Promise<Child<Result>[]>;
+}

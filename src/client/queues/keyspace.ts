@@ -1,0 +1,207 @@
+/** A queue as its users have it. docs/QUEUES.md is the manual. */
+import { KvorumError } from "../../core/errors.ts";
+import type { Millis } from "../../core/machine.ts";
+import {
+  type JobOptions,
+  type NewJob,
+  type QueueCall,
+  queueCalls,
+  type QueueLimits,
+  type ScheduleOptions,
+} from "../../data/queues/calls.ts";
+import { isFinished, type JobState } from "../../data/queues/limits.ts";
+import type {
+  Enqueued,
+  JobInfo,
+  JobPage,
+  QueueStats,
+  Round,
+  ScheduleInfo,
+} from "../../data/queues/replies.ts";
+import type { AbortSignalLike } from "../calls/abort-signal.ts";
+import type { Bounds, ReadOptions, WriteOptions } from "../calls/options.ts";
+import { type Transactional, type TransactionScope, WITHIN } from "../transactions/scope.ts";
+import { waitFor } from "../watch/waiting.ts";
+import { Consumer, type ConsumeOptions } from "./consumer.ts";
+import { enqueue, type QueueInTransaction, withDefaults, within } from "./enqueue.ts";
+import { Gathered } from "./gathered.ts";
+import { PROGRESS } from "./job.ts";
+import { type Declared, Remote } from "./remote.ts";
+
+export interface ResultOptions {
+  /** Milliseconds. Default: for ever. */
+  readonly timeout?: Millis;
+  readonly signal?: AbortSignalLike;
+}
+
+export type ListOptions = ReadOptions & {
+  readonly cursor?: string | null;
+  /** At most 1000. Default 100. */
+  readonly count?: number;
+};
+
+const NEWEST = { consistency: "linearizable" } as const;
+
+/** `Tx` is what `job.commit` gives to its function. */
+export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> implements Transactional<
+  QueueInTransaction<In>
+> {
+  readonly #remote: Remote;
+  readonly #declared: Declared<In, Out, Result>;
+  /** Every change of the queue wakes all who wait for a result, and they look together. */
+  readonly #states: Gathered<string, JobState | null>;
+
+  constructor(remote: Remote, declared: Declared<In, Out, Result>) {
+    this.#remote = remote;
+    this.#declared = declared;
+    this.#states = new Gathered(remote.caller.driver.clock, (ids) =>
+      remote.read(queueCalls.states(ids), NEWEST),
+    );
+  }
+
+  /** Of its keyspace. */
+  get name(): string {
+    return this.#remote.names.keyspace;
+  }
+
+  /** Another queue of the keyspace, with the same types; the keyspace's own is named `default`. It exists from its first write on. */
+  named(name: string): QueueKeyspace<In, Out, Result, Tx> {
+    return new QueueKeyspace(new Remote(this.#remote.caller, this.#remote.names, name), this.#declared);
+  }
+
+  [WITHIN](scope: TransactionScope): QueueInTransaction<In> {
+    return within(scope, this.#remote, this.#declared);
+  }
+
+  async enqueue(data: In, options?: JobOptions<In> & WriteOptions): Promise<Enqueued> {
+    return (await this.enqueueMany([{ ...options, data }], options))[0]!;
+  }
+
+  /**
+   * Any number of jobs, in their order, in writes of up to 1000. If a later write fails, the error is `unknown` and says how many were enqueued;
+   * in a transaction it is all or none.
+   */
+  enqueueMany(jobs: readonly NewJob<In>[], options?: WriteOptions): Promise<Enqueued[]> {
+    return enqueue(this.#remote, this.#declared, jobs, options);
+  }
+
+  /** Jobs for `for await`, each leased until it is settled. Throws a `bad-request` for options out of range. */
+  consume(options: ConsumeOptions<Out, Result, Tx> = {}): Consumer<Out, Result, Tx> {
+    return new Consumer(this.#remote, this.#declared, options);
+  }
+
+  /** Undefined for a job that the queue does not know, or no longer. */
+  async get(id: string, options?: ReadOptions): Promise<JobInfo<Out, Result, unknown> | undefined> {
+    const job = await this.#remote.read(queueCalls.job(id), options);
+    return job === null ? undefined : this.#decoded(job);
+  }
+
+  /** Waits until the job is completed. Throws `job-dead` with its last error, `unknown-job`, `timeout` or `aborted`. */
+  async result(id: string, { timeout, signal }: ResultOptions = {}): Promise<Result> {
+    const remote = this.#remote;
+    const isOpen = (state: JobState | null): boolean => state !== null && !isFinished(state);
+    // An id that is refused must not spoil the look of the others.
+    let isKnown = false;
+    const job = await waitFor(
+      remote.caller.driver,
+      { key: remote.key, line: `result ${id}`, timeout, signal },
+      async () => {
+        if (isKnown && isOpen(await this.#states.ask(id))) return { retryAfter: null };
+        const value = await remote.read(queueCalls.job(id), NEWEST);
+        isKnown = true;
+        return isOpen(value?.state ?? null) ? { retryAfter: null } : { value };
+      },
+    );
+    const named = `The job ${JSON.stringify(id)}`;
+    if (job === undefined)
+      throw new KvorumError("timeout", `${named} was not finished within ${timeout} ms.`);
+    if (job === null)
+      throw new KvorumError("unknown-job", `${named} was never added, was removed, or is no longer kept.`);
+    if (job.state === "dead")
+      throw new KvorumError("job-dead", `${named} is dead: ${job.error ?? "it failed"}`);
+    return job.result === null ? (undefined as Result) : this.#declared.results.decode(job.result);
+  }
+
+  /** A page of the jobs in a state; waiting ones in the order in which they will start. */
+  async list(state: JobState, options?: ListOptions): Promise<JobPage<JobInfo<Out, Result, unknown>>> {
+    const { jobs, cursor } = await this.#remote.read(queueCalls.list(state, options), options);
+    return { jobs: jobs.map((job) => this.#decoded(job)), cursor };
+  }
+
+  stats(options?: ReadOptions): Promise<QueueStats> {
+    return this.#remote.read(queueCalls.stats(), options);
+  }
+
+  /** Starts a dead letter over, with all its attempts. False: it is not one. */
+  async retry(id: string, options?: WriteOptions): Promise<boolean> {
+    return (await this.#remote.write(queueCalls.retry([id]), options)).done === 1;
+  }
+
+  /** Starts all dead letters over, a thousand at a time, and counts them. */
+  retryAll(options?: Bounds): Promise<number> {
+    return this.#inRounds(queueCalls.retry(), options);
+  }
+
+  /** Whether it was there. A worker that runs it loses its lease. */
+  async remove(id: string, options?: WriteOptions): Promise<boolean> {
+    return (await this.#remote.write(queueCalls.remove([id]), options)) === 1;
+  }
+
+  /** Removes the jobs in these states, a thousand at a time, and counts them. Default: waiting, delayed and blocked. */
+  async drain(states?: readonly JobState[], options?: Bounds): Promise<number> {
+    return states?.length === 0 ? 0 : this.#inRounds(queueCalls.drain(states), options);
+  }
+
+  /** No job starts, at any worker; active ones go on. False: it was paused already. */
+  pause(options?: WriteOptions): Promise<boolean> {
+    return this.#remote.write(queueCalls.pause(), options);
+  }
+
+  resume(options?: WriteOptions): Promise<boolean> {
+    return this.#remote.write(queueCalls.resume(), options);
+  }
+
+  /** Stored with the queue, and kept by all workers together. */
+  async limit(limits: QueueLimits, options?: WriteOptions): Promise<void> {
+    return this.#remote.write(queueCalls.limit(limits), options);
+  }
+
+  /** Creates or replaces the schedule of this name, and answers its next time. Declaring the same times again changes no run. */
+  async schedule(name: string, data: In, options: ScheduleOptions & WriteOptions): Promise<number> {
+    const { values, defaults } = this.#declared;
+    return this.#remote.write(
+      queueCalls.schedule(name, await values.encode(data), withDefaults(defaults, options), Date.now()),
+      options,
+    );
+  }
+
+  /** Whether it was there. Jobs that it has added stay. */
+  async unschedule(name: string, options?: WriteOptions): Promise<boolean> {
+    return this.#remote.write(queueCalls.unschedule(name), options);
+  }
+
+  schedules(options?: ReadOptions): Promise<ScheduleInfo[]> {
+    return this.#remote.read(queueCalls.schedules(), options);
+  }
+
+  /** Ends after as many as there were at first, even if others keep coming. */
+  async #inRounds(call: QueueCall<Round>, options: Bounds | undefined): Promise<number> {
+    let done = 0;
+    for (let goal = Infinity; done < goal;) {
+      const round = await this.#remote.write(call, options);
+      done += round.done;
+      goal = Math.min(goal, done + round.left);
+    }
+    return done;
+  }
+
+  #decoded(job: JobInfo): JobInfo<Out, Result, unknown> {
+    const { values, results } = this.#declared;
+    return {
+      ...job,
+      data: job.data && values.decode(job.data),
+      result: job.result && results.decode(job.result),
+      progress: job.progress && PROGRESS.decode(job.progress),
+    };
+  }
+}

@@ -1,0 +1,97 @@
+/**
+ * Keeps the leases of a consumer's jobs. A lease is counted from the moment its request was sent, so it ends here no later than in the shard,
+ * as long as the two clocks run at the same pace. Only the shard decides whether an acknowledgement counts.
+ */
+import { KvorumError } from "../../core/errors.ts";
+import type { Millis } from "../../core/machine.ts";
+import type { TimerHandle } from "../../core/world.ts";
+import { queueCalls } from "../../data/queues/calls.ts";
+import type { ClientRuntime } from "../driver.ts";
+import { Gathered } from "./gathered.ts";
+import type { Remote } from "./remote.ts";
+
+/** Renewals within one lease: two may fail. */
+const RENEWALS = 4;
+
+export interface Leased {
+  readonly receipt: string;
+  /** Its acknowledgement may overtake a renewal, whose refusal then means nothing. */
+  readonly isSettling: boolean;
+  lose(why: KvorumError): void;
+}
+
+export class Leases {
+  readonly #clock: ClientRuntime["clock"];
+  readonly #duration: Millis;
+  readonly #renewals: Gathered<string, boolean>;
+  readonly #ends = new Map<Leased, Millis>();
+  #timer: TimerHandle | null = null;
+  /** Why the last renewal got no answer; told with the leases that run out for it. */
+  #trouble = "";
+
+  constructor(remote: Remote, duration: Millis) {
+    this.#clock = remote.caller.driver.clock;
+    this.#duration = duration;
+    this.#renewals = new Gathered(this.#clock, (receipts) =>
+      remote.write(queueCalls.renew(duration, receipts), { delivery: "at-least-once" }),
+    );
+  }
+
+  /** Whether it still held. */
+  renew(receipt: string): Promise<boolean> {
+    return this.#renewals.ask(receipt);
+  }
+
+  keep(leased: Leased, askedAt: Millis): void {
+    this.#ends.set(leased, askedAt + this.#duration);
+    this.#timer ??= this.#clock.setTimer(this.#duration / RENEWALS, () => this.#tick());
+  }
+
+  /** After a stall, code may run before the timer does. */
+  check(leased: Leased): void {
+    if ((this.#ends.get(leased) ?? Infinity) <= this.#clock.now())
+      this.#lose(
+        leased,
+        `The job's lease of ${this.#duration} ms ran out before it was renewed.${this.#trouble}`,
+      );
+  }
+
+  drop(leased: Leased): void {
+    this.#ends.delete(leased);
+  }
+
+  close(): void {
+    this.#timer?.cancel();
+  }
+
+  #tick(): void {
+    for (const leased of this.#ends.keys()) this.check(leased);
+    const now = this.#clock.now();
+    let pause = this.#duration / RENEWALS;
+    for (const [leased, end] of this.#ends) {
+      pause = Math.min(pause, end - now);
+      void this.#extend(leased, now + this.#duration);
+    }
+    this.#timer = this.#ends.size === 0 ? null : this.#clock.setTimer(Math.max(1, pause), () => this.#tick());
+  }
+
+  async #extend(leased: Leased, until: Millis): Promise<void> {
+    let holds: boolean;
+    try {
+      holds = await this.renew(leased.receipt);
+    } catch (error) {
+      this.#trouble = ` ${String(error)}`;
+      return;
+    }
+    this.#trouble = "";
+    const end = this.#ends.get(leased);
+    if (end === undefined) return;
+    if (holds) this.#ends.set(leased, Math.max(end, until));
+    else if (!leased.isSettling) this.#lose(leased, "The job's lease has run out, or the job was removed.");
+  }
+
+  #lose(leased: Leased, why: string): void {
+    this.drop(leased);
+    leased.lose(new KvorumError("fenced", why));
+  }
+}

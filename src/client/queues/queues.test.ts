@@ -1,0 +1,258 @@
+import { expect, expectTypeOf, test } from "vitest";
+import { z } from "zod";
+import { FakeCluster, NO_FAULTS, passing } from "../cluster.testkit.ts";
+import { type ConsumeOptions, type Database, type Job, openClient, queue } from "../index.ts";
+
+const keyspaces = {
+  jobs: queue<number>({ defaults: { backoff: 10, attempts: 3 } }),
+  checked: queue({
+    schema: z
+      .string()
+      .refine(async (text) => text !== "")
+      .transform((text) => text.length),
+  }),
+};
+type Db = Database<typeof keyspaces>;
+
+/** A cluster in virtual time. */
+class Story {
+  readonly cluster = new FakeCluster(1, {});
+  readonly errors: unknown[] = [];
+  readonly onError = (error: unknown): void => void this.errors.push(error);
+
+  open(): Promise<Db> {
+    return openClient(this.cluster.connect(), this.cluster.runtime, {
+      keyspaces,
+      ensure: true,
+      timeout: 60_000,
+    });
+  }
+
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => void this.cluster.runtime.clock.setTimer(ms, resolve));
+  }
+
+  work(db: Db, options: ConsumeOptions, handler: (job: Job<number>) => unknown) {
+    const consumer = db.jobs.consume({ onError: this.onError, ...options });
+    const loop = async (): Promise<void> => {
+      for await (const job of consumer) await job.run(() => handler(job));
+    };
+    return { consumer, ended: loop() };
+  }
+
+  sent(name: string): number {
+    return this.cluster.seen.filter(
+      ({ request: { operation } }) => operation.kind === "command" && operation.name === name,
+    ).length;
+  }
+}
+
+function told(tell: (db: Db, story: Story) => Promise<void>): Promise<void> {
+  const story = new Story();
+  return passing(
+    story.cluster,
+    story.open().then((db) => tell(db, story)),
+  );
+}
+
+const numbers = (length: number) => Array.from({ length }, (_, data) => ({ data }));
+const aborted = ({ signal }: Job<number>) =>
+  new Promise((resolve) => signal.addEventListener("abort", resolve));
+
+test("a loop that awaits run has `concurrency` handlers at work, and acknowledges them together", () =>
+  told(async (db, story) => {
+    const added = await db.jobs.enqueueMany(numbers(40));
+    let [running, most] = [0, 0];
+    story.work(db, { concurrency: 8 }, async ({ data }) => {
+      most = Math.max(most, ++running);
+      await story.sleep(1000);
+      running--;
+      return data * 2;
+    });
+    expect(await Promise.all(added.map(({ id }) => db.jobs.result(id)))).toEqual(
+      numbers(40).map(({ data }) => data * 2),
+    );
+    expect(most).toBe(8);
+    expect(story.sent("queue.mack")).toBeLessThan(20);
+    expect(story.errors).toEqual([]);
+  }));
+
+test("with a concurrency of one, run resolves after the acknowledgement, and break gives the next job back", () =>
+  told(async (db, story) => {
+    await db.jobs.enqueueMany(numbers(2));
+    for await (const job of db.jobs.consume()) {
+      await job.run(() => story.sleep(500));
+      expect((await db.jobs.get(job.id))?.state).toBe("completed");
+      await expect(job.run(() => 1)).rejects.toMatchObject({ code: "bad-request" });
+      break;
+    }
+    expect(await db.jobs.get("@2")).toMatchObject({ state: "waiting", attempt: 0 });
+  }));
+
+test("an idle worker does not poll, and wakes for new and for delayed jobs", () =>
+  told(async (db, story) => {
+    story.work(db, {}, () => story.cluster.scheduler.now());
+    await story.sleep(3000);
+    expect(story.sent("queue.take")).toBeLessThanOrEqual(2);
+    for (const delay of [0, 2000]) {
+      const due = story.cluster.scheduler.now() + delay;
+      const late = Number(await db.jobs.result((await db.jobs.enqueue(1, { delay })).id)) - due;
+      expect(late).toBeGreaterThanOrEqual(0);
+      expect(late).toBeLessThan(200);
+    }
+  }));
+
+test("a lease is renewed while its worker lives, and passes on when it dies", () =>
+  told(async (db, story) => {
+    const { id } = await db.jobs.enqueue(1);
+    const doomed = await story.open();
+    const { ended } = story.work(doomed, { lease: 1000 }, async (job) => {
+      await job.progress({ page: 3 });
+      await aborted(job);
+    });
+    await story.sleep(500);
+    story.work(db, {}, ({ attempt }) => attempt);
+    await story.sleep(5000);
+    expect(await db.jobs.get(id)).toMatchObject({ state: "active", attempt: 1, progress: { page: 3 } });
+    doomed.close();
+    await ended;
+    expect(await db.jobs.result(id, { timeout: 1500 })).toBe(2);
+  }));
+
+test("a worker that is cut off aborts its handler within the lease, and goes on afterwards", () =>
+  told(async (db, story) => {
+    const { id } = await db.jobs.enqueue(1);
+    const seen: Job<number>[] = [];
+    story.work(db, { lease: 1000 }, (job) => (seen.push(job) === 1 ? aborted(job) : "again"));
+    await story.sleep(600);
+    story.cluster.faults = { ...NO_FAULTS, dropRequest: 1 };
+    await story.sleep(1000);
+    expect(seen[0]!.signal.reason).toMatchObject({ code: "fenced" });
+    await story.sleep(3000);
+    story.cluster.faults = NO_FAULTS;
+    expect(await db.jobs.result(id)).toBe("again");
+    expect(await Promise.all(seen.map(({ outcome }) => outcome))).toEqual(["lost", "completed"]);
+    expect(seen[1]!.idempotencyKey).toBe(seen[0]!.idempotencyKey);
+    await expect(seen[0]!.ack()).rejects.toMatchObject({ code: "fenced", definite: true });
+  }));
+
+test("every error of a handler is reported, and the last one stays with the dead letter", () =>
+  told(async (db, story) => {
+    const { id } = await db.jobs.enqueue(1);
+    const { consumer } = story.work(db, {}, ({ attempt }) => Promise.reject(new Error(`broken ${attempt}`)));
+    await expect(db.jobs.result(id)).rejects.toMatchObject({
+      code: "job-dead",
+      message: expect.stringContaining("broken 3"),
+    });
+    expect(story.errors).toHaveLength(3);
+    await consumer.stop();
+    expect(await db.jobs.retryAll()).toBe(1);
+    await expect(db.jobs.result(id, { timeout: 500 })).rejects.toMatchObject({ code: "timeout" });
+    await expect(db.jobs.result("nobody")).rejects.toMatchObject({ code: "unknown-job" });
+  }));
+
+test("a commit that fails is never followed by an acknowledgement, even if the handler hides it", () =>
+  told(async (db, story) => {
+    const { id } = await db.jobs.enqueue(1);
+    story.work(
+      db,
+      {},
+      (job) => void job.commit(() => Promise.reject(new Error("no stock"))).catch(() => undefined),
+    );
+    await expect(db.jobs.result(id)).rejects.toThrow("no stock");
+  }));
+
+test("a result that cannot be stored is reported, and the work is not repeated", () =>
+  told(async (db, story) => {
+    const { id } = await db.jobs.enqueue(1);
+    story.work(db, {}, () => new Map());
+    expect(await db.jobs.result(id)).toBeUndefined();
+    expect(story.errors).toMatchObject([{ code: "invalid-value" }]);
+  }));
+
+test("what onError throws ends the loop", () =>
+  told(async (db, story) => {
+    await db.jobs.enqueue(1);
+    const onError = (error: unknown): never => {
+      throw error;
+    };
+    await expect(story.work(db, { onError }, () => Promise.reject(new Error("fatal"))).ended).rejects.toThrow(
+      "fatal",
+    );
+    expect((await db.jobs.stats()).active).toBe(0);
+  }));
+
+test("a job on which the loop itself throws uses up its attempts", () =>
+  told(async (db) => {
+    await db.jobs.enqueue(1, { attempts: 1 });
+    const loop = async (): Promise<void> => {
+      for await (const job of db.jobs.consume()) throw new Error(job.id);
+    };
+    await expect(loop()).rejects.toThrow("@1");
+    expect((await db.jobs.stats()).dead).toBe(1);
+  }));
+
+test("a stop lets handlers finish, and gives back those that outlast the grace", () =>
+  told(async (db, story) => {
+    await db.jobs.enqueueMany(numbers(3));
+    const stop = new AbortController();
+    const options = { concurrency: 2, grace: 2000, signal: stop.signal };
+    const { ended } = story.work(db, options, (job) => (job.data === 0 ? story.sleep(1000) : aborted(job)));
+    await story.sleep(500);
+    stop.abort();
+    await ended;
+    expect(await db.jobs.stats()).toMatchObject({
+      completed: 1,
+      waiting: 2,
+      active: 0,
+      totals: { started: 2, failed: 0 },
+    });
+  }));
+
+test("lost and repeated messages neither repeat a job nor disturb its group", () =>
+  told(async (db, story) => {
+    const workers = [db, await story.open()];
+    story.cluster.faults = {
+      ...NO_FAULTS,
+      dropRequest: 0.05,
+      dropReply: 0.05,
+      repeatRequest: 0.1,
+      lostConnection: 0.1,
+    };
+    const done: number[][] = [[], [], []];
+    for (const worker of workers)
+      story.work(worker, { concurrency: 4 }, ({ data, attempt }) => {
+        if (data % 5 === 0 && attempt === 1) throw new Error("not yet");
+        done[data % 3]!.push(data);
+      });
+    const added = await db.jobs.enqueueMany(
+      numbers(60).map(({ data }) => ({ data, group: `größe ${data % 3}` })),
+    );
+    await Promise.all(added.slice(-3).map(({ id }) => db.jobs.result(id)));
+    expect(done).toEqual([0, 1, 2].map((first) => numbers(20).map(({ data }) => first + 3 * data)));
+  }));
+
+test("many jobs go in parts, and an error says how far they came", () =>
+  told(async (db) => {
+    expect(await db.jobs.enqueueMany([])).toEqual([]);
+    expect((await db.jobs.enqueueMany(numbers(2500))).at(-1)).toEqual({ id: "@2500", outcome: "added" });
+    await expect(db.jobs.enqueueMany([...numbers(1000), { data: 0, priority: 0.5 }])).rejects.toMatchObject({
+      definite: false,
+      message: expect.stringMatching(/first 1000 of 1001.*PRIORITY/),
+    });
+    expect([await db.jobs.named("other").drain(), await db.jobs.drain([]), await db.jobs.drain()]).toEqual([
+      0, 0, 3500,
+    ]);
+  }));
+
+test("a schema checks jobs and their children, and gives them their types", () =>
+  told(async (db) => {
+    await expect(db.checked.enqueue("a", { children: [{ data: "" }] })).rejects.toMatchObject({
+      code: "invalid-value",
+    });
+    const { id } = await db.checked.enqueue("four", { id: "\ufeffü" });
+    const job = await db.checked.get(id);
+    expectTypeOf(job!.data).toEqualTypeOf<number | null>();
+    expect(job).toMatchObject({ id: "\ufeffü", data: 4 });
+    expect(() => db.checked.consume({ concurrency: 0 })).toThrow("concurrency must be");
+  }));

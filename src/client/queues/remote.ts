@@ -1,0 +1,54 @@
+/** One queue in the cluster: sends the calls of `data/queues/calls.ts` to its key. */
+import type { WriteName } from "../../data/command-ids.ts";
+import type { JobSettings, QueueCall } from "../../data/queues/calls.ts";
+import type { Caller } from "../calls/caller.ts";
+import { Operation } from "../calls/operation.ts";
+import type { ReadOptions, WriteOptions } from "../calls/options.ts";
+import type { Names } from "../keyspaces/names.ts";
+import type { Target } from "../machine/call.ts";
+import type { Values } from "../schema/values.ts";
+import type { ClientOperation } from "../transport.ts";
+
+/** What the declaration of a queue says about its jobs. */
+export interface Declared<In, Out, Result> {
+  readonly values: Values<In, Out>;
+  readonly results: Values<Result, Result>;
+  readonly defaults: JobSettings | undefined;
+}
+
+export class Remote {
+  readonly caller: Caller;
+  readonly names: Names;
+  readonly key: Uint8Array;
+  readonly #target: Target;
+
+  constructor(caller: Caller, names: Names, name: string) {
+    this.caller = caller;
+    this.names = names;
+    this.key = names.inside(name);
+    this.#target = { kind: "keys", keyspace: names.keyspace, keys: [this.key] };
+  }
+
+  get maxValueBytes(): number {
+    const keyspace = this.caller.driver.topology?.keyspaces.find(({ name }) => name === this.names.keyspace);
+    return keyspace?.limits.maxValueBytes ?? Infinity;
+  }
+
+  read<R>(call: QueueCall<R>, options?: ReadOptions): Promise<R> {
+    return this.caller.read(this.#target, this.#command(call), options).then(call.decode);
+  }
+
+  write<R>(call: QueueCall<R>, options?: WriteOptions): Promise<R> {
+    return this.caller.write(this.#target, this.#command(call), "plain", options).then(call.decode);
+  }
+
+  /** For a transaction. */
+  operation(name: WriteName, call: QueueCall<unknown> | Promise<QueueCall<unknown>>): Operation<void> {
+    const rest = call instanceof Promise ? call.then((made) => made.rest) : call.rest;
+    return new Operation("write", name, this.key, rest, () => undefined);
+  }
+
+  #command({ name, rest }: QueueCall<unknown>): ClientOperation {
+    return { kind: "command", name, args: [this.key, ...rest] };
+  }
+}
