@@ -3,7 +3,7 @@ import { binaryBytes, binaryString } from "../core/bytes.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../core/records.ts";
 import { Double, Failure, MapReply, NullArray, SetReply, Status, type Reply } from "../core/reply.ts";
 import { ShardMachine, type ReadStep, type RunStep } from "./apply.ts";
-import { BatchBuilder, decodeBatch } from "./batch.ts";
+import { BatchBuilder, decodeBatch, type Operation } from "./batch.ts";
 import { findCommand } from "./commands.ts";
 import type { CommandCall, WatchedKey } from "./contract.ts";
 import type { Envelope } from "./delivery.ts";
@@ -146,6 +146,12 @@ export class Shard {
 
   transaction(calls: readonly CommandCall[], watched: readonly WatchedKey[] = []): Plain {
     this.#builder.add({ kind: "transaction", calls, watched });
+    return plain(this.#commit()[0]!);
+  }
+
+  /** Any operation, as a batch of its own. */
+  order(operation: Operation): Plain {
+    this.#builder.add(operation);
     return plain(this.#commit()[0]!);
   }
 

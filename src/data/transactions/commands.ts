@@ -1,6 +1,6 @@
 /** Commands that only transactions need: a read with its key's version, and a key's way from one shard to another. */
-import { binaryString, ByteReader, ByteWriter } from "../../core/bytes.ts";
-import type { RecordReader, RecordWriter } from "../../core/records.ts";
+import { binaryString, ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
+import type { LoadedRange, RecordReader, RecordWriter } from "../../core/records.ts";
 import { Failure, OK } from "../../core/reply.ts";
 import { MAX_VALUE_BYTES } from "../../core/sizes.ts";
 import { admitsArguments, failureOrNull, keyArg } from "../arguments.ts";
@@ -116,11 +116,27 @@ function* exportKey(records: RecordReader, args: Args, context: ShardContext): W
     : writer.finish();
 }
 
+interface Exported {
+  readonly source: Header;
+  readonly elements: LoadedRange["entries"];
+}
+
+function decodeExport(bytes: Uint8Array): Exported | Failure {
+  const reader = new ByteReader(bytes);
+  try {
+    const source = reader.bytes();
+    return { source, elements: readList(reader, () => ({ id: reader.binary(), value: reader.bytes() })) };
+  } catch (error) {
+    if (error instanceof CodecError) return new Failure(`ERR not an exported key: ${error.message}`);
+    throw error;
+  }
+}
+
 function* importKey(records: RecordWriter, args: Args, context: ShardContext): Work {
   const key = keyArg(args, 0);
-  const reader = new ByteReader(args[1]!);
-  const source = reader.bytes();
-  const elements = readList(reader, () => ({ id: reader.binary(), value: reader.bytes() }));
+  const exported = decodeExport(args[1]!);
+  if (exported instanceof Failure) return exported;
+  const { source, elements } = exported;
   const values = isCollection(source) ? elements.map(({ value }) => value) : [stringValue(source)];
   if (values.some(({ length }) => length > context.maxValueBytes)) return VALUE_TOO_LARGE;
   const old = findKeyToReplace(records, context, key);
