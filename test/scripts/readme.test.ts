@@ -23,7 +23,13 @@ import {
   withPorts,
 } from "./readme.testkit.ts";
 
-const PAGES = ["README.md", "docs/CHOOSING.md", "docs/REDIS.md", "docs/CHANNELS.md"].map((name) => ({
+const PAGES = [
+  "README.md",
+  "docs/CHOOSING.md",
+  "docs/REDIS.md",
+  "docs/CHANNELS.md",
+  "docs/TRANSACTIONS.md",
+].map((name) => ({
   name,
   page: readFileSync(join(ROOT, name), "utf8"),
 }));

@@ -59,7 +59,7 @@ describe("the outcome table", () => {
         fc.option(fc.constantFrom(...codes)),
         (repetition, code) => {
           const verdict = judge(repetition, new Failure("ERR", code), true);
-          const isRemembered = code === null && repetition !== "at-least-once";
+          const isRemembered = [null, "conflict", "fenced"].includes(code) && repetition !== "at-least-once";
           expect(verdict.type === "settle" && !isRemembered && word(verdict) === "failed").toBe(false);
           expect(word(verdict)).not.toBe("done");
         },

@@ -25,6 +25,8 @@
  *
  * ³ The keyspace is another one of that name: what earlier attempts may have done was done to the old one.
  *
+ * `conflict` and `fenced` count as refused by the command.
+ *
  * "May pass": not-leader, no-leader, overwritten, overloaded, disk-full, closing, unreachable, contended. A read changes nothing, so its
  * failure is a failure whatever became of its attempts.
  */
