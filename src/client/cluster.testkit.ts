@@ -379,7 +379,10 @@ function remembered<K>(replies: Map<K, Reply>, key: K, run: () => Reply): Reply 
 }
 
 /** Lets virtual time pass until the promise is settled. */
-export async function passing<T>({ scheduler }: FakeCluster, promise: Promise<T>): Promise<T> {
+export async function passing<T>(
+  { scheduler }: Pick<FakeCluster, "scheduler">,
+  promise: Promise<T>,
+): Promise<T> {
   const state = { settled: false };
   const give = scheduler.now() + 300_000;
   const watch = promise.finally(() => void (state.settled = true)).catch(() => undefined);

@@ -14,7 +14,7 @@ import {
   type MachineOptions,
 } from "./machine/machine.ts";
 import type { Outcome } from "./machine/outcome.ts";
-import type { ClientTransport, Topology } from "./transport.ts";
+import type { ClientCommand, ClientTransport, Topology } from "./transport.ts";
 
 /** Time and chance for the client. `Clock` and `Random` of a `World` fit. */
 export interface ClientRuntime {
@@ -23,6 +23,9 @@ export interface ClientRuntime {
 }
 
 export type OutcomeListener = (outcome: Outcome) => void;
+
+/** So long a closed client waits for the answers to its last writes. */
+const FAREWELL_MS = 1_000;
 
 export class ClientDriver {
   readonly clock: ClientRuntime["clock"];
@@ -38,6 +41,9 @@ export class ClientDriver {
   #effects: Effect[] = [];
   #running = false;
   #lastId = 0;
+  /** That have no answer yet. */
+  #farewells = 0;
+  #farewellTimer: TimerHandle | null = null;
   #timer: TimerHandle | null = null;
 
   constructor(
@@ -126,6 +132,37 @@ export class ClientDriver {
     for (const listener of this.#closing) listener();
     this.#step({ type: "close" });
     this.#timer?.cancel();
+    if (this.#farewells === 0) this.#transport.close();
+    else this.#farewellTimer = this.clock.setTimer(FAREWELL_MS, () => this.#hangUp());
+  }
+
+  /** For listeners of `onClose`: a last write to the command's first key, which is tried once, to give back what a lease holds. */
+  farewell(command: ClientCommand): void {
+    const group = this.groupOfKey(command.args[0]!);
+    const node = group === null ? undefined : (this.leaderOf(group) ?? this.#topology?.nodes[0]);
+    if (group === null || node === undefined) return;
+    this.#farewells++;
+    const request = {
+      group,
+      operation: { kind: "command", ...command },
+      write: true,
+      consistency: "linearizable",
+      timeout: FAREWELL_MS,
+      envelope: null,
+      atLeast: 0,
+      maxStaleness: null,
+      quorum: null,
+      ack: null,
+    } as const;
+    this.#transport.send(node, request, () => {
+      if (--this.#farewells === 0) this.#hangUp();
+    });
+  }
+
+  #hangUp(): void {
+    if (this.#farewellTimer === null) return;
+    this.#farewellTimer.cancel();
+    this.#farewellTimer = null;
     this.#transport.close();
   }
 

@@ -34,6 +34,13 @@ export type {
 export type { Entry, Expiry, RegisterKeyspace, RegisterOperations, Swap } from "./keyspaces/register.ts";
 export type { KeyPage, PageOptions, ScanOptions } from "./keyspaces/scan.ts";
 export type { SetKeyspace, SetOperations } from "./keyspaces/set.ts";
+export { election, ephemeral, lock } from "./locks/descriptors.ts";
+export type { ElectionKeyspace, Leader, Leadership } from "./locks/election-keyspace.ts";
+export type { EphemeralChange, EphemeralKeyspace, EphemeralOptions } from "./locks/ephemeral-keyspace.ts";
+export type { LeaseOptions } from "./locks/leases.ts";
+export type { Lock } from "./locks/lock.ts";
+export type { AcquireOptions, LockKeyspace, LockState } from "./locks/lock-keyspace.ts";
+export { LockedError } from "./locks/locked-error.ts";
 export type { ClientStatus, MachineOptions } from "./machine/machine.ts";
 export type { Delivery } from "./machine/outcome.ts";
 export { bigint, bytes, type Codec, json, text } from "./schema/codec.ts";
@@ -50,6 +57,7 @@ export {
   type MergingOptions,
   type MergingRegister,
   type MergingSetOf,
+  type Opened,
   type OrderedOptions,
   type Register,
   register,

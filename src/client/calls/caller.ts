@@ -41,6 +41,10 @@ export class Caller {
     this.#defaults = defaults;
   }
 
+  get defaultTimeout(): number {
+    return this.#defaults.timeout ?? DEFAULT_TIMEOUT_MS;
+  }
+
   read(target: Target, operation: ClientOperation, options: ReadOptions & OfQuorum = {}): Promise<Reply> {
     const { hedgeAfter } = { ...this.#defaults, ...options };
     const merging = this.#mergingKeyspace(target);
@@ -183,7 +187,7 @@ export class Caller {
   }
 
   #submit(
-    { timeout = this.#defaults.timeout ?? DEFAULT_TIMEOUT_MS, signal }: Bounds,
+    { timeout = this.defaultTimeout, signal }: Bounds,
     call: Omit<CallSpec, "deadline">,
   ): Promise<Reply> {
     const { driver } = this;

@@ -35,6 +35,7 @@ export interface OpenApi {
 
 const GROUPS: Readonly<Record<string, string>> = {
   Values: "Bytes under keys, with versions: read, write, compare-and-set, expire, list.",
+  Locks: "Leases with fencing tokens: mutexes, read/write locks, semaphores, elections, presence.",
   Counters: "64-bit counters.",
   Sets: "Sets of members under one key.",
   Maps: "Fields with values under one key.",

@@ -35,7 +35,7 @@ export function refusalOf(
       const { everywhere, key, name } = command;
       if (everywhere !== undefined && !inAll(node, everywhere, access)) return noCommand(name);
       const keys = key === undefined ? (command.keysRead?.(args) ?? []) : [key];
-      return keysRefusal(name, "read", keys, args, access, node);
+      return keysRefusal(name, command.keyRole ?? "read", keys, args, access, node);
     }
     case "subscription":
       return mayListen(node, access) ? null : noCommand(command.name);

@@ -23,6 +23,7 @@ import { crossSlotOfCommand, crossSlotOfTransaction } from "./cluster/cross-slot
 import { redirection } from "./cluster/redirect.ts";
 import type { CommandTable } from "./command-table.ts";
 import { unknownCommand, wrongArity } from "./failures.ts";
+import { KeptLocks } from "./kept-locks.ts";
 import {
   Blocked,
   BlockingOperation,
@@ -130,6 +131,7 @@ export class Connection implements OperationClient {
 
   readonly subscriber: Subscriber;
   readonly blocked = new Blocked();
+  readonly keptLocks: KeptLocks;
 
   readonly #socket: Socket;
   readonly #parser: RequestParser;
@@ -179,6 +181,7 @@ export class Connection implements OperationClient {
       push: (message) => this.#hear(message),
       kill: (reason) => this.kill(reason),
     });
+    this.keptLocks = new KeptLocks(server.node);
     this.#window = new Window(server.options.maxPipelinedBytes, () => this.outputBytes);
     socket.on("data", (chunk) => this.#onData(chunk));
     socket.on("drain", () => this.#onDrain());
@@ -191,7 +194,7 @@ export class Connection implements OperationClient {
 
   /** Nothing is owed to the client, and it waits for nothing. */
   get idle(): boolean {
-    return this.#slots.length === this.#head && this.subscriber.count === 0;
+    return this.#slots.length === this.#head && this.subscriber.count + this.keptLocks.count === 0;
   }
 
   get access(): Rights | null {
@@ -215,6 +218,7 @@ export class Connection implements OperationClient {
   }
 
   reset(): void {
+    this.keptLocks.releaseAll();
     this.subscriber.clear();
     this.#transaction = null;
     this.#watches = new Watches();
@@ -316,6 +320,7 @@ export class Connection implements OperationClient {
     if (this.#transaction !== null && this.#queue(this.#transaction, command, args, bytes)) return;
     switch (command.kind) {
       case "data":
+        if (command.name === "lock.release") this.keptLocks.forget(args);
         if ((command.spec.blocking?.(args) ?? null) === null)
           this.#submit(new DataOperation(this, command, args, bytes));
         else this.#submit(new BlockingOperation(this, command, args, bytes));
@@ -552,6 +557,7 @@ export class Connection implements OperationClient {
     if (this.#closed) return;
     this.#closed = true;
     this.subscriber.close();
+    this.keptLocks.close();
     this.#parser.stop();
     this.#order.stop();
     this.#window.stop();

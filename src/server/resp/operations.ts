@@ -178,7 +178,7 @@ export class OrderedOperation extends Running {
 
   constructor(connection: OperationClient, command: OrderedCommand, args: Args, bytes: number) {
     super(connection, command, args, bytes);
-    this.access = command.key === undefined ? "barrier" : "read";
+    this.access = command.key === undefined || command.keyRole !== undefined ? "barrier" : "read";
     this.#command = command;
   }
 

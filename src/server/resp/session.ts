@@ -12,6 +12,7 @@ import type { Principal, Security } from "../security/security.ts";
 import type { CursorTable } from "./cursors.ts";
 import type { RespOptions, RespStats } from "./options.ts";
 import type { Shared } from "./shared.ts";
+import type { KeptLocks } from "./kept-locks.ts";
 import type { Subscriber } from "./subscriber.ts";
 import type { Output, RespVersion } from "./writer.ts";
 
@@ -62,6 +63,7 @@ export interface Session {
   reset(): void;
   /** Sends what is owed, this command's reply included, and disconnects. Later commands are ignored. */
   closeAfterReply(): void;
+  readonly keptLocks: KeptLocks;
   readonly blocked: { readonly waits: boolean };
   /** Disconnects at once. */
   kill(reason: string): void;
@@ -130,6 +132,8 @@ export interface OrderedCommand extends SessionCommandBase {
   readonly kind: "ordered";
   /** Position in `args` of the one key that it reads. */
   readonly key?: number;
+  /** It needs more than to read that key. */
+  readonly keyRole?: Role;
   /** Where the keys stand that it reads, when that depends on the arguments. */
   keysRead?(args: Args): readonly number[];
   /** A role that it needs in every keyspace there is. */

@@ -50,11 +50,13 @@ interface Connection {
   /** The process at the other end. */
   clock: SimulatedClock | null;
   readonly pending: Set<Pending>;
+  readonly watches: Set<WatchListener["onEnd"]>;
 }
 
 export class SimulatedClientTransport implements ClientTransport {
   readonly #cluster: SimulatedCluster;
   readonly #random: SimulatedRandom;
+  readonly #deliver: (task: () => void) => void;
   #faults: ClientNetworkFaults;
   #listener: TransportListener | null = null;
   readonly #names = new Map<NodeId, string>();
@@ -63,7 +65,14 @@ export class SimulatedClientTransport implements ClientTransport {
   #asking = false;
   #closed = false;
 
-  constructor(cluster: SimulatedCluster, random: SimulatedRandom, faults: ClientNetworkFaults) {
+  /** `process`: of a client that can be paused or killed, and hears nothing then. */
+  constructor(
+    cluster: SimulatedCluster,
+    random: SimulatedRandom,
+    faults: ClientNetworkFaults,
+    process?: SimulatedClock,
+  ) {
+    this.#deliver = (task) => (process === undefined ? task() : process.deliver(task));
     this.#cluster = cluster;
     this.#random = random;
     this.#faults = faults;
@@ -76,7 +85,11 @@ export class SimulatedClientTransport implements ClientTransport {
   }
 
   listen(listener: TransportListener): void {
-    this.#listener = listener;
+    this.#listener = {
+      onTopology: (topology) => this.#deliver(() => listener.onTopology(topology)),
+      onRefused: (error) => this.#deliver(() => listener.onRefused(error)),
+      onDown: (node) => this.#deliver(() => listener.onDown(node)),
+    };
     this.refresh();
   }
 
@@ -86,7 +99,8 @@ export class SimulatedClientTransport implements ClientTransport {
     this.#askSomebody();
   }
 
-  send(node: NodeId, request: ClientRequest, done: ReplyListener): void {
+  send(node: NodeId, request: ClientRequest, listener: ReplyListener): void {
+    const done: ReplyListener = (...answer) => this.#deliver(() => listener(...answer));
     const name = this.#names.get(node);
     if (name === undefined || this.#closed) {
       this.#later(0, () => done(failureOf("unreachable"), null, null));
@@ -103,13 +117,44 @@ export class SimulatedClientTransport implements ClientTransport {
     this.#later(0, () => done({ ok: false, code: "forbidden", message }));
   }
 
-  /** Watches are tried by `watchers.ts`, at the nodes themselves. */
-  watch(_node: NodeId, _group: GroupId, _options: WatchOptions, listener: WatchListener): WatchHandle {
-    let closed = false;
-    this.#later(0, () => {
-      if (!closed) listener.onEnd("unreachable", "The simulated client does not watch.", null);
+  /** As over TCP: in order, and ended with its connection. */
+  watch(id: NodeId, group: GroupId, options: WatchOptions, listener: WatchListener): WatchHandle {
+    const { scheduler } = this.#cluster;
+    const connection = this.#connections.get(id) ?? this.#connect(id, this.#names.get(id) ?? "");
+    const { node, clock } = this.#hostOf(connection.name) ?? {};
+    let handle: WatchHandle | undefined;
+    let open = true;
+    let arrival = 0;
+    const tell = (task: () => void): void => {
+      arrival = Math.max(arrival, scheduler.now() + this.#delay());
+      scheduler.at(arrival, () => this.#deliver(() => (open ? task() : undefined)));
+    };
+    const close = (): void => {
+      open = false;
+      connection.watches.delete(end);
+      handle?.close();
+    };
+    const end: WatchListener["onEnd"] = (...why) =>
+      tell(() => {
+        close();
+        listener.onEnd(...why);
+      });
+    connection.watches.add(end);
+    this.#later(this.#delay(), () => {
+      if (!node || !clock || clock.killed) end("unreachable", "", null);
+      else
+        clock.deliver(() => {
+          if (!open) return;
+          handle = node.watch(group, options, {
+            onStart: (revision) => tell(() => listener.onStart(revision)),
+            onEvents: (events, upTo) => {
+              if (events.length > 0) tell(() => listener.onEvents(events, upTo));
+            },
+            onEnd: end,
+          });
+        });
     });
-    return { pause: () => undefined, resume: () => undefined, close: () => void (closed = true) };
+    return { pause: () => handle?.pause(), resume: () => handle?.resume(), close };
   }
 
   close(): void {
@@ -144,7 +189,14 @@ export class SimulatedClientTransport implements ClientTransport {
   // Connections
 
   #connect(node: NodeId, name: string): Connection {
-    const connection: Connection = { node, name, state: "opening", clock: null, pending: new Set() };
+    const connection: Connection = {
+      node,
+      name,
+      state: "opening",
+      clock: null,
+      pending: new Set(),
+      watches: new Set(),
+    };
     this.#connections.set(node, connection);
     this.#later(this.#delay(), () => {
       if (connection.state === "closed") return;
@@ -184,6 +236,7 @@ export class SimulatedClientTransport implements ClientTransport {
       this.#later(0, () => each.done(failureOf(code), null, null));
     }
     pending.clear();
+    for (const end of connection.watches) end("unreachable", "", null);
     if (!this.#closed) this.#later(0, () => this.#listener!.onDown(connection.node));
   }
 

@@ -3,6 +3,7 @@ import { batchRoutes } from "./batch.ts";
 import { counterRoutes } from "./counters.ts";
 import { explainRoutes } from "./explain.ts";
 import { keyRoutes } from "./keys.ts";
+import { lockRoutes } from "./locks.ts";
 import { mapRoutes } from "./maps.ts";
 import { registerRoutes } from "./registers.ts";
 import type { DataRoute } from "./route.ts";
@@ -14,6 +15,7 @@ export const DATA_ROUTES: readonly DataRoute[] = [
   ...counterRoutes,
   ...setRoutes,
   ...mapRoutes,
+  ...lockRoutes,
   ...batchRoutes,
   ...explainRoutes,
 ];

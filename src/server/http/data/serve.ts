@@ -135,9 +135,14 @@ function add(
       if (lists && request.url.split("?", 1)[0]!.endsWith("/")) throw nameless();
       const whenGone = (gone: () => void): void => {
         if (request.socket.destroyed) return gone();
-        polls.add(gone);
+        const stop = (): void => {
+          // Kept alive, the connection would hold up the server's closing.
+          void reply.header("connection", "close");
+          gone();
+        };
+        polls.add(stop);
         reply.raw.once("close", () => {
-          polls.delete(gone);
+          polls.delete(stop);
           gone();
         });
       };

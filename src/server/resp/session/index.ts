@@ -10,6 +10,7 @@ import { HELLO_COMMANDS } from "./hello.ts";
 import { INFO } from "./info.ts";
 import { KEYSPACE_COMMANDS } from "./keyspace.ts";
 import { KVORUM } from "./kvorum.ts";
+import { LOCK_KEEP } from "./lock-keep.ts";
 import { MEMORY } from "./memory.ts";
 import { PUBSUB_COMMANDS } from "./pubsub.ts";
 import { SCAN_COMMANDS } from "./scan.ts";
@@ -26,6 +27,7 @@ export const SESSION_COMMANDS: readonly SessionCommand[] = [
   ...SCAN_COMMANDS,
   ...DIAGNOSTIC_COMMANDS,
   MEMORY,
+  LOCK_KEEP,
   KVORUM,
   ...PUBSUB_COMMANDS,
 ];

@@ -1,0 +1,52 @@
+/** How keyspaces of locks, elections and ephemeral keys are declared. */
+import { KvorumError } from "../../core/errors.ts";
+import { promisesOf } from "../../core/replications.ts";
+import type {
+  CheckedOptions,
+  EncodedOptions,
+  Opened,
+  OrderedOptions,
+  TypedOptions,
+} from "../schema/keyspaces.ts";
+import type { InputOf, OutputOf, StandardSchema } from "../schema/standard-schema.ts";
+import { type ValueOptions, valuesOf } from "../schema/values.ts";
+import { ElectionKeyspace } from "./election-keyspace.ts";
+import { EphemeralKeyspace } from "./ephemeral-keyspace.ts";
+import { type LeaseOptions, Leases } from "./leases.ts";
+import { LockKeyspace } from "./lock-keyspace.ts";
+
+type Options = OrderedOptions & LeaseOptions;
+
+function leased<Handle>(options: Options, handleOf: (leases: Leases) => Handle): Opened<Handle> {
+  const { replication = "raft" } = options;
+  if (!promisesOf(replication).ordered)
+    throw new KvorumError(
+      "contradiction",
+      `Leases need one order, which ${replication} does not have: use raft.`,
+    );
+  return { kind: "opened", options, open: (caller, names) => handleOf(new Leases(caller, names, options)) };
+}
+
+/** A mutex, read/write lock or semaphore for each key. */
+export const lock = (options: Options = {}): Opened<LockKeyspace> =>
+  leased(options, (leases) => new LockKeyspace(leases));
+
+/** At most one leader for each key, with a value that observers see. */
+export function election<S extends StandardSchema>(
+  options: CheckedOptions<S, Options>,
+): Opened<ElectionKeyspace<InputOf<S>, OutputOf<S>>>;
+export function election<T>(options: EncodedOptions<T, Options>): Opened<ElectionKeyspace<T>>;
+export function election<T>(options?: TypedOptions<T, Options>): Opened<ElectionKeyspace<NoInfer<T>>>;
+export function election(options: Options & ValueOptions<unknown, unknown> = {}): Opened<object> {
+  return leased(options, (leases) => new ElectionKeyspace(leases, valuesOf(options)));
+}
+
+/** A value for each key, for as long as the client lives that set it. */
+export function ephemeral<S extends StandardSchema>(
+  options: CheckedOptions<S, Options>,
+): Opened<EphemeralKeyspace<InputOf<S>, OutputOf<S>>>;
+export function ephemeral<T>(options: EncodedOptions<T, Options>): Opened<EphemeralKeyspace<T>>;
+export function ephemeral<T>(options?: TypedOptions<T, Options>): Opened<EphemeralKeyspace<NoInfer<T>>>;
+export function ephemeral(options: Options & ValueOptions<unknown, unknown> = {}): Opened<object> {
+  return leased(options, (leases) => new EphemeralKeyspace(leases, valuesOf(options)));
+}

@@ -1,0 +1,53 @@
+/** Elections: the leader is the holder of an exclusive lock, with a value for those who observe it. */
+import type { LockFields } from "../../data/locks/replies.ts";
+import type { ReadOptions } from "../calls/options.ts";
+import type { Values } from "../schema/values.ts";
+import type { LeaseOptions, Leases, Observing, Waiting } from "./leases.ts";
+import { type Lock, obtain } from "./lock.ts";
+import { readable } from "./locked-error.ts";
+
+export interface Leader<T> {
+  readonly value: T;
+  readonly owner: string;
+  /** Greater for each new leader. */
+  readonly token: number;
+}
+
+/** Releasing it resigns. */
+export type Leadership<T> = Lock & {
+  /** Gives observers another value, without an election. Rejects with `fenced` when the leadership is over. */
+  proclaim(value: T): Promise<void>;
+};
+
+export class ElectionKeyspace<In, Out = In> {
+  readonly #leases: Leases;
+  readonly #values: Values<In, Out>;
+
+  constructor(leases: Leases, values: Values<In, Out>) {
+    this.#leases = leases;
+    this.#values = values;
+  }
+
+  /** Resolves when this candidate leads; candidates lead in the order in which they asked. The value has at most 8 KiB. */
+  async campaign(key: string, value: In, options: LeaseOptions & Waiting = {}): Promise<Leadership<In>> {
+    const { encode } = this.#values;
+    const terms = { ...this.#leases.terms(key, options, true), value: await encode(value) };
+    const grant = await obtain(this.#leases.driver, terms, options.signal);
+    return Object.assign(grant.lock, { proclaim: async (next: In) => grant.setValue(await encode(next)) });
+  }
+
+  /** Null: nobody leads. */
+  async leader(key: string, options?: ReadOptions): Promise<Leader<Out> | null> {
+    return this.#leaderOf(await this.#leases.inspect(key, options));
+  }
+
+  /** The present leader, then each change of leader or value. A slow reader skips to the latest one. */
+  async *observe(key: string, options: Observing = {}): AsyncGenerator<Leader<Out> | null, void, undefined> {
+    for await (const lock of this.#leases.observe(key, options)) yield this.#leaderOf(lock);
+  }
+
+  #leaderOf({ holders: [holder] }: LockFields): Leader<Out> | null {
+    if (holder === undefined) return null;
+    return { value: this.#values.decode(holder.value), owner: readable(holder.owner), token: holder.token };
+  }
+}

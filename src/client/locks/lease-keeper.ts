@@ -1,0 +1,250 @@
+/**
+ * One claim to a lock: waits for it, renews its lease, and says when it may be lost. No promises: the simulator runs this.
+ *
+ * ```
+ *             granted               fenced, or not renewed in time
+ *   waiting ───────────▶ holding ─────────────────────────────────▶ over
+ *      └── refused, timed out, cancelled ──┴── released, closed ─────▲
+ * ```
+ *
+ * The shard starts a lease after its request was sent, and nobody knows how long before the reply arrives. So it is counted
+ * from the sending, less a margin for clocks (docs/LOCKS.md, "Clocks").
+ */
+import { KvorumError } from "../../core/errors.ts";
+import { type NotYet, SOON } from "../../core/key-waits.ts";
+import type { Millis } from "../../core/machine.ts";
+import type { TimerHandle } from "../../core/world.ts";
+import type { WriteName } from "../../data/command-ids.ts";
+import { renewalPeriod } from "../../data/locks/limits.ts";
+import { claimAgain, type Standing, standingOf } from "../../data/locks/replies.ts";
+import { type Args, word } from "../calls/operation.ts";
+import type { ClientDriver, OutcomeListener } from "../driver.ts";
+import type { Repetition } from "../machine/outcome.ts";
+import { isPassing, waitsOf } from "../watch/waiting.ts";
+import { LockedError } from "./locked-error.ts";
+
+export interface LeaseTerms {
+  readonly keyspace: string;
+  /** Whole, with the keyspace's prefix. */
+  readonly key: Uint8Array;
+  /** Nobody else may use it. */
+  readonly owner: Uint8Array;
+  readonly ttl: Millis;
+  /** The lease counts as lost so long before its end. Default: a tenth of it. */
+  readonly margin?: Millis | undefined;
+  readonly permits: number;
+  readonly value: Uint8Array;
+  /** Takes a place in the line if the lock is held. */
+  readonly waits: boolean;
+  /** Until it is granted. */
+  readonly timeout: Millis;
+}
+
+export interface LeaseListener {
+  /** The shard has given it a place in the line, or kept it. */
+  onQueued?(token: number): void;
+  onGranted(token: number): void;
+  /** The last call: why it was not granted, or is not held any more. */
+  onOver(reason: KvorumError): void;
+}
+
+const REQUEST_TIMEOUT_MS = 5_000;
+/** A request that begins shortly before the deadline still gets the time to name the holder. */
+const SHORTEST_REQUEST_MS = 1_000;
+
+export class LeaseKeeper {
+  readonly #driver: ClientDriver;
+  readonly #terms: LeaseTerms;
+  readonly #listener: LeaseListener;
+  /** For how long after a request was sent its lease is relied on. */
+  readonly #trusted: Millis;
+  #state: "waiting" | "holding" | "over" = "waiting";
+  #token = 0;
+  #validUntil: Millis = 0;
+  /** Why it is not granted so far. */
+  #obstacle: Standing | KvorumError | null = null;
+  #mayHaveClaim = false;
+  #renewal: TimerHandle | null = null;
+  #expiry: TimerHandle | null = null;
+  #stopWaiting: (() => void) | null = null;
+  #forgetClient: (() => void) | null = null;
+
+  constructor(driver: ClientDriver, terms: LeaseTerms, listener: LeaseListener) {
+    this.#driver = driver;
+    this.#terms = terms;
+    this.#listener = listener;
+    this.#trusted = terms.ttl - (terms.margin ?? terms.ttl / 10);
+  }
+
+  start(): void {
+    const driver = this.#driver;
+    const { key, owner, timeout } = this.#terms;
+    const deadline = driver.clock.now() + timeout;
+    this.#forgetClient = driver.onClose(() => {
+      this.#end(new KvorumError("aborted", "The client is closed."));
+      driver.farewell({ name: ".lock-leave", args: [key, owner] });
+    });
+    this.#stopWaiting = waitsOf(driver).wait({
+      key,
+      line: "claim",
+      timeout,
+      attempt: (tried) => this.#claim(deadline, tried),
+      ended: () => this.#waited(),
+    });
+  }
+
+  /** By the clock, not by timers: after a pause those come late. Tells the listener if it finds the lease over. */
+  isHeld(): boolean {
+    if (this.#state === "holding" && this.#driver.clock.now() >= this.#validUntil) this.#lapse();
+    return this.#state === "holding";
+  }
+
+  /** Ends the wait; has no effect once the lock is granted. */
+  cancel(reason: KvorumError): void {
+    if (this.#state !== "waiting") return;
+    this.#end(reason);
+    this.#stopWaiting?.();
+  }
+
+  /** After the grant. `done`: whether the shard confirms that it was held until now. Otherwise it ends with its lease at the latest. */
+  release(done: (confirmed: boolean) => void): void {
+    this.#end(new KvorumError("aborted", "The lock was released."));
+    this.#leave(done);
+  }
+
+  /** After the grant. */
+  setValue(value: Uint8Array, done: OutcomeListener): void {
+    if (!this.isHeld()) {
+      done({ ok: false, error: new KvorumError("fenced") });
+      return;
+    }
+    const args = [word(this.#token), word(this.#terms.ttl), word("VALUE"), value];
+    this.#send("lock.renew", args, "exactly-once", REQUEST_TIMEOUT_MS, (outcome) => {
+      if (!outcome.ok && outcome.error.code === "fenced") this.#lose(outcome.error);
+      done(outcome);
+    });
+  }
+
+  #claim(deadline: Millis, tried: (notYet: NotYet | null) => void): void {
+    const { owner, ttl, permits, value, waits } = this.#terms;
+    const args = [owner, word(ttl), word("PERMITS"), word(permits), word("VALUE"), value];
+    if (waits) args.push(word("BLOCK"), word(0));
+    const sentAt = this.#driver.clock.now();
+    const timeout = Math.min(REQUEST_TIMEOUT_MS, Math.max(SHORTEST_REQUEST_MS, deadline - sentAt));
+    // Exactly once: a copy that arrived after the release would take the lock again, for nobody.
+    this.#send(".lock-claim", args, "exactly-once", timeout, (outcome) => {
+      if (outcome.ok) tried(this.#claimed(standingOf(outcome.reply), sentAt));
+      else {
+        this.#obstacle = outcome.error;
+        this.#mayHaveClaim ||= !outcome.error.definite;
+        tried(isPassing(outcome.error) ? SOON : null);
+      }
+    });
+  }
+
+  #claimed(standing: Standing, sentAt: Millis): NotYet | null {
+    const { ttl, waits } = this.#terms;
+    this.#mayHaveClaim ||= standing.token > 0;
+    if (this.#state === "over") return null;
+    if (!standing.held) {
+      this.#obstacle = standing;
+      if (!waits) return null;
+      this.#listener.onQueued?.(standing.token);
+      return claimAgain(standing, ttl);
+    }
+    if (this.#driver.clock.now() - sentAt > this.#trusted / 2) {
+      const detail = `The lock was granted too late to use its lease of ${ttl} ms.`;
+      this.#obstacle = new KvorumError("timeout", detail);
+      return { retryAfter: 0, refreshAfter: 0, rank: standing.token };
+    }
+    this.#token = standing.token;
+    this.#state = "holding";
+    this.#extend(sentAt);
+    return null;
+  }
+
+  #waited(): void {
+    if (this.#state === "holding") {
+      this.#listener.onGranted(this.#token);
+      return;
+    }
+    if (this.#driver.closed) {
+      this.#end(new KvorumError("aborted", "The client is closed."));
+      return;
+    }
+    if (this.#mayHaveClaim) this.#leave(() => undefined);
+    else this.#forgetClient?.();
+    if (this.#state === "over") return;
+    const obstacle = this.#obstacle!;
+    this.#end(obstacle instanceof KvorumError ? obstacle : new LockedError(this.#terms.key, obstacle));
+  }
+
+  #extend(sentAt: Millis): void {
+    const { clock } = this.#driver;
+    this.#validUntil = sentAt + this.#trusted;
+    this.#expiry?.cancel();
+    this.#expiry = clock.setTimer(this.#validUntil - clock.now(), () => this.#lapse());
+    this.#renewIn(sentAt + renewalPeriod(this.#trusted) - clock.now());
+  }
+
+  #renewIn(delay: Millis): void {
+    const { clock } = this.#driver;
+    this.#renewal = clock.setTimer(Math.max(0, delay), () => {
+      if (!this.isHeld()) return;
+      const sentAt = clock.now();
+      const timeout = Math.min(REQUEST_TIMEOUT_MS, renewalPeriod(this.#trusted) * 1.5);
+      // Repeated as freely as a read: a copy can only prolong a lease that still runs.
+      this.#send("lock.renew", [word(this.#token), word(this.#terms.ttl)], "read", timeout, (outcome) => {
+        if (!this.isHeld()) return;
+        if (outcome.ok) this.#extend(sentAt);
+        else if (isPassing(outcome.error)) this.#renewIn(sentAt + SOON.retryAfter - clock.now());
+        else this.#lose(outcome.error);
+      });
+    });
+  }
+
+  #lapse(): void {
+    this.#lose(new KvorumError("fenced", `The lease of ${this.#terms.ttl} ms was not renewed in time.`));
+  }
+
+  /** The lock is not given back: the margin is the time that its owner has to stop. */
+  #lose(reason: KvorumError): void {
+    this.#forgetClient?.();
+    this.#end(reason);
+  }
+
+  #leave(done: (confirmed: boolean) => void): void {
+    this.#send(".lock-leave", [this.#terms.owner], "exactly-once", REQUEST_TIMEOUT_MS, (outcome) => {
+      this.#forgetClient?.();
+      done(outcome.ok && outcome.reply === 1);
+    });
+  }
+
+  #end(reason: KvorumError): void {
+    if (this.#state === "over") return;
+    this.#state = "over";
+    this.#renewal?.cancel();
+    this.#expiry?.cancel();
+    this.#listener.onOver(reason);
+  }
+
+  #send(name: WriteName, rest: Args, repetition: Repetition, timeout: Millis, done: OutcomeListener): void {
+    const { keyspace, key } = this.#terms;
+    this.#driver.submit(
+      {
+        target: { kind: "keys", keyspace, keys: [key] },
+        operation: { kind: "command", name, args: [key, ...rest] },
+        write: true,
+        repetition,
+        consistency: "linearizable",
+        idempotency: null,
+        maxStaleness: null,
+        quorum: null,
+        ack: null,
+        hedgeAfter: null,
+        deadline: this.#driver.clock.now() + timeout,
+      },
+      done,
+    );
+  }
+}

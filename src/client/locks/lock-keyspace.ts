@@ -1,0 +1,89 @@
+/** Mutexes, read/write locks and semaphores: docs/LOCKS.md. */
+import { KvorumError } from "../../core/errors.ts";
+import type { Millis } from "../../core/machine.ts";
+import { MOST_HOLDERS } from "../../data/locks/limits.ts";
+import type { ReadOptions, WriteOptions } from "../calls/options.ts";
+import type { ScanOptions } from "../keyspaces/scan.ts";
+import type { LeaseOptions, Leases, Waiting } from "./leases.ts";
+import { type Lock, obtain } from "./lock.ts";
+import { LockedError, readable } from "./locked-error.ts";
+
+/** Default: exclusive. Only those who ask for the same hold a lock together. */
+type Mode =
+  | {
+      /** A read lock: held together with other readers, while no exclusive holder has it. */
+      readonly shared?: boolean;
+      readonly permits?: never;
+    }
+  | {
+      /** A semaphore: so many hold it at a time, at most 1000. */
+      readonly permits: number;
+      readonly shared?: never;
+    };
+
+export type AcquireOptions = LeaseOptions & Waiting & Mode;
+
+export interface LockState {
+  /** The oldest first. */
+  readonly holders: readonly {
+    readonly owner: string;
+    readonly token: number;
+    /** Milliseconds, unless it is renewed. */
+    readonly expiresIn: Millis;
+  }[];
+  /** Those who have died lately may still count. */
+  readonly waiting: number;
+}
+
+export class LockKeyspace {
+  readonly #leases: Leases;
+
+  constructor(leases: Leases) {
+    this.#leases = leases;
+  }
+
+  /**
+   * Waits for the lock behind those who asked before, through failovers. Not reentrant: a second call waits for the first one's
+   * release. Rejects at `timeout` with a `LockedError` that names the holder, or with what kept the cluster from answering.
+   */
+  acquire(key: string, options: AcquireOptions = {}): Promise<Lock> {
+    return this.#obtain(key, options, true);
+  }
+
+  /** Null: it is held, or others wait for it. `timeout` bounds the request, and has the client's default. */
+  async tryAcquire(key: string, options: AcquireOptions = {}): Promise<Lock | null> {
+    try {
+      return await this.#obtain(key, options, false);
+    } catch (error) {
+      if (error instanceof LockedError) return null;
+      throw error;
+    }
+  }
+
+  /** Who holds it, and how many wait. */
+  async inspect(key: string, options?: ReadOptions): Promise<LockState> {
+    const { holders, waiting } = await this.#leases.inspect(key, options);
+    return {
+      holders: holders.map(({ owner, token, ttl }) => ({ owner: readable(owner), token, expiresIn: ttl })),
+      waiting,
+    };
+  }
+
+  /** Takes it from its holders: they are fenced at once, and notice at their next renewal. Waiters line up anew. False: it was free. */
+  revoke(key: string, options?: WriteOptions): Promise<boolean> {
+    return this.#leases.revoke(key, options);
+  }
+
+  /** The locks that are in use. */
+  keys(options?: ScanOptions): AsyncGenerator<string, void, undefined> {
+    return this.#leases.keys(options);
+  }
+
+  async #obtain(key: string, options: AcquireOptions, waits: boolean): Promise<Lock> {
+    const { shared = false, permits = shared ? MOST_HOLDERS : 1, signal } = options;
+    if (shared && permits !== MOST_HOLDERS)
+      throw new KvorumError("contradiction", "A lock is either shared or has permits.");
+    const terms = { ...this.#leases.terms(key, options, waits), permits };
+    return (await obtain(this.#leases.driver, terms, signal)).lock;
+  }
+}

@@ -1,0 +1,162 @@
+/** Locks, and with them elections and ephemeral keys: docs/LOCKS.md. */
+import { z } from "zod";
+import { binaryString } from "../../../core/bytes.ts";
+import { MOST_HOLDERS } from "../../../data/locks/limits.ts";
+import { infoOf } from "../../../data/locks/replies.ts";
+import { block, commandCall, malformed, read, write } from "./calls.ts";
+import { bytes, bytesOut, COMMON, jsonDuration, jsonOf, wait } from "./inputs.ts";
+import { type DataRoute, route } from "./route.ts";
+
+const group = "Locks";
+
+const token = z.int().min(1).meta({ description: "The fencing token: greater for each new holder." });
+const ttl = jsonDuration.meta({ description: "The lease, such as 10s: from 100ms to 7d." });
+const value = bytes
+  .optional()
+  .meta({ description: "For observers, such as a leader's address. At most 8 KiB." });
+
+type Word = Uint8Array | string | number;
+
+const option = (name: string, given: Word | undefined): Word[] => (given === undefined ? [] : [name, given]);
+
+const acquire = route(
+  {
+    method: "POST",
+    path: "/locks/{key}/acquire",
+    id: "acquireLock",
+    group,
+    summary: "Take a lock",
+    description:
+      "Fails with `locked`, which names the holder. With `wait`, the request waits in line for so long. It can be repeated: " +
+      "an owner who holds the lock gets the same token and a fresh lease.",
+    query: { ...COMMON, wait: wait.optional() },
+    body: z.strictObject({
+      owner: z.string().meta({ description: "A name that no other contender uses." }),
+      ttl,
+      shared: z.boolean().default(false).meta({ description: "A read lock." }),
+      permits: z.int().min(1).max(MOST_HOLDERS).optional().meta({ description: "A semaphore for so many." }),
+      value,
+    }),
+    answers: {
+      200: {
+        description: "The fence: the lock's key with the prefix of its keyspace, and the token.",
+        schema: z.strictObject({ key: bytesOut, token }),
+      },
+    },
+  },
+  async (request) => {
+    const { key, body, query } = request;
+    if (body.shared && body.permits !== undefined) throw malformed("permits", "a shared lock has none");
+    const mode = body.shared ? ["SHARED"] : option("PERMITS", body.permits);
+    const options = [...mode, ...option("VALUE", body.value), ...option("BLOCK", query.wait)];
+    const granted = await block(request, commandCall("lock.acquire", key, body.owner, body.ttl, ...options));
+    return { body: { key: jsonOf(key), token: granted } };
+  },
+);
+
+const renew = route(
+  {
+    method: "POST",
+    path: "/locks/{key}/renew",
+    id: "renewLock",
+    group,
+    summary: "Start the lease of a lock anew",
+    description: "Fails with `fenced` when the lease has ended.",
+    query: COMMON,
+    body: z.strictObject({ token, ttl, value }),
+    answers: { 204: { description: "Renewed.", schema: null } },
+  },
+  async (request) => {
+    const { key, body } = request;
+    await write(
+      request,
+      commandCall("lock.renew", key, body.token, body.ttl, ...option("VALUE", body.value)),
+    );
+    return { status: 204 };
+  },
+);
+
+const release = route(
+  {
+    method: "POST",
+    path: "/locks/{key}/release",
+    id: "releaseLock",
+    group,
+    summary: "Give a lock up",
+    query: COMMON,
+    headers: ["idempotency-key"],
+    body: z.strictObject({ token }),
+    answers: {
+      200: { description: "Whether the token held it.", schema: z.strictObject({ released: z.boolean() }) },
+    },
+  },
+  async (request) => {
+    const reply = await write(request, commandCall("lock.release", request.key, request.body.token));
+    return { body: { released: reply === 1 } };
+  },
+);
+
+const check = route(
+  {
+    method: "GET",
+    path: "/locks/{key}/check",
+    id: "checkLock",
+    group,
+    summary: "Ask whether a token holds its lock",
+    description: "Fails with `fenced` if it does not. To make a write depend on it, use a transaction.",
+    query: { ...COMMON, token: z.string().meta({ description: "The fencing token." }) },
+    body: "none",
+    answers: { 204: { description: "It holds the lock.", schema: null } },
+  },
+  async (request) => {
+    await read(request, commandCall("lock.check", request.key, request.query.token));
+    return { status: 204 };
+  },
+);
+
+const holder = z.strictObject({
+  owner: bytesOut,
+  token,
+  permits: z.int(),
+  ttl: z.int().meta({ description: "Milliseconds that are left of its lease." }),
+  value: bytesOut,
+});
+
+const inspect = route(
+  {
+    method: "GET",
+    path: "/locks/{key}",
+    id: "getLock",
+    group,
+    summary: "Read or observe the holders of a lock",
+    description:
+      "With `after` and `wait`, it answers when the state is another one, or when the time is over.",
+    query: {
+      ...COMMON,
+      after: z.string().optional().meta({ description: "The `state` of the previous answer." }),
+      wait: wait.optional(),
+    },
+    body: "none",
+    answers: {
+      200: {
+        description: "The holders, the oldest first; none if the lock is free.",
+        schema: z.strictObject({ state: z.string(), holders: z.array(holder), waiting: z.int() }),
+      },
+    },
+  },
+  async (request) => {
+    const { key, query } = request;
+    if ((query.after === undefined) !== (query.wait === undefined))
+      throw malformed("the query", "after and wait go together");
+    const options = [...option("AFTER", query.after), ...option("BLOCK", query.wait)];
+    const info = infoOf(await block(request, commandCall("lock.info", key, ...options)));
+    const holders = info.holders.map((one) => ({
+      ...one,
+      owner: jsonOf(one.owner),
+      value: jsonOf(one.value),
+    }));
+    return { body: { ...info, state: binaryString(info.state), holders } };
+  },
+);
+
+export const lockRoutes: readonly DataRoute[] = [acquire, renew, release, check, inspect];

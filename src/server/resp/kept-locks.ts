@@ -1,0 +1,80 @@
+/** LOCK.KEEP: locks that the node renews for a connection while it is open, and releases when it closes. */
+import { binaryString } from "../../core/bytes.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
+import type { Args } from "../../data/contract.ts";
+import { internalCall } from "../../data/internal-call.ts";
+import { renewalPeriod } from "../../data/locks/limits.ts";
+import type { KvorumNode } from "../../node/api.ts";
+
+const MOST_KEPT = 1000;
+
+interface Kept {
+  /** Key, token, ttl. */
+  readonly args: Args;
+  readonly timer: NodeJS.Timeout;
+}
+
+export class KeptLocks {
+  readonly #node: KvorumNode;
+  /** By token and key. */
+  readonly #kept = new Map<string, Kept>();
+  #closed = false;
+
+  constructor(node: KvorumNode) {
+    this.#node = node;
+  }
+
+  get count(): number {
+    return this.#kept.size;
+  }
+
+  /** Answers as the first renewal does. `isAllowed` is asked before each further one. */
+  keep(given: Args, isAllowed: (args: Args) => boolean, done: (reply: Reply) => void): void {
+    const args = given.map((arg) => Uint8Array.from(arg));
+    const id = idOf(args);
+    if (this.#kept.size >= MOST_KEPT && !this.#kept.has(id)) {
+      done(new Failure(`ERR a connection keeps at most ${MOST_KEPT} locks`));
+      return;
+    }
+    const renewal = internalCall("lock.renew", ...args);
+    const renew = (): void => {
+      if (!isAllowed(args)) this.forget(args);
+      else
+        this.#node.execute(renewal, {}, (reply) => {
+          // After any other failure, the next renewal may still be in time.
+          if (reply instanceof Failure && (reply.code ?? "fenced") === "fenced") this.forget(args);
+        });
+    };
+    this.#node.execute(renewal, {}, (reply) => {
+      if (!(reply instanceof Failure)) {
+        this.forget(args);
+        const timer = setInterval(renew, renewalPeriod(Number(binaryString(args[2]!))));
+        this.#kept.set(id, { args, timer });
+        if (this.#closed) this.releaseAll();
+      }
+      done(reply);
+    });
+  }
+
+  /** `args` begin with key and token. */
+  forget(args: Args): void {
+    const id = idOf(args);
+    clearInterval(this.#kept.get(id)?.timer);
+    this.#kept.delete(id);
+  }
+
+  releaseAll(): void {
+    for (const { args } of this.#kept.values()) {
+      this.forget(args);
+      // If this fails, the lock ends with its lease.
+      this.#node.execute(internalCall("lock.release", args[0]!, args[1]!), {}, () => undefined);
+    }
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.releaseAll();
+  }
+}
+
+const idOf = ([key, token]: Args): string => `${binaryString(token!)} ${binaryString(key!)}`;

@@ -1,0 +1,20 @@
+import { refusalOf } from "../authorise.ts";
+import type { OrderedCommand } from "../session.ts";
+
+export const LOCK_KEEP: OrderedCommand = {
+  kind: "ordered",
+  name: "lock.keep",
+  arity: 4,
+  group: "lock",
+  since: "0.1.0",
+  summary: "Hold a lock for as long as this connection is open: LOCK.KEEP <key> <token> <milliseconds>",
+  flags: ["write"],
+  key: 0,
+  keyRole: "write",
+  run: (session, args, done) =>
+    session.keptLocks.keep(
+      args,
+      (kept) => refusalOf(LOCK_KEEP, kept, session.access, session.server.node) === null,
+      done,
+    ),
+};
