@@ -21,6 +21,7 @@ const { values: options } = parseArgs({
 const DURATION_MS = Number(options.seconds) * 1000;
 const PORT = Number(options.port);
 const NODE_FLAGS = options.profile === undefined ? [] : ["--cpu-prof", `--cpu-prof-dir=${options.profile}`];
+const WARM_UP_SAMPLES = 2000;
 const DATA = { text: "x".repeat(89) };
 const THOUSAND = Array.from({ length: 1000 }, () => DATA);
 
@@ -80,21 +81,24 @@ async function latency(store) {
     () => completed(),
   );
   await sleep(200);
-  while (times.length < 500) {
+  while (times.length < WARM_UP_SAMPLES + 500) {
     await Promise.all([
       new Promise((resolve) => (completed = resolve)),
       jobs.add({ ...DATA, at: performance.now() }),
     ]);
-    await sleep(4);
+    if (times.length >= WARM_UP_SAMPLES) await sleep(4);
   }
   await stop();
+  times.splice(0, WARM_UP_SAMPLES);
   times.sort((a, b) => a - b);
   return [0.5, 0.99].map((share) => times[Math.floor(share * times.length)].toFixed(2)).join(" / ");
 }
 
 async function compare(store) {
   await worked(store, "warm-up", { count: 20_000, concurrency: 16 });
+  if (store.commits) await worked(store, "warm-up", { count: 5000, concurrency: 100, handler: commit });
   const jobs = store.open("added");
+  await repeated(100, () => jobs.add(DATA));
   return {
     "": store.title,
     "enqueue to start, p50 / p99 ms": await latency(store),

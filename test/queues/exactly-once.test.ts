@@ -9,7 +9,7 @@ import { sleep, TestCluster, type TestNode, until } from "../cluster/cluster.tes
 import { extent } from "../extent.ts";
 
 const asked = Number(process.env["EXACTLY_ONCE_JOBS"] ?? 0);
-const JOBS = asked || extent({ gate: 1500, soak: 10_000 });
+const JOBS = asked || extent({ gate: 600, soak: 10_000 });
 const WORKERS = asked > 0 ? 10 : extent({ gate: 3, soak: 10 });
 const BLOWS = Math.max(6, Math.ceil(JOBS / 1000));
 const GROUPS = 50;

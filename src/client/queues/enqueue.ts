@@ -1,6 +1,6 @@
 /** From the jobs that an application gives to the commands that add them. */
 import { KvorumError } from "../../core/errors.ts";
-import { type JobOptions, type JobSettings, type NewJob, queueCalls } from "../../data/queues/calls.ts";
+import { type JobOptions, type NewJob, queueCalls } from "../../data/queues/calls.ts";
 import { MOST_AT_ONCE } from "../../data/queues/limits.ts";
 import type { Enqueued } from "../../data/queues/replies.ts";
 import type { WriteOptions } from "../calls/options.ts";
@@ -14,28 +14,37 @@ const PART_BYTES = 4 * 1024 * 1024;
 const PART_REPLY_BYTES = 60 * 1024;
 const REPLY_BYTES_PER_JOB = 32;
 
-export function withDefaults<T extends JobSettings>(defaults: JobSettings | undefined, given: T): T {
-  if (defaults === undefined) return given;
-  const missing = Object.entries(defaults).filter(([name]) => given[name as keyof JobSettings] === undefined);
-  return { ...given, ...Object.fromEntries(missing) };
-}
-
 /** A promise only where a schema answers with one, so that jobs leave in the order of the calls. */
-function encoded<In>(encoding: Encoding<In>, jobs: readonly NewJob<In>[]): NewJob[] | Promise<NewJob[]> {
+function encoded<In>(
+  { values, defaults }: Encoding<In>,
+  jobs: readonly NewJob<In>[],
+): NewJob[] | Promise<NewJob[]> {
   const pending: Promise<unknown>[] = [];
   const encode = (job: NewJob<In>): NewJob => {
-    const data = encoding.values.encode(job.data);
+    const data = values.encode(job.data);
     if (data instanceof Promise) {
       const filled = data.then((bytes) => (made.data = bytes));
       // Another job may throw before anybody waits for this one.
       filled.catch(() => undefined);
       pending.push(filled);
     }
-    const made: NewJob & { data: Uint8Array } = {
-      ...withDefaults(encoding.defaults, job),
+    // Field by field: a spread with additions gives each object a shape of its own, which makes every later access slow.
+    const made = {
       data: data as Uint8Array,
       children: job.children?.map(encode),
-    };
+      id: job.id,
+      replace: job.replace,
+      delay: job.delay,
+      at: job.at,
+      parent: job.parent,
+      optional: job.optional,
+      priority: job.priority ?? defaults?.priority,
+      group: job.group ?? defaults?.group,
+      attempts: job.attempts ?? defaults?.attempts,
+      backoff: job.backoff ?? defaults?.backoff,
+      maxBackoff: job.maxBackoff ?? defaults?.maxBackoff,
+      keep: job.keep ?? defaults?.keep,
+    } satisfies Required<NewJob>;
     return made;
   };
   const all = jobs.map(encode);

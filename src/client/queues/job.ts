@@ -45,7 +45,7 @@ export interface Job<Data, Result = unknown, Tx = unknown> {
   commit<R extends Result | void>(body: (tx: Tx) => R | Promise<R>, options?: TransactionOptions): Promise<R>;
   ack(result?: Result): Promise<void>;
   /** Counts the attempt: the job is tried again after its backoff, or is a dead letter. */
-  fail(error: unknown, options?: FailOptions): Promise<void>;
+  fail(reason: unknown, options?: FailOptions): Promise<void>;
   /** Gives it back without counting the attempt. */
   release(options?: { readonly delay?: Millis }): Promise<void>;
   /** Up to 2 KiB of JSON, which `get` shows, also to a later attempt. */

@@ -23,7 +23,7 @@ import type { Bounds, ReadOptions, WriteOptions } from "../calls/options.ts";
 import { type Transactional, type TransactionScope, WITHIN } from "../transactions/scope.ts";
 import { waitFor } from "../watch/waiting.ts";
 import { Consumer, type ConsumeOptions } from "./consumer.ts";
-import { enqueue, type QueueInTransaction, withDefaults, within } from "./enqueue.ts";
+import { enqueue, type QueueInTransaction, within } from "./enqueue.ts";
 import { Gathered } from "./gathered.ts";
 import { PROGRESS } from "./job.ts";
 import { type Declared, Remote } from "./remote.ts";
@@ -170,7 +170,7 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
   async schedule(name: string, data: In, options: ScheduleOptions & WriteOptions): Promise<number> {
     const { values, defaults } = this.#declared;
     return this.#remote.write(
-      queueCalls.schedule(name, await values.encode(data), withDefaults(defaults, options), Date.now()),
+      queueCalls.schedule(name, await values.encode(data), { ...defaults, ...options }, Date.now()),
       options,
     );
   }
