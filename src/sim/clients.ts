@@ -6,6 +6,7 @@ import { ERRORS } from "../core/errors.ts";
 import type { Ack } from "../core/machine.ts";
 import { Failure } from "../core/reply.ts";
 import type { CallOptions } from "../node/api.ts";
+import type { Actor, Stage } from "./actor.ts";
 import { carryOut, type Outcome } from "./carry-out.ts";
 import type { HistoryEvent, HistoryValue } from "./history/event.ts";
 import type { SimulatedCluster } from "./simulated-cluster.ts";
@@ -32,6 +33,7 @@ export class Clients {
   readonly #options: ClientOptions;
   readonly #random: SimulatedRandom;
   readonly #typed = new Map<number, TypedClient>();
+  readonly #actors: Actor[] = [];
   #healed = false;
   #unique = 0;
   #processes = 0;
@@ -47,13 +49,20 @@ export class Clients {
 
   start(): void {
     this.#running = true;
-    for (let place = 0; place < this.#options.clients; place++) this.#think(place, this.#processes++);
+    for (let place = 0; place < this.#options.clients; place++) {
+      this.#think(place, this.#processes++);
+      const actor = this.#workload.actor?.(this.#stageOf(place));
+      if (actor === undefined) continue;
+      this.#actors.push(actor);
+      this.#act(actor);
+    }
   }
 
   /** What lies between typed clients and nodes works from now on. */
   heal(): void {
     this.#healed = true;
     for (const client of this.#typed.values()) client.heal();
+    for (const actor of this.#actors) actor.heal();
   }
 
   /** No new operations; `idle` tells when the last one has its outcome. */
@@ -81,6 +90,36 @@ export class Clients {
     if (first === undefined) return;
     const host = this.#cluster.hosts[0]!.name;
     this.#execute(this.#processes++, client, host, first, () => this.#inSession(client, rest));
+  }
+
+  #act(actor: Actor): void {
+    this.#cluster.scheduler.after(this.#random.next() * 2 * this.#options.pause, () => {
+      if (!this.#running) return;
+      this.#open++;
+      actor.act(() => {
+        this.#open--;
+        this.#act(actor);
+      });
+    });
+  }
+
+  #stageOf(place: number): Stage {
+    const { scheduler } = this.#cluster;
+    return {
+      cluster: this.#cluster,
+      random: this.#random.fork(`actor ${place}`),
+      ack: this.#options.ack,
+      unique: () => ++this.#unique,
+      invoke: (f, key, input) => {
+        const process = this.#processes++;
+        const note = (type: HistoryEvent["type"], value: HistoryValue = null): void => {
+          this.events.push({ process, type, f, key, value, time: scheduler.now() });
+          scheduler.trace(`${type} ${process} ${f} ${JSON.stringify(value)}`);
+        };
+        note("invoke", input);
+        return note;
+      },
+    };
   }
 
   /** `place`: which of the clients it is, whatever its process is called by now. */

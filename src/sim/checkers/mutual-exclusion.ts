@@ -12,7 +12,7 @@ import type { Part } from "./model.ts";
 import { badInput, badOutput, partitionByKey } from "./models/arguments.ts";
 import { ACCEPTED, refused, undecided, worst, type Verdict } from "./verdict.ts";
 
-interface Tokened {
+export interface Tokened {
   readonly operation: Operation;
   readonly token: number;
 }
@@ -64,7 +64,10 @@ function checkLock(part: Part): Verdict {
 }
 
 /** A pair of which the second began after the first had ended, and has the smaller token. */
-function firstBehind(firsts: readonly Tokened[], seconds: readonly Tokened[]): [Tokened, Tokened] | null {
+export function firstBehind(
+  firsts: readonly Tokened[],
+  seconds: readonly Tokened[],
+): [Tokened, Tokened] | null {
   const ended = [...firsts].sort((a, b) => a.operation.return - b.operation.return);
   let greatest: Tokened | null = null;
   let next = 0;

@@ -6,6 +6,7 @@ import type { Reply } from "../../core/reply.ts";
 import type { Repetition } from "../../client/machine/outcome.ts";
 import { findCommand } from "../../data/commands.ts";
 import type { CommandCall } from "../../data/contract.ts";
+import type { Actor, Stage } from "../actor.ts";
 import type { ModelName } from "../checkers/models.ts";
 import type { Damage } from "../checkers/merging.ts";
 import type { Verdict } from "../checkers/verdict.ts";
@@ -69,6 +70,8 @@ export interface Workload {
   readonly pause: number;
   /** `unique` is a number that no other operation of the run gets. */
   plan(dice: Dice, unique: number): PlannedOperation;
+  /** In a simulation, each client has one of these beside it. */
+  actor?(stage: Stage): Actor;
   /** Reads all there is to know of a key; done for every key through every node once everything has healed. */
   lastRead(key: HistoryKey): PlannedOperation;
   /** Done for every key by every session of a typed client then: it must not be stuck with what it has seen. */

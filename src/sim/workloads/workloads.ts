@@ -3,6 +3,7 @@ import { appends } from "./appends.ts";
 import { counters } from "./counters.ts";
 import { expiry } from "./expiry.ts";
 import { largeValues } from "./large-values.ts";
+import { leases } from "./leases.ts";
 import { locks } from "./locks.ts";
 import { registers } from "./registers.ts";
 import { retries } from "./retries.ts";
@@ -52,6 +53,10 @@ export const WORKLOADS = {
     }),
   },
   locks: { meaning: "locks that expire, with fencing tokens", make: locks },
+  leases: {
+    meaning: "locks and semaphores with waiters, paused owners, and fenced writes to another shard",
+    make: leases,
+  },
   "merging-counters": { meaning: "counters that grow at every node", make: mergingCounters },
   "merging-sets": {
     meaning: "elements added once, and removed where they are seen: none is lost, none returns",
