@@ -127,7 +127,10 @@ async function atDepth(depth) {
   const stop = jobs.work(100, nothing, () => {
     if (++completed % 200 === 0) refills.push(jobs.addMany(THOUSAND.slice(0, 200)));
   });
-  const figure = await measured(store, () => sleep(4 * DURATION_MS).then(() => completed));
+  // The store is still merging what the filling wrote.
+  await sleep(4 * DURATION_MS);
+  const before = completed;
+  const figure = await measured(store, () => sleep(4 * DURATION_MS).then(() => completed - before));
   await stop();
   await Promise.all(refills);
   await store.stop();

@@ -95,6 +95,9 @@ test("the typed client", async () => {
   await db.jobs.limit({ concurrency: 20, rate: { max: 100, per: 1000 } });
   await db.jobs.pause();
   const { waiting, dead, oldestAge } = await db.jobs.stats();
+  await db.jobs.limit({});
+  // @ts-expect-error: a schedule needs its times.
+  await expect(db.jobs.schedule("never", order, {})).rejects.toThrow("either CRON or EVERY");
   expect([waiting, dead, oldestAge]).toEqual([0, 0, 0]);
   expect(await db.jobs.stats()).toMatchObject({
     paused: true,

@@ -133,7 +133,7 @@ export const managingCommands: readonly CommandSpec[] = [
     name: "queue.limit",
     syntax: "key [CONCURRENCY jobs] [RATE jobs milliseconds]",
     summary: "Limits how many jobs run at a time, and how many start in a period; 0 lifts a limit",
-    arity: -4,
+    arity: -2,
     parse: parseLimits,
     run(queue, limits) {
       Object.assign(queue, limits);

@@ -170,7 +170,7 @@ export const scheduleCommands: readonly CommandSpec[] = [
     name: "queue.schedule",
     syntax: `key name data [CRON expression|EVERY milliseconds] [TZ zone] [OFFSETS table] ${SETTINGS_SYNTAX}`,
     summary: "Creates or replaces a schedule that adds jobs",
-    arity: -6,
+    arity: -4,
     resolve: withOffsets,
     parse,
     run: declare,
