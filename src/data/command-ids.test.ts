@@ -32,6 +32,7 @@ const GIVEN: Readonly<Record<number, string>> = {
   448: "queue.add queue.take queue.ack queue.mack queue.fail queue.release queue.renew queue.progress",
   456: "queue.retry queue.remove queue.drain queue.pause queue.resume queue.limit queue.stats queue.list",
   464: "queue.job queue.states queue.children queue.schedule queue.unschedule queue.schedules",
+  495: ".queues",
 
   // Lattices
   512: ".siblings .resolve",

@@ -146,6 +146,11 @@ export function isKeySpace(space: string): boolean {
   return space.length === 5 && space.startsWith("k");
 }
 
+/** The keys of an epoch that are queues. */
+export function queueSpaceOf(epoch: number): string {
+  return `q${u32(epoch)}`;
+}
+
 export function expirySpaceOf(epoch: number): string {
   return `x${u32(epoch)}`;
 }

@@ -1,5 +1,5 @@
 /**
- * Keys: finding, storing and removing them, with the expiry index and the counts that go with it. Every command goes
+ * Keys: finding, storing and removing them, with the indexes and the counts that go with it. Every command goes
  * through here, so that the invariants of RECORDS.md are kept in one place.
  */
 import type { RecordReader, RecordWriter } from "../core/records.ts";
@@ -15,6 +15,8 @@ import {
   newCollectionHeader,
   newElementSpace,
   newHeader,
+  QUEUE,
+  queueSpaceOf,
   STRING,
   withCount,
   type CollectionType,
@@ -85,6 +87,7 @@ export function forgetKey(records: RecordWriter, context: ShardContext, key: str
   const expiry = expireAt(header);
   if (expiry !== 0) records.delete(shard.expirySpace, expiryId(expiry, key));
   if (isCollection(header)) shard.collections--;
+  if (isQueue(header)) records.delete(queueSpaceOf(shard.epoch), key);
   shard.keys--;
   shard.noteRemoval(key);
   shard.history.noteRemoval(key, context.isDue(expiry) ? "expire" : "delete");
@@ -131,6 +134,10 @@ export function storeKeyQuietly(
     if (!isCollection(header) || elementSpace(header) !== elementSpace(old)) records.drop(elementSpace(old));
   }
   if (isCollection(header)) shard.collections++;
+  if (isQueue(header) !== isQueue(old)) {
+    if (isQueue(header)) records.put(queueSpaceOf(shard.epoch), key, EMPTY);
+    else records.delete(queueSpaceOf(shard.epoch), key);
+  }
   records.put(shard.keySpace, key, header);
 }
 
@@ -197,6 +204,10 @@ export function storeCollection(
     context.shard.history.noteSet(key, header);
     records.put(context.shard.keySpace, key, header);
   }
+}
+
+function isQueue(header: Header | undefined): boolean {
+  return header !== undefined && headerType(header) === QUEUE;
 }
 
 export function isString(header: Header): boolean {

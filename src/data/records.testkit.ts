@@ -10,8 +10,11 @@ import {
   expireAt,
   expiryId,
   expirySpaceOf,
+  headerType,
   isCollection,
   keySpaceOf,
+  QUEUE,
+  queueSpaceOf,
   u64,
 } from "./header.ts";
 import { decodeShardState } from "./shard-state.ts";
@@ -21,10 +24,12 @@ export function checkRecords({ records, machine }: Shard): void {
   const headers = [...(records.spaces.get(state.keySpace) ?? [])];
   const collections = headers.filter(([, header]) => isCollection(header));
 
-  // R1: the expiry index holds exactly the keys that expire.
+  // R1: the indexes hold exactly the keys that expire, and those that are queues.
   const expiring = headers.filter(([, header]) => expireAt(header) !== 0);
   const index = [...(records.spaces.get(state.expirySpace)?.keys() ?? [])];
   expect(index.sort()).toEqual(expiring.map(([key, header]) => expiryId(expireAt(header), key)).sort());
+  const queues = headers.filter(([, header]) => headerType(header) === QUEUE).map(([key]) => key);
+  expect(new Set(records.spaces.get(queueSpaceOf(state.epoch))?.keys())).toEqual(new Set(queues));
 
   // R2: collections count their elements and are never empty.
   for (const [key, header] of collections) {
@@ -77,6 +82,7 @@ export function checkRecords({ records, machine }: Shard): void {
     ...replySpaces,
     state.keySpace,
     expirySpaceOf(state.epoch),
+    queueSpaceOf(state.epoch),
     ...garbage,
     ...elementSpaces,
   ];

@@ -9,8 +9,9 @@ import { countArg, failureOrNull, keyArg } from "./arguments.ts";
 import type { Args, CommandSpec } from "./contract.ts";
 import { firstKey, noKeys, readCommand, type CommandFacts } from "./define.ts";
 import { findCollection, NOTHING_TO_LOAD } from "./elements.ts";
-import { elementSpace, expireAt, HASH, SET, typeName, type CollectionType } from "./header.ts";
+import { elementSpace, expireAt, HASH, queueSpaceOf, SET, typeName, type CollectionType } from "./header.ts";
 import { compileGlob } from "./glob.ts";
+import { findKey } from "./keys.ts";
 import { chooseOne, sampleOf, sampleRanges } from "./sampling.ts";
 import type { ShardContext } from "./shard-state.ts";
 
@@ -93,6 +94,28 @@ function elementScan(type: CollectionType, facts: CommandFacts): CommandSpec {
   });
 }
 
+/** `.queues from count`: the keys that are queues, at a cost that other keys do not add to. */
+const queueScan = readCommand({
+  id: 495,
+  name: ".queues",
+  arity: 3,
+  keys: noKeys,
+  peerVersion: 4,
+  validate: (args) => failureOrNull(stepSize(args[1]!)),
+  ranges(_records, args, { shard }) {
+    const limit = stepSize(args[1]!);
+    if (limit instanceof Failure || shard.collections === 0) return NOTHING_TO_LOAD;
+    return [{ space: queueSpaceOf(shard.epoch), from: keyArg(args, 0), limit }];
+  },
+  run: (records, args, context) =>
+    failureOrNull(stepSize(args[1]!)) ??
+    stepReply(context.loaded[0], (entries) =>
+      entries
+        .filter(({ id }) => findKey(records, context, id) !== undefined)
+        .map(({ id }) => binaryBytes(id)),
+    ),
+});
+
 function rangesOfRandomKey(
   _records: RecordReader,
   _args: Args,
@@ -121,6 +144,7 @@ export const scanCommands: readonly CommandSpec[] = [
     ranges: rangesOfScan,
     run: scan,
   }),
+  queueScan,
   elementScan(HASH, { id: 23, name: ".hscan" }),
   elementScan(SET, { id: 24, name: ".sscan" }),
   readCommand({

@@ -10,7 +10,7 @@ import { findCollection } from "../elements.ts";
 import { QUEUE } from "../header.ts";
 import type { ShardContext } from "../shard-state.ts";
 import { isWork, type Work } from "../work.ts";
-import { settle } from "./due.ts";
+import { settle, settleUnfinished } from "./due.ts";
 import { MOST_AT_ONCE } from "./limits.ts";
 import { Queue } from "./queue.ts";
 import { failureOf, refuse, Words } from "./words.ts";
@@ -90,7 +90,7 @@ export function queueWrite<Request>(
 }
 
 /**
- * An `overview` settles what is due by the reader's clock, on a draft that is thrown away, because log time stands still while nothing is
+ * An `overview` settles leases and delays by the reader's clock, on a draft that is thrown away, because log time stands still while nothing is
  * written. Other reads go by the log alone: a job that they call dead is not completed afterwards.
  */
 export function queueRead<Request>(
@@ -107,7 +107,7 @@ export function queueRead<Request>(
           keyArg(args, 0),
           overview ? Math.floor(context.clock) : context.time,
         );
-        if (overview) settle(queue, MOST_AT_ONCE);
+        if (overview) settleUnfinished(queue, MOST_AT_ONCE);
         return run(queue, parsed(parse, args));
       }),
   });

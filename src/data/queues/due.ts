@@ -12,14 +12,21 @@ const SWEEP_DELAY_MS = 10_000;
 /** Up to `budget` jobs of each kind. */
 export function settle(queue: Queue, budget: number): void {
   const { now, starts, trees } = queue;
-  const { active, delayed, completed } = trees;
-  for (let left = budget; left > 0 && active.least <= now; left--) expire(queue, queue.job(active.first));
-  for (let left = budget; left > 0 && delayed.least <= now; left--)
-    reconsider(queue, queue.job(delayed.first));
+  const { completed } = trees;
+  settleUnfinished(queue, budget);
   for (let left = budget; left > 0 && completed.least <= now;)
     left -= remove(queue, queue.job(completed.first));
   for (let left = budget; left > 0 && starts.least + queue.per <= now; left--)
     starts.remove(starts.least, starts.first);
+}
+
+/** Leases and delays alone. */
+export function settleUnfinished(queue: Queue, budget: number): void {
+  const { now, trees } = queue;
+  const { active, delayed } = trees;
+  for (let left = budget; left > 0 && active.least <= now; left--) expire(queue, queue.job(active.first));
+  for (let left = budget; left > 0 && delayed.least <= now; left--)
+    reconsider(queue, queue.job(delayed.first));
 }
 
 /** The job with this id, as it is by now. */

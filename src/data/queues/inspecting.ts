@@ -71,9 +71,24 @@ function oldestAge({ trees, now }: Queue): number {
   }
 }
 
+/** Completed jobs up to here are forgotten, though no write has swept them yet. */
+const lastForgotten = ({ now }: Queue): Entry => ({ rank: now + 1, number: 0 });
+
+/** Exact unless there are more than `MOST_AT_ONCE` both of forgotten jobs and of kept ones. Reads no job. */
+function keptCount(queue: Queue): number {
+  const { completed } = queue.trees;
+  if (completed.least > queue.now) return completed.size;
+  const kept = completed.after(lastForgotten(queue), MOST_AT_ONCE + 1).length;
+  if (kept <= MOST_AT_ONCE) return kept;
+  return (
+    completed.size - completed.after(BEFORE_ALL, MOST_AT_ONCE).filter(({ rank }) => rank <= queue.now).length
+  );
+}
+
 function stats(queue: Queue): Reply {
   return mapOf({
     ...Object.fromEntries(JOB_STATES.map((state) => [state, queue.trees[state].size])),
+    completed: keptCount(queue),
     "oldest-age": oldestAge(queue),
     paused: queue.paused ? 1 : 0,
     concurrency: queue.concurrency,
@@ -118,7 +133,8 @@ function pageOf(count: number, itemAt: (index: number) => MapReply): MapReply[] 
 }
 
 function list(queue: Queue, { state, cursor, count }: Listing): Reply {
-  const entries = queue.trees[state].after(cursor, count + 1);
+  const from = state === "completed" && cursor.rank <= queue.now ? lastForgotten(queue) : cursor;
+  const entries = queue.trees[state].after(from, count + 1);
   const jobs = pageOf(Math.min(count, entries.length), (at) =>
     describe(queue, queue.job(entries[at]!.number)),
   );
