@@ -178,20 +178,46 @@ export async function verifyShard(url: string, group: GroupId): Promise<Verifica
 type Done = Extract<AdminResult, { readonly ok: true }>;
 
 async function carryOut(url: string, request: AdminInput, timeoutMs: number): Promise<Done> {
+  const answer = await change(url, "/v1/admin", request, "kvorum status", timeoutMs);
+  return { ok: true, detail: "done", ...(answer as Partial<Done>) };
+}
+
+/** Reads data. */
+export async function lookUp(url: string, path: string): Promise<unknown> {
+  const answer = await requestJson("GET", url + path, ADMIN_TIMEOUT_MS).catch((error: unknown) => {
+    const message = `the answer of ${url} did not arrive (${whyUnreachable(error)})`;
+    throw new CliError(message, "Try again, or name another node with --url.", EXIT.unreachable, error);
+  });
+  return bodyOf(answer, "");
+}
+
+/** `witness`: the command that shows whether it was made. */
+export async function change(
+  url: string,
+  path: string,
+  request: unknown,
+  witness: string,
+  timeoutMs = ADMIN_TIMEOUT_MS,
+): Promise<unknown> {
   let answer: HttpAnswer;
   try {
-    answer = await requestJson("POST", `${url}/v1/admin`, timeoutMs, request);
+    answer = await requestJson("POST", url + path, timeoutMs, request);
   } catch (error) {
     throw new CliError(
       `the answer of ${url} did not arrive (${whyUnreachable(error)}): the change may or may not have been made`,
-      "Look with `kvorum status` before you try again.",
+      `Look with \`${witness}\` before you try again.`,
       EXIT.unreachable,
       error,
     );
   }
-  if (answer.ok) return { ok: true, detail: "done", ...(answer.body as Partial<Done>) };
+  return bodyOf(answer, " (it may have been done all the same)");
+}
+
+/** `doubt` follows an error that is not definite. */
+function bodyOf(answer: HttpAnswer, doubt: string): unknown {
+  if (answer.ok) return answer.body;
   const { error } = answer.body as { error?: { message?: string; hint?: string; definite?: boolean } };
-  const unsure = error?.definite === false ? " (it may have been done all the same)" : "";
+  const unsure = error?.definite === false ? doubt : "";
   throw new CliError(
     `${error?.message ?? `HTTP status ${answer.status}`}${unsure}`,
     error?.hint ?? "See the node's log.",

@@ -63,6 +63,11 @@ const COMMANDS: readonly (readonly [usage: string, description: string, load: ()
     async () => (await import("./commands/keyspace.ts")).defineKeyspace,
   ],
   [
+    "queue",
+    "List queues, look at their jobs, retry dead letters, drain, pause and resume.",
+    async () => (await import("./commands/queue.ts")).defineQueue,
+  ],
+  [
     "explain <keyspace>",
     "Explain what a keyspace guarantees: when a write is acknowledged, what a read sees, which failures it survives.",
     async () => (await import("./commands/explain.ts")).defineExplain,

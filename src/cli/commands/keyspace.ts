@@ -240,7 +240,7 @@ function size(flag: string, text: string | undefined): number | undefined {
   );
 }
 
-function count(flag: string, text: string | undefined): number | undefined {
+export function count(flag: string, text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
   const value = parseNumber(text);
   if (value !== null && Number.isInteger(value) && value > 0 && value < 1_000_000) return value;

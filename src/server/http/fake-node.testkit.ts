@@ -123,7 +123,8 @@ export function fakeNode(changes: Partial<NodeStatus> = {}): FakeNode {
       answer(done);
       return () => undefined;
     },
-    executeOn: (_group, _call, _options, done) => answer(done),
+    executeOn: (_group, { spec }, _options, done) =>
+      spec.name === ".queues" ? done([null, []], null) : answer(done),
     transaction: (_calls, _watched, _options, done) => answer(done),
     groupOfKey: () => groupId(1),
     leaderOf: () => null,

@@ -2,6 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { runInNewContext } from "node:vm";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { defaultOptions } from "../options.ts";
 import { memoryLog } from "../resp/client.testkit.ts";
@@ -60,6 +61,15 @@ test("every example of the guide answers what stands below it", async () => {
     }
     expect(answered).toBe(block);
   }
+});
+
+test("the worker of the guide does the job of the example before it", async () => {
+  const [, code] = /```js\n(const post .*?)```/s.exec(GUIDE)!;
+  await runInNewContext(`(async () => {${code!.replace(BASE, `http://${server.addresses.http}`)}})()`, {
+    fetch,
+  });
+  expect(await curl(`curl ${BASE}/v1/keyspaces/default/keys/sent`)).toBe("1");
+  expect(await curl(`curl ${BASE}/v1/keyspaces/default/queues/mail`)).toContain('"completed":1');
 });
 
 test("the stream of the guide begins as it says, with the changes of a key under the prefix", async () => {

@@ -5,6 +5,8 @@ import type { LoopDelays } from "../../world/loop-lag.ts";
 import type { Access } from "../security/access.ts";
 import { visibleStatus } from "../security/visible.ts";
 import { METRIC_HELP } from "./metric-help.ts";
+import { queueMetrics } from "./queue-metrics.ts";
+import { type QueueSurvey, surveyQueues } from "./queue-survey.ts";
 
 const PREFIX = "kvorum_";
 
@@ -140,13 +142,20 @@ export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null): Me
     }
   }
 
+  const updateQueues = queueMetrics(registry);
+  // Scrapes at the same time share one.
+  let survey: Promise<QueueSurvey> | null = null;
+
   // One after the other: what was set for one caller is not for the next.
   let previous: Promise<unknown> = Promise.resolve();
   return {
     contentType: registry.contentType,
-    render(access) {
+    async render(access) {
+      survey ??= surveyQueues(node).finally(() => (survey = null));
+      const queues = await survey;
       const page = previous.then(() => {
         update(access);
+        updateQueues(queues, access);
         return registry.metrics();
       });
       previous = page.catch(() => undefined);

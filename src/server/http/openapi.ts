@@ -39,6 +39,7 @@ const GROUPS: Readonly<Record<string, string>> = {
   Counters: "64-bit counters.",
   Sets: "Sets of members under one key.",
   Maps: "Fields with values under one key.",
+  Queues: "Jobs, each leased to one worker at a time: for producers, workers and operators.",
   Batches: "Several operations in one atomic step: within a shard, or as a transaction over any.",
   Watching: "Changes as they happen.",
   Cluster: "State and administration of the cluster.",
@@ -61,6 +62,7 @@ const NAMES: Readonly<Record<string, string>> = {
   key: "A key, percent-encoded.",
   member: "A member of the set, percent-encoded.",
   field: "A field of the map, percent-encoded.",
+  id: "The id of a job, percent-encoded.",
   file: "The name of a file, from the list.",
 };
 
@@ -259,7 +261,12 @@ function operationOf(route: RouteInfo): Operation {
     parameters: parametersOf(route),
     ...(body === "none"
       ? {}
-      : { requestBody: { required: body !== "bytes", content: contentOf(body, "input") } }),
+      : {
+          requestBody: {
+            required: body !== "bytes" && !body.safeParse(undefined).success,
+            content: contentOf(body, "input"),
+          },
+        }),
     responses: { ...Object.fromEntries(responses), default: { $ref: "#/components/responses/Error" } },
   };
 }

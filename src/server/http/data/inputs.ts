@@ -131,3 +131,11 @@ export const PAGING = {
   cursor: z.string().optional().meta({ description: "From the previous page; valid at every node." }),
 };
 export const cursorOut = z.string().nullable().meta({ description: "For the next page; null at the end." });
+
+/** Too many are refused before each of them is looked at. */
+export const bounded = <List extends z.ZodArray>(most: number, list: List) =>
+  z.preprocess((given, context) => {
+    if (Array.isArray(given) && given.length > most)
+      context.addIssue(`expected at most ${most}, not ${given.length}`);
+    return given;
+  }, list.max(most));

@@ -1,10 +1,11 @@
 /** Listing the keys of a keyspace. */
 import { z } from "zod";
+import { promisesOf } from "../../../core/replications.ts";
 import type { KeyspaceInfo } from "../../../node/api.ts";
 import { readShard } from "./calls.ts";
-import { bytesOut, cursorOut, type JsonBytes, jsonOf, PAGING, READING } from "./inputs.ts";
+import { bytesOut, cursorOut, jsonOf, PAGING, READING } from "./inputs.ts";
 import { notACursor, pageOf } from "./pages.ts";
-import { type DataRoute, route } from "./route.ts";
+import { type Checked, type DataRoute, route } from "./route.ts";
 
 const TYPES = { value: "string", map: "hash", set: "set", lock: "lock", queue: "queue" } as const;
 
@@ -17,6 +18,12 @@ interface Position {
   readonly from: Uint8Array;
 }
 
+export const LISTING = {
+  ...READING,
+  ...PAGING,
+  prefix: z.string().default("").meta({ description: "Only keys with this prefix." }),
+};
+
 const list = route(
   {
     method: "GET",
@@ -28,9 +35,7 @@ const list = route(
       "Keys that exist from the first page to the last are listed exactly once, in order within a shard. Pages can be " +
       "shorter than the limit, or empty: only a null cursor marks the end.",
     query: {
-      ...READING,
-      ...PAGING,
-      prefix: z.string().default("").meta({ description: "Only keys with this prefix." }),
+      ...LISTING,
       type: z
         .enum(["value", "map", "set", "lock", "queue"])
         .optional()
@@ -45,30 +50,41 @@ const list = route(
     },
   },
   async (request) => {
-    const { query, incoming } = request;
-    const { addressing, keyspace } = incoming;
-    const prefix = Buffer.from(addressing.insidePrefix(Buffer.from(query.prefix)));
-    const type = query.type === undefined ? "" : TYPES[query.type];
-    const keys: JsonBytes[] = [];
-    let position = query.cursor === undefined ? start(keyspace) : parseCursor(keyspace, query.cursor);
-    for (let steps = 0; position !== null && keys.length < query.limit && steps < MOST_STEPS; steps++) {
-      const from = Buffer.compare(position.from, prefix) < 0 ? prefix : position.from;
-      const count = query.limit - keys.length;
-      const call = [from, Buffer.from(String(count)), new Uint8Array(0), Buffer.from(type)];
-      const shard = keyspace.shardList.find(({ group }) => group === position?.group)!;
-      const page = pageOf(await readShard(request, shard.group, ".scan", call));
-      for (const element of page.elements) {
-        const key = begins(element, prefix) ? addressing.outside(element) : null;
-        if (key !== null) keys.push(jsonOf(key));
-      }
-      const more = page.next !== null && begins(page.next, prefix);
-      position = more ? { group: position.group, from: page.next! } : shardAfter(keyspace, position.group);
-    }
-    return { body: { keys, cursor: position === null ? null : formatCursor(position) } };
+    const { type } = request.query;
+    const { keys, cursor } = await keyPage(request, type === undefined ? "" : TYPES[type]);
+    return { body: { keys: keys.map(jsonOf), cursor } };
   },
 );
 
 export const keyRoutes: readonly DataRoute[] = [list];
+
+/** Keys as they are called outside; an empty `type` stands for all. */
+export async function keyPage(
+  request: Checked<z.infer<z.ZodObject<typeof LISTING>>, unknown>,
+  type: string,
+): Promise<{ readonly keys: readonly Uint8Array[]; readonly cursor: string | null }> {
+  const { query, incoming } = request;
+  const { addressing, keyspace } = incoming;
+  const prefix = Buffer.from(addressing.insidePrefix(Buffer.from(query.prefix)));
+  const indexed = type === "queue" && promisesOf(keyspace.replication).ordered;
+  const filters = indexed ? [] : [new Uint8Array(0), Buffer.from(type)];
+  const keys: Uint8Array[] = [];
+  let position = query.cursor === undefined ? start(keyspace) : parseCursor(keyspace, query.cursor);
+  for (let steps = 0; position !== null && keys.length < query.limit && steps < MOST_STEPS; steps++) {
+    const from = Buffer.compare(position.from, prefix) < 0 ? prefix : position.from;
+    const count = query.limit - keys.length;
+    const call = [from, Buffer.from(String(count)), ...filters];
+    const shard = keyspace.shardList.find(({ group }) => group === position?.group)!;
+    const page = pageOf(await readShard(request, shard.group, indexed ? ".queues" : ".scan", call));
+    for (const element of page.elements) {
+      const key = begins(element, prefix) ? addressing.outside(element) : null;
+      if (key !== null) keys.push(key);
+    }
+    const more = page.next !== null && begins(page.next, prefix);
+    position = more ? { group: position.group, from: page.next! } : shardAfter(keyspace, position.group);
+  }
+  return { keys, cursor: position === null ? null : formatCursor(position) };
+}
 
 const begins = (key: Uint8Array, prefix: Uint8Array): boolean =>
   Buffer.compare(key.subarray(0, prefix.length), prefix) === 0;

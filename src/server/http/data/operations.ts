@@ -7,6 +7,8 @@ import { commandCall } from "./calls.ts";
 import { countOf } from "./counters.ts";
 import { bytes, bytesOut, integer, integerOut, jsonDuration, jsonOf } from "./inputs.ts";
 import { operationKind, type OperationKind } from "./operation-kind.ts";
+import { enqueueOperation } from "./queues/jobs.ts";
+import { ackOperation } from "./queues/workers.ts";
 
 const members = z.array(bytes).min(1);
 const ADDED = {
@@ -69,6 +71,8 @@ const KINDS: Readonly<Record<string, OperationKind>> = {
     call: (key, { field }) => commandCall("hdel", key, field),
     ...REMOVED,
   }),
+  enqueue: enqueueOperation,
+  ack: ackOperation,
 };
 
 interface Operation {

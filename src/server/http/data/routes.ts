@@ -5,6 +5,9 @@ import { explainRoutes } from "./explain.ts";
 import { keyRoutes } from "./keys.ts";
 import { lockRoutes } from "./locks.ts";
 import { mapRoutes } from "./maps.ts";
+import { queueRoutes } from "./queues/queues.ts";
+import { jobRoutes } from "./queues/jobs.ts";
+import { workerRoutes } from "./queues/workers.ts";
 import { registerRoutes } from "./registers.ts";
 import type { DataRoute } from "./route.ts";
 import { setRoutes } from "./sets.ts";
@@ -16,6 +19,9 @@ export const DATA_ROUTES: readonly DataRoute[] = [
   ...setRoutes,
   ...mapRoutes,
   ...lockRoutes,
+  ...jobRoutes,
+  ...workerRoutes,
+  ...queueRoutes,
   ...batchRoutes,
   ...explainRoutes,
 ];

@@ -6,7 +6,7 @@ import { isAbsentVersion } from "../../../data/keys.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { transact } from "./calls.ts";
 import { fence } from "./fences.ts";
-import { bytes, WRITING } from "./inputs.ts";
+import { bounded, bytes, WRITING } from "./inputs.ts";
 import { callOf, expectedVersion, operationAt, resultOf, RESULTS } from "./operations.ts";
 import { type DataRoute, keyIn, route } from "./route.ts";
 
@@ -23,14 +23,6 @@ const version = expectedVersion.refine(
   "no key ever has this version: expected the number in an ETag, or null",
 );
 
-/** Too many are refused before each of them is looked at. */
-const bounded = <List extends z.ZodArray>(list: List) =>
-  z.preprocess((given, context) => {
-    if (Array.isArray(given) && given.length > MOST_OPERATIONS)
-      context.addIssue(`expected at most ${MOST_OPERATIONS}, not ${given.length}`);
-    return given;
-  }, list.max(MOST_OPERATIONS));
-
 export const transactionRoute: DataRoute = route(
   {
     method: "POST",
@@ -44,8 +36,8 @@ export const transactionRoute: DataRoute = route(
     query: WRITING,
     headers: ["idempotency-key", "kvorum-fence"],
     body: z.strictObject({
-      operations: bounded(z.array(operationAt(place)).min(1)),
-      if: bounded(z.array(z.strictObject({ ...place, version })))
+      operations: bounded(MOST_OPERATIONS, z.array(operationAt(place)).min(1)),
+      if: bounded(MOST_OPERATIONS, z.array(z.strictObject({ ...place, version })))
         .default([])
         .meta({ description: "Keys and the versions that they must still have." }),
       fence: fence.optional(),

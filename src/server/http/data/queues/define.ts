@@ -1,0 +1,69 @@
+/** What the routes of queues share. */
+import { isUtf8 } from "node:buffer";
+import { z } from "zod";
+import type { Reply } from "../../../../core/reply.ts";
+import type { CommandCall } from "../../../../data/contract.ts";
+import type { QueueCall } from "../../../../data/queues/calls.ts";
+import { commandCall, malformed, write } from "../calls.ts";
+import { WRITING } from "../inputs.ts";
+import { type Checked, type DataRoute, route } from "../route.ts";
+
+export const group = "Queues";
+
+export const commandOf = (key: Uint8Array, { name, rest }: QueueCall<unknown>): CommandCall =>
+  commandCall(name, key, rest);
+
+/** Asks the queue in the path, by `read`, `write` or `block`. */
+export async function ask<Request extends { readonly key: Uint8Array }, R>(
+  send: (request: Request, call: CommandCall) => Promise<Reply>,
+  request: Request,
+  call: QueueCall<R>,
+): Promise<R> {
+  return call.decode(await send(request, commandOf(request.key, call)));
+}
+
+export function idInPath({ element }: Checked<unknown, unknown>): string {
+  const id = element("id");
+  if (!isUtf8(id)) throw malformed("id", "expected UTF-8");
+  return Buffer.from(id).toString();
+}
+
+/** A body whose fields are all optional may be left out. */
+export const optionalBody = <Shape extends z.ZodRawShape>(shape: Shape) =>
+  z.preprocess((given) => given ?? {}, z.strictObject(shape));
+
+interface Action<Body extends z.ZodType, R, Gives extends z.ZodType> {
+  readonly id: string;
+  readonly summary: string;
+  readonly description?: string;
+  readonly body: Body;
+  readonly call: (body: z.infer<Body>) => QueueCall<R>;
+  /** Without it the answer is 204. */
+  readonly answer?: {
+    readonly description: string;
+    readonly schema: Gives;
+    readonly of: (decoded: R) => z.infer<Gives>;
+  };
+}
+
+/** `POST /queues/{key}/verb`: one write. */
+export function action<Body extends z.ZodType, R, Gives extends z.ZodType>(
+  verb: string,
+  { call, answer, ...about }: Action<Body, R, Gives>,
+): DataRoute {
+  return route(
+    {
+      ...about,
+      method: "POST",
+      path: `/queues/{key}/${verb}`,
+      group,
+      query: WRITING,
+      headers: ["idempotency-key", "kvorum-fence"],
+      answers: answer === undefined ? { 204: { description: "Done.", schema: null } } : { 200: answer },
+    },
+    async (request) => {
+      const decoded = await ask(write, request, call(request.body as z.infer<Body>));
+      return answer === undefined ? { status: 204 } : { body: answer.of(decoded) };
+    },
+  );
+}

@@ -1,0 +1,130 @@
+/** For those who look after queues. */
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { z } from "zod";
+import { queueCalls } from "../../../../data/queues/calls.ts";
+import { MOST_AT_ONCE } from "../../../../data/queues/limits.ts";
+import type { QueueStats } from "../../../../data/queues/replies.ts";
+import { read } from "../calls.ts";
+import { bounded, bytesOut, cursorOut, type JsonBytes, jsonOf, READING } from "../inputs.ts";
+import { keyPage, LISTING } from "../keys.ts";
+import { type DataRoute, route } from "../route.ts";
+import { action, ask, group, optionalBody } from "./define.ts";
+import { LIMITS, state, STATS, text } from "./schemas.ts";
+
+/** Counting a queue with many due jobs takes milliseconds, so other requests are served in between. */
+const COUNTED_AT_ONCE = 8;
+
+export interface ListedQueue extends QueueStats {
+  readonly key: JsonBytes;
+}
+
+const list = route(
+  {
+    method: "GET",
+    path: "/queues",
+    id: "listQueues",
+    group,
+    summary: "List queues with their counts",
+    description:
+      "Other keys add nothing to its cost. Pages can be short or empty: only a null cursor marks the end.",
+    query: LISTING,
+    body: "none",
+    answers: {
+      200: {
+        description: "A page of queues.",
+        schema: z.strictObject({
+          queues: z.array(z.strictObject({ key: bytesOut, ...STATS })),
+          cursor: cursorOut,
+        }),
+      },
+    },
+  },
+  async (request) => {
+    const { keys, cursor } = await keyPage(request, "queue");
+    const counted = async (key: Uint8Array): Promise<ListedQueue> => ({
+      key: jsonOf(key),
+      ...(await ask(read, { ...request, key: request.keyOf(key) }, queueCalls.stats())),
+    });
+    const queues: ListedQueue[] = [];
+    for (let at = 0; at < keys.length; at += COUNTED_AT_ONCE) {
+      queues.push(...(await Promise.all(keys.slice(at, at + COUNTED_AT_ONCE).map(counted))));
+      await nextTurn();
+    }
+    return { body: { queues, cursor } };
+  },
+);
+
+const stats = route(
+  {
+    method: "GET",
+    path: "/queues/{key}",
+    id: "getQueue",
+    group,
+    summary: "Count the jobs of a queue",
+    query: READING,
+    body: "none",
+    answers: { 200: { description: "A queue that does not exist is empty.", schema: z.strictObject(STATS) } },
+  },
+  async (request) => ({ body: await ask(read, request, queueCalls.stats()) }),
+);
+
+const round = z.strictObject({ done: z.int(), left: z.int() });
+
+const switching = (verb: "pause" | "resume", summary: string): DataRoute =>
+  action(verb, {
+    id: `${verb}Queue`,
+    summary,
+    body: optionalBody({}),
+    call: queueCalls[verb],
+    answer: {
+      description: "False if it was so already.",
+      schema: z.strictObject({ changed: z.boolean() }),
+      of: (changed) => ({ changed }),
+    },
+  });
+
+// To the commands an empty list means "all", which a caller who has computed one does not mean.
+export const queueRoutes: readonly DataRoute[] = [
+  list,
+  stats,
+  action("retry", {
+    id: "retryJobs",
+    summary: "Start dead letters over",
+    body: optionalBody({
+      ids: bounded(MOST_AT_ONCE, z.array(text).min(1)).optional().describe("Default: the oldest thousand."),
+    }),
+    call: ({ ids }) => queueCalls.retry(ids),
+    answer: {
+      description: "How many were retried, and how many dead letters are left.",
+      schema: round,
+      of: (counts) => counts,
+    },
+  }),
+  action("drain", {
+    id: "drainQueue",
+    summary: "Remove up to a thousand jobs",
+    body: optionalBody({
+      states: bounded(MOST_AT_ONCE, z.array(state).min(1))
+        .optional()
+        .describe("Default: waiting, delayed and blocked."),
+    }),
+    call: ({ states }) => queueCalls.drain(states),
+    answer: {
+      description: "How many were removed, and how many are left in these states.",
+      schema: round,
+      of: (counts) => counts,
+    },
+  }),
+  switching("pause", "Stop handing out jobs"),
+  switching("resume", "Hand out jobs again"),
+  action("limit", {
+    id: "limitQueue",
+    summary: "Limit concurrency and rate",
+    description: "Null lifts a limit; one that is left out stays.",
+    body: z
+      .strictObject(LIMITS)
+      .partial()
+      .refine((limits) => Object.keys(limits).length > 0, "expected concurrency or rate"),
+    call: (limits) => queueCalls.limit(limits),
+  }),
+];

@@ -1,0 +1,109 @@
+/** Jobs and queues in JSON. The commands check the bounds that are not stated here. */
+import { z } from "zod";
+import { JOB_STATES, MOST_ADDED, TOP_PRIORITY, TOTALS } from "../../../../data/queues/limits.ts";
+import type { JobInfo } from "../../../../data/queues/replies.ts";
+import { bounded, bytes, bytesOut, type JsonBytes, jsonOf, parseDuration } from "../inputs.ts";
+
+export const text = z
+  .string()
+  .refine((given) => !/\p{Surrogate}/u.test(given), "UTF-8 cannot encode a lone surrogate");
+
+/** A duration that may be 0. */
+export const span = z.union(
+  [z.int().min(0), z.string().transform(parseDuration).pipe(z.int())],
+  "expected milliseconds, or a duration such as 30s, 5m, 2h or 7d",
+);
+
+const time = z.int().describe("Milliseconds since 1970.");
+export const state = z.enum(JOB_STATES);
+
+const JOB = {
+  data: bytes,
+  id: text.optional().describe("While the queue knows this id, another job with it is a duplicate."),
+  delay: span.optional(),
+  at: z
+    .union(
+      [time, z.iso.datetime({ offset: true }).transform((given) => Date.parse(given))],
+      "expected milliseconds since 1970, or a time with its zone, such as 2030-01-31T08:00:00Z",
+    )
+    .optional()
+    .describe("The earliest start."),
+  priority: z
+    .int()
+    .min(-TOP_PRIORITY)
+    .max(TOP_PRIORITY)
+    .optional()
+    .describe("Higher starts first. Default 0."),
+  group: text.optional().describe("The jobs of a group run one at a time, in order."),
+  attempts: z.int().min(1).optional().describe("Default 10."),
+  backoff: span.optional().describe("After the first failure; doubled for each further one. Default 1s."),
+  maxBackoff: span.optional().describe("Default 1h."),
+  keep: span.optional().describe("How long id and result outlast completion. Default 5m."),
+  optional: z.boolean().optional().describe("Of a child: if it dies, its parent runs without it."),
+};
+
+export const NEW_JOB = {
+  ...JOB,
+  replace: z.boolean().optional().describe("With `id`: the newest data always runs."),
+  parent: text.optional().describe("The id of an unfinished job that has to wait for this one."),
+  children: bounded(MOST_ADDED - 1, z.array(z.strictObject(JOB)))
+    .optional()
+    .describe("It starts when they are completed."),
+};
+
+/** What a worker and an observer both see. */
+export const JOB_OUT = {
+  id: z.string(),
+  attempt: z.int(),
+  attempts: z.int(),
+  idempotencyKey: z.string().describe("The same in every attempt: for requests to other services."),
+  group: z.string().nullable(),
+  addedAt: time,
+};
+
+export const jobOut = z.strictObject({
+  ...JOB_OUT,
+  state,
+  data: bytesOut.nullable().describe("Null once it is completed."),
+  result: bytesOut.nullable(),
+  error: z.string().nullable().describe("Of the last attempt that failed."),
+  progress: bytesOut.nullable(),
+  priority: z.int(),
+  parent: z.string().nullable(),
+  children: z.int(),
+  pendingChildren: z.int(),
+  dueAt: time,
+  leaseEndsAt: time.nullable(),
+  finishedAt: time.nullable(),
+});
+
+export type JsonJob = z.infer<typeof jobOut>;
+
+export const jsonOrNull = (value: Uint8Array | null): JsonBytes | null => value && jsonOf(value);
+
+export const jsonJob = (job: JobInfo): JsonJob => ({
+  ...job,
+  data: jsonOrNull(job.data),
+  result: jsonOrNull(job.result),
+  progress: jsonOrNull(job.progress),
+});
+
+export const LIMITS = {
+  concurrency: z.int().min(1).nullable().describe("Active jobs, over all workers; null: any number."),
+  rate: z
+    .strictObject({ max: z.int().min(1), per: z.int().min(1) })
+    .nullable()
+    .describe("At most `max` starts within `per` milliseconds."),
+};
+
+const counts = (names: readonly string[]): z.ZodRawShape =>
+  Object.fromEntries(names.map((name) => [name, z.int()]));
+
+export const STATS = {
+  ...counts(JOB_STATES),
+  oldestAge: z.int().describe("Milliseconds for which the oldest waiting job has been due."),
+  paused: z.boolean(),
+  ...LIMITS,
+  schedules: z.int(),
+  totals: z.strictObject(counts(TOTALS)),
+};

@@ -1,0 +1,115 @@
+/** For workers: taking jobs, and all that needs a receipt. */
+import { z } from "zod";
+import { queueCalls } from "../../../../data/queues/calls.ts";
+import { DEFAULT_LEASE_MS, MOST_AT_ONCE } from "../../../../data/queues/limits.ts";
+import { block } from "../calls.ts";
+import { bounded, bytes, bytesOut, COMMON, jsonDuration, jsonOf, wait } from "../inputs.ts";
+import { operationKind } from "../operation-kind.ts";
+import { type DataRoute, route } from "../route.ts";
+import { action, ask, commandOf, group, optionalBody } from "./define.ts";
+import { JOB_OUT, span, state, text } from "./schemas.ts";
+
+const FENCED = "Fails with 409 `fenced` once the lease has ended.";
+
+const receipt = text.describe("Stands for the lease.");
+
+const lease = jsonDuration
+  .refine(
+    (milliseconds) => milliseconds >= 100,
+    'expected at least 100ms: a number means milliseconds, "30s" seconds',
+  )
+  .default(DEFAULT_LEASE_MS)
+  .describe("From 100ms to 1d. Default 30s.");
+
+const take = route(
+  {
+    method: "POST",
+    path: "/queues/{key}/take",
+    id: "takeJobs",
+    group,
+    summary: "Lease the next jobs",
+    description:
+      "With `wait` it answers as soon as there is a job, and takes no `Idempotency-Key`. The jobs of a lost answer return when their lease ends.",
+    query: { ...COMMON, wait: wait.optional() },
+    headers: ["idempotency-key"],
+    body: optionalBody({ count: z.int().min(1).max(MOST_AT_ONCE).default(1), lease }),
+    answers: {
+      200: {
+        description: "Up to `count` jobs and 64 KiB, or one larger job, or none.",
+        schema: z.strictObject({ jobs: z.array(z.strictObject({ ...JOB_OUT, receipt, data: bytesOut })) }),
+      },
+    },
+  },
+  async (request) => {
+    const { jobs } = await ask(
+      block,
+      request,
+      queueCalls.take({ ...request.body, wait: request.query.wait }),
+    );
+    return { body: { jobs: jobs.map((job) => ({ ...job, data: jsonOf(job.data) })) } };
+  },
+);
+
+const ACK = { receipt, result: bytes.optional() };
+
+export const ackOperation = operationKind({
+  takes: ACK,
+  call: (key, ack) => commandOf(key, queueCalls.ack(ack)),
+  gives: z.strictObject({}),
+  result: () => ({}),
+});
+
+export const workerRoutes: readonly DataRoute[] = [
+  take,
+  action("renew", {
+    id: "renewJobs",
+    summary: "Extend leases",
+    body: z.strictObject({ receipts: bounded(MOST_AT_ONCE, z.array(receipt).min(1)), lease }),
+    call: (body) => queueCalls.renew(body.lease, body.receipts),
+    answer: {
+      description: "For each receipt, whether its lease still held. Stop working on the others.",
+      schema: z.strictObject({ renewed: z.array(z.boolean()) }),
+      of: (renewed) => ({ renewed }),
+    },
+  }),
+  action("progress", {
+    id: "reportProgress",
+    summary: "Note how far a job has come",
+    description: `At most 2 KiB; typed clients read it as JSON. ${FENCED}`,
+    body: z.strictObject({ receipt, progress: bytes }),
+    call: (body) => queueCalls.progress(body.receipt, body.progress),
+  }),
+  action("ack", {
+    id: "ackJob",
+    summary: "Complete a job",
+    description: `${FENCED} To commit writes with it, use the operation \`ack\` of a transaction.`,
+    body: z.strictObject(ACK),
+    call: queueCalls.ack,
+  }),
+  action("fail", {
+    id: "failJob",
+    summary: "End an attempt as failed",
+    description: FENCED,
+    body: z
+      .strictObject({
+        receipt,
+        error: z.string().default(""),
+        delay: span.optional().describe("In place of the backoff."),
+        dead: z.boolean().default(false).describe("No further attempt."),
+      })
+      .refine(({ delay, dead }) => !dead || delay === undefined, "delay and dead exclude each other"),
+    call: (body) => queueCalls.fail(body.receipt, body.error, body),
+    answer: {
+      description: "The job's new state.",
+      schema: z.strictObject({ state }),
+      of: (now) => ({ state: now }),
+    },
+  }),
+  action("release", {
+    id: "releaseJob",
+    summary: "Give a job back without counting the attempt",
+    description: FENCED,
+    body: z.strictObject({ receipt, delay: span.optional() }),
+    call: (body) => queueCalls.release(body.receipt, body.delay),
+  }),
+];

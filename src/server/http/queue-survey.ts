@@ -1,0 +1,76 @@
+/**
+ * The queues in the shards that this node leads, for a scrape. It reads the replicas here as they are: that needs no majority and wakes
+ * no group.
+ */
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { Failure, type Reply } from "../../core/reply.ts";
+import { type QueueStats, statsOf } from "../../data/queues/replies.ts";
+import type { KvorumNode, ReplicaStatus } from "../../node/api.ts";
+import { commandCall } from "./data/calls.ts";
+import { pageOf } from "./data/pages.ts";
+
+export const SURVEY_LIMITS = { queues: 500, milliseconds: 2000 };
+
+/** A shard that is stuck leaves time for the others. */
+const READ_TIMEOUT_MS = 500;
+/** Clients are served after so much work. Yielding after each read would starve the survey on a busy node. */
+const SLICE_MS = 10;
+
+interface Surveyed {
+  readonly keyspace: string;
+  readonly key: Uint8Array;
+  readonly stats: QueueStats;
+}
+
+export interface QueueSurvey {
+  readonly queues: readonly Surveyed[];
+  /** Keyspaces of which queues may be missing. */
+  readonly incomplete: ReadonlySet<string>;
+}
+
+export async function surveyQueues(
+  node: Pick<KvorumNode, "status" | "executeOn">,
+  limits = SURVEY_LIMITS,
+): Promise<QueueSurvey> {
+  const incomplete = new Set<string>();
+  const failed = new Set<ReplicaStatus>();
+  let sliceStart = performance.now();
+  const deadline = sliceStart + limits.milliseconds;
+
+  async function read(shard: ReplicaStatus, ...call: Parameters<typeof commandCall>): Promise<Reply> {
+    if (performance.now() > sliceStart + SLICE_MS) {
+      await nextTurn();
+      sliceStart = performance.now();
+    }
+    const timeout = Math.min(READ_TIMEOUT_MS, deadline - performance.now());
+    if (timeout > 0 && !failed.has(shard)) {
+      const reply = await new Promise<Reply>((done) =>
+        node.executeOn(shard.group, commandCall(...call), { consistency: "stale", timeout }, done),
+      );
+      if (!(reply instanceof Failure)) return reply;
+      // The key has become something else, or the cluster cannot have queues yet.
+      if (reply.code === null || reply.code === "upgrade-pending") return null;
+    }
+    failed.add(shard);
+    incomplete.add(shard.keyspace);
+    return null;
+  }
+
+  const led = node.status().replicas.filter(({ group, role }) => group !== 0 && role === "leader");
+  // All first queues, then all second ones: a crowded shard does not push out the others.
+  const rounds: (readonly [ReplicaStatus, Uint8Array])[][] = [];
+  await Promise.all(
+    led.map(async (shard) => {
+      const reply = await read(shard, ".queues", "", limits.queues + 1);
+      if (reply !== null) pageOf(reply).elements.forEach((key, i) => (rounds[i] ??= []).push([shard, key]));
+    }),
+  );
+  const found = rounds.flatMap((round) => round.sort(([a], [b]) => a.group - b.group));
+  for (const [{ keyspace }] of found.splice(limits.queues)) incomplete.add(keyspace);
+  const queues: Surveyed[] = [];
+  for (const [shard, key] of found) {
+    const reply = await read(shard, "queue.stats", key);
+    if (reply !== null) queues.push({ keyspace: shard.keyspace, key, stats: statsOf(reply) });
+  }
+  return { queues, incomplete };
+}
