@@ -130,17 +130,24 @@ function* run(queue: Queue, additions: readonly Addition[]): Work {
 function add(queue: Queue, addition: Addition): Status {
   checkSize(queue, "the job's data", addition.data);
   const namesake = addition.id === "" ? undefined : current(queue, addition.id);
+  let parentId = addition.parent;
+  let { optional } = addition;
   if (namesake !== undefined) {
     if (!addition.replace) return DUPLICATE;
     if (namesake.token === 0) return replace(queue, namesake, addition);
+    const waiting = namesake.parent === 0 ? undefined : queue.find(namesake.parent);
+    if (waiting !== undefined && !isFinished(waiting.state)) {
+      parentId = waiting.id;
+      optional = namesake.optional;
+    }
     // A worker has seen the old data under the old idempotency key, so the new data is another job.
     if (namesake.state === "active") queue.unname(namesake);
     else remove(queue, namesake);
   }
-  const parent = addition.parent === "" ? addition.under?.job : parentNamed(queue, addition.parent);
+  const parent = parentId === "" ? addition.under?.job : parentNamed(queue, parentId);
   const job = create(queue, addition.id, addition.settings, addition.data);
   job.dueAt = addition.dueAt(queue.now);
-  job.optional = addition.optional;
+  job.optional = optional;
   if (parent !== undefined) adopt(queue, parent, job);
   place(queue, job);
   addition.job = job;

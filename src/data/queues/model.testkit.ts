@@ -64,6 +64,7 @@ export class Model {
         Object.assign(old, given.delay === undefined ? { data } : { data, dueAt });
         return { id: old.id, outcome: "replaced" };
       }
+      if (old.parent !== undefined && this.unfinished.includes(old.parent)) ({ parent, optional } = old);
       if (old.phase === "active") old.id = `@${old.number}`;
       else this.remove(old);
     }

@@ -160,3 +160,12 @@ test.each([
   expect(queue.say(line)).toEqual({ error: expect.stringContaining(why) });
   expect(queue.records.dump()).toEqual(before);
 });
+
+test("a parent waits for the job that replaces its dead child", () => {
+  const queue = new TestQueue();
+  queue.say("add parent CHILDREN 1 JOB wrong ID child");
+  queue.say(`fail ${queue.take()[0]!.receipt} DEAD`);
+  queue.say("add corrected ID child REPLACE");
+  expect([queue.work(), queue.work()]).toEqual([["corrected"], ["parent"]]);
+  queue.expectNoLeak();
+});
