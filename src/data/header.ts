@@ -8,10 +8,20 @@ import { allocate } from "./slab.ts";
 export const STRING = 1;
 export const HASH = 2;
 export const SET = 3;
+export const LIST = 4;
+export const SORTED_SET = 5;
+export const STREAM = 6;
 export const LOCK = 7;
 export const QUEUE = 9;
 /** Whatever has a space of its own. */
-export type CollectionType = typeof HASH | typeof SET | typeof LOCK | typeof QUEUE;
+export type CollectionType =
+  | typeof HASH
+  | typeof SET
+  | typeof LIST
+  | typeof SORTED_SET
+  | typeof STREAM
+  | typeof LOCK
+  | typeof QUEUE;
 export type KeyType = typeof STRING | CollectionType;
 
 const TYPE_MASK = 0x0f;
@@ -28,6 +38,9 @@ const TYPE_NAMES: Readonly<Record<number, string>> = {
   [STRING]: "string",
   [HASH]: "hash",
   [SET]: "set",
+  [LIST]: "list",
+  [SORTED_SET]: "zset",
+  [STREAM]: "stream",
   [LOCK]: "lock",
   [QUEUE]: "queue",
 };

@@ -54,10 +54,10 @@ const VALUES = [
   "\x00\x01\xff\r\n",
 ];
 
-const key = fc.constantFrom(...KEYS);
-const member = fc.constantFrom(...MEMBERS);
-const value = fc.oneof(fc.constantFrom(...VALUES), fc.string({ unit: "binary-ascii", maxLength: 6 }));
-const integer = fc.oneof(
+export const key = fc.constantFrom(...KEYS);
+export const member = fc.constantFrom(...MEMBERS);
+export const value = fc.oneof(fc.constantFrom(...VALUES), fc.string({ unit: "binary-ascii", maxLength: 6 }));
+export const integer = fc.oneof(
   { weight: 4, arbitrary: fc.integer({ min: -20, max: 20 }).map(String) },
   { weight: 1, arbitrary: fc.constantFrom(...VALUES) },
 );
@@ -75,7 +75,7 @@ const bitOffset = fc.oneof(
   fc.constantFrom("x", "", "4294967296", "9223372036854775807"),
 );
 const bit = fc.oneof(fc.constantFrom("0", "1"), fc.constantFrom("2", "-1", "x", ""));
-const count = fc.oneof(
+export const count = fc.oneof(
   fc.integer({ min: -6, max: 12 }).map(String),
   fc.constantFrom("x", "", "9223372036854775807"),
 );
@@ -98,19 +98,19 @@ const milliseconds = fc.oneof(
 const atSeconds = fc.constantFrom("9000000000", "1", "0", "-1", "x", "9223372036854775807");
 const atMilliseconds = fc.constantFrom("9000000000000", "1", "0", "-1", "x");
 
-type Part = fc.Arbitrary<string | Command>;
+export type Part = fc.Arbitrary<string | Command>;
 
 /** A command from its parts; a part that is a list contributes all of its words. */
-function command(name: string, ...parts: readonly Part[]): fc.Arbitrary<Command> {
+export function command(name: string, ...parts: readonly Part[]): fc.Arbitrary<Command> {
   return fc.tuple(...parts).map((words) => [name, ...words.flat()]);
 }
 
-const listOf = (part: Part, minLength = 1, maxLength = 4): Part =>
+export const listOf = (part: Part, minLength = 1, maxLength = 4): Part =>
   fc.array(part, { minLength, maxLength }).map((words) => words.flat());
-const both = (...parts: readonly Part[]): Part => fc.tuple(...parts).map((words) => words.flat());
-const word = (...words: readonly string[]): Part => fc.constantFrom(...words);
-const maybe = (part: Part): Part => fc.option(part, { nil: [] });
-const orElse = (...parts: readonly Part[]): Part => fc.oneof(...parts);
+export const both = (...parts: readonly Part[]): Part => fc.tuple(...parts).map((words) => words.flat());
+export const word = (...words: readonly string[]): Part => fc.constantFrom(...words);
+export const maybe = (part: Part): Part => fc.option(part, { nil: [] });
+export const orElse = (...parts: readonly Part[]): Part => fc.oneof(...parts);
 
 const expiry = orElse(
   both(word("EX", "ex"), seconds),
@@ -244,13 +244,16 @@ const dbsize = fc.constant<Command[]>([["EXISTS", ...KEYS], ["DBSIZE"]]);
 const junk = value.map((word) => `{t}${word}`);
 
 /** Now and then a word too many, a word too few, or another case. */
-const disturbed = fc.tuple(one, fc.nat(99), junk).map(([words, chance, extra]): Command => {
-  if (chance < 4 && words.length > 1) return words.slice(0, -1);
-  if (chance < 7) return [...words, extra];
-  if (chance < 15) return [words[0]!.toLowerCase(), ...words.slice(1)];
-  if (chance < 16) return [`${words[0]!}X`, ...words.slice(1)];
-  return words;
-});
+export const disturb = (commands: fc.Arbitrary<Command>): fc.Arbitrary<Command> =>
+  fc.tuple(commands, fc.nat(99), junk).map(([words, chance, extra]): Command => {
+    if (chance < 4 && words.length > 1) return words.slice(0, -1);
+    if (chance < 7) return [...words, extra];
+    if (chance < 15) return [words[0]!.toLowerCase(), ...words.slice(1)];
+    if (chance < 16) return [`${words[0]!}X`, ...words.slice(1)];
+    return words;
+  });
+
+const disturbed = disturb(one);
 
 const transaction = fc
   .tuple(

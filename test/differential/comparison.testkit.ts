@@ -17,17 +17,20 @@ export function differences(
   commands: readonly Command[],
   redis: readonly Wire[],
   kvorum: readonly Wire[],
+  prepare = (_command: Command, reply: Wire): Wire => reply,
 ): string[] {
+  const compare = (command: Command, theirs: Wire, ours: Wire): string | null =>
+    difference(command, prepare(command, theirs), prepare(command, ours));
   const found: (string | null)[] = [];
   let queued: Command[] = [];
   commands.forEach((command, i) => {
     const [theirs, ours] = [redis[i]!, kvorum[i]!];
     if (theirs === "+QUEUED") queued.push(command);
     if (command[0]!.toUpperCase() === "EXEC" && Array.isArray(theirs) && Array.isArray(ours)) {
-      found.push(...queued.map((each, at) => difference(each, theirs[at] as Wire, ours[at] as Wire)));
+      found.push(...queued.map((each, at) => compare(each, theirs[at] as Wire, ours[at] as Wire)));
       if (theirs.length !== ours.length) found.push(describe(command, theirs as Wire, ours as Wire));
     } else {
-      found.push(difference(command, theirs, ours));
+      found.push(compare(command, theirs, ours));
     }
     if (theirs !== "+QUEUED") queued = [];
   });

@@ -8,13 +8,12 @@ import { createNode, type EmbeddedNode } from "../../src/index.ts";
 import { hashSlot, shardOfSlot } from "../../src/placement/hash-slot.ts";
 import { TestClient } from "../../src/server/resp/client.testkit.ts";
 import { tries } from "../extent.ts";
-import { CHANGES, type Command, entangled, KEYS, sequences, stateOf } from "./commands.testkit.ts";
+import { CHANGES, entangled, KEYS, sequences, stateOf } from "./commands.testkit.ts";
 import { differences } from "./comparison.testkit.ts";
+import { eventsByKey, untagged } from "./family.testkit.ts";
 import { redisIsInstalled, startRedis, type RunningRedis } from "./redis.testkit.ts";
 
 const SHARDS = 4;
-
-const untagged = (words: Command): Command => words.map((word) => word.replace("{t}", ""));
 
 test("without their tag the keys lie in all shards, and two of them share one", () => {
   const shards = untagged(KEYS).map((key) => shardOfSlot(hashSlot(Buffer.from(key)), SHARDS));
@@ -62,21 +61,8 @@ describe.skipIf(!redisIsInstalled())("over several shards as in Redis", () => {
 
   test("keyspace notifications name the same events for each key", async () => {
     const [writers, listeners] = [await connectBoth(), await connectBoth()];
-    // Shards report independently: each one's events end with those of a key that is written last.
-    const ends = untagged(KEYS).map((key) => `end{${key}}`);
     const heard = await Promise.all(
-      writers.map(async (writer, i) => {
-        await writer.pipeline(["FLUSHALL"], ["CONFIG", "SET", "notify-keyspace-events", "EA"]);
-        await listeners[i]!.call("PSUBSCRIBE", "__keyevent@0__:*");
-        for (const command of [...CHANGES, ...ends.map((key) => ["SET", key, "1"])])
-          await writer.call(...untagged(command));
-        const events: Record<string, string[]> = {};
-        while (!ends.every((key) => key in events)) {
-          const [, , channel, key] = (await listeners[i]!.read()) as readonly string[];
-          (events[key!] ??= []).push(channel!);
-        }
-        return events;
-      }),
+      writers.map((writer, i) => eventsByKey(writer, listeners[i]!, CHANGES.map(untagged))),
     );
     for (const client of [...writers, ...listeners]) await client.close();
     expect(heard[1]).toEqual(heard[0]);

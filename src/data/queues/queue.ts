@@ -5,7 +5,7 @@ import type { RecordReader, RecordWriter } from "../../core/records.ts";
 import { elementCount, type Header, QUEUE, withCount } from "../header.ts";
 import { elementSpaceToWrite, findKeyToWrite, storeCollection, storeKeyQuietly } from "../keys.ts";
 import type { ShardContext } from "../shard-state.ts";
-import { Draft, numberedId } from "./draft.ts";
+import { Draft, numberedId } from "../draft.ts";
 import { isGeneratedId, Job, writer } from "./job.ts";
 import { type JobState, type Total, TOTALS } from "./limits.ts";
 import { Tree } from "./tree.ts";

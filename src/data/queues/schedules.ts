@@ -7,7 +7,7 @@ import { copyOf } from "../header.ts";
 import { GivenSettings, SETTINGS_SYNTAX } from "./adding.ts";
 import { nextTime, parseCron, parseOffsets } from "./cron.ts";
 import { checkSize, noWords, queueRead, queueWrite } from "./define.ts";
-import { numberedId } from "./draft.ts";
+import { numberedId } from "../draft.ts";
 import { mapOf } from "./inspecting.ts";
 import { readSettings, type Settings, writer, writeSettings } from "./job.ts";
 import { create, place } from "./lifecycle.ts";

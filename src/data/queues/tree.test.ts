@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { ByteReader, ByteWriter } from "../../core/bytes.ts";
 import { MapRecords } from "../data.testkit.ts";
 import { SeededRandom } from "../random.ts";
-import { Draft } from "./draft.ts";
+import { Draft } from "../draft.ts";
 import { BEFORE_ALL, type Entry, Tree } from "./tree.ts";
 
 const RANKS: Record<string, (nth: number, chance: number) => number> = {

@@ -5,7 +5,7 @@
  */
 import { invariant } from "../../core/assert.ts";
 import type { ByteReader, ByteWriter } from "../../core/bytes.ts";
-import { type Draft, numberedId } from "./draft.ts";
+import { type Draft, numberedId } from "../draft.ts";
 import { Page, PAGE_ENTRIES } from "./page.ts";
 
 export interface Entry {

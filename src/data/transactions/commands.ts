@@ -13,11 +13,11 @@ import {
   elementCount,
   elementSpace,
   expireAt,
-  HASH,
   type Header,
   headerType,
   isCollection,
-  SET,
+  LOCK,
+  QUEUE,
   stringValue,
   typeName,
   withNewCollectionId,
@@ -92,7 +92,7 @@ export function partCommand(find: (name: string) => CommandSpec | undefined): Co
 
 /** Tokens of locks and jobs are command numbers, which mean nothing in another shard. */
 function refuseExport(collection: Header): Failure | null {
-  if (headerType(collection) !== HASH && headerType(collection) !== SET)
+  if (headerType(collection) === LOCK || headerType(collection) === QUEUE)
     return new Failure(`WRONGTYPE A ${typeName(collection)} cannot be brought to another shard`);
   return elementCount(collection) > MOST_ELEMENTS ? TOO_LARGE_TO_MOVE : null;
 }

@@ -4,7 +4,7 @@ import type { KeyChange, KeyEventName } from "../../../data/key-events.ts";
 import type { WatchedChange } from "../../../node/api.ts";
 
 export interface KeyEvent {
-  /** By which `notify-keyspace-events` chooses: `g`, `$`, `h`, `s` or `x`. */
+  /** By which `notify-keyspace-events` chooses, such as `g` or `$`. */
   readonly type: string;
   readonly name: string;
   readonly key: Uint8Array;

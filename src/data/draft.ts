@@ -1,6 +1,7 @@
-/** One command's changes to the element space of a queue. They reach the shard together, or not at all: after a refusal, and in a read. */
-import { invariant } from "../../core/assert.ts";
-import type { RecordReader, RecordWriter } from "../../core/records.ts";
+/** One command's changes to the element space of a key. They reach the shard together, or not at all: after a refusal, and in a read. */
+import { invariant } from "../core/assert.ts";
+import type { RecordReader, RecordWriter } from "../core/records.ts";
+import { PIECE } from "./work.ts";
 
 /** A record that may change several times in a command, and is encoded once. */
 interface Encodable {
@@ -36,7 +37,7 @@ export class Draft {
 
   get(id: string): Uint8Array {
     const value = this.find(id);
-    invariant(value !== undefined, "a queue has every record that it refers to");
+    invariant(value !== undefined, "a collection has every record that it refers to");
     return value;
   }
 
@@ -55,10 +56,21 @@ export class Draft {
   }
 
   writeTo(records: RecordWriter): void {
-    this.#changes.forEach((value, id) => {
-      if (value === null) records.delete(this.#space, id);
-      else records.put(this.#space, id, bytesOf(value));
-    });
+    this.#changes.forEach((value, id) => this.#write(records, id, value));
+  }
+
+  *writeInPieces(records: RecordWriter): Generator<void, void, unknown> {
+    if (this.#changes.size <= PIECE) return this.writeTo(records);
+    let written = 0;
+    for (const [id, value] of this.#changes) {
+      this.#write(records, id, value);
+      if (++written % PIECE === 0) yield;
+    }
+  }
+
+  #write(records: RecordWriter, id: string, value: Value | null): void {
+    if (value === null) records.delete(this.#space, id);
+    else records.put(this.#space, id, bytesOf(value));
   }
 }
 

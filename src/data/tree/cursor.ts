@@ -1,0 +1,61 @@
+/** A place in a tree, as the path to it from the root. Good until the tree is changed. */
+import type { Page } from "./page.ts";
+import type { Pages } from "./pages.ts";
+
+export class Cursor {
+  readonly #pages: Pages;
+  page: Page;
+  index: number;
+  /** The place of `page` in its parent. */
+  readonly above: Cursor | null;
+
+  constructor(pages: Pages, page: Page, index: number, above: Cursor | null) {
+    this.#pages = pages;
+    this.page = page;
+    this.index = index;
+    this.above = above;
+  }
+
+  /** False beyond either end. */
+  get valid(): boolean {
+    return this.index >= 0 && this.index < this.page.size;
+  }
+
+  get rank(): number {
+    return this.page.countBefore(this.index) + (this.above?.rank ?? 0);
+  }
+
+  /** Without its first `skip` bytes. Keys and values stay good when the tree changes, and must not be written to. */
+  key(skip = 0): Uint8Array {
+    return this.#pages.key(this.page, this.index, skip);
+  }
+
+  value(): Uint8Array {
+    return this.#pages.value(this.page, this.index);
+  }
+
+  /** Negative if the entry's key is before `key`, 0 if it is the same. */
+  compare(key: Uint8Array): number {
+    return this.#pages.compare(this.page, this.index, key);
+  }
+
+  /** Goes to the next entry or the previous one, and answers `valid`. */
+  move(step: 1 | -1): boolean {
+    this.index += step;
+    if (this.valid) return true;
+    const { above } = this;
+    if (above === null || above.isOutermost(step)) {
+      this.index = step === 1 ? this.page.size : -1;
+      return false;
+    }
+    above.move(step);
+    this.page = this.#pages.child(above.page, above.index);
+    this.index = step === 1 ? 0 : this.page.size - 1;
+    return true;
+  }
+
+  /** Nothing follows in this direction. */
+  isOutermost(step: 1 | -1): boolean {
+    return this.index === (step === 1 ? this.page.size - 1 : 0) && (this.above?.isOutermost(step) ?? true);
+  }
+}
