@@ -1,7 +1,7 @@
 /** One operation of a workload over a RESP connection, as an application would do it. */
 import { Failure, NullArray, Status, type Reply } from "../core/reply.ts";
 import type { CommandCall } from "../data/contract.ts";
-import { textOf, type PlannedOperation } from "../sim/workloads/workload.ts";
+import { textOf, type PlannedOperation, watchOf } from "../sim/workloads/workload.ts";
 import { meaningOf } from "./failures.ts";
 
 /** The part of a connection that an operation needs. */
@@ -20,33 +20,42 @@ const NO_ANSWER: Carried = { type: "info", error: "connection-lost" };
 
 /** Never rejects: a lost connection is an outcome too, and a definite one as long as no write had been sent. */
 export async function carryOut(connection: Caller, operation: PlannedOperation): Promise<Carried> {
-  const { calls, guard } = operation;
-  if (guard === undefined && calls.length === 1) {
-    const reply = await connection.call(wordsOf(calls[0]!)).catch(() => undefined);
+  if (watchOf(operation) === null && operation.calls.length === 1) {
+    const reply = await connection.call(wordsOf(operation.calls[0]!)).catch(() => undefined);
     return reply === undefined ? NO_ANSWER : outcomeOf([reply]);
   }
-  const refusal = await prepare(connection, guard);
-  if (refusal !== null) return refusal;
+  const calls = await prepare(connection, operation);
+  if ("type" in calls) return calls;
   const sent = [...calls.map(wordsOf), words("EXEC")].map((command) => connection.call(command));
   const answers = await Promise.all(sent).catch(() => undefined);
   return answers === undefined ? NO_ANSWER : outcomeOfExec(answers.at(-1)!);
 }
 
-/** WATCH, GET and MULTI; null when the transaction is open. MULTI is waited for: without it every call would be alone. */
-async function prepare(connection: Caller, guard: PlannedOperation["guard"]): Promise<Carried | null> {
+/** WATCH, GET and MULTI; the calls to send when the transaction is open. MULTI is waited for: without it every call would be alone. */
+async function prepare(
+  connection: Caller,
+  operation: PlannedOperation,
+): Promise<Carried | readonly CommandCall[]> {
+  const watch = watchOf(operation);
   try {
-    if (guard !== undefined) {
-      const watched = await connection.call(words("WATCH", guard.key));
-      if (watched instanceof Failure) return notDone(watched);
-      const value = await connection.call(words("GET", guard.key));
-      if (value instanceof Failure) return notDone(value);
-      if (textOf(value) !== guard.expected) {
+    const texts: (string | null)[] = [];
+    for (const key of watch?.keys ?? []) {
+      const watched = await connection.call(words("WATCH", key));
+      const value = watched instanceof Failure ? watched : await connection.call(words("GET", key));
+      if (value instanceof Failure) {
+        // Or the connection's next transaction would depend on these keys.
         await connection.call(words("UNWATCH"));
-        return { type: "ok", replies: null };
+        return notDone(value);
       }
+      texts.push(textOf(value));
+    }
+    const calls = watch === null ? operation.calls : watch.calls(texts);
+    if (calls === null) {
+      await connection.call(words("UNWATCH"));
+      return { type: "ok", replies: null };
     }
     const opened = await connection.call(words("MULTI"));
-    return opened instanceof Status ? null : notDone(opened);
+    return opened instanceof Status ? calls : notDone(opened);
   } catch {
     return NOTHING_SENT;
   }

@@ -2,8 +2,9 @@
 import { ERRORS } from "../core/errors.ts";
 import type { Ack } from "../core/machine.ts";
 import { Failure, NULL_ARRAY, type Reply } from "../core/reply.ts";
+import type { CommandCall, WatchedKey } from "../data/contract.ts";
 import type { CallOptions, KvorumNode } from "../node/api.ts";
-import { commandCall, textOf, type PlannedOperation } from "./workloads/workload.ts";
+import { commandCall, textOf, type PlannedOperation, type Watch, watchOf } from "./workloads/workload.ts";
 
 /** One reply for each call, or the one failure; null when the guard did not hold. */
 export type Outcome = readonly Reply[] | null;
@@ -16,33 +17,54 @@ export function carryOut(
   ack: Ack | null,
   done: (outcome: Outcome) => void,
 ): void {
-  const { calls, guard } = operation;
+  const { calls } = operation;
+  const watch = watchOf(operation);
   const writing = ack === null ? options : { ...options, ack };
-  if (guard === undefined && calls.length === 1) {
+  if (watch === null && calls.length === 1) {
     const [call] = calls;
     node.execute(call!, call!.spec.access === "write" ? writing : options, (reply) => done([reply]));
     return;
   }
-  const commit = (watched: Parameters<KvorumNode["transaction"]>[1]): void =>
-    node.transaction(calls, watched, writing, (reply) => {
+  const commit: Commit = (chosen, watched) =>
+    node.transaction(chosen, watched, writing, (reply) => {
       if (reply === NULL_ARRAY) done(null);
       else done(Array.isArray(reply) ? (reply as readonly Reply[]) : [reply]);
     });
-  if (guard === undefined) {
-    commit([]);
-    return;
-  }
-  node.execute(commandCall(".version", guard.key), options, (version) => {
-    if (version instanceof Failure) {
-      done([definitely(version)]);
+  if (watch === null) commit(calls, []);
+  else readWatched(watch, (call, then) => node.execute(call, options, then), commit, done);
+}
+
+type Commit = (calls: readonly CommandCall[], watched: readonly WatchedKey[]) => void;
+
+/** Reads the version and then the text of each key. Ends in `commit` or in `done`. */
+export function readWatched(
+  watch: Watch,
+  read: (call: CommandCall, then: (reply: Reply) => void) => void,
+  commit: Commit,
+  done: (outcome: Outcome) => void,
+): void {
+  const watched: WatchedKey[] = [];
+  const texts: (string | null)[] = [];
+  const ask: typeof read = (call, then) =>
+    read(call, (reply) => (reply instanceof Failure ? done([definitely(reply)]) : then(reply)));
+  const next = (): void => {
+    const key = watch.keys[texts.length];
+    if (key === undefined) {
+      const calls = watch.calls(texts);
+      if (calls === null) done(null);
+      else commit(calls, watched);
       return;
     }
-    node.execute(commandCall("get", guard.key), options, (value) => {
-      if (value instanceof Failure) done([definitely(value)]);
-      else if (textOf(value) !== guard.expected) done(null);
-      else commit([{ key: commandCall("get", guard.key).args[0]!, version: version as number }]);
-    });
-  });
+    const get = commandCall("get", key);
+    ask(commandCall(".version", key), (version) =>
+      ask(get, (value) => {
+        watched.push({ key: get.args[0]!, version: version as number });
+        texts.push(textOf(value));
+        next();
+      }),
+    );
+  };
+  next();
 }
 
 /** A guard that could not be read: nothing was written, whatever became of the reading. */

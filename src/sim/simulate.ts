@@ -185,6 +185,8 @@ export function simulate(options: SimulationOptions): SimulationResult {
     scheduler.run(scheduler.now() + WATCHERS_LIMIT_MS);
   }
 
+  problems.push(...openTransactions(cluster));
+
   const operations = pairOperations(clients.events);
   const lively = checkLiveness(withoutExcused(operations, nemesis), {
     healedAt: recoveredAt - ANSWER_LIMIT_MS,
@@ -320,6 +322,21 @@ function notReady(cluster: SimulatedCluster): string {
     return `${host.name}: ${host.refusal ?? waiting?.reason ?? (host.node === null ? "no node" : "ready")}`;
   });
   return `not ready ${HEAL_LIMIT_MS} ms after everything had healed: ${states.join("; ")}`;
+}
+
+/** Gives recovery its time, where there are any. */
+function openTransactions({ hosts, scheduler }: SimulatedCluster): string[] {
+  const open = (): string[] =>
+    hosts.flatMap(({ name, node }) => {
+      const { transactions_prepared: prepared = 0, transactions_decided: decided = 0 } =
+        node?.metrics().gauges ?? {};
+      return prepared + decided === 0
+        ? []
+        : [`transactions stay open at ${name}: ${prepared} prepared, ${decided} decided`];
+    });
+  const deadline = scheduler.now() + HEAL_LIMIT_MS;
+  while (open().length > 0 && scheduler.now() < deadline) scheduler.run(scheduler.now() + SAMPLE_INTERVAL_MS);
+  return open();
 }
 
 function failedReplicas(cluster: SimulatedCluster): string[] {

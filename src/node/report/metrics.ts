@@ -3,6 +3,7 @@ import type { NodeId } from "../../core/ids.ts";
 import type { MergingCounts } from "../../core/merging.ts";
 import type { MembershipInfo, NodeMetrics } from "../api.ts";
 import { membershipMetrics } from "../cluster/members.ts";
+import { ShardApplier } from "../shard-applier.ts";
 import type { Replica } from "../../replication/replica.ts";
 
 interface MetricsParts {
@@ -47,6 +48,9 @@ export function describeMetrics({
 }: MetricsParts): NodeMetrics {
   const members = membershipMetrics(membership);
   const merging = describeMerging(self, replicas, gone);
+  const open = replicas.flatMap((replica) =>
+    replica.kind === "ordered" && replica.applier instanceof ShardApplier ? replica.applier.transactions : [],
+  );
   return {
     counters: { ...members.counters, ...counters, ...merging.counters },
     gauges: {
@@ -55,10 +59,8 @@ export function describeMetrics({
       replicas: replicas.length,
       replicas_leading: replicas.filter((replica) => replica.isLeader).length,
       replicas_failed: replicas.filter((replica) => replica.failure !== null).length,
-      transactions_prepared: replicas.reduce(
-        (sum, replica) => sum + (replica.kind === "ordered" ? replica.applier.prepared.size : 0),
-        0,
-      ),
+      transactions_prepared: open.reduce((sum, { prepared }) => sum + prepared.size, 0),
+      transactions_decided: open.reduce((sum, { committed }) => sum + committed.size, 0),
       ...merging.gauges,
     },
   };

@@ -20,6 +20,7 @@ export const METRIC_HELP: Readonly<Record<string, string>> = {
   transactions_repeated_total: "Attempts that the coordinator made again, after a held key or a failover.",
   transactions_recovered_total:
     "Prepared parts of transactions that this node finished without their coordinator.",
+  transactions_decided: "Commits that the replicas of this node keep until all their shards have finished.",
   transactions_prepared: "Parts of transactions that hold keys in the replicas of this node.",
   writes_lost_total:
     "Writes that this node had acknowledged as a primary, alone, before another one took over without them. `kvorum lost` prints them. Only keyspaces with `ack primary` can lose any.",

@@ -2,7 +2,7 @@
  * An application with a typed client (`src/client`: the real machine and driver) in the simulated world. Its user aborts
  * calls, has deadlines that are too short, and starts it anew now and then; its network loses, repeats and breaks.
  */
-import { binaryString } from "../../core/bytes.ts";
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { ERRORS, type KvorumError } from "../../core/errors.ts";
 import type { Ack } from "../../core/machine.ts";
 import { Failure, NULL_ARRAY, type Reply } from "../../core/reply.ts";
@@ -12,9 +12,10 @@ import type { Outcome } from "../../client/machine/outcome.ts";
 import type { ClientOperation, WatchedVersion } from "../../client/transport.ts";
 import type { CommandName } from "../../data/command-ids.ts";
 import type { CommandCall } from "../../data/contract.ts";
+import { readWatched } from "../carry-out.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedRandom } from "../simulated-random.ts";
-import { commandCall, type PlannedOperation, textOf } from "../workloads/workload.ts";
+import { type PlannedOperation, watchOf } from "../workloads/workload.ts";
 import { drawClientNetwork } from "./client-network.ts";
 import { SimulatedClientTransport } from "./simulated-client-transport.ts";
 
@@ -65,13 +66,19 @@ export class TypedClient {
 
   /** Any number at a time. Calls back once. */
   execute(operation: PlannedOperation, done: (replies: Replies) => void): void {
-    const { guard } = operation;
+    const watch = watchOf(operation);
     const settled = (replies: Replies): void => {
       done(replies);
       this.#startAnewPerhaps();
     };
-    if (guard === undefined) this.#submit(operation, [], settled);
-    else this.#compareAndSet(operation, guard, settled);
+    if (watch === null) this.#submit(operation, [], settled);
+    else
+      readWatched(
+        watch,
+        (call, then) => this.#read(operation, call, then),
+        (calls, watched) => this.#submit({ ...operation, calls }, watched, settled),
+        settled,
+      );
   }
 
   #start(): void {
@@ -103,33 +110,12 @@ export class TypedClient {
     this.#start();
   }
 
-  /** Both reads and the write are calls of their own, as of an application. */
-  #compareAndSet(
-    operation: PlannedOperation,
-    guard: NonNullable<PlannedOperation["guard"]>,
-    done: (replies: Replies) => void,
-  ): void {
-    const read = (name: string, then: (reply: Reply) => void): void => {
-      const reading: PlannedOperation = {
-        ...operation,
-        calls: [commandCall(name, guard.key)],
-        repetition: "read",
-      };
-      this.#submit(reading, [], (replies) => {
-        const reply = replies?.[0] ?? null;
-        if (reply instanceof Failure) done([definitely(reply)]);
-        else then(reply);
-      });
-    };
-    read(".version", (version) =>
-      read("get", (value) => {
-        if (textOf(value) !== guard.expected) done(null);
-        else {
-          const [key] = commandCall("get", guard.key).args;
-          this.#submit(operation, [{ key: key!, version: version as number }], done);
-        }
-      }),
-    );
+  /** A call of its own, as of an application. */
+  #read(operation: PlannedOperation, call: CommandCall, then: (reply: Reply) => void): void {
+    this.#submit({ ...operation, calls: [call], repetition: "read" }, [], (replies) => {
+      const reply = replies?.[0] ?? null;
+      then(reply instanceof Failure ? definitely(reply) : reply);
+    });
   }
 
   #submit(
@@ -143,9 +129,14 @@ export class TypedClient {
     const write = isTransaction || calls[0]!.spec.access === "write";
     const isKeyed = repetition === "exactly-once" && random.chance(KEYED);
     const call: Omit<CallSpec, "deadline"> = {
-      target: targetOf(calls),
+      target: targetOf(operation, watched),
       operation: isTransaction
-        ? { kind: "transaction", calls: calls.map(named), watched }
+        ? {
+            kind: "transaction",
+            calls: calls.map(named),
+            watched,
+            ...(operation.decider !== undefined && { mode: "atomic" }),
+          }
         : single(calls[0]!),
       write,
       repetition,
@@ -192,9 +183,12 @@ const named = ({ spec, args }: CommandCall) => ({ name: spec.name as CommandName
 
 const single = (call: CommandCall): ClientOperation => ({ kind: "command", ...named(call) });
 
-function targetOf(calls: readonly CommandCall[]): Target {
+function targetOf({ calls, decider }: PlannedOperation, watched: readonly WatchedVersion[]): Target {
   const keys = calls.flatMap(({ spec, args }) => spec.keys(args).map((position) => args[position]!));
-  return { kind: "keys", keyspace: binaryString(keys[0]!).split(":")[0]!, keys };
+  const keyspace = binaryString(keys[0]!).split(":")[0]!;
+  for (const { key } of watched) keys.push(key);
+  if (decider === undefined || keys.length === 1) return { kind: "keys", keyspace, keys };
+  return { kind: "shards", keys: keys.map((key) => ({ keyspace, key })), decider: binaryBytes(decider) };
 }
 
 function repliesOf(reply: Reply, isTransaction: boolean): Replies {

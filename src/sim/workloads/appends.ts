@@ -18,16 +18,14 @@ import {
 const DIGITS = 7;
 const ENTRY_LENGTH = DIGITS + 1;
 
+export const entriesOf = (text: string | null): number[] => (text ?? "").split(",").slice(0, -1).map(Number);
+
 export const readList = (key: HistoryKey): PlannedOperation => ({
   f: "read",
   key,
   value: null,
   calls: [commandCall("get", String(key))],
-  output: (replies) =>
-    (textOf(replies?.[0]) ?? "")
-      .split(",")
-      .slice(0, -1)
-      .map((entry) => Number(entry)),
+  output: (replies) => entriesOf(textOf(replies?.[0])),
 });
 
 export const append = (key: string, entry: number): PlannedOperation => ({

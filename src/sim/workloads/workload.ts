@@ -12,6 +12,13 @@ import type { Damage } from "../checkers/merging.ts";
 import type { Verdict } from "../checkers/verdict.ts";
 import type { HistoryKey, HistoryValue, Operation } from "../history/event.ts";
 
+/** Keys that are read first, and must not change until the commit: WATCH, GET, MULTI, EXEC. */
+export interface Watch {
+  readonly keys: readonly string[];
+  /** In place of the operation's own, from what the keys hold. Null: nothing is to be done. */
+  calls(texts: readonly (string | null)[]): readonly CommandCall[] | null;
+}
+
 /** One operation of a client. */
 export interface PlannedOperation {
   readonly f: string;
@@ -19,8 +26,11 @@ export interface PlannedOperation {
   readonly value: HistoryValue;
   /** One command; or several that take effect as one, as between MULTI and EXEC. */
   readonly calls: readonly CommandCall[];
-  /** Carried out only while the key holds this text (null: does not exist): WATCH, GET, MULTI, EXEC. */
+  /** Carried out only while the key holds this text (null: does not exist): the simplest `watch`. */
   readonly guard?: { readonly key: string; readonly expected: string | null };
+  readonly watch?: Watch;
+  /** For the typed client: its keys lie in any shards, it commits as `db.transaction` does, and this key's shard decides. */
+  readonly decider?: string;
   /** What the replies, one for each call, mean in the words of the history. Null: the guard did not hold. */
   output(replies: readonly Reply[] | null): HistoryValue;
   /** In a simulation: done by the typed client, and so often. Default: sent to some node, once. */
@@ -108,4 +118,43 @@ export const numberedKeys = (prefix: string, count: number): readonly string[] =
 
 export function pick<T>(dice: Dice, items: readonly T[]): T {
   return items[Math.floor(dice.next() * items.length)]!;
+}
+
+/** Different ones. */
+export function pickSeveral<T>(dice: Dice, items: readonly T[], count: number): T[] {
+  const left = [...items];
+  return Array.from({ length: count }, () => left.splice(Math.floor(dice.next() * left.length), 1)[0]!);
+}
+
+/** Null: it reads nothing before its calls. */
+export function watchOf({ watch, guard, calls }: PlannedOperation): Watch | null {
+  if (guard === undefined) return watch ?? null;
+  return { keys: [guard.key], calls: ([text]) => (text === guard.expected ? calls : null) };
+}
+
+/** Sent to some node once, or by the typed client until it has an answer. */
+export function byEitherClient(dice: Dice, operation: PlannedOperation, decider: string): PlannedOperation {
+  if (dice.next() < 0.6) return operation;
+  const { calls, watch } = operation;
+  const isRead = watch === undefined && calls.length === 1 && calls[0]!.spec.access === "read";
+  return { ...operation, repetition: isRead ? "read" : "exactly-once", decider };
+}
+
+const OPERATIONS_PER_GENERATION = 150;
+
+/** Fresh keys now and then: values stay short, and a history grows no faster than its operations. */
+export class Generations {
+  /** Of all so far. */
+  readonly prefixes: string[] = [];
+  readonly #prefix: string;
+
+  constructor(prefix: string) {
+    this.#prefix = prefix;
+    this.prefixOf(0);
+  }
+
+  prefixOf(unique: number): string {
+    const generation = Math.floor(unique / OPERATIONS_PER_GENERATION);
+    return (this.prefixes[generation] ??= `${this.#prefix}${generation}.`);
+  }
 }

@@ -1,10 +1,13 @@
 /** Every workload, by name. */
 import { appends } from "./appends.ts";
+import { bank } from "./bank.ts";
 import { counters } from "./counters.ts";
 import { expiry } from "./expiry.ts";
 import { largeValues } from "./large-values.ts";
 import { leases } from "./leases.ts";
+import { lists } from "./lists.ts";
 import { locks } from "./locks.ts";
+import { moves } from "./moves.ts";
 import { registers } from "./registers.ts";
 import { retries } from "./retries.ts";
 import { sessions } from "./sessions.ts";
@@ -30,6 +33,18 @@ export const WORKLOADS = {
     make: retries,
   },
   transactions: { meaning: "several reads and writes of one shard as one", make: transactions },
+  bank: {
+    meaning: "transfers between accounts in several shards: the sum stays, each counts once",
+    make: bank,
+  },
+  lists: {
+    meaning: "transactions that read and append to lists in several shards: strictly serializable",
+    make: lists,
+  },
+  moves: {
+    meaning: "RENAME, SMOVE, MSETNX and SUNIONSTORE over several shards: nothing lost or doubled",
+    make: moves,
+  },
   expiry: { meaning: "values that expire, and never come back", make: expiry },
   "large-values": { meaning: "values of up to 200 kB", make: largeValues },
   "many-keys": {

@@ -1,0 +1,79 @@
+/** Commands whose own keys lie in several shards make tokens and move them about: strings between slots, members between sets. */
+import type { Reply } from "../../core/reply.ts";
+import type { CommandCall } from "../../data/contract.ts";
+import { checkTokens } from "../checkers/conservation.ts";
+import {
+  commandCall,
+  Generations,
+  type MakeWorkload,
+  numberedKeys,
+  pick,
+  pickSeveral,
+  type PlannedOperation,
+  textOf,
+} from "./workload.ts";
+
+type Words = readonly [name: string, ...args: string[]];
+
+const slotsOf = (generation: string): readonly string[] => numberedKeys(`${generation}slot.`, 7);
+const setsOf = (generation: string): readonly string[] => numberedKeys(`${generation}set.`, 3);
+
+const mint = (key: string, tokens: readonly number[], call: CommandCall): PlannedOperation => ({
+  f: "mint",
+  key,
+  value: tokens,
+  calls: [call],
+  output: (replies) => replies?.[0] === 1,
+});
+
+/** Whatever it answers, and also where a source is missing, all tokens are still there. */
+const move = (key: string, ...commands: readonly Words[]): PlannedOperation => ({
+  f: "move",
+  key,
+  value: commands,
+  calls: commands.map((words) => commandCall(...words)),
+  output: () => null,
+});
+
+const audit = (key: string): PlannedOperation => ({
+  f: "audit",
+  key,
+  value: null,
+  calls: [
+    commandCall("mget", ...slotsOf(key)),
+    ...setsOf(key).map((set) => commandCall("srandmember", set, "1000")),
+  ],
+  output: (replies) =>
+    (replies as readonly Reply[][]).flat().flatMap((token) => (token === null ? [] : Number(textOf(token)))),
+});
+
+export const moves: MakeWorkload = (prefix) => {
+  const generations = new Generations(prefix);
+  let member = "";
+  return {
+    name: "moves",
+    model: null,
+    keys: generations.prefixes,
+    pause: 20,
+    plan(dice, unique) {
+      const key = generations.prefixOf(unique);
+      const [x, y] = pickSeveral(dice, slotsOf(key), 2) as [string, string];
+      const [a, b, c] = pickSeveral(dice, setsOf(key), 3) as [string, string, string];
+      const spare = `${key}spare`;
+      const swap = (one: string, other: string): PlannedOperation =>
+        move(key, ["rename", one, spare], ["rename", other, one], ["rename", spare, other]);
+      return pick(dice, [
+        () => mint(key, [unique, -unique], commandCall("msetnx", x, String(unique), y, String(-unique))),
+        () => mint(key, [unique], commandCall("sadd", a, (member = String(unique)))),
+        () => move(key, ["renamenx", x, y]),
+        () => move(key, ["smove", a, b, member]),
+        () => move(key, ["smove", a, b, member], ["smove", b, c, member]),
+        () => move(key, ["sunionstore", a, a, b], ["del", b]),
+        () => (dice.next() < 0.5 ? swap(x, y) : swap(a, b)),
+        () => audit(key),
+      ])();
+    },
+    lastRead: (generation) => audit(String(generation)),
+    verdicts: (operations) => [checkTokens(operations)],
+  };
+};
