@@ -61,6 +61,7 @@ export class Requests {
   readonly deadlines: Deadlines;
   /** For the steps of transactions, which are taken also when clients' requests are too many. */
   readonly shards: Shards;
+  /** A transaction is one, however many steps it takes. */
   inFlight = 0;
   /** Since the start. */
   readonly counters = { commands: 0, failures: 0, overloaded: 0 };
@@ -217,8 +218,16 @@ export class Requests {
       const decider = options.decider ?? deciderOf(table, calls, groups);
       const tooNew = this.#host.refuseNovelty(transaction, groups.length);
       if (tooNew !== null) this.#answer(tooNew, done);
-      else this.#host.commit({ transaction, groupOf, groups, decider, deadline, ack }, answered);
+      else this.#commit({ transaction, groupOf, groups, decider, deadline, ack }, answered);
     }
+  }
+
+  #commit(commit: Commit, done: ReplyCallback): void {
+    this.inFlight++;
+    this.#host.commit(commit, (reply, seen) => {
+      this.inFlight--;
+      done(reply, seen);
+    });
   }
 
   /** In this turn or a later one. What a lagging replica remembers is as true as what the leader does. */
@@ -282,7 +291,8 @@ export class Requests {
     const router = this.#host.router!;
     const timeout = options.timeout ?? this.#host.requestTimeout;
     const deadline = this.#host.clock.now() + timeout;
-    this.inFlight++;
+    const counts = operation.kind === "command" || operation.step === undefined;
+    if (counts) this.inFlight++;
     const { envelope } = options;
     const request = new Request(
       {
@@ -300,7 +310,7 @@ export class Requests {
       },
       router.retry,
       (reply, failure, seen) => {
-        this.inFlight--;
+        if (counts) this.inFlight--;
         if (failure === null) done(reply, seen);
         else this.#answer(failureReply(failure.error, failure.detail), done);
       },

@@ -48,6 +48,15 @@ test("transactions that want the same keys, whoever decides them, all commit, on
   expect(story.metric("transactions_recovered_total")).toBe(0);
 });
 
+test("a transaction is one request in flight until its answer, and none while it is finished", () => {
+  const story = new TransactionStory();
+  const asked = story.begin("n1", ALL);
+  expect(story.metric("requests_in_flight")).toBe(1);
+  story.answers([asked]);
+  expect(story.metric("transactions_prepared")).toBeGreaterThan(0);
+  expect(story.metric("requests_in_flight")).toBe(0);
+});
+
 test("pipelined writes wait for a held key, and keep their order", () => {
   const story = new TransactionStory();
   const { name } = story.leaderOf("a:k");
