@@ -1,13 +1,17 @@
-/** `npm run exactly-once [-- COUNT [increments|jobs]]`: a test of exactly-once with more of them (100,000), and what it measured. */
+/** `npm run exactly-once [-- COUNT [increments|jobs|transfers]]`: a test of exactly-once with more of them (100,000), and what it measured. */
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { ensure, ROOT } from "./ensure.mjs";
 
-const TESTS = { increments: "test/client/exactly-once.test.ts", jobs: "test/queues/exactly-once.test.ts" };
+const TESTS = {
+  increments: "test/client/exactly-once.test.ts",
+  jobs: "test/queues/exactly-once.test.ts",
+  transfers: "test/client/transfers.test.ts",
+};
 
 const [count = "100000", what = "increments"] = process.argv.slice(2);
 if (!/^[1-9][0-9]*$/.test(count) || !Object.hasOwn(TESTS, what)) {
-  console.error(`"${count} ${what}" is no number of increments or jobs.`);
+  console.error(`"${count} ${what}" is no number of increments, jobs or transfers.`);
   process.exit(2);
 }
 ensure();

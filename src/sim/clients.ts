@@ -24,6 +24,7 @@ export interface ClientOptions {
 
 /** The node died or hangs: its client gives up. Longer than any request may take. */
 const ABANDON_AFTER_MS = 15_000;
+const BACK_OFF_MS = 100;
 const USERS_OF_A_TYPED_CLIENT = 3;
 
 export class Clients {
@@ -204,12 +205,20 @@ export class Clients {
     };
     if (client !== null) client.execute(operation, answered);
     else if (node !== null && clock !== null) {
+      const { scheduler } = this.#cluster;
+      const patientUntil = scheduler.now() + (options.timeout ?? 0);
       // The request reaches the node's process, and the answer its client, like everything: not while it is stopped.
-      clock.deliver(() => {
-        carryOut(node, operation, options, this.#options.ack, (replies) => {
-          if (!clock.killed) answered(replies);
+      const send = (): void =>
+        clock.deliver(() => {
+          carryOut(node, operation, options, this.#options.ack, (replies) => {
+            if (clock.killed) return;
+            // A last read of several shards goes through their logs, and may meet backpressure as a write does.
+            const isOverloaded = replies?.[0] instanceof Failure && replies[0].code === "overloaded";
+            if (isOverloaded && scheduler.now() < patientUntil) scheduler.after(BACK_OFF_MS, send);
+            else answered(replies);
+          });
         });
-      });
+      send();
     }
     this.#cluster.scheduler.after(ABANDON_AFTER_MS, () => {
       if (over) return;

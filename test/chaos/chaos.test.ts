@@ -86,6 +86,13 @@ describe("a real cluster under chaos", () => {
     },
   );
 
+  test.each(extent<ChaosOptions["workload"][]>({ gate: [], soak: ["bank", "lists"] }))(
+    "transactions over several shards hold: %s",
+    async (workload) => {
+      expect(problemsOf(await chaos({ workload, seconds: 10 }))).toEqual([]);
+    },
+  );
+
   test("given root, when nodes are cut off from each other, then everything holds and no namespace is left", async () => {
     const why = whyNoNamespaces();
     if (why !== null) {

@@ -134,6 +134,19 @@ export class TestCluster {
     for (const node of this.nodes) node.start();
   }
 
+  /** For the typed client. */
+  get url(): string {
+    return `kvorum://${this.nodes.map(({ ports }) => `127.0.0.1:${ports.resp}`).join(",")}`;
+  }
+
+  /** With -9; resolves when all are ready again. */
+  async killAndRestart(nodes: readonly TestNode[]): Promise<void> {
+    await Promise.all(nodes.map((node) => node.signal("SIGKILL")));
+    await sleep(200);
+    for (const node of nodes) node.start();
+    await this.untilReady();
+  }
+
   /** A further node, started with the addresses of the present ones. */
   async join(name: string): Promise<TestNode> {
     const [own] = await portsOf(1);

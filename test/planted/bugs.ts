@@ -12,6 +12,7 @@ import { NODE_BUGS } from "./bugs/node.ts";
 import { PRIMARY_BUGS } from "./bugs/primary.ts";
 import { REPLICATION_BUGS } from "./bugs/replication.ts";
 import { STORAGE_BUGS } from "./bugs/storage.ts";
+import { TRANSACTION_BUGS } from "./bugs/transactions.ts";
 import { VIEW_BUGS } from "./bugs/views.ts";
 
 export const PLANTED_BUGS: readonly PlantedBug[] = [
@@ -23,6 +24,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...VIEW_BUGS,
   ...NODE_BUGS,
   ...DATA_BUGS,
+  ...TRANSACTION_BUGS,
   ...DOOR_BUGS,
   ...CLIENT_BUGS,
   ...MEMBERSHIP_BUGS,

@@ -19,6 +19,9 @@ const CATCHES = JSON.parse(readFileSync("test/planted/catches.json", "utf8")) as
 
 const CHECKERS: readonly (readonly [RegExp, string])[] = [
   [/^story:/, "a story"],
+  [/^violated: not strictly serializable/, "strict serializability"],
+  [/^violated: not conserved/, "conservation"],
+  [/^transactions stay open/, "transactions that stay open"],
   [/^damage:/, "what becomes of damaged data"],
   [/the nodes show different values/, "convergence"],
   [/were acknowledged before it began/, "reads that see every acknowledged write"],

@@ -67,6 +67,15 @@ const UNEVEN_LINKS = {
 };
 const READS_SEE_ALL = { replication: "quorum", quorum: { r: 2, w: 2, sloppy: false } } as const;
 
+const OVER_SHARDS = {
+  ...USUAL,
+  shards: 4,
+  clients: 8,
+  faults: [...CRASHES, "isolate", "bridge", "pause"],
+  lasts: 0.3,
+  cluster: { limits: SHORT_LOGS, network: { delayMin: 1, delayMax: 10 } },
+} as const;
+
 const SCENARIOS = {
   partitions: {
     ...USUAL,
@@ -164,6 +173,36 @@ const SCENARIOS = {
     workload: "transactions",
     faults: [...CRASHES, "isolate"],
     lasts: 0.2,
+  },
+  bank: { ...OVER_SHARDS, meaning: "transfers between shards; crashes, partitions", workload: "bank" },
+  lists: { ...OVER_SHARDS, meaning: "lists in several shards; crashes, partitions", workload: "lists" },
+  moves: { ...OVER_SHARDS, meaning: "commands over several shards; crashes, partitions", workload: "moves" },
+  "bank-with-resets": {
+    ...OVER_SHARDS,
+    meaning:
+      "transfers between shards on slow links that break all the time: recovery races living coordinators",
+    workload: "bank",
+    duration: 10_000,
+    faults: ["bridge", "pause"],
+    interval: 2000,
+    cluster: { network: { delayMin: 1, delayMax: 30, resetProbability: 0.005 } },
+  },
+  "bank-with-losses": {
+    ...OVER_SHARDS,
+    meaning: "transfers between shards on links that lose frames",
+    workload: "bank",
+    duration: 10_000,
+    faults: ["lossy"],
+    interval: 5000,
+    cluster: { network: { dropProbability: 0.02 } },
+  },
+  "bank-on-primaries": {
+    ...OVER_SHARDS,
+    meaning: "a shard for each account, whose writes wait for the primary alone; crashes, partitions",
+    workload: "bank",
+    shards: 8,
+    replication: "primary",
+    ack: "primary",
   },
   retries: {
     ...USUAL,

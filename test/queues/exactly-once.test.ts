@@ -5,7 +5,7 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { expect, onTestFinished, test } from "vitest";
 import { connect, counter, queue } from "../../src/client/index.ts";
-import { sleep, TestCluster, type TestNode, until } from "../cluster/cluster.testkit.ts";
+import { TestCluster, until } from "../cluster/cluster.testkit.ts";
 import { extent } from "../extent.ts";
 
 const asked = Number(process.env["EXACTLY_ONCE_JOBS"] ?? 0);
@@ -64,7 +64,7 @@ test(
     onTestFinished(() => cluster.end());
     cluster.start();
     await cluster.untilReady();
-    const url = `kvorum://${cluster.nodes.map(({ ports }) => `127.0.0.1:${ports.resp}`).join(",")}`;
+    const { url } = cluster;
     const keyspaces = {
       jobs: queue({ defaults: { attempts: 1000, backoff: 0 } }),
       effects: counter({ shards: 4 }),
@@ -77,18 +77,12 @@ test(
     const began = performance.now();
     const workers = new Workers(url);
     onTestFinished(() => workers.end());
-    const restart = async (nodes: readonly TestNode[]): Promise<void> => {
-      await Promise.all(nodes.map((node) => node.signal("SIGKILL")));
-      await sleep(200);
-      for (const node of nodes) node.start();
-      await cluster.untilReady();
-    };
     const completed = (count: number): Promise<void> =>
       until(async () => (await db.jobs.stats()).totals.completed >= count, `${count} completed jobs`);
     for (let blow = 0; blow < BLOWS; blow++) {
       await completed((JOBS * (blow + 1)) / (BLOWS + 1));
-      if (blow % 20 === 3) await restart(cluster.nodes);
-      else if (blow % 10 === 5) await restart([await cluster.busiestLeader()]);
+      if (blow % 20 === 3) await cluster.killAndRestart(cluster.nodes);
+      else if (blow % 10 === 5) await cluster.killAndRestart([await cluster.busiestLeader()]);
       else if (blow % 5 === 1) workers.pauseOldest();
       else workers.replaceOldest();
     }

@@ -10,11 +10,13 @@ import {
   textOf,
 } from "./workload.ts";
 
-const ACCOUNTS = [0, 1, 2, 3, 4, 5, 6, 7];
+/** Of eight shards, each has one of these. */
+const TAGS = ["{0}", "{1}", "{2}", "{3}", "{a}", "{b}", "{c}", "{d}"];
+const ACCOUNTS = [...TAGS.keys()];
 
 export const bank: MakeWorkload = (prefix) => {
-  const balanceOf = (account: number): string => `${prefix}{${account}}balance`;
-  const journalOf = (account: number): string => `${prefix}{${account}}journal`;
+  const balanceOf = (account: number): string => `${prefix}${TAGS[account]!}balance`;
+  const journalOf = (account: number): string => `${prefix}${TAGS[account]!}journal`;
 
   const transfer = (value: Transfer, isBlind: boolean): PlannedOperation => {
     const [id, from, to, amount] = value;
