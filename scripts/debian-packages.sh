@@ -3,9 +3,10 @@
 # compare with; without them those tests skip, and say so.
 #   ./scripts/debian-packages.sh [PACKAGE...]
 #   redis-server, redis-tools   the differential test; redis-cli against a node
+#   lua5.1                      the comparison of the Lua engine
 set -eu
 packages=("$@")
-[ $# -gt 0 ] || packages=(redis-server redis-tools)
+[ $# -gt 0 ] || packages=(redis-server redis-tools lua5.1)
 missing=()
 for package in "${packages[@]}"; do
   dpkg-query -W -f='${Status}' "$package" 2>/dev/null | grep -q "install ok installed" || missing+=("$package")

@@ -1,0 +1,76 @@
+import { pow } from "../numbers/elementary.ts";
+import { all, apply, callee, enter, extend, first, tailCall } from "../runtime/calls.ts";
+import {
+  argTable,
+  ARITHMETIC,
+  assign,
+  concat,
+  construct,
+  equal,
+  getGlobal,
+  index,
+  length,
+  less,
+  lessOrEqual,
+  loopNumber,
+  modulo,
+} from "../runtime/operators.ts";
+import { allocate, charge, LuaError, vm } from "../runtime/state.ts";
+import type { LuaFunction } from "../runtime/table.ts";
+import { NOTHING } from "../runtime/values.ts";
+import { Parser } from "./parser.ts";
+import { FunctionCompiler } from "./statements.ts";
+import { ChunkWriter } from "./writer.ts";
+
+const MAX_SOURCE_BYTES = 1024 * 1024;
+
+/** All that generated code can reach. */
+const RUNTIME = {
+  ...ARITHMETIC,
+  all,
+  allocate,
+  apply,
+  argTable,
+  assign,
+  callee,
+  charge,
+  concat,
+  construct,
+  enter,
+  equal,
+  extend,
+  first,
+  getGlobal,
+  index,
+  length,
+  less,
+  lessOrEqual,
+  loopNumber,
+  modulo,
+  NOTHING,
+  pow,
+  tailCall,
+  vm,
+};
+
+const WORDS = [
+  ...Object.keys(RUNTIME),
+  ..."break else false for function if let return true typeof undefined var Infinity".split(" "),
+  ..."K S F V globals push words number [rutb]\\d+".split(" "),
+];
+/** A second line of defence: a word, a string or a character that the compiler never writes. */
+const FOREIGN = new RegExp(
+  `\\b(?!(?:${WORDS.join("|")})\\b)[A-Za-z_]|(?<!"number)"(?!number")|[^\\w "(){}[\\].,;:?!=<>&+*/-]`,
+);
+
+/** The chunk as a function. Throws a `LuaError` if it is not Lua, or too large. */
+export function compile(source: string, name: string): LuaFunction {
+  if (source.length > MAX_SOURCE_BYTES)
+    throw new LuaError(`${name}: chunk has more than ${MAX_SOURCE_BYTES} bytes`);
+  const chunk = new ChunkWriter(name);
+  new FunctionCompiler(chunk).write(new Parser(source, name).chunk());
+  const code = chunk.lines.join("");
+  if (FOREIGN.test(code)) throw new Error("the Lua compiler wrote code outside its vocabulary");
+  const link = new Function("K", "S", ...Object.keys(RUNTIME), `"use strict";return ${code}`);
+  return link(chunk.strings, chunk.sites, ...Object.values(RUNTIME)) as LuaFunction;
+}

@@ -1,0 +1,234 @@
+import { compile } from "../compiler/compile.ts";
+import { skipSpace } from "../numbers/text.ts";
+import { call, extend } from "../runtime/calls.ts";
+import { lookUp, rawEqual } from "../runtime/operators.ts";
+import {
+  allocate,
+  charge,
+  checkStack,
+  fail,
+  LuaError,
+  MAX_RESULTS,
+  perRun,
+  position,
+  STACK_WORDS,
+  vm,
+} from "../runtime/state.ts";
+import { READ_ONLY, type Results, type Value } from "../runtime/table.ts";
+import {
+  isTable,
+  isTrue,
+  metamethod,
+  metatableOf,
+  newString,
+  NOTHING,
+  toNumber,
+  toText,
+  typeOf,
+} from "../runtime/values.ts";
+import {
+  type Arguments,
+  badArgument,
+  checkAny,
+  checkFunction,
+  checkInt,
+  checkOption,
+  checkString,
+  checkTable,
+  type Library,
+  optionalString,
+} from "./arguments.ts";
+import { TextBuilder, untilZero } from "./text.ts";
+
+const CATCH_STEPS = 400;
+const COMPILE_STEPS = 10_000;
+const COMPILE_STEPS_PER_BYTE = 200;
+const COMPILED_BYTES_PER_BYTE = 200;
+const LARGEST_UNSIGNED = (1n << 64n) - 1n;
+const COLLECTOR_OPTIONS = ["collect", "count", "step", "stop", "restart", "setpause", "setstepmul"];
+
+/** Tables and functions are numbered in the order in which a run prints them. */
+const addresses = perRun(() => new Map<Value, string>());
+
+function tostring(...args: Value[]): Value {
+  const value = checkAny(args, 0);
+  const text = toText(value);
+  if (text !== undefined) return text;
+  if (value === undefined) return "nil";
+  if (value === null) return "userdata: (nil)";
+  if (typeof value === "boolean") return String(value);
+  const handler = metamethod(value, "__tostring");
+  if (handler !== undefined) return call(handler, [value])[0];
+  const known = addresses();
+  allocate(160);
+  if (!known.has(value))
+    known.set(value, `${typeOf(value)}: 0x${(known.size + 1).toString(16).padStart(8, "0")}`);
+  return known.get(value);
+}
+
+/** As C's `strtoul`. */
+function parseInBase(text: string, base: number): Value {
+  charge(20 + 10 * text.length);
+  let at = skipSpace(text, 0);
+  const sign = text[at];
+  if (sign === "-" || sign === "+") at++;
+  if (base === 16 && text.slice(at, at + 2).toLowerCase() === "0x") at += 2;
+  const start = at;
+  let value = 0n;
+  for (; at < text.length; at++) {
+    const digit = Number.parseInt(text[at]!, base);
+    if (Number.isNaN(digit)) break;
+    if (value <= LARGEST_UNSIGNED) value = value * BigInt(base) + BigInt(digit);
+  }
+  if (at === start || skipSpace(text, at) < text.length) return undefined;
+  return Number(
+    value > LARGEST_UNSIGNED ? LARGEST_UNSIGNED : BigInt.asUintN(64, sign === "-" ? -value : value),
+  );
+}
+
+/** Catches Lua's errors alone: limits and the host's exceptions pass. */
+function attempt<T>(body: () => T): T | LuaError {
+  const { frame } = vm;
+  try {
+    return body();
+  } catch (error) {
+    if (!(error instanceof LuaError)) throw error;
+    charge(CATCH_STEPS + Math.max(0, vm.frame.words - frame.words));
+    if (typeof error.value === "string") newString(error.value);
+    vm.frame = frame;
+    return error;
+  }
+}
+
+function pcall(...args: Value[]): Results {
+  const target = checkAny(args, 0);
+  const outcome = attempt(() => call(target, args.slice(1)));
+  if (!(outcome instanceof LuaError)) return extend([true], outcome);
+  // Redis 7 raises the errors of commands as tables, and its pcall gives scripts the text that they used to get.
+  const text = isTable(outcome.value) ? lookUp(outcome.value, "err") : undefined;
+  return [false, typeof text === "string" || typeof text === "number" ? text : outcome.value];
+}
+
+function xpcall(...args: Value[]): Results {
+  const handler = checkAny(args, 1);
+  const outcome = attempt(() => call(args[0], NOTHING));
+  if (!(outcome instanceof LuaError)) return extend([true], outcome);
+  const handled = attempt(() => call(handler, [outcome.value]));
+  return [false, handled instanceof LuaError ? "error in error handling" : handled[0]];
+}
+
+function chunkName(given: string): string {
+  const name = untilZero(given);
+  if (name.startsWith("=")) return name.slice(1, 60);
+  if (name.startsWith("@")) return name.length > 53 ? `...${name.slice(-52)}` : name.slice(1);
+  const shown = name.slice(0, 43).split(/[\r\n]/, 1)[0]!;
+  return `[string "${shown}${shown.length < name.length ? "..." : ""}"]`;
+}
+
+function load(read: () => string, name: string): Results {
+  const outcome = attempt(() => {
+    const source = read();
+    charge(COMPILE_STEPS + COMPILE_STEPS_PER_BYTE * source.length);
+    allocate(COMPILED_BYTES_PER_BYTE * (20 + source.length));
+    checkStack(STACK_WORDS / 4);
+    return compile(source, chunkName(name));
+  });
+  return outcome instanceof LuaError ? [undefined, outcome.value] : outcome;
+}
+
+function readPieces(reader: Value): string {
+  const source = new TextBuilder();
+  for (;;) {
+    const [piece] = call(reader, NOTHING);
+    if (piece === undefined || piece === "") return source.text;
+    source.add(toText(piece) ?? fail("reader function must return a string"));
+  }
+}
+
+function allocatedKib(): number {
+  return (vm.options!.memoryBytes - vm.bytes) / 1024;
+}
+
+function next(...args: Value[]): Results {
+  return checkTable(args, 0).next(args[1]);
+}
+
+function nextIndex(...args: Value[]): Results {
+  const i = checkInt(args, 1) + 1;
+  const value = checkTable(args, 0).get(i);
+  return value === undefined ? NOTHING : [i, value];
+}
+
+function unpack(...args: Arguments): Results {
+  const table = checkTable(args, 0);
+  const from = checkInt(args, 1, 1);
+  const to = checkInt(args, 2, table.length);
+  if (from > to) return NOTHING;
+  if (to - from + 1 + args.length > MAX_RESULTS) fail("too many results to unpack");
+  charge(to - from);
+  const values: Value[] = [];
+  for (let i = from; i <= to; i++) values.push(table.get(i));
+  return values;
+}
+
+export const BASE: Library = {
+  _VERSION: "Lua 5.1",
+  next,
+  pcall,
+  tostring,
+  unpack,
+  xpcall,
+  type: (...args) => typeOf(checkAny(args, 0)),
+  pairs: (...args) => [next, checkTable(args, 0), undefined],
+  ipairs: (...args) => [nextIndex, checkTable(args, 0), 0],
+  assert: (...args) =>
+    isTrue(checkAny(args, 0)) ? args : fail(untilZero(optionalString(args, 1, "assertion failed!"))),
+  error(...args) {
+    const level = checkInt(args, 1, 1);
+    const text = level > 0 ? toText(args[0]) : undefined;
+    throw new LuaError(text === undefined ? args[0] : position(level) + text);
+  },
+  tonumber(...args) {
+    const base = checkInt(args, 1, 10);
+    if (base === 10) return toNumber(checkAny(args, 0));
+    const text = untilZero(checkString(args, 0));
+    return base >= 2 && base <= 36 ? parseInBase(text, base) : badArgument(1, "base out of range");
+  },
+  select(...args) {
+    if (typeof args[0] === "string" && args[0].startsWith("#")) return args.length - 1;
+    const n = checkInt(args, 0);
+    return n === 0 || n <= -args.length ? badArgument(0, "index out of range") : args.slice(n);
+  },
+  rawequal: (...args) => rawEqual(checkAny(args, 0), checkAny(args, 1)),
+  rawget: (...args) => checkTable(args, 0).get(checkAny(args, 1)),
+  rawset(...args) {
+    checkTable(args, 0).set(checkAny(args, 1), checkAny(args, 2));
+    return args[0];
+  },
+  getmetatable: (...args) => metamethod(checkAny(args, 0), "__metatable") ?? metatableOf(args[0]),
+  setmetatable(...args) {
+    const table = checkTable(args, 0);
+    const metatable = args[1];
+    if (args.length < 2 || (metatable !== undefined && !isTable(metatable)))
+      badArgument(1, "nil or table expected");
+    if (metamethod(table, "__metatable") !== undefined) fail("cannot change a protected metatable");
+    if (table.readOnly) throw new LuaError(READ_ONLY);
+    table.metatable = metatable;
+    return table;
+  },
+  loadstring(...args) {
+    const source = checkString(args, 0);
+    return load(() => source, optionalString(args, 1, source));
+  },
+  load(...args) {
+    const name = optionalString(args, 1, "=(load)");
+    const reader = checkFunction(args, 0);
+    return load(() => readPieces(reader), name);
+  },
+  gcinfo: () => Math.floor(allocatedKib()),
+  collectgarbage(...args) {
+    const option = args[0] === undefined ? "collect" : checkOption(args, 0, COLLECTOR_OPTIONS);
+    if (option === "count") return allocatedKib();
+    return option === "step" || (option.startsWith("set") ? 200 : 0);
+  },
+};

@@ -1,0 +1,194 @@
+import { allocate, charge, LuaError, SLOT_BYTES } from "./state.ts";
+
+/** Strings have one character for each byte; `null` is `cjson.null`. */
+export type Value = undefined | null | boolean | number | string | LuaTable | LuaFunction;
+/** One result, or any number of them. Whoever receives an array must not change it. */
+export type Results = Value | readonly Value[];
+export type LuaFunction = (...args: Value[]) => Results;
+
+export const READ_ONLY = "Attempt to modify a readonly table";
+
+const TABLE_BYTES = 96;
+/** V8 gives an array room for 17 elements when it first grows. */
+const FIRST_GROWTH_BYTES = 144;
+const ENTRY_BYTES = 96;
+/** So many keys are searched faster than a Map is made. */
+const SCANNED_KEYS = 8;
+/** V8 hashes longer strings by their length alone, so that a look-up may compare all of them. */
+const LONGEST_HASHED = 16_383;
+const NO_ENTRIES: Value[] = [];
+
+/** Traversal visits the array part, then the other keys in the order of their insertion. */
+export class LuaTable {
+  metatable: LuaTable | undefined = undefined;
+  readOnly = false;
+  /** The values of 1 to `length`. The last is never nil, and `length + 1` is never among the entries. */
+  readonly array: Value[];
+  /** Keys and values in turn. A cleared key stays until an insertion, as a traversal may stand on it. */
+  private entries = NO_ENTRIES;
+  private positions: Map<Value, number> | undefined = undefined;
+  private cleared = 0;
+
+  constructor(array: Value[] = []) {
+    allocate(TABLE_BYTES + SLOT_BYTES * array.length);
+    this.array = array;
+    this.trim();
+  }
+
+  static of(fields: Readonly<Record<string, Value>>): LuaTable {
+    const table = new LuaTable();
+    for (const name of Object.keys(fields)) table.set(name, fields[name]);
+    return table;
+  }
+
+  get length(): number {
+    return this.array.length;
+  }
+
+  get(key: Value): Value {
+    if (this.isInArray(key)) return this.array[key - 1];
+    const at = this.find(key);
+    return at < 0 ? undefined : this.entries[at + 1];
+  }
+
+  set(key: Value, value: Value): void {
+    if (this.readOnly) throw new LuaError(READ_ONLY);
+    this.define(key, value);
+  }
+
+  /** Like `set`, also on a read-only table. */
+  define(key: Value, value: Value): void {
+    if (this.isInArray(key)) {
+      this.array[key - 1] = value;
+      if (value === undefined) this.trim();
+    } else if (typeof key === "number" && key === this.array.length + 1) {
+      if (value !== undefined) this.append(value);
+    } else {
+      const at = this.find(key);
+      if (at >= 0) this.replace(at, value);
+      else this.insert(key, value);
+    }
+  }
+
+  next(key: Value): [Value, Value] | undefined {
+    const { array, entries } = this;
+    let at = 0;
+    if (key === undefined || this.isInArray(key)) {
+      for (let i = key ?? 0; i < array.length; i++) {
+        charge(1);
+        if (array[i] !== undefined) return [i + 1, array[i]];
+      }
+    } else {
+      const found = this.find(key);
+      if (found >= 0) at = found + 2;
+      // An index that is nowhere was at the end of the array part, and has been cleared.
+      else if (!isIndex(key)) throw new LuaError("invalid key to 'next'");
+    }
+    for (; at < entries.length; at += 2) {
+      charge(1);
+      if (entries[at + 1] !== undefined) return [entries[at], entries[at + 1]];
+    }
+    return undefined;
+  }
+
+  /** All keys and values in turn, in the order of `next`. */
+  pairs(): Value[] {
+    const { array, entries } = this;
+    charge(4 + 2 * array.length + entries.length);
+    const all: Value[] = [];
+    for (let i = 0; i < array.length; i++) if (array[i] !== undefined) all.push(i + 1, array[i]);
+    for (let at = 0; at < entries.length; at += 2) {
+      if (entries[at + 1] !== undefined) all.push(entries[at], entries[at + 1]);
+    }
+    return all;
+  }
+
+  private isInArray(key: Value): key is number & { readonly inArray: true } {
+    return typeof key === "number" && (key | 0) === key && key > 0 && key <= this.array.length;
+  }
+
+  private find(key: Value): number {
+    const { entries, positions } = this;
+    if (typeof key === "string" && key.length > 64) {
+      charge((key.length >> 4) * (key.length > LONGEST_HASHED ? 1 + (entries.length >> 4) : 1));
+    }
+    if (positions !== undefined) return positions.get(key) ?? -1;
+    for (let at = 0; at < entries.length; at += 2) if (entries[at] === key) return at;
+    return -1;
+  }
+
+  private replace(at: number, value: Value): void {
+    if (this.entries[at + 1] === undefined) this.cleared--;
+    if (value === undefined) this.cleared++;
+    this.entries[at + 1] = value;
+  }
+
+  private insert(key: Value, value: Value): void {
+    const problem = keyProblem(key);
+    if (problem !== undefined) throw new LuaError(problem);
+    if (value === undefined) return;
+    allocate(ENTRY_BYTES);
+    if (this.cleared * 4 > this.entries.length) this.compact();
+    this.addEntry(key, value);
+  }
+
+  private addEntry(key: Value, value: Value): void {
+    const { entries } = this;
+    if (entries === NO_ENTRIES) {
+      this.entries = [key, value];
+      return;
+    }
+    if (entries.length === 2 * SCANNED_KEYS) {
+      this.positions = new Map();
+      for (let at = 0; at < entries.length; at += 2) {
+        if (!Number.isNaN(entries[at])) this.positions.set(entries[at], at);
+      }
+    }
+    this.positions?.set(key, entries.length);
+    entries.push(key, value);
+  }
+
+  private compact(): void {
+    const old = this.entries;
+    this.entries = NO_ENTRIES;
+    this.positions = undefined;
+    this.cleared = 0;
+    for (let at = 0; at < old.length; at += 2) {
+      // The look-up finds nothing, but charges for a long key.
+      if (old[at + 1] !== undefined && this.find(old[at]) < 0) this.addEntry(old[at], old[at + 1]);
+    }
+  }
+
+  private append(first: Value): void {
+    const { array } = this;
+    for (let value = first; value !== undefined; value = this.take(array.length + 1)) {
+      allocate(array.length === 0 ? FIRST_GROWTH_BYTES : SLOT_BYTES);
+      array.push(value);
+    }
+  }
+
+  /** Removes an entry with its key, which is replaced by NaN, as that equals nothing. */
+  private take(key: number): Value {
+    const at = this.find(key);
+    if (at < 0) return undefined;
+    const value = this.entries[at + 1];
+    this.replace(at, undefined);
+    this.entries[at] = NaN;
+    this.positions?.delete(key);
+    return value;
+  }
+
+  private trim(): void {
+    const { array } = this;
+    while (array.length > 0 && array[array.length - 1] === undefined) array.pop();
+  }
+}
+
+export function isIndex(key: Value): boolean {
+  return typeof key === "number" && key >= 1 && Math.floor(key) === key;
+}
+
+export function keyProblem(key: Value): string | undefined {
+  if (key === undefined) return "table index is nil";
+  return Number.isNaN(key) ? "table index is NaN" : undefined;
+}

@@ -1,0 +1,63 @@
+/** Types, conversions and metatables of values. */
+import { formatNumber, parseNumber } from "../numbers/text.ts";
+import { allocate, charge, currentSite, fail, STRING_BYTES } from "./state.ts";
+import { LuaTable, type Value } from "./table.ts";
+
+export const NOTHING: readonly Value[] = [];
+
+/** The string library fills it in. */
+export const STRING_METATABLE = new LuaTable();
+
+export function typeOf(value: Value): string {
+  if (value === undefined) return "nil";
+  if (value === null) return "userdata";
+  return typeof value === "object" ? "table" : typeof value;
+}
+
+export function isTable(value: Value): value is LuaTable {
+  return typeof value === "object" && value !== null;
+}
+
+export function isTrue(value: Value): boolean {
+  return value !== undefined && value !== false;
+}
+
+export function toNumber(value: Value): number | undefined {
+  if (typeof value === "number") return value;
+  if (typeof value !== "string") return undefined;
+  charge(6 + value.length);
+  return parseNumber(value);
+}
+
+/** A string, or a number as one. */
+export function toText(value: Value): string | undefined {
+  if (typeof value === "string") return value;
+  return typeof value === "number" ? newString(formatNumber(value)) : undefined;
+}
+
+/** Charges for a string that has just been made. One that may be long is charged before it is made. */
+export function newString(text: string): string {
+  allocate(STRING_BYTES + text.length);
+  return text;
+}
+
+/** A substring shares the bytes of its source. */
+export function slice(text: string, start: number, end: number): string {
+  allocate(STRING_BYTES);
+  return text.slice(start, end);
+}
+
+export function metatableOf(value: Value): LuaTable | undefined {
+  if (isTable(value)) return value.metatable;
+  return typeof value === "string" ? STRING_METATABLE : undefined;
+}
+
+export function metamethod(value: Value, event: string): Value {
+  return metatableOf(value)?.get(event);
+}
+
+export function failOnType(action: string, value: Value, operand?: "first" | "second"): never {
+  const origin = operand && currentSite()?.[operand];
+  const what = `a ${typeOf(value)} value`;
+  return fail(`attempt to ${action} ${origin ? `${origin.kind} '${origin.name}' (${what})` : what}`);
+}
