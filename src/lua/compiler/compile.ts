@@ -7,7 +7,7 @@ import {
   concat,
   construct,
   equal,
-  getGlobal,
+  field,
   index,
   length,
   less,
@@ -22,7 +22,7 @@ import { Parser } from "./parser.ts";
 import { FunctionCompiler } from "./statements.ts";
 import { ChunkWriter } from "./writer.ts";
 
-const MAX_SOURCE_BYTES = 1024 * 1024;
+const MAX_SOURCE_BYTES = 256 * 1024;
 
 /** All that generated code can reach. */
 const RUNTIME = {
@@ -40,7 +40,7 @@ const RUNTIME = {
   equal,
   extend,
   first,
-  getGlobal,
+  field,
   index,
   length,
   less,
@@ -64,11 +64,11 @@ const FOREIGN = new RegExp(
 );
 
 /** The chunk as a function. Throws a `LuaError` if it is not Lua, or too large. */
-export function compile(source: string, name: string): LuaFunction {
+export function compile(source: string, name: string, nameInSyntaxErrors = name): LuaFunction {
   if (source.length > MAX_SOURCE_BYTES)
     throw new LuaError(`${name}: chunk has more than ${MAX_SOURCE_BYTES} bytes`);
   const chunk = new ChunkWriter(name);
-  new FunctionCompiler(chunk).write(new Parser(source, name).chunk());
+  new FunctionCompiler(chunk).write(new Parser(source, nameInSyntaxErrors).chunk());
   const code = chunk.lines.join("");
   if (FOREIGN.test(code)) throw new Error("the Lua compiler wrote code outside its vocabulary");
   const link = new Function("K", "S", ...Object.keys(RUNTIME), `"use strict";return ${code}`);

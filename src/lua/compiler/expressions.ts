@@ -1,7 +1,7 @@
 /** Expressions become flat sequences of assignments, so that V8 recurses no deeper than Lua's parser did. */
 import type { Origin } from "../runtime/state.ts";
 import type { Binary, Call, Expression, Field, FunctionBody, Index } from "./syntax.ts";
-import { type FunctionWriter, nameOf, NIL, type Operand } from "./writer.ts";
+import { type FunctionWriter, GLOBALS, nameOf, NIL, type Operand } from "./writer.ts";
 
 /** Single values, and perhaps an array of more. */
 export interface List {
@@ -62,7 +62,7 @@ export class Expressions {
 
   /** A copy, if the operand is a variable that a call in a later expression could assign to. */
   #stable(operand: Operand): Operand {
-    return operand.code.startsWith("u") && operand !== NIL ? this.copy(operand) : operand;
+    return /^u\d/.test(operand.code) ? this.copy(operand) : operand;
   }
 
   copy(operand: Operand): Operand {
@@ -116,7 +116,7 @@ export class Expressions {
 
   #index(object: Operand, key: Operand, line: number, at: number): string {
     return this.#out.compute(
-      `index(${this.#out.site(line, object.origin)},${object.code},${key.code})`,
+      `${key.type === "short string" ? "field" : "index"}(${this.#out.site(line, object.origin)},${object.code},${key.code})`,
       at,
       2,
     );
@@ -137,11 +137,7 @@ export class Expressions {
         return node.kind === "upvalue" ? this.copy(operand) : operand;
       }
       case "global": {
-        const code = out.compute(
-          `getGlobal(${out.site(node.line)},${out.chunk.constant(node.name).code})`,
-          at,
-          2,
-        );
+        const code = this.#index(GLOBALS, out.chunk.constant(node.name), node.line, at);
         return { code, origin: { kind: "global", name: node.name } };
       }
       case "varargs":

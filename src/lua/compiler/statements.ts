@@ -11,7 +11,7 @@ import type {
   Statement,
   Target,
 } from "./syntax.ts";
-import { type ChunkWriter, FunctionWriter, nameOf, NIL, type Operand } from "./writer.ts";
+import { type ChunkWriter, FunctionWriter, GLOBALS, nameOf, NIL, type Operand } from "./writer.ts";
 
 const CLOSURE_BYTES = 64;
 
@@ -174,7 +174,7 @@ export class FunctionCompiler {
     if ("variable" in target) return (code) => out.emit(`${nameOf(target.variable)}=${code};`);
     const [object, key]: [Operand, Operand] =
       target.kind === "global"
-        ? [{ code: "vm.globals" }, out.chunk.constant(target.name)]
+        ? [GLOBALS, out.chunk.constant(target.name)]
         : [hold(this.#expressions.value(target.left)), hold(this.#expressions.value(target.key))];
     return (code) =>
       out.emit(`assign(${out.site(line, object.origin)},${object.code},${key.code},${code});`, 2);

@@ -5,17 +5,19 @@
  *   K  strings    S  sites    F  the frame    V  varargs    r0  local    u0  captured local    t0  temporary    b0  label
  */
 import { LuaError, type Origin, type Site } from "../runtime/state.ts";
+import { SHORT_STRING } from "../runtime/table.ts";
 import type { Constant, Variable } from "./syntax.ts";
 
 /** JavaScript without effects that may be repeated: a name or a constant. */
 export interface Operand {
   readonly code: string;
-  /** What is known of it. A `plain` value is nil or a short string, which `===` compares quickly. */
-  readonly type?: "number" | "boolean" | "plain";
+  /** What is known of it. `===` compares any of these quickly. */
+  readonly type?: "number" | "boolean" | "nil" | "short string";
   readonly origin?: Origin | undefined;
 }
 
-export const NIL: Operand = { code: "undefined", type: "plain" };
+export const NIL: Operand = { code: "undefined", type: "nil" };
+export const GLOBALS: Operand = { code: "vm.globals" };
 
 const MAX_TEMPORARIES = 500;
 const CAPTURED_BYTES = 48;
@@ -41,10 +43,10 @@ export class ChunkWriter {
     if (typeof value === "number") return { code: String(value), type: "number" };
     if (typeof value === "boolean") return { code: String(value), type: "boolean" };
     const code = `K[${this.strings.length}]`;
-    const isShort = value.length <= 64;
+    const isShort = value.length <= SHORT_STRING;
     // V8 interns the names of properties, and compares interned strings by their address.
     this.strings.push(isShort ? Object.keys({ __proto__: null, [value]: 0 })[0]! : value);
-    return isShort ? { code, type: "plain" } : { code };
+    return isShort ? { code, type: "short string" } : { code };
   }
 }
 
@@ -95,7 +97,7 @@ export class FunctionWriter {
   /** The first two arguments of a function of the runtime. */
   site(line: number, first?: Origin, second?: Origin, isTailCall = false): string {
     const { name, sites } = this.chunk;
-    return `F,${sites.push({ chunk: name, line, first, second, isTailCall }) - 1}`;
+    return `F,${sites.push({ chunk: name, line, first, second, isTailCall, lastFound: 0 }) - 1}`;
   }
 
   /** Accounts for a list of values that is passed on. */

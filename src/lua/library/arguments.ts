@@ -3,6 +3,7 @@ import { toLong } from "../numbers/binary.ts";
 import { currentSite, fail } from "../runtime/state.ts";
 import type { LuaFunction, LuaTable, Value } from "../runtime/table.ts";
 import { isTable, toNumber, toText, typeOf } from "../runtime/values.ts";
+import { untilZero } from "./text.ts";
 
 export type Arguments = readonly Value[];
 export type Library = Readonly<Record<string, Value>>;
@@ -55,6 +56,6 @@ export function checkFunction(args: Arguments, i: number): LuaFunction {
 }
 
 export function checkOption(args: Arguments, i: number, options: readonly string[]): string {
-  const option = checkString(args, i);
+  const option = untilZero(checkString(args, i));
   return options.includes(option) ? option : badArgument(i, `invalid option '${option}'`);
 }

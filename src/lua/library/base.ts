@@ -42,7 +42,7 @@ import { TextBuilder, untilZero } from "./text.ts";
 
 const CATCH_STEPS = 400;
 const COMPILE_STEPS = 10_000;
-const COMPILE_STEPS_PER_BYTE = 200;
+const COMPILE_STEPS_PER_BYTE = 400;
 const COMPILED_BYTES_PER_BYTE = 200;
 const LARGEST_UNSIGNED = (1n << 64n) - 1n;
 const COLLECTOR_OPTIONS = ["collect", "count", "step", "stop", "restart", "setpause", "setstepmul"];
@@ -117,11 +117,12 @@ function xpcall(...args: Value[]): Results {
   return [false, handled instanceof LuaError ? "error in error handling" : handled[0]];
 }
 
-function chunkName(given: string): string {
+/** Lua shortens the name to fit a buffer, which is longer for syntax errors. */
+function chunkName(given: string, room: number): string {
   const name = untilZero(given);
-  if (name.startsWith("=")) return name.slice(1, 60);
-  if (name.startsWith("@")) return name.length > 53 ? `...${name.slice(-52)}` : name.slice(1);
-  const shown = name.slice(0, 43).split(/[\r\n]/, 1)[0]!;
+  if (name.startsWith("=")) return name.slice(1, room);
+  if (name.startsWith("@")) return name.length > room - 7 ? `...${name.slice(8 - room)}` : name.slice(1);
+  const shown = name.slice(0, room - 17).split(/[\r\n]/, 1)[0]!;
   return `[string "${shown}${shown.length < name.length ? "..." : ""}"]`;
 }
 
@@ -131,7 +132,7 @@ function load(read: () => string, name: string): Results {
     charge(COMPILE_STEPS + COMPILE_STEPS_PER_BYTE * source.length);
     allocate(COMPILED_BYTES_PER_BYTE * (20 + source.length));
     checkStack(STACK_WORDS / 4);
-    return compile(source, chunkName(name));
+    return compile(source, chunkName(name, 60), chunkName(name, 80));
   });
   return outcome instanceof LuaError ? [undefined, outcome.value] : outcome;
 }

@@ -3,7 +3,7 @@ import { floatBytes, integerBytes, readFloat, readInteger, TWO_32, TWO_63 } from
 import { allocate, charge, checkStack, fail, MAX_RESULTS } from "../runtime/state.ts";
 import { LuaTable, type Value } from "../runtime/table.ts";
 import { isTable, slice } from "../runtime/values.ts";
-import { badArgument, checkInt, checkString, type Library } from "./arguments.ts";
+import { type Arguments, badArgument, checkInt, checkString, type Library } from "./arguments.ts";
 import { TextBuilder } from "./text.ts";
 
 /** Tables below this depth are packed as nil, which also ends cycles. */
@@ -139,7 +139,8 @@ class Unpacker {
 }
 
 /** The offset of the rest, or -1, and then the values. With neither limit nor offset: just all values. */
-function unpack(bytes: string, limit: number, offset: number): Value[] {
+function unpack(args: Arguments, limit: number, offset: number): Value[] {
+  const bytes = checkString(args, 0);
   // Redis does print the length here, and calls it the limit.
   if (offset < 0 || limit < 0)
     fail(`Invalid request to unpack with offset of ${offset} and limit of ${bytes.length}.`);
@@ -160,7 +161,7 @@ export const CMSGPACK: Library = {
     for (const value of args) pack(out, value, 0);
     return out.text;
   },
-  unpack: (...args) => unpack(checkString(args, 0), 0, 0),
-  unpack_one: (...args) => unpack(checkString(args, 0), 1, checkInt(args, 1, 0)),
-  unpack_limit: (...args) => unpack(checkString(args, 0), checkInt(args, 1), checkInt(args, 2, 0)),
+  unpack: (...args) => unpack(args, 0, 0),
+  unpack_one: (...args) => unpack(args, 1, checkInt(args, 1, 0)),
+  unpack_limit: (...args) => unpack(args, checkInt(args, 1), checkInt(args, 2, 0)),
 };

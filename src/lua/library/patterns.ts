@@ -89,6 +89,7 @@ function parse(text: string): Pattern {
   charge(8 + (text.length >> 3));
   const known = parsed().get(text);
   if (known !== undefined) return known;
+  charge(4 * text.length);
   allocate(ITEM_BYTES * (6 + text.length));
   const pattern: Pattern = { items: [], captures: [] };
   let at: number | string = 0;

@@ -123,6 +123,8 @@ function unpack(...args: Value[]): Value[] {
     if (!(at >= 0 && size >= 0 && at + size <= data.length)) badArgument(1, "data string too short");
     return slice(data, at, (at += size));
   };
+  // Even a format without fields must start within the data.
+  if (args[0] !== "") take(0);
   const values: Value[] = [];
   while (format.next()) {
     if (values.length >= MAX_RESULTS) fail("stack overflow (too many results)");

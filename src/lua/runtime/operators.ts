@@ -1,14 +1,15 @@
 /** The operators, with their metamethods and errors. Generated code handles two numbers by itself. */
 import { pow } from "../numbers/elementary.ts";
 import { callMetamethod, locate } from "./calls.ts";
-import { allocate, charge, fail, type Frame, STRING_BYTES, vm } from "./state.ts";
+import { allocate, charge, fail, type Frame, STRING_BYTES } from "./state.ts";
 import { keyProblem, LuaTable, READ_ONLY, type Value } from "./table.ts";
 import { failOnType, isTable, isTrue, metamethod, toNumber, toText, typeOf } from "./values.ts";
 
 const LONGEST_METATABLE_CHAIN = 100;
 
-export function getGlobal(frame: Frame, at: number, name: string): Value {
-  return index(frame, at, vm.globals, name);
+export function field(frame: Frame, at: number, object: Value, name: string): Value {
+  const value = isTable(object) ? object.getField(name, frame.sites[at]!) : undefined;
+  return value === undefined ? index(frame, at, object, name) : value;
 }
 
 export function index(frame: Frame, at: number, object: Value, key: Value): Value {

@@ -14,6 +14,8 @@ export interface Site {
   readonly first: Origin | undefined;
   readonly second: Origin | undefined;
   readonly isTailCall: boolean;
+  /** For `LuaTable.getField`. */
+  lastFound: number;
 }
 
 export interface Frame {

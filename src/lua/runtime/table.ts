@@ -1,4 +1,4 @@
-import { allocate, charge, LuaError, SLOT_BYTES } from "./state.ts";
+import { allocate, charge, LuaError, type Site, SLOT_BYTES } from "./state.ts";
 
 /** Strings have one character for each byte; `null` is `cjson.null`. */
 export type Value = undefined | null | boolean | number | string | LuaTable | LuaFunction;
@@ -8,7 +8,10 @@ export type LuaFunction = (...args: Value[]) => Results;
 
 export const READ_ONLY = "Attempt to modify a readonly table";
 
-const TABLE_BYTES = 96;
+/** Comparing strings up to this length is not charged. */
+export const SHORT_STRING = 64;
+
+const TABLE_BYTES = 128;
 /** V8 gives an array room for 17 elements when it first grows. */
 const FIRST_GROWTH_BYTES = 144;
 const ENTRY_BYTES = 96;
@@ -27,7 +30,10 @@ export class LuaTable {
   /** Keys and values in turn. A cleared key stays until an insertion, as a traversal may stand on it. */
   private entries = NO_ENTRIES;
   private positions: Map<Value, number> | undefined = undefined;
+  private hasGrown = false;
   private cleared = 0;
+  /** The highest index that was cleared at the end of the array part: a traversal may stand on those too. */
+  private trimmed = 0;
 
   constructor(array: Value[] = []) {
     allocate(TABLE_BYTES + SLOT_BYTES * array.length);
@@ -49,6 +55,17 @@ export class LuaTable {
     if (this.isInArray(key)) return this.array[key - 1];
     const at = this.find(key);
     return at < 0 ? undefined : this.entries[at + 1];
+  }
+
+  /** Like `get` for a short string. Looks first where the same site last found it, which changes no charge. */
+  getField(name: string, site: Site): Value {
+    const { entries } = this;
+    if (site.lastFound < entries.length && entries[site.lastFound] === name)
+      return entries[site.lastFound + 1];
+    const at = this.find(name);
+    if (at < 0) return undefined;
+    site.lastFound = at;
+    return entries[at + 1];
   }
 
   set(key: Value, value: Value): void {
@@ -81,8 +98,7 @@ export class LuaTable {
     } else {
       const found = this.find(key);
       if (found >= 0) at = found + 2;
-      // An index that is nowhere was at the end of the array part, and has been cleared.
-      else if (!isIndex(key)) throw new LuaError("invalid key to 'next'");
+      else if (!isIndex(key) || (key as number) > this.trimmed) throw new LuaError("invalid key to 'next'");
     }
     for (; at < entries.length; at += 2) {
       charge(1);
@@ -109,7 +125,7 @@ export class LuaTable {
 
   private find(key: Value): number {
     const { entries, positions } = this;
-    if (typeof key === "string" && key.length > 64) {
+    if (typeof key === "string" && key.length > SHORT_STRING) {
       charge((key.length >> 4) * (key.length > LONGEST_HASHED ? 1 + (entries.length >> 4) : 1));
     }
     if (positions !== undefined) return positions.get(key) ?? -1;
@@ -162,7 +178,8 @@ export class LuaTable {
   private append(first: Value): void {
     const { array } = this;
     for (let value = first; value !== undefined; value = this.take(array.length + 1)) {
-      allocate(array.length === 0 ? FIRST_GROWTH_BYTES : SLOT_BYTES);
+      allocate(this.hasGrown ? SLOT_BYTES : FIRST_GROWTH_BYTES);
+      this.hasGrown = true;
       array.push(value);
     }
   }
@@ -180,7 +197,10 @@ export class LuaTable {
 
   private trim(): void {
     const { array } = this;
-    while (array.length > 0 && array[array.length - 1] === undefined) array.pop();
+    while (array.length > 0 && array[array.length - 1] === undefined) {
+      this.trimmed = Math.max(this.trimmed, array.length);
+      array.pop();
+    }
   }
 }
 

@@ -1,0 +1,108 @@
+/** Generated scripts on our engine and on Debian's lua5.1 or redis-server: results and error messages must be the same. */
+import { execFileSync } from "node:child_process";
+import { existsSync } from "node:fs";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { evaluate } from "../../src/lua/lua.testkit.ts";
+import { redisIsInstalled, type RunningRedis, startRedis } from "../differential/redis.testkit.ts";
+import { extent, seeds } from "../extent.ts";
+import { elementary, type Generator, OF_REDIS, STANDARD } from "./calls.testkit.ts";
+import { Dice, quote } from "./dice.testkit.ts";
+import { literal, program, syntaxError } from "./programs.testkit.ts";
+
+const LUA = "/usr/bin/lua5.1";
+const SEEDS = seeds(extent({ gate: 3, soak: 50 }));
+const CASES = 100;
+
+/** Prints a line of ASCII for each case. Neither the order of keys nor the sign of NaN shows. */
+const DRIVER = String.raw`
+local function show(v, depth)
+  if type(v) == "number" then return v ~= v and "nan" or ("%.17g"):format(v) end
+  if type(v) == "string" then
+    return '"' .. v:gsub("%-nan", "nan"):gsub("[^ -~]", function(c) return "\\" .. c:byte() end) .. '"'
+  end
+  if type(v) == "boolean" then return tostring(v) end
+  if type(v) ~= "table" or depth == 0 then return type(v) end
+  local fields = {}
+  for key, value in pairs(v) do fields[#fields + 1] = show(key, 0) .. "=" .. show(value, depth - 1) end
+  table.sort(fields)
+  return "{" .. table.concat(fields, ",") .. "}"
+end
+local lines = {}
+for i, source in ipairs(cases) do
+  local line = {}
+  local function log(...)
+    for j = 1, select("#", ...) do line[#line + 1] = show(select(j, ...), 4) end
+    line[#line + 1] = ";"
+  end
+  local chunk, problem = loadstring(source, "=case")
+  if chunk then log(pcall(chunk, log)) else log(problem) end
+  lines[i] = table.concat(line, " ")
+end
+return table.concat(lines, "\n")`;
+
+type Engine = (script: string) => string | Promise<string>;
+
+async function differences(
+  generate: Generator,
+  other: Engine,
+  agree: (ours: string, theirs: string) => boolean = Object.is,
+): Promise<unknown[]> {
+  const found: unknown[] = [];
+  for (const seed of SEEDS) {
+    const dice = new Dice(seed);
+    const cases = Array.from({ length: CASES }, () => generate(dice));
+    const script = `local cases = {${cases.map(quote).join(",")}}${DRIVER}`;
+    const ours = String(evaluate(script)[0]).split("\n");
+    const theirs = (await other(script)).split("\n");
+    expect(theirs).toHaveLength(CASES);
+    cases.forEach((source, i) => {
+      if (!agree(ours[i]!, theirs[i]!)) found.push({ seed, source, ours: ours[i], theirs: theirs[i] });
+    });
+  }
+  return found.slice(0, 5);
+}
+
+function luaIsInstalled(): boolean {
+  if (existsSync(LUA)) return true;
+  console.warn(
+    `\n!!! ${LUA} is missing: the engine is NOT compared with Lua.\n!!! Install it: ./scripts/debian-packages.sh\n`,
+  );
+  return false;
+}
+
+describe.skipIf(!luaIsInstalled())("as lua5.1", () => {
+  const lua: Engine = (script) =>
+    execFileSync(LUA, ["-"], {
+      input: `io.write((function() ${script} end)())`,
+      encoding: "latin1",
+      maxBuffer: 1 << 26,
+    });
+
+  test.each(
+    Object.entries({ programs: program, "syntax errors": syntaxError, literals: literal, ...STANDARD }),
+  )("%s", async (_, generate) => {
+    expect(await differences(generate, lua)).toEqual([]);
+  });
+
+  test("elementary functions, up to the rounding errors of the C library", async () => {
+    const result = (line: string): number => Number(line.split(" ")[1]);
+    const close = (ours: string, theirs: string): boolean =>
+      ours === theirs || Math.abs(result(ours) / result(theirs) - 1) <= 2 * Number.EPSILON;
+    expect(await differences(elementary, lua, close)).toEqual([]);
+  });
+});
+
+describe.skipIf(!redisIsInstalled())("as Redis", () => {
+  let redis: RunningRedis;
+  beforeAll(async () => void (redis = await startRedis()));
+  afterAll(() => redis.close());
+
+  test.each(Object.entries(OF_REDIS))("%s", async (_, generate) => {
+    const client = await redis.connect();
+    const found = await differences(generate, async (script) =>
+      String(await client.call("EVAL", script, "0")),
+    );
+    await client.close();
+    expect(found).toEqual([]);
+  });
+});
