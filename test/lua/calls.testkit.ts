@@ -84,6 +84,8 @@ export const STANDARD: Readonly<Record<string, Generator>> = {
     calling("string.", "char", small, number),
   ),
   formats: either(
+    // Ties, which C and JavaScript round differently.
+    calling("string.", "format", words("'%.0f' '%.2f' '%.1e' '%.2g'"), (dice) => `${dice.below(99)} / 8`),
     calling("string.", "format", directive("d i u o x X c e E f f g g G s y"), number),
     calling("string.", "format", directive("s q"), text),
     (dice) => `return ${number(dice)} .. ""`,
