@@ -143,6 +143,7 @@ for (const part of parts.filter((name) => name !== "depth")) {
   if (!/^(bullmq|[1-9])$/.test(part))
     throw new Error(`--only takes bullmq, depth and numbers of nodes, not "${part}".`);
   const store = await (part === "bullmq" ? startBullmq(PORT) : startKvorum(Number(part), PORT, NODE_FLAGS));
+  console.error(`Measuring ${store.title} …`);
   columns.push(await compare(store));
   await store.stop();
 }
