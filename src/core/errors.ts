@@ -24,6 +24,12 @@ export const ERRORS = {
     sentence: "The key holds another data type than the command works on.",
     hint: "Use a command for that type, or another key.",
   },
+  "script-limit": {
+    definite: true,
+    status: 422,
+    sentence: "The script went beyond one of its limits.",
+    hint: "Split its work over several calls.",
+  },
   "too-large": {
     definite: true,
     status: 413,

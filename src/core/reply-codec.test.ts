@@ -63,7 +63,7 @@ describe("a reply", () => {
     for (const reply of [1.5, 2 ** 53, Number.NaN, LONG])
       expect(() => encoded(reply)).toThrow(InvariantError);
     let nested: Reply = [];
-    for (let i = 0; i < 16; i++) nested = [nested];
+    for (let i = 0; i < 128; i++) nested = [nested];
     expect(() => encoded(nested)).toThrow(InvariantError);
   });
 });

@@ -17,8 +17,8 @@ import {
   type Reply,
 } from "./reply.ts";
 
-/** Replies nest no deeper; a transaction's HRANDFIELD reaches three. */
-const MAX_DEPTH = 16;
+/** Replies nest no deeper; those of scripts come close. */
+const MAX_DEPTH = 128;
 
 const TAG = {
   null: 0,
@@ -43,7 +43,7 @@ const TAG = {
   coded: 15,
 } as const;
 
-/** Throws `InvariantError` for numbers that are no 64-bit integers, and beyond 16 levels. */
+/** Throws `InvariantError` for numbers that are no 64-bit integers, and beyond 128 levels. */
 export function encodeReply(writer: ByteWriter, reply: Reply): void {
   encode(writer, reply, MAX_DEPTH);
 }

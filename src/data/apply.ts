@@ -26,12 +26,12 @@ import { keyVersion } from "./keys.ts";
 import { OperationContext } from "./operation-context.ts";
 import { recall, remember } from "./remembered.ts";
 import { decodeShardState, encodeShardState, ShardState } from "./shard-state.ts";
-import { isWork, type LoadStep, PAUSE, type PauseStep, PIECE, type Work } from "./work.ts";
+import { isWork, type LoadStep, PAUSE, type PauseStep, PIECE, type Task, type Work } from "./work.ts";
 import { failureReply } from "./failures.ts";
 import { claimOf, heldSentence, type Obstacle } from "./transactions/holds.ts";
 import { obstaclesToRead, obstacleTo } from "./transactions/obstacles.ts";
 import type { OpenTransactions } from "./transactions/open.ts";
-import { isAllOrNothing, type Task } from "./transactions/perform.ts";
+import { isAllOrNothing } from "./transactions/perform.ts";
 import type { AttemptId } from "./transactions/steps.ts";
 import { transact } from "./transactions/transact.ts";
 
@@ -185,6 +185,8 @@ export class BatchRun {
   #work: Work | null = null;
   /** A transaction that is all or nothing, and has paused. */
   #task: Task<Reply> | null = null;
+  /** A script that has paused, or waits for ranges. */
+  #script: Task<Reply> | null = null;
   /** What the last command answered. */
   #reply: Reply = null;
   #done = false;
@@ -225,7 +227,8 @@ export class BatchRun {
   /** Does the operation to its end (null), or up to what has to come before. */
   #advance(operation: Operation): LoadStep | PauseStep | null {
     if (this.#task !== null) return this.#goOn(operation, this.#task);
-    const atStart = this.#collected.length === 0 && !this.#waiting && this.#work === null;
+    const atStart =
+      this.#collected.length === 0 && !this.#waiting && this.#work === null && this.#script === null;
     if (atStart && this.#answerFromMemory(operation)) return null;
     if (atStart && this.#state.transactions.holds.size > 0 && this.#refuseHeld(operation)) return null;
     if (operation.kind === "command") {
@@ -277,6 +280,7 @@ export class BatchRun {
 
   /** Null: the command is done. */
   #perform(call: CommandCall): LoadStep | PauseStep | null {
+    if (call.spec.task !== undefined) return this.#performScript(call);
     if (this.#work === null) {
       const requests = this.#prepare(call);
       if (requests.length > 0) return { type: "load", requests };
@@ -291,6 +295,19 @@ export class BatchRun {
     const { done, value } = this.#work.next();
     if (done !== true) return PAUSE;
     this.#work = null;
+    this.#reply = value;
+    return null;
+  }
+
+  #performScript(call: CommandCall): LoadStep | PauseStep | null {
+    if (this.#script === null) {
+      this.#prepare(call);
+      this.#script = call.spec.task!(this.#records, call.args, this.#context);
+    }
+    const { done, value } = this.#script.next(this.#waiting ? this.#context.loaded : undefined);
+    this.#waiting = done !== true && value.type === "load";
+    if (done !== true) return value;
+    this.#script = null;
     this.#reply = value;
     return null;
   }

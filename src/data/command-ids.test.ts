@@ -36,6 +36,11 @@ const GIVEN: Readonly<Record<number, string>> = {
 
   // Lattices
   512: ".siblings .resolve",
+
+  // Scripts
+  520: "eval evalsha fcall eval_ro evalsha_ro fcall_ro .script .script-load .script-copy .script-source",
+  530: ".script-exists .script-flush .function-load .function-delete .function-find .function-list",
+  536: ".function-stats .function-sources",
 };
 
 test("every command keeps the number that it was given", () => {

@@ -16,6 +16,7 @@ import { queueCommands } from "./queues/commands.ts";
 import { randomFieldCommands } from "./random-fields.ts";
 import { randomMemberCommands } from "./random-members.ts";
 import { scanCommands } from "./scans.ts";
+import { scriptCommands } from "./scripts/commands.ts";
 import { setAlgebraCommands } from "./set-algebra.ts";
 import { setCommands } from "./sets.ts";
 import { shardCommands } from "./shard-commands.ts";
@@ -48,6 +49,7 @@ const all: readonly CommandSpec[] = [
   versionedCommand(findCommand),
   partCommand(findCommand),
   ...transferCommands,
+  ...scriptCommands(findCommand),
   ...siblingCommands,
 ];
 

@@ -7,7 +7,7 @@ import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../c
 import type { Failure, Reply } from "../core/reply.ts";
 import type { Blocking } from "./blocking.ts";
 import type { EventRule, KeyEventName } from "./key-events.ts";
-import type { Work } from "./work.ts";
+import type { Task, Work } from "./work.ts";
 import type { Plan } from "./transactions/plans.ts";
 
 /** Arguments of a command without its name. Views: a command that stores one copies it. */
@@ -42,6 +42,16 @@ export interface SubcommandFacts {
 export type KeyFlags =
   `${"RO" | "RW" | "OW" | "RM"}${"" | " access"}${"" | " update" | " insert" | " delete"}`;
 
+/** What the first argument of EVAL, EVALSHA and FCALL is. */
+export type ScriptNaming = "script" | "sha1" | "function";
+
+/** Answers the script's own reply and then its other effects, or why it did not start. */
+type ScriptTask = (
+  records: RecordWriter,
+  args: Args,
+  context: CommandContext,
+) => Task<readonly Reply[] | Failure>;
+
 /** What most commands leave out of their descriptor; `define.ts` has the defaults. */
 export interface CommandTraits {
   /** The arguments, such as `key [NX|XX] [EX seconds] member [member ...]`. Every public command has it. */
@@ -71,6 +81,10 @@ export interface CommandTraits {
   readonly guard: boolean;
   /** How it waits, if these arguments ask for that. Only their number has been checked. */
   readonly blocking: ((args: Args) => Blocking | null) | undefined;
+  /** It calls a script: the node orders `.script` in its place. */
+  readonly script: ScriptNaming | undefined;
+  /** Of `.script`, in place of `run`. It may touch any key of its shard, and takes a command number for each command that it calls. */
+  readonly task: ScriptTask | undefined;
   /** The typed client may send it. Default: true for public commands. */
   readonly forClients: boolean;
   /** Changes nothing that a user wrote: left out of the report of lost writes. */

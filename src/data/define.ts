@@ -57,6 +57,8 @@ function complete(access: "read" | "write", given: ReadDefinition | WriteDefinit
     cannotMerge: given.cannotMerge,
     blocking: given.blocking,
     resolve: given.resolve,
+    script: given.script,
+    task: given.task,
     subcommands: given.subcommands,
     syntax: given.syntax ?? "",
     keyFlags: given.keyFlags ?? [access === "read" ? "RO access" : "RW access update"],

@@ -27,13 +27,13 @@ const COLLECTION_BYTES = 16;
 const orderOffset = (header: Header): number => bodyOffset(header) + COLLECTION_BYTES;
 
 /** FNV-1a. */
-function nameHash(field: string): number {
+export function nameHash(field: string): number {
   let hash = 0x811c9dc5;
   for (let i = 0; i < field.length; i++) hash = Math.imul(hash ^ field.charCodeAt(i), 0x01000193);
   return hash >>> 0;
 }
 
-function orderOf(header: Header): number[] {
+export function orderOf(header: Header): number[] {
   const from = orderOffset(header);
   return Array.from({ length: (header.length - from) >>> 2 }, (_, i) => readU32(header, from + 4 * i));
 }

@@ -107,6 +107,8 @@ export class History {
   #flushed = false;
   /** The operation under way has changed more than there is room for: all will be forgotten with it. */
   #overflows = false;
+  /** The changes of a script that may yet be undone. */
+  #heldBack: [key: string, state: Header | "delete" | "expire", cause: number][] | null = null;
   #start = 0;
   #revision = 0;
 
@@ -137,7 +139,11 @@ export class History {
   /** `expires`: the key was given a time to live. */
   noteSet(key: string, header: Header, expires = false): void {
     const cause = this.command * 2 + (expires ? 1 : 0);
-    if (this.#pending.size === 0 && (this.#onlyHeader === null || this.#onlyKey === key)) {
+    if (
+      this.#heldBack === null &&
+      this.#pending.size === 0 &&
+      (this.#onlyHeader === null || this.#onlyKey === key)
+    ) {
       this.#onlyKey = key;
       this.#onlyHeader = header;
       this.#onlyCause = cause;
@@ -148,6 +154,17 @@ export class History {
 
   noteRemoval(key: string, kind: "delete" | "expire"): void {
     this.#note(key, kind, this.command * 2);
+  }
+
+  /** What is noted from now on counts only if `release` keeps it. */
+  holdBack(): void {
+    this.#heldBack = [];
+  }
+
+  release(keeps: boolean): void {
+    const changes = this.#heldBack ?? [];
+    this.#heldBack = null;
+    if (keeps) for (const [key, state, cause] of changes) this.#note(key, state, cause);
   }
 
   noteFlush(): void {
@@ -167,6 +184,10 @@ export class History {
 
   #note(key: string, state: Header | "delete" | "expire", cause: number): void {
     if (this.#overflows) return;
+    if (this.#heldBack !== null) {
+      this.#heldBack.push([key, state, cause]);
+      return;
+    }
     this.#keepOnly();
     this.#pending.delete(key);
     this.#pending.set(key, state);

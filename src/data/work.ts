@@ -3,7 +3,7 @@
  * to the shard, and no write is seen there, until they are done: their pieces are one step all the same.
  */
 import type { Reply } from "../core/reply.ts";
-import type { RangeRequest } from "../core/records.ts";
+import type { LoadedRange, RangeRequest } from "../core/records.ts";
 
 /** The host loads these from the shard's records, as they are now, and goes on with what it found, in that order. */
 export interface LoadStep {
@@ -19,6 +19,9 @@ export interface PauseStep {
 export const PAUSE: PauseStep = { type: "pause" };
 
 export type Work = Generator<void, Reply, unknown>;
+
+/** Work that may need ranges on its way: they are what a `load` step is answered with. */
+export type Task<T> = Generator<LoadStep | PauseStep, T, readonly LoadedRange[] | undefined>;
 
 /** Without pauses: for what is known to be small. */
 export function atOnce<T>(work: Generator<void, T, unknown>): T {

@@ -39,6 +39,8 @@ export interface CallOptions {
    * where an attempt may have been done. A session's operations lie in one shard, or are decided by it: that of its token.
    */
   readonly envelope?: Envelope;
+  /** For scripts: their caller may publish. Default: true. */
+  readonly mayPublish?: boolean;
   /** For transactions. Default: as EXEC. */
   readonly mode?: TransactionMode;
   /** For transactions: which of their shards decides, and remembers the envelope. Default: that of the first queue, else the last one. */

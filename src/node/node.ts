@@ -58,6 +58,7 @@ import { RoutingTable } from "./requests/routing-table.ts";
 import { ShardApplier } from "./shard-applier.ts";
 import { holdingsFor } from "./cluster/spare.ts";
 import { BlockedCalls } from "./requests/blocked-calls.ts";
+import { Scripts } from "./requests/scripts.ts";
 import { Watches } from "./requests/watches.ts";
 
 const SWEEP_REPLICAS_MS = 1000;
@@ -71,6 +72,7 @@ export class Node implements KvorumNode {
   readonly #healing: Healing;
   readonly #trouble: Trouble;
   readonly #requests: Requests;
+  readonly #scripts: Scripts;
   readonly #watches: Watches;
   readonly #blocked: BlockedCalls;
   readonly channels: Channels;
@@ -121,6 +123,12 @@ export class Node implements KvorumNode {
       logger,
       patience: options.requestTimeout,
       limit: options.limits.maxSubscriptions,
+    });
+    this.#scripts = new Scripts({
+      requests: this.#requests,
+      channels: this.channels,
+      logger,
+      table: () => this.#table,
     });
     this.#report = new Report({
       world,
@@ -587,7 +595,8 @@ export class Node implements KvorumNode {
   // Requests -----------------------------------------------------------------------------------------------------
 
   execute(call: CommandCall, options: CallOptions, done: ReplyCallback): void {
-    this.#requests.execute(call, options, done);
+    if (call.spec.script === undefined) this.#requests.execute(call, options, done);
+    else this.#scripts.execute(call, options, done);
   }
 
   executeOn(group: GroupId, call: CommandCall, options: CallOptions, done: ReplyCallback): void {
@@ -600,7 +609,9 @@ export class Node implements KvorumNode {
     options: CallOptions,
     done: ReplyCallback,
   ): void {
-    this.#requests.transaction(calls, watched, options, done);
+    if (calls.every(({ spec }) => spec.script === undefined))
+      this.#requests.transaction(calls, watched, options, done);
+    else this.#scripts.transaction(calls, watched, options, done);
   }
 
   block(...call: Parameters<KvorumNode["block"]>): () => void {

@@ -26,6 +26,7 @@ import type { TimelineEvent } from "./timeline.ts";
 import { Watchers } from "./watchers.ts";
 import { WORKLOADS, type WorkloadName } from "./workloads/workloads.ts";
 import type { Circumstances, Workload } from "./workloads/workload.ts";
+import { compareReplicas } from "./compare-replicas.ts";
 
 export interface SimulationOptions {
   readonly seed: number;
@@ -186,6 +187,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
   }
 
   problems.push(...openTransactions(cluster));
+  if (workload.comparesReplicas === true) problems.push(...compareReplicas(cluster));
 
   const operations = pairOperations(clients.events);
   const lively = checkLiveness(withoutExcused(operations, nemesis), {

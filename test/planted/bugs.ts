@@ -11,6 +11,7 @@ import { MERGING_BUGS } from "./bugs/merging.ts";
 import { NODE_BUGS } from "./bugs/node.ts";
 import { PRIMARY_BUGS } from "./bugs/primary.ts";
 import { REPLICATION_BUGS } from "./bugs/replication.ts";
+import { SCRIPT_BUGS } from "./bugs/scripts.ts";
 import { STORAGE_BUGS } from "./bugs/storage.ts";
 import { TRANSACTION_BUGS } from "./bugs/transactions.ts";
 import { VIEW_BUGS } from "./bugs/views.ts";
@@ -25,6 +26,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...NODE_BUGS,
   ...DATA_BUGS,
   ...TRANSACTION_BUGS,
+  ...SCRIPT_BUGS,
   ...DOOR_BUGS,
   ...CLIENT_BUGS,
   ...MEMBERSHIP_BUGS,

@@ -281,6 +281,22 @@ const SCENARIOS = {
     lasts: 0.3,
     cluster: { network: { delayMin: 1, delayMax: 30 } },
   },
+  "scripts-in-a-chain": {
+    ...USUAL,
+    meaning: "scripts that write undeclared keys, and reads along a chain",
+    workload: "scripts",
+    replication: "chain",
+    clients: 8,
+    faults: [...PARTITIONS, ...CRASHES],
+    lasts: 0.3,
+    cluster: { network: { delayMin: 1, delayMax: 30 } },
+  },
+  scripts: {
+    ...USUAL,
+    meaning: "scripts that use chance and run into limits; crashes",
+    workload: "scripts",
+    faults: CRASHES,
+  },
   "primaries-cut-off": {
     ...USUAL,
     meaning: "a keyspace with a primary; nodes that are cut off for moments, again and again",

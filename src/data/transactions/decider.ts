@@ -2,8 +2,9 @@
 import type { Reply } from "../../core/reply.ts";
 import type { Transaction } from "../batch.ts";
 import { decodeKept, encodeKept, recall, remember } from "../remembered.ts";
-import { performWhole, type Site, type Task } from "./perform.ts";
+import { performWhole, type Site } from "./perform.ts";
 import { type Receipt, stampOf, type StepOf, VERDICT, type Verdict } from "./steps.ts";
+import type { Task } from "../work.ts";
 
 export function* decide(
   site: Site,

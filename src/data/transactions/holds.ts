@@ -6,7 +6,7 @@ import type { Claim } from "./steps.ts";
 
 export const NO_CLAIM: Claim = { reads: [], writes: [] };
 
-/** Of a flush, which writes every key. */
+/** Of a flush, which writes every key, and of a script, which may. */
 const EVERYTHING: Claim = { reads: [], writes: [] };
 
 /** The keys that have to be free for the operation. */
@@ -23,7 +23,7 @@ export function claimOf(operation: Operation): Claim {
     for (const { key } of watched) reads.push(binaryString(key));
   }
   for (const { spec, args } of operation.kind === "transaction" ? operation.calls : [operation]) {
-    if (spec.name === ".flush") return EVERYTHING;
+    if (spec.name === ".flush" || spec.task !== undefined) return EVERYTHING;
     for (const at of spec.keys(args)) (spec.access === "read" ? reads : writes).push(binaryString(args[at]!));
   }
   return reads.length + writes.length === 0 ? NO_CLAIM : { reads, writes };

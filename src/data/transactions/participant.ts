@@ -10,10 +10,10 @@ import {
   perform,
   refuseChanged,
   type Site,
-  type Task,
   type VersionedCall,
 } from "./perform.ts";
 import { type AttemptId, readList, type StepOf, VERDICT, type Verdict } from "./steps.ts";
+import type { Task } from "../work.ts";
 
 /** The writes that were tried, with all that their effect depends on besides the held keys. */
 interface Intent {

@@ -1,6 +1,6 @@
 /** The commands of a transaction at one shard, done or only tried. Under the same conditions both give the same replies. */
 import { binaryString } from "../../core/bytes.ts";
-import type { LoadedRange, RecordWriter } from "../../core/records.ts";
+import type { LoadedRange, RangeRequest, RecordWriter } from "../../core/records.ts";
 import { Failure, NULL_ARRAY, type Reply } from "../../core/reply.ts";
 import type { BatchHeader, Transaction } from "../batch.ts";
 import type { CommandCall } from "../contract.ts";
@@ -8,11 +8,8 @@ import { failureReply, textOfKey } from "../failures.ts";
 import { isAbsentVersion, keyVersion } from "../keys.ts";
 import { OperationContext } from "../operation-context.ts";
 import type { ShardContext } from "../shard-state.ts";
-import { isWork, type LoadStep, PAUSE, type PauseStep, PIECE } from "../work.ts";
+import { isWork, PAUSE, PIECE, type Task } from "../work.ts";
 import { TrialRecords } from "./trial-records.ts";
-
-/** Work that may need ranges on its way: they are what a `load` step is answered with. */
-export type Task<T> = Generator<LoadStep | PauseStep, T, readonly LoadedRange[] | undefined>;
 
 export interface Site {
   readonly records: RecordWriter;
@@ -66,14 +63,21 @@ export function* perform(
     ? new OperationContext(site.context.shard, (at) => site.context.noteExpiry(at))
     : new OperationContext(site.context.shard.scratch(), () => undefined);
   const replies: Reply[] = [];
+  // The commands of a script take further numbers, and those behind it need higher ones. No prepared transaction has a script.
+  let isBehindScript = false;
   for (const { spec, args, version } of calls) {
     if (replies.length > 0 && replies.length % PIECE === 0) yield PAUSE;
-    context.beginUnder(site.conditions, version);
-    const wanted = spec.ranges?.(records, args, context) ?? [];
-    if (wanted.length > 0) {
-      const loaded = yield { type: "load", requests: wanted.map((range) => trial?.widen(range) ?? range) };
-      context.loaded = loaded!.map((range, i) => trial?.merge(wanted[i]!, range) ?? range);
+    context.beginUnder(site.conditions, isBehindScript ? ++context.shard.version : version);
+    if (spec.task !== undefined) {
+      isBehindScript = true;
+      const outcome = yield* onTrial(spec.task(records, args, context), trial);
+      const reply = outcome instanceof Failure ? outcome : outcome[0];
+      if (stops && reply instanceof Failure) return reply;
+      replies.push(outcome);
+      continue;
     }
+    const wanted = spec.ranges?.(records, args, context) ?? [];
+    if (wanted.length > 0) context.loaded = yield* load(wanted, trial);
     context.shard.history.command = spec.id;
     let result = spec.run(records, args, context);
     while (isWork(result)) {
@@ -87,6 +91,19 @@ export function* perform(
   return replies;
 }
 
+function* load(wanted: readonly RangeRequest[], trial: TrialRecords | null): Task<readonly LoadedRange[]> {
+  const loaded = yield { type: "load", requests: wanted.map((range) => trial?.widen(range) ?? range) };
+  return loaded!.map((range, i) => trial?.merge(wanted[i]!, range) ?? range);
+}
+
+/** The ranges that the task asks for show what has been tried before it. */
+function* onTrial<T>(task: Task<T>, trial: TrialRecords | null): Task<T> {
+  let step = task.next();
+  while (step.done !== true)
+    step = task.next(step.value.type === "load" ? yield* load(step.value.requests, trial) : yield PAUSE);
+  return step.value;
+}
+
 /** A transaction in one step. Answers an array if it was done, else why not. */
 export function* performWhole(site: Site, transaction: Transaction): Task<Reply> {
   const changed = refuseChanged(site, transaction);
@@ -94,8 +111,11 @@ export function* performWhole(site: Site, transaction: Transaction): Task<Reply>
   const calls = numbered(site, transaction.calls);
   const stops = isAllOrNothing(transaction);
   if (transaction.mode === "rehearsal") return yield* perform(site, calls, { keeps: false, stops });
-  // A refused command changes nothing itself: only a write before the last command could have to be undone.
-  if (stops && calls.some(({ spec }, i) => spec.access === "write" && i < calls.length - 1)) {
+  // A refused command changes nothing itself: only a script, or a write before the last command, could have to be undone.
+  if (
+    stops &&
+    calls.some(({ spec }, i) => spec.access === "write" && (i < calls.length - 1 || spec.task !== undefined))
+  ) {
     const tried = yield* perform(site, calls, { keeps: false, stops });
     if (tried instanceof Failure) return tried;
   }

@@ -4,7 +4,8 @@ import type { Reply } from "../../core/reply.ts";
 import type { Transaction } from "../batch.ts";
 import { decide, forget, inquire, refuse } from "./decider.ts";
 import { extend, finish, prepare } from "./participant.ts";
-import { performWhole, type Site, type Task } from "./perform.ts";
+import { performWhole, type Site } from "./perform.ts";
+import type { Task } from "../work.ts";
 
 export function* transact(site: Site, transaction: Transaction): Task<Reply> {
   const { step } = transaction;

@@ -121,7 +121,9 @@ test("a versioned read reaches no other key, and writes nothing", () => {
 });
 
 test("every command with several keys can be taken apart", () => {
-  const several = publicCommands.filter((spec) => spec.keys(["2", "a", "b"].map(bytes)).length > 1);
+  const several = publicCommands.filter(
+    (spec) => spec.script === undefined && spec.keys(["2", "a", "b"].map(bytes)).length > 1,
+  );
   expect(several.length).toBeGreaterThan(15);
   expect(several.filter(({ apart }) => apart === undefined).map(({ name }) => name)).toEqual([]);
 });

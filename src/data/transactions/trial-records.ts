@@ -1,10 +1,12 @@
 /** Records for trying commands: they see their own changes, and the shard sees none. */
 import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
+import { PAUSE, PIECE, type Task } from "../work.ts";
 
 export class TrialRecords implements RecordWriter {
   readonly #below: RecordReader;
   /** Null: deleted. */
   readonly #changes = new Map<string, Map<string, Uint8Array | null>>();
+  readonly #dropped: string[] = [];
 
   constructor(below: RecordReader) {
     this.#below = below;
@@ -33,6 +35,20 @@ export class TrialRecords implements RecordWriter {
   /** Nobody looks at a dropped space again. */
   drop(space: string): void {
     this.#changes.delete(space);
+    this.#dropped.push(space);
+  }
+
+  /** Makes the changes real. */
+  *writeTo(records: RecordWriter): Task<void> {
+    let written = 0;
+    for (const [space, changes] of this.#changes) {
+      for (const [id, value] of changes) {
+        if (value === null) records.delete(space, id);
+        else records.put(space, id, value);
+        if (++written % PIECE === 0) yield PAUSE;
+      }
+    }
+    for (const space of this.#dropped) records.drop(space);
   }
 
   /** What has to be loaded from the shard for this range: more, as some of it may be deleted here. */

@@ -227,6 +227,7 @@ export function groupsOfTransaction(
     return failureReply("bad-request", "A transaction needs at least one command with a key.");
   const sorted = [...groups].sort((a, b) => a - b);
   if (sorted.some((group) => table.merges(group))) return groups.size > 1 ? MERGING_SHARDS : NO_TRANSACTIONS;
+  if (groups.size > 1 && calls.some(({ spec }) => spec.task !== undefined)) return SCRIPT_ACROSS_SHARDS;
   if (groups.size > 1 && (hasKeyless || options.mode === "rehearsal")) return failureReply("cross-shard");
   const keyspaces = sorted.map((group) => table.keyspaceOfGroup(group)!);
   return (
@@ -257,9 +258,17 @@ export function deciderOf(
   return queue === undefined ? groups.at(-1)! : table.groupOf(queue.args[0]!);
 }
 
+export const SCRIPT_ACROSS_SHARDS = failureReply(
+  "cross-shard",
+  "Keys in request don't hash to the same slot: a script, or a transaction with one, runs in one shard.",
+);
+
 const MERGING_SHARDS = failureReply(
   "cross-shard",
   "Keys in request don't hash to the same slot, and keyspaces that merge have no transactions over several shards.",
 );
 
-const NO_KEYSPACES = failureReply("no-leader", "The cluster has no keyspaces yet: it is still starting.");
+export const NO_KEYSPACES = failureReply(
+  "no-leader",
+  "The cluster has no keyspaces yet: it is still starting.",
+);

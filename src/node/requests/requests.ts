@@ -18,6 +18,7 @@ import {
   isLasting,
   lastingAck,
   mergeReplies,
+  NO_KEYSPACES,
   refuseContradiction,
   refuseEnvelope,
   refuseMalformed,
@@ -242,6 +243,12 @@ export class Requests {
       ...internalCall(".changes", binaryBytes(String(after)), prefix),
     } as const;
     this.#submit(group, operation, false, { consistency: "stale" }, done, { leaderOnly: true });
+  }
+
+  /** Why no request for an ordered keyspace can be routed now, or null. */
+  refuseAny(): Failure | null {
+    const { keyspaces } = this.#host.table.catalog;
+    return this.#refuse() ?? this.#refuseUnlessCurrent([]) ?? (keyspaces.length === 0 ? NO_KEYSPACES : null);
   }
 
   #refuse(): Failure | null {

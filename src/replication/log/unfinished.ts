@@ -58,6 +58,7 @@ export class Unfinished {
       if (call.spec.access === "read") continue;
       const keys = keysOf(call);
       if (keys.length === 0) this.#anything = index;
+      if (call.spec.task !== undefined) this.#anything = index;
       for (const key of keys) this.#changes.set(key, index);
     }
   }

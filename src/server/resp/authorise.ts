@@ -3,6 +3,7 @@ import type { GroupId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";
 import type { Operation } from "../../data/batch.ts";
 import type { Args } from "../../data/contract.ts";
+import { HOME_KEY } from "../../data/scripts/scope.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import type { Role } from "../../node/catalog/users.ts";
 import type { Access } from "../security/access.ts";
@@ -30,8 +31,11 @@ export function refusalOf(
   if (access.everywhere("admin")) return null;
   switch (command.kind) {
     case "data":
+      if (command.spec.script !== undefined && command.spec.keys(args).length === 0)
+        return keysRefusal(command.name, command.spec.access, [0], [HOME_KEY], access, node);
       return keysRefusal(command.name, command.spec.access, command.spec.keys(args), args, access, node);
     case "ordered": {
+      if (command.everywhere === "admin") return noCommand(command.name);
       const { everywhere, key, name } = command;
       if (everywhere !== undefined && !inAll(node, everywhere, access)) return noCommand(name);
       const keys = key === undefined ? (command.keysRead?.(args) ?? []) : [key];
@@ -113,6 +117,9 @@ function groupRefusal(
 
 /** Channels belong to no keyspace: who may read in all of them may listen, who may write in all of them may publish. */
 export const mayListen = (node: KvorumNode, access: Access): boolean => inAll(node, "read", access);
+
+export const mayPublish = (node: KvorumNode, access: Access | null): boolean =>
+  access !== null && (access.everywhere("write") || inAll(node, "write", access));
 
 const inAll = (node: KvorumNode, role: Role, access: Access): boolean =>
   node.keyspaces().every(({ name }) => access.in(name, role));

@@ -25,7 +25,7 @@ export class CommandTable implements CommandCatalog {
     this.all = commands;
     for (const command of commands) {
       invariant(
-        /^[a-z]+([.-][a-z]+)*$/.test(command.name),
+        /^[a-z]+([._-][a-z]+)*$/.test(command.name),
         `a command's name is lower-case words: ${command.name}`,
       );
       invariant(!this.#byName.has(command.name), `two commands named ${command.name}`);

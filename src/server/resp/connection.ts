@@ -33,6 +33,7 @@ import {
   type OperationClient,
   OrderedOperation,
   type Running,
+  ScriptOperation,
   WatchOperation,
 } from "./operations.ts";
 import { CommandOrder } from "./order.ts";
@@ -62,6 +63,7 @@ import {
   type RespVersion,
   replyBytes,
 } from "./writer.ts";
+import { ScriptCalls } from "./script-calls.ts";
 
 /** What a connection needs from its server beyond what commands may see. */
 export interface ConnectionHost extends ServerContext {
@@ -130,6 +132,7 @@ export class Connection implements OperationClient {
   principal: Principal | null = null;
 
   readonly subscriber: Subscriber;
+  readonly scriptCalls = new ScriptCalls();
   readonly blocked = new Blocked();
   readonly keptLocks: KeptLocks;
 
@@ -321,7 +324,8 @@ export class Connection implements OperationClient {
     switch (command.kind) {
       case "data":
         if (command.name === "lock.release") this.keptLocks.forget(args);
-        if ((command.spec.blocking?.(args) ?? null) === null)
+        if (command.spec.script !== undefined) this.#submit(new ScriptOperation(this, command, args, bytes));
+        else if ((command.spec.blocking?.(args) ?? null) === null)
           this.#submit(new DataOperation(this, command, args, bytes));
         else this.#submit(new BlockingOperation(this, command, args, bytes));
         return;
@@ -333,6 +337,7 @@ export class Connection implements OperationClient {
         return;
       }
       case "ordered":
+        if (command.group === "scripting") this.scriptCalls.forget();
         this.#submit(new OrderedOperation(this, command, args, bytes));
         return;
       case "login":

@@ -12,7 +12,8 @@ import type {
   Session,
   TransactionCommand,
 } from "./session.ts";
-import { callOptionsFor } from "./session/call-options.ts";
+import { callOptionsFor, forScripts } from "./session/call-options.ts";
+import type { ScriptCalls } from "./script-calls.ts";
 import type { Slot } from "./slots.ts";
 import type { Transaction, Watches } from "./transaction.ts";
 import { flattened, type RespVersion } from "./writer.ts";
@@ -21,6 +22,7 @@ import { flattened, type RespVersion } from "./writer.ts";
 export interface OperationClient extends Session {
   readonly server: OperationServer;
   readonly blocked: Blocked;
+  readonly scriptCalls: ScriptCalls;
   /** Why its user may not run this command now, or null. */
   forbidden(command: Command, args: Args): Failure | null;
   /** An operation whose turn in the order has come. */
@@ -119,6 +121,32 @@ export class DataOperation extends Running {
     const anywhere = isContainer && call.spec.keys(call.args).length === 0 ? node.shards()[0] : undefined;
     if (anywhere === undefined) node.execute(call, this.#options, done);
     else node.executeOn(anywhere.group, call, this.#options, done);
+  }
+}
+
+export class ScriptOperation extends Running {
+  readonly access: Access;
+  override isScript = true;
+  readonly #spec: CommandSpec;
+  readonly #options: CallOptions;
+
+  constructor(connection: OperationClient, command: DataCommand, args: Args, bytes: number) {
+    super(connection, command, args, bytes);
+    const call = { spec: command.spec, args };
+    this.access = connection.scriptCalls.isDirect(connection.server.node, call) ? "write" : "barrier";
+    this.#spec = command.spec;
+    this.#options = forScripts(connection, callOptionsFor(connection, call));
+  }
+
+  keys(): string[] {
+    return [];
+  }
+
+  protected execute(): void {
+    const { connection, args } = this;
+    connection.server.node.execute({ spec: this.#spec, args }, this.#options, (reply) =>
+      connection.answer(this, reply),
+    );
   }
 }
 

@@ -50,6 +50,14 @@ describe("the order of commands", () => {
     }
   });
 
+  test("scripts go together, also with writes", () => {
+    const probes = ["", "a", ""].map((keys) =>
+      Object.assign(new Probe("write", keys), { isScript: keys === "" }),
+    );
+    submitAll(new CommandOrder(), ...probes);
+    expect(started(...probes)).toEqual([true, true, true]);
+  });
+
   test("a read waits for the write of its key, and not for that of another", () => {
     const order = new CommandOrder();
     const write = new Probe("write", "a");
@@ -152,7 +160,7 @@ describe("the order of commands", () => {
   test("whatever the mixture: conflicting operations run in turn and in order, and all of them run", () => {
     const step = fc.record({
       access: fc.constantFrom<Access>("read", "write", "exclusive", "barrier"),
-      keys: fc.constantFrom("a", "b", "ab", "bc", "abc", "aa"),
+      keys: fc.constantFrom("a", "b", "ab", "bc", "abc", "aa", ""),
       /** Which of the running operations finishes after it was submitted; none when there are fewer. */
       finishes: fc.nat(5),
     });
@@ -169,6 +177,7 @@ describe("the order of commands", () => {
         };
         for (const { access, keys, finishes } of steps) {
           const probe = new Probe(access, access === "barrier" ? "" : keys, check);
+          probe.isScript = access === "write" && keys === "";
           all.push(probe);
           order.submit(probe);
           const candidate = running()[finishes];
@@ -192,4 +201,5 @@ function conflict(a: Probe, b: Probe): boolean {
   return shareKey(a, b);
 }
 
-const shareKey = (a: Probe, b: Probe): boolean => a.touched.some((key) => b.touched.includes(key));
+const shareKey = (a: Probe, b: Probe): boolean =>
+  a.isScript || b.isScript || a.touched.some((key) => b.touched.includes(key));

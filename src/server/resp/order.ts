@@ -9,6 +9,7 @@
  *  - a read waits for the earlier writes of its keys, and a write for the earlier reads of its keys (a read served under a
  *    lease could otherwise be overtaken by either);
  *  - an exclusive operation (a transaction that also reads) waits for everything on its keys, and holds it up;
+ *  - a script is a write whose keys are not known: it goes together with writes, and is a barrier to all else;
  *  - a barrier (a command over the whole store, such as DBSIZE, or a transaction over several shards) waits for everything, and holds up everything.
  *
  * Waiting is per key and first come, first served. An operation asks for all its keys at once, so none can wait in a
@@ -25,6 +26,9 @@ export abstract class Operation {
   abstract keys(): readonly string[];
   /** Runs it. It must end in `CommandOrder.finished`, in this turn or later. Called once. */
   abstract start(): void;
+
+  /** A write that may touch keys which it does not name. */
+  isScript = false;
 
   /** Neighbours among the unfinished, and the keys still waited for: the order's own. */
   before: Operation | null = null;
@@ -84,12 +88,13 @@ export class CommandOrder {
   #first: Operation | null = null;
   #last: Operation | null = null;
   #unfinished = 0;
+  #unfinishedScripts = 0;
   /** What all unfinished operations are, as long as keys are not tracked. */
   #access: Access = "read";
   #tracking = false;
   readonly #keys = new Map<string, KeyQueue>();
 
-  /** A barrier that could not start yet, and all that came after it. */
+  /** An operation that could not start yet, and all that came after it. */
   #behind: Operation[] = [];
   #behindHead = 0;
   #barrierRuns = false;
@@ -136,7 +141,7 @@ export class CommandOrder {
         }
         const head = this.#behind[this.#behindHead];
         if (head === undefined || this.#barrierRuns) return;
-        if (head.access === "barrier" && this.#unfinished > 0) return;
+        if (this.#staysBehind(head)) return;
         if (++this.#behindHead === this.#behind.length) {
           this.#behind = [];
           this.#behindHead = 0;
@@ -148,13 +153,19 @@ export class CommandOrder {
     }
   }
 
+  #staysBehind({ access, isScript }: Operation): boolean {
+    if (this.#unfinished === 0) return false;
+    if (access !== "write") return access === "barrier" || this.#unfinishedScripts > 0;
+    return isScript && (this.#tracking || this.#access !== "write");
+  }
+
   #admit(operation: Operation): void {
     const { access } = operation;
+    if (this.#staysBehind(operation)) {
+      this.#behind.push(operation);
+      return;
+    }
     if (access === "barrier") {
-      if (this.#unfinished > 0) {
-        this.#behind.push(operation);
-        return;
-      }
       this.#barrierRuns = true;
     } else if (this.#unfinished === 0) {
       this.#access = access;
@@ -244,6 +255,7 @@ export class CommandOrder {
     else this.#last.next = operation;
     this.#last = operation;
     this.#unfinished++;
+    if (operation.isScript) this.#unfinishedScripts++;
   }
 
   #unlink(operation: Operation): void {
@@ -254,6 +266,7 @@ export class CommandOrder {
     operation.before = null;
     operation.next = null;
     this.#unfinished--;
+    if (operation.isScript) this.#unfinishedScripts--;
   }
 }
 

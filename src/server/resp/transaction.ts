@@ -6,7 +6,7 @@ import type { CallOptions, KvorumNode } from "../../node/api.ts";
 import type { Access } from "./order.ts";
 import type { Monitoring } from "./monitoring/monitoring.ts";
 import { type DataCommand, fullName, type ImmediateCommand, type Session } from "./session.ts";
-import { transactionOptions } from "./session/call-options.ts";
+import { forScripts, transactionOptions } from "./session/call-options.ts";
 import { flattened, type RespVersion } from "./writer.ts";
 
 export const EXECABORT = new Failure("EXECABORT Transaction discarded because of previous errors.");
@@ -55,6 +55,7 @@ export class Transaction {
     for (const each of this.#queued) {
       const { command, args } = each;
       if (command.kind !== "data") each.answer = command.run(session, args);
+      else if (command.spec.script !== undefined) each.answer = command.spec.validate?.(args) ?? undefined;
       else if (!namesKey(command, args)) each.answer = command.spec.validate?.(args) ?? NO_KEY;
     }
   }
@@ -83,6 +84,7 @@ export class Transaction {
     let writes = watches.names.size > 0;
     for (const { command } of this.#queued) {
       if (command.kind !== "data") continue;
+      if (command.spec.script !== undefined) return "barrier";
       if (command.spec.access === "read") reads = true;
       else writes = true;
     }
@@ -95,7 +97,8 @@ export class Transaction {
     const calls = this.#queued.flatMap(({ command, args }) =>
       command.kind === "data" ? [{ spec: command.spec, args }] : [],
     );
-    return transactionOptions(session, calls);
+    const options = transactionOptions(session, calls);
+    return calls.some(({ spec }) => spec.script !== undefined) ? forScripts(session, options) : options;
   }
 
   /** `probe` reads a key's version; it stands in where only watches have to be checked. */

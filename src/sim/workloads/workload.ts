@@ -90,6 +90,8 @@ export interface Workload {
   verdicts?(operations: readonly Operation[], circumstances: Circumstances): readonly Verdict[];
   /** Watchers wander through a simulated cluster meanwhile, one for each of these prefixes. */
   readonly watched?: readonly string[];
+  /** In the end, all replicas of a simulated shard must hold the same records. */
+  readonly comparesReplicas?: boolean;
   /** The size of the largest values. Default: small ones. */
   readonly valueBytes?: number;
   /** Milliseconds that must pass, without operations, before the last reads. */

@@ -10,6 +10,7 @@ import { locks } from "./locks.ts";
 import { moves } from "./moves.ts";
 import { registers } from "./registers.ts";
 import { retries } from "./retries.ts";
+import { scripts } from "./scripts.ts";
 import { sessions } from "./sessions.ts";
 import { sets } from "./sets.ts";
 import { staleReads } from "./stale-reads.ts";
@@ -71,6 +72,10 @@ export const WORKLOADS = {
   leases: {
     meaning: "locks and semaphores with waiters, paused owners, and fenced writes to another shard",
     make: leases,
+  },
+  scripts: {
+    meaning: "Lua scripts that count, wait for the disk and run into limits: replicas stay equal",
+    make: scripts,
   },
   "merging-counters": { meaning: "counters that grow at every node", make: mergingCounters },
   "merging-sets": {

@@ -2,6 +2,7 @@ import { type Consistency, promisesOf } from "../../../core/replications.ts";
 import type { CallOptions } from "../../../node/api.ts";
 import type { CommandCall } from "../../../data/contract.ts";
 import type { Session } from "../session.ts";
+import { mayPublish } from "../authorise.ts";
 
 /** Linearizable is what a connection begins with, not what it asks of keyspaces that have no such reads. */
 const CALL_OPTIONS: Readonly<Record<Consistency, CallOptions>> = {
@@ -36,6 +37,10 @@ export function transactionOptions(session: Chooser, calls: readonly CommandCall
   }
   return NOTHING_CHOSEN;
 }
+
+/** Roles in keyspaces are checked before a script runs; whether it publishes shows only then. */
+export const forScripts = ({ server, access }: Session, options: CallOptions): CallOptions =>
+  mayPublish(server.node, access) ? options : { ...options, mayPublish: false };
 
 const hasChosen = ({ quorum, ack }: Chooser): boolean => quorum !== null || ack !== null;
 

@@ -14,6 +14,7 @@ import { LOCK_KEEP } from "./lock-keep.ts";
 import { MEMORY } from "./memory.ts";
 import { PUBSUB_COMMANDS } from "./pubsub.ts";
 import { SCAN_COMMANDS } from "./scan.ts";
+import { SCRIPTING_COMMANDS } from "./scripting.ts";
 
 export const SESSION_COMMANDS: readonly SessionCommand[] = [
   ...BASIC_COMMANDS,
@@ -30,4 +31,5 @@ export const SESSION_COMMANDS: readonly SessionCommand[] = [
   LOCK_KEEP,
   KVORUM,
   ...PUBSUB_COMMANDS,
+  ...SCRIPTING_COMMANDS,
 ];

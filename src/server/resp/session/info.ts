@@ -5,7 +5,8 @@ import type { OrderedCommand, ServerContext, Session } from "../session.ts";
 import { textOf } from "../failures.ts";
 import { bulk } from "../values.ts";
 import { type Portion, portionsOf } from "./portions.ts";
-import { onEach, onShard } from "./shards.ts";
+import { onShard } from "./shards.ts";
+import { onEach } from "../../../node/requests/on-each.ts";
 import { REDIS_VERSION } from "./version.ts";
 
 type Fields = readonly (readonly [string, string | number])[];

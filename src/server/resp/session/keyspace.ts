@@ -7,7 +7,8 @@ import { word } from "../values.ts";
 import { callOptionsOf } from "./call-options.ts";
 import { type Page, readPage } from "./pages.ts";
 import { countKeys, flushKeys, keysIn, type Portion, portionsOf, randomKeyOf } from "./portions.ts";
-import { firstFailure, onEach } from "./shards.ts";
+import { firstFailure } from "./shards.ts";
+import { onEach } from "../../../node/requests/on-each.ts";
 
 type Done = (reply: Reply) => void;
 

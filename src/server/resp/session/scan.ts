@@ -5,11 +5,11 @@
 import { binaryString } from "../../../core/bytes.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/contract.ts";
+import { parseScanOptions } from "../../../data/scan-options.ts";
 import { NO_SHARDS, ownSlots } from "../cluster/view.ts";
 import type { ScanPosition } from "../cursors.ts";
-import { NOT_AN_INTEGER, SYNTAX_ERROR } from "../failures.ts";
 import type { OrderedCommand, Session } from "../session.ts";
-import { bulk, integer, word } from "../values.ts";
+import { bulk } from "../values.ts";
 import { onlyMatching, pageOf, patternOf, readPage, type Page } from "./pages.ts";
 import { callOptionsOf } from "./call-options.ts";
 import { keysIn, portionsWithin } from "./portions.ts";
@@ -17,16 +17,7 @@ import { internalCommand } from "./shards.ts";
 
 type Done = (reply: Reply) => void;
 
-interface ScanOptions {
-  readonly count: number;
-  readonly match: Uint8Array | null;
-  readonly type: Uint8Array;
-}
-
 const NOTHING = new Uint8Array(0);
-const DEFAULT_COUNT = 10;
-/** A shard looks at no more in one step anyway. */
-const MAX_COUNT = 10_000;
 const INVALID_CURSOR = new Failure("ERR invalid cursor");
 const MAX_CURSOR = 2n ** 64n;
 
@@ -52,7 +43,7 @@ function scan(session: Session, args: Args, done: Done): void {
     done(INVALID_CURSOR);
     return;
   }
-  const options = parseOptions(args.slice(1), true);
+  const options = parseScanOptions(args.slice(1), true);
   if (options instanceof Failure) {
     done(options);
     return;
@@ -124,7 +115,7 @@ function elementScan(name: "hscan" | "sscan", group: string, summary: string): O
         done(INVALID_CURSOR);
         return;
       }
-      const options = parseOptions(args.slice(2), false);
+      const options = parseScanOptions(args.slice(2), false);
       if (options instanceof Failure) {
         done(options);
         return;
@@ -164,33 +155,4 @@ function parseCursor(arg: Uint8Array): number | undefined {
   const text = binaryString(arg.subarray(0, 32));
   if (!/^\d{1,20}$/.test(text) || BigInt(text) >= MAX_CURSOR) return undefined;
   return Number(text);
-}
-
-function parseOptions(args: Args, types: boolean): ScanOptions | Failure {
-  let count = DEFAULT_COUNT;
-  let match: Uint8Array | null = null;
-  let type: Uint8Array = NOTHING;
-  for (let at = 0; at < args.length; at += 2) {
-    const value = args[at + 1];
-    if (value === undefined) return SYNTAX_ERROR;
-    switch (word(args[at])) {
-      case "COUNT": {
-        const wanted = integer(value);
-        if (wanted === undefined) return NOT_AN_INTEGER;
-        if (wanted < 1) return SYNTAX_ERROR;
-        count = Math.min(wanted, MAX_COUNT);
-        break;
-      }
-      case "MATCH":
-        match = value;
-        break;
-      case "TYPE":
-        if (!types) return SYNTAX_ERROR;
-        type = value;
-        break;
-      default:
-        return SYNTAX_ERROR;
-    }
-  }
-  return { count, match, type };
 }

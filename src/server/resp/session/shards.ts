@@ -23,22 +23,5 @@ export function onShard(
   node.executeOn(group, { spec: internalCommand(name), args }, options, done);
 }
 
-/** Asks about each of these at once; replies in their order. */
-export function onEach<Asked>(
-  asked: readonly Asked[],
-  ask: (one: Asked, done: (reply: Reply) => void) => void,
-  done: (replies: readonly Reply[]) => void,
-): void {
-  const replies: Reply[] = [];
-  let missing = asked.length;
-  if (missing === 0) done(replies);
-  asked.forEach((one, i) =>
-    ask(one, (reply) => {
-      replies[i] = reply;
-      if (--missing === 0) done(replies);
-    }),
-  );
-}
-
 export const firstFailure = (replies: readonly Reply[]): Failure | undefined =>
   replies.find((reply) => reply instanceof Failure);

@@ -9,6 +9,7 @@ import { CLUSTER_LATER } from "./cluster.ts";
 import { EXPLAIN } from "./kvorum.ts";
 import { PUBSUB_LATER } from "./pubsub.ts";
 import { internalCommand } from "./shards.ts";
+import { SCRIPTING_LATER } from "./scripting.ts";
 
 const LATER: ReadonlyMap<string, Command> = new Map(
   [
@@ -17,10 +18,11 @@ const LATER: ReadonlyMap<string, Command> = new Map(
     onData("kvorum|resolve", ".resolve"),
     ...CLUSTER_LATER,
     ...PUBSUB_LATER,
+    ...SCRIPTING_LATER,
   ].map((command) => [command.name, command]),
 );
 
-const CONTAINERS: ReadonlySet<string> = new Set(["kvorum", "cluster", "pubsub"]);
+const CONTAINERS: ReadonlySet<string> = new Set(["kvorum", "cluster", "pubsub", "script", "function"]);
 
 function onData(name: string, internal: string): DataCommand {
   const spec = internalCommand(internal);

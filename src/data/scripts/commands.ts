@@ -1,0 +1,163 @@
+/** EVAL and its family, and `.script`, which a node makes of them for the log (`node/requests/scripts.ts`). */
+import { binaryString } from "../../core/bytes.ts";
+import type { RecordWriter } from "../../core/records.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
+import { LuaLimit } from "../../lua/index.ts";
+import { failureOrNull } from "../arguments.ts";
+import { because } from "../cannot-merge.ts";
+import type { Args, CommandSpec, ScriptNaming } from "../contract.ts";
+import { firstKey, readCommand, writeCommand } from "../define.ts";
+import { NOT_AN_INTEGER, SYNTAX_ERROR } from "../failures.ts";
+import { parseInteger } from "../numbers.ts";
+import type { ShardContext } from "../shard-state.ts";
+import { PAUSE, type Task } from "../work.ts";
+import { Dispatcher, type FindCommand } from "./dispatcher.ts";
+import { Workspace } from "./workspace.ts";
+import { Execution, type Invocation, NO_FUNCTION } from "./execution.ts";
+import { librarySource, libraryWith } from "./libraries.ts";
+import { limitFailure, ScriptLimit, SCRIPTS_VERSION } from "./limits.ts";
+import { managingCommands } from "./managing.ts";
+import { libraries, refuseLongSource, scripts } from "./programs.ts";
+import { decodeScope } from "./scope.ts";
+import { sha1 } from "./sha1.ts";
+import { hasSource, sourceOf, storeSource } from "./sources.ts";
+
+/** What `.script` answers once it has found the code. */
+export type Outcome = readonly [
+  reply: Reply,
+  isNewSource: boolean,
+  messages: Dispatcher["messages"],
+  logged: Execution["logged"],
+];
+
+export const NO_SCRIPT = new Failure("NOSCRIPT No matching script. Please use EVAL.");
+const NOT_PLACED = new Failure("ERR a script cannot be part of this request");
+
+const SHA_LENGTH = 40;
+
+const FORMS = [
+  ["eval", "script", "2.6.0", "Runs a Lua script as one atomic step"],
+  ["evalsha", "sha1", "2.6.0", "Runs a script that was sent before"],
+  ["fcall", "function", "7.0.0", "Calls a function of a loaded library"],
+  ["eval_ro", "script", "7.0.0", "Like EVAL, but may not write"],
+  ["evalsha_ro", "sha1", "7.0.0", "Like EVALSHA, but may not write"],
+  ["fcall_ro", "function", "7.0.0", "Like FCALL, but may not write"],
+] as const;
+
+function keyCount(naming: ScriptNaming, args: Args): number | Failure {
+  if (naming === "sha1" && args[0]!.length !== SHA_LENGTH) return NO_SCRIPT;
+  return (naming === "script" ? refuseLongSource(args[0]!) : null) ?? declaredKeys(naming, args);
+}
+
+function declaredKeys(naming: ScriptNaming, args: Args): number | Failure {
+  const count = parseInteger(args[1]!);
+  if (count === undefined)
+    return naming === "function" ? new Failure("ERR Bad number of keys provided") : NOT_AN_INTEGER;
+  if (count > args.length - 2) return new Failure("ERR Number of keys can't be greater than number of args");
+  return count < 0 ? new Failure("ERR Number of keys can't be negative") : Number(count);
+}
+
+const forms = FORMS.map(([name, script, since, summary], i): CommandSpec => {
+  const validate = (args: Args): Failure | null => failureOrNull(keyCount(script, args));
+  return (name.endsWith("_ro") ? readCommand : writeCommand)({
+    id: 520 + i,
+    name,
+    script,
+    syntax: `${script} numkeys [key [key ...]] [arg [arg ...]]`,
+    doc: ["scripting", since, summary],
+    arity: -3,
+    keys(args) {
+      const count = declaredKeys(script, args);
+      const positions: number[] = [];
+      if (typeof count === "number") for (let at = 0; at < count; at++) positions.push(2 + at);
+      return positions;
+    },
+    cannotMerge: because("a script reads and writes in one step, which needs one order for all commands"),
+    forClients: false,
+    peerVersion: SCRIPTS_VERSION,
+    validate,
+    run: (_records: unknown, args: Args) => validate(args) ?? NOT_PLACED,
+  });
+});
+
+export const scriptCommands = (find: FindCommand): readonly CommandSpec[] => [
+  ...forms,
+  /**
+   * `.script key scope library command argument ...`: the key chooses the shard. `library` is the SHA-1 of a function's library, where
+   * the shard holds only a copy of it.
+   */
+  writeCommand({
+    id: 526,
+    name: ".script",
+    arity: -7,
+    keys: firstKey,
+    peerVersion: SCRIPTS_VERSION,
+    run: () => NOT_PLACED,
+    *task(records, args, context) {
+      // The host looks at its clock between pauses, and serves others once a turn has been long.
+      yield PAUSE;
+      const outcome = yield* runScript(records, args, context as ShardContext, find);
+      yield PAUSE;
+      return outcome;
+    },
+  }),
+  ...managingCommands,
+];
+
+function* runScript(
+  records: RecordWriter,
+  all: Args,
+  context: ShardContext,
+  find: FindCommand,
+): Task<Outcome | Failure> {
+  const form = find(binaryString(all[3]!));
+  if (form?.script === undefined) return SYNTAX_ERROR;
+  const args = all.slice(4);
+  const count = keyCount(form.script, args);
+  if (count instanceof Failure) return count;
+  const name = form.script === "script" ? sha1(args[0]!) : binaryString(args[0]!);
+  const program =
+    form.script === "script"
+      ? scripts.get(name, () => args[0]!)
+      : form.script === "sha1"
+        ? stored(records, scripts, name.toLowerCase())
+        : libraryFor(records, name, all[2]!);
+  if (program instanceof Failure) return program;
+  const isNew = form.script === "script" && storeSource(records, name, args[0]!);
+
+  const workspace = new Workspace(records, context);
+  const dispatcher = new Dispatcher(workspace, decodeScope(all[1]!), find);
+  const execution = new Execution(
+    {
+      program,
+      name: name.toLowerCase(),
+      readOnly: form.access === "read",
+      keys: args.slice(2, 2 + count),
+      args: args.slice(2 + count),
+    },
+    dispatcher,
+  );
+  try {
+    const reply = yield* execution.result();
+    yield* workspace.commit();
+    return [reply, isNew, dispatcher.messages, execution.logged];
+  } catch (error) {
+    if (!(error instanceof LuaLimit || error instanceof ScriptLimit)) throw error;
+    workspace.discard();
+    return [limitFailure(error.limit), isNew, [], execution.logged];
+  }
+}
+
+type Found = Invocation["program"] | Failure;
+
+/** The records decide whether it is known, not the cache. */
+const stored = (records: RecordWriter, programs: typeof scripts | typeof libraries, sha: string): Found =>
+  hasSource(records, sha) ? programs.get(sha, () => sourceOf(records, sha)!) : NO_SCRIPT;
+
+function libraryFor(records: RecordWriter, name: string, copy: Uint8Array): Found {
+  if (copy.length > 0) return stored(records, libraries, binaryString(copy));
+  const library = libraryWith(records, name);
+  if (library === undefined) return NO_FUNCTION;
+  const sha = binaryString(library);
+  return libraries.get(sha, () => librarySource(records, sha)!);
+}

@@ -1,0 +1,130 @@
+/** What `redis.call` does with its words: finds the command, checks it against the script's scope, and starts it. */
+import { binaryBytes } from "../../core/bytes.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
+import { formatNumber, type Value } from "../../lua/index.ts";
+import { admitsArguments, optionName } from "../arguments.ts";
+import type { Args, CommandSpec } from "../contract.ts";
+import { VALUE_TOO_LARGE } from "../failures.ts";
+import type { Task } from "../work.ts";
+import type { Protocol } from "./conversions.ts";
+import type { Workspace } from "./workspace.ts";
+import { MOST_OUTPUT_BYTES, ScriptLimit, SCRIPTS_VERSION } from "./limits.ts";
+import { refuseKey, type Scope } from "./scope.ts";
+import { NOT_FOR_SCRIPTS, type Server, SERVER_COMMANDS, type ServerCommand } from "./server-commands.ts";
+
+export type FindCommand = (name: string) => CommandSpec | undefined;
+
+interface Call {
+  readonly command: CommandSpec | ServerCommand;
+  readonly args: Args;
+}
+
+const NO_WORDS = new Failure("ERR Please specify at least one argument for this redis lib call");
+const BAD_WORD = new Failure("ERR Lua redis lib command arguments must be strings or integers");
+const UNKNOWN = new Failure("ERR Unknown Redis command called from script");
+const WRONG_ARITY = new Failure("ERR Wrong number of args calling Redis command from script");
+const NOT_ALLOWED = new Failure("ERR This Redis command is not allowed from script");
+const READ_ONLY = new Failure("ERR Write commands are not allowed from read-only scripts.");
+const NO_CHANNEL = new Failure(
+  "ERR The user executing the script can't publish to the channel mentioned in the command",
+);
+
+/** A message is as much work for the node that sends it. */
+const ACCESSES_PER_MESSAGE = 50;
+const LONGEST_NAME = 32;
+
+export class Dispatcher implements Server {
+  readonly records: Workspace;
+  readonly time: number;
+  readonly messages: (readonly [channel: Uint8Array, message: Uint8Array])[] = [];
+  readOnly = false;
+  readonly #scope: Scope;
+  readonly #find: FindCommand;
+  #cursors: Map<string, string> | undefined;
+  #publishedBytes = 0;
+
+  constructor(workspace: Workspace, scope: Scope, find: FindCommand) {
+    this.records = workspace;
+    this.time = workspace.conditions.time;
+    this.#scope = scope;
+    this.#find = find;
+  }
+
+  get cursors(): Map<string, string> {
+    return (this.#cursors ??= new Map());
+  }
+
+  start(words: readonly Value[], protocol: Protocol): Reply | Task<Reply> {
+    const call = this.#parse(words);
+    if (call instanceof Failure) return call;
+    const refusal = this.#refuse(call);
+    if (refusal !== null) return refusal;
+    const { command, args } = call;
+    if ("answer" in command) return command.answer(this, args);
+    const task = this.records.perform(command, args);
+    return command.pairs && protocol === 2 ? flattened(task) : task;
+  }
+
+  mayCall(words: readonly Value[]): boolean | Failure {
+    const call = this.#parse(words);
+    if (call === UNKNOWN) return new Failure("ERR Invalid command passed to redis.acl_check_cmd()");
+    if (call === NOT_ALLOWED) return false;
+    return call instanceof Failure ? call : this.#refuse(call) === null;
+  }
+
+  *perform(name: string, args: Args): Task<Reply> {
+    const spec = this.#find(name);
+    return spec === undefined ? UNKNOWN : yield* this.records.perform(spec, args);
+  }
+
+  publish(channel: Uint8Array, message: Uint8Array): void {
+    this.records.count(ACCESSES_PER_MESSAGE);
+    this.#publishedBytes += channel.length + message.length;
+    if (this.#publishedBytes > MOST_OUTPUT_BYTES) throw new ScriptLimit("output");
+    this.messages.push([channel, message]);
+  }
+
+  #parse(words: readonly Value[]): Call | Failure {
+    if (words.length === 0) return NO_WORDS;
+    let name = "";
+    const args: Uint8Array[] = [];
+    for (let i = 0; i < words.length; i++) {
+      const word = words[i];
+      const text = typeof word === "number" ? formatNumber(word, 17) : word;
+      if (typeof text !== "string") return BAD_WORD;
+      if (i === 0) name = text.slice(0, LONGEST_NAME).toLowerCase();
+      else if (text.length > this.records.conditions.maxValueBytes) return VALUE_TOO_LARGE;
+      else args.push(binaryBytes(text));
+    }
+    const command = SERVER_COMMANDS.get(name) ?? this.#dataCommand(name, args);
+    if (command instanceof Failure) return command;
+    return admitsArguments(command.arity, args.length) ? { command, args } : WRONG_ARITY;
+  }
+
+  #dataCommand(name: string, args: Args): CommandSpec | Failure {
+    const spec = name.startsWith(".") ? undefined : this.#find(name);
+    if (spec === undefined || spec.peerVersion > SCRIPTS_VERSION)
+      return NOT_FOR_SCRIPTS.has(name) ? NOT_ALLOWED : UNKNOWN;
+    // What the last two need has to be arranged before they are in the log.
+    if (spec.script !== undefined || spec.lasting || spec.resolve !== undefined) return NOT_ALLOWED;
+    if (spec.subcommands === undefined || args.length === 0) return spec;
+    const subcommand = spec.subcommands.get(optionName(args[0]!));
+    if (subcommand === undefined) return UNKNOWN;
+    return admitsArguments(subcommand.arity, args.length) ? spec : WRONG_ARITY;
+  }
+
+  #refuse({ command, args }: Call): Failure | null {
+    if (this.readOnly && command.access !== "read") return READ_ONLY;
+    if (command.access === "publish" && !this.#scope.mayPublish) return NO_CHANNEL;
+    for (const at of command.keys(args)) {
+      const refusal = refuseKey(this.#scope, args[at]!);
+      if (refusal !== null) return refusal;
+    }
+    return null;
+  }
+}
+
+function* flattened(task: Task<Reply>): Task<Reply> {
+  const reply = yield* task;
+  return Array.isArray(reply) ? (reply as readonly Reply[]).flat(1) : reply;
+}

@@ -1,0 +1,35 @@
+/**
+ * Lets scripts read small hashes without loading a range. A hash's header has a number for each field (`field-order.ts`), and most hashes
+ * use the same few names, so the shard notes which name it last saw for a number. The notes are records: whether a script has to
+ * wait counts towards its limits, and must be the same on every replica.
+ */
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
+import type { LoadedRange, RecordReader, RecordWriter } from "../../core/records.ts";
+import { MOST_ORDERED_FIELDS, nameHash, orderOf } from "../field-order.ts";
+import { elementCount, elementSpace, type Header } from "../header.ts";
+
+const SPACE = "f";
+const LONGEST_NAME = 64;
+
+const slotOf = (hash: number): string => String.fromCharCode((hash >>> 8) & 0xff, hash & 0xff);
+
+export function noteFields(records: RecordWriter, { entries }: LoadedRange): void {
+  if (entries.length > MOST_ORDERED_FIELDS || entries.some(({ id }) => id.length > LONGEST_NAME)) return;
+  for (const { id } of entries) records.put(SPACE, slotOf(nameHash(id)), binaryBytes(id));
+}
+
+/** Null unless the notes lead to as many different fields as the hash has. */
+export function guessFields(records: RecordReader, hash: Header): LoadedRange | null {
+  const space = elementSpace(hash);
+  const entries: { id: string; value: Uint8Array }[] = [];
+  for (const slot of new Set(orderOf(hash).map(slotOf))) {
+    const name = records.get(SPACE, slot);
+    if (name === undefined) return null;
+    const id = binaryString(name);
+    const value = records.get(space, id);
+    if (value === undefined) return null;
+    entries.push({ id, value });
+  }
+  if (entries.length !== elementCount(hash)) return null;
+  return { entries: entries.sort((a, b) => (a.id < b.id ? -1 : 1)), more: false };
+}

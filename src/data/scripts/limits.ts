@@ -1,0 +1,49 @@
+/**
+ * The bounds of scripts. They count work, not time, so that every replica stops a script at the same place. That makes them part of what
+ * a log entry means: changing a bound or a price needs a new command in place of `.script`.
+ */
+import type { Failure } from "../../core/reply.ts";
+import { failureReply } from "../failures.ts";
+
+const MIB = 1024 * 1024;
+
+/** Scripts know the commands up to this version of the protocol between nodes, whatever else their replica knows. */
+export const SCRIPTS_VERSION = 4;
+
+export const MOST_SOURCE_BYTES = 256 * 1024;
+/** Of one pass through the Lua code, which nothing interrupts. */
+export const MOST_STEPS = 5_000_000;
+export const MOST_MEMORY_BYTES = 64 * MIB;
+/** Of all passes together. */
+export const MOST_REPLAYED_STEPS = 10 * MOST_STEPS;
+/** Records that its commands read or write; large ones count several times. */
+export const MOST_ACCESSES = 1_000_000;
+/** After so many, the node serves others. */
+export const ACCESSES_PER_TURN = 20_000;
+/** Of the reply, and of all that it publishes. */
+export const MOST_OUTPUT_BYTES = 16 * MIB;
+export const MOST_REPLY_DEPTH = 100;
+
+const EXCESSES = {
+  steps: `took more than ${MOST_STEPS} steps`,
+  memory: `allocated more than ${MOST_MEMORY_BYTES / MIB} MiB`,
+  depth: "nested its calls too deeply",
+  replays: "had to wait for the disk too often",
+  accesses: `read or wrote more than ${MOST_ACCESSES} records`,
+  output: `returned or published more than ${MOST_OUTPUT_BYTES / MIB} MiB`,
+} as const;
+
+type Limit = keyof typeof EXCESSES;
+
+/** Like the engine's `LuaLimit`, it passes through `pcall`. */
+export class ScriptLimit extends Error {
+  readonly limit: Limit;
+
+  constructor(limit: Limit) {
+    super(EXCESSES[limit]);
+    this.limit = limit;
+  }
+}
+
+export const limitFailure = (limit: Limit): Failure =>
+  failureReply("script-limit", `The script ${EXCESSES[limit]}.`);

@@ -1,0 +1,133 @@
+/** What SCRIPT and FUNCTION ask of a shard, and how sources get from one shard to another. */
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
+import type { RecordReader } from "../../core/records.ts";
+import { Failure, MapReply, OK, type Reply, SetReply, Status } from "../../core/reply.ts";
+import { keyArg, optionName } from "../arguments.ts";
+import type { Args, CommandSpec } from "../contract.ts";
+import { type CommandFacts, noKeys, readCommand, writeCommand } from "../define.ts";
+import { quotedAtEnd } from "../failures.ts";
+import { compileGlob } from "../glob.ts";
+import { mapped } from "../work.ts";
+import { allLibraries, keepOnly, librarySource, libraryWith, loadLibraries } from "./libraries.ts";
+import { SCRIPTS_VERSION } from "./limits.ts";
+import { refuseLongSource, scripts } from "./programs.ts";
+import { sha1 } from "./sha1.ts";
+import { forgetSources, hasSource, sourceOf, storeSource } from "./sources.ts";
+
+const facts = (
+  id: number,
+  name: string,
+  arity: number,
+): CommandFacts & Pick<CommandSpec, "arity" | "keys"> => ({
+  id,
+  name,
+  arity,
+  keys: noKeys,
+  peerVersion: SCRIPTS_VERSION,
+});
+
+const shaOf = (arg: Uint8Array): string =>
+  arg.length === 40 ? binaryString(arg).replace(/[A-F]/g, (digit) => digit.toLowerCase()) : "";
+
+const fields = (record: Readonly<Record<string, Reply | string>>): MapReply =>
+  new MapReply(
+    Object.entries(record).map(([name, value]) => [
+      binaryBytes(name),
+      typeof value === "string" ? binaryBytes(value) : value,
+    ]),
+  );
+
+export const managingCommands: readonly CommandSpec[] = [
+  writeCommand({
+    ...facts(527, ".script-load", 2),
+    validate: ([source]) => refuseLongSource(source!),
+    *run(records, [source]) {
+      const sha = sha1(source!);
+      const program = scripts.get(sha, () => source!);
+      yield;
+      if (program instanceof Failure) return program;
+      storeSource(records, sha, source!);
+      return binaryBytes(sha);
+    },
+  }),
+  /** Of a script or a library that another shard has accepted. */
+  writeCommand({
+    ...facts(528, ".script-copy", 2),
+    housekeeping: true,
+    run: (records, [source]) => Number(storeSource(records, sha1(source!), source!)),
+  }),
+  readCommand({
+    ...facts(529, ".script-source", 2),
+    run: (records, [sha]) => sourceOf(records, shaOf(sha!)) ?? librarySource(records, shaOf(sha!)) ?? null,
+  }),
+  readCommand({
+    ...facts(530, ".script-exists", -2),
+    run: (records, args) => mapped(args, (sha) => Number(hasSource(records, shaOf(sha)))),
+  }),
+  writeCommand({ ...facts(531, ".script-flush", 1), frees: true, run: forgetSources }),
+  /** `.function-load policy [source ...]` */
+  writeCommand({
+    ...facts(532, ".function-load", -2),
+    lasting: true,
+    run: (records, [policy, ...sources]) => loadLibraries(records, optionName(policy!), sources),
+  }),
+  writeCommand({
+    ...facts(533, ".function-delete", 2),
+    lasting: true,
+    frees: true,
+    run(records, args) {
+      const all = allLibraries(records);
+      const unwanted = keyArg(args, 0);
+      const others = all.filter(({ name }) => name !== unwanted);
+      if (others.length === all.length) return new Failure("ERR Library not found");
+      keepOnly(records, others);
+      return OK;
+    },
+  }),
+  readCommand({
+    ...facts(534, ".function-find", 2),
+    run: (records, args) => libraryWith(records, keyArg(args, 0)) ?? null,
+  }),
+  readCommand({ ...facts(535, ".function-list", -1), run: list }),
+  readCommand({
+    ...facts(536, ".function-stats", 1),
+    run(records) {
+      const all = allLibraries(records);
+      const counts = {
+        libraries_count: all.length,
+        functions_count: all.flatMap(({ functions }) => functions).length,
+      };
+      return fields({ running_script: null, engines: fields({ LUA: fields(counts) }) });
+    },
+  }),
+  readCommand({
+    ...facts(537, ".function-sources", 1),
+    run: (records) => allLibraries(records).map(({ sha }) => librarySource(records, sha)!),
+  }),
+];
+
+function list(records: RecordReader, args: Args): Reply {
+  let withCode = false;
+  let pattern: string | undefined;
+  for (let at = 0; at < args.length; at++) {
+    const option = optionName(args[at]!);
+    if (option === "withcode" && !withCode) withCode = true;
+    else if (option !== "libraryname" || pattern !== undefined)
+      return new Failure(`ERR Unknown argument ${quotedAtEnd(keyArg(args, at))}`);
+    else if (++at === args.length) return new Failure("ERR library name argument was not given");
+    else pattern = keyArg(args, at).toLowerCase();
+  }
+  const matches = compileGlob(pattern ?? "*");
+  return allLibraries(records)
+    .filter(({ name }) => matches(name.toLowerCase()))
+    .map(({ name, sha, functions }) =>
+      fields({
+        library_name: name,
+        engine: "LUA",
+        functions: functions.map((each) =>
+          fields({ ...each, flags: new SetReply(each.flags.map((flag) => new Status(flag))) }),
+        ),
+        ...(withCode && { library_code: librarySource(records, sha)! }),
+      }),
+    );
+}

@@ -1,0 +1,68 @@
+/** What a script may touch. A replica's catalog may be of any age, so these facts come with the log entry. */
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
+import { Failure } from "../../core/reply.ts";
+import { hashSlot, shardOfSlot } from "../../placement/hash-slot.ts";
+import type { CommandCall } from "../contract.ts";
+import { textOfKey } from "../failures.ts";
+
+export interface Scope {
+  /** Empty for the default keyspace. */
+  readonly keyspace: string;
+  /** For the default keyspace: the names of all others. */
+  readonly others: readonly string[];
+  readonly shard: number;
+  readonly shards: number;
+  readonly maxKeyBytes: number;
+  readonly mayPublish: boolean;
+}
+
+/** Leads to the first shard of the default keyspace, the *home*: it has all sources, and runs scripts without keys. */
+export const HOME_KEY = new Uint8Array(0);
+
+export const routingKeyOf = ({ spec, args }: CommandCall): Uint8Array =>
+  spec.keys(args).length === 0 ? HOME_KEY : args[2]!;
+
+const COLON = 0x3a;
+
+export const encodeScope = ({
+  keyspace,
+  shard,
+  shards,
+  maxKeyBytes,
+  mayPublish,
+  others,
+}: Scope): Uint8Array =>
+  binaryBytes([keyspace, shard, shards, maxKeyBytes, Number(mayPublish), ...others].join(":"));
+
+export function decodeScope(bytes: Uint8Array): Scope {
+  const words = binaryString(bytes).split(":");
+  return {
+    keyspace: words[0]!,
+    shard: Number(words[1]),
+    shards: Number(words[2]),
+    maxKeyBytes: Number(words[3]),
+    mayPublish: words[4] === "1",
+    others: words.slice(5),
+  };
+}
+
+/** Null: the key belongs to the script's shard. */
+export function refuseKey(scope: Scope, key: Uint8Array): Failure | null {
+  const { keyspace, others, shard, shards, maxKeyBytes } = scope;
+  if (key.length > maxKeyBytes)
+    return new Failure(`ERR A key has ${key.length} bytes; the keyspace allows ${maxKeyBytes}.`);
+  if (keyspace === "" ? others.some((name) => isIn(name, key)) : !isIn(keyspace, key))
+    return nonLocal(key, `is not in the script's keyspace '${keyspace || "default"}'`);
+  if (shards > 1 && shardOfSlot(hashSlot(key), shards) !== shard)
+    return nonLocal(key, "is in another shard; give the script's keys one {tag}");
+  return null;
+}
+
+function isIn(keyspace: string, key: Uint8Array): boolean {
+  if (key[keyspace.length] !== COLON) return false;
+  for (let i = 0; i < keyspace.length; i++) if (key[i] !== keyspace.charCodeAt(i)) return false;
+  return true;
+}
+
+const nonLocal = (key: Uint8Array, why: string): Failure =>
+  new Failure(`ERR Script attempted to access a non local key: ${textOfKey(binaryString(key))} ${why}.`);

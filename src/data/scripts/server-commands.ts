@@ -1,0 +1,144 @@
+/** Commands that the Redis endpoint answers itself, as scripts get them: from their own shard and the log's time. */
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
+import type { RecordWriter } from "../../core/records.ts";
+import { Failure, OK, type Reply, Status } from "../../core/reply.ts";
+import { formatNumber } from "../../lua/index.ts";
+import type { Args } from "../contract.ts";
+import { firstKey, noKeys } from "../define.ts";
+import { NOT_AN_INTEGER, wrongArity } from "../failures.ts";
+import { EMPTY } from "../keys.ts";
+import { parseInteger } from "../numbers.ts";
+import { parseScanOptions } from "../scan-options.ts";
+import type { Task } from "../work.ts";
+
+export interface Server {
+  readonly records: RecordWriter;
+  /** Log time, in milliseconds. */
+  readonly time: number;
+  /** The cursors that this script was given, by what is left of them after `tonumber`. */
+  readonly cursors: Map<string, string>;
+  perform(name: string, args: Args): Task<Reply>;
+  publish(channel: Uint8Array, message: Uint8Array): void;
+}
+
+export interface ServerCommand {
+  readonly arity: number;
+  readonly access: "read" | "publish";
+  keys(args: Args): readonly number[];
+  answer(server: Server, args: Args): Reply | Task<Reply>;
+}
+
+type Page = readonly [next: Uint8Array | null, found: readonly Reply[]];
+
+const CLOCK_SPACE = "t";
+/** Each step of a scan waits for the disk, so it looks at no fewer records. */
+const SHORTEST_STEP = 1000;
+const LONGEST_STEP = 10_000;
+/** Then three digits for each byte of the position. Too long to pass for a cursor of the endpoint. */
+const CURSOR_PREFIX = "1".padEnd(21, "0");
+
+const bulk = (value: number): Uint8Array => binaryBytes(String(value));
+
+const read = (arity: number, answer: ServerCommand["answer"], keys = noKeys): ServerCommand => ({
+  arity,
+  access: "read",
+  keys,
+  answer,
+});
+
+const elementScan = (name: string): ServerCommand =>
+  read(-3, (server, [key, ...rest]) => scan(server, name, key, rest), firstKey);
+
+export const SERVER_COMMANDS: ReadonlyMap<string, ServerCommand> = new Map(
+  Object.entries({
+    ping: read(-1, (_, args) => (args.length > 1 ? wrongArity("ping") : (args[0] ?? new Status("PONG")))),
+    echo: read(2, (_, [text]) => text!),
+    select: read(2, select),
+    time: read(1, time),
+    dbsize: read(1, (server) => server.perform(".dbsize", [])),
+    randomkey: read(1, (server) => server.perform(".randomkey", [])),
+    keys: read(2, keys),
+    scan: read(-2, (server, args) => scan(server, ".scan", undefined, args)),
+    hscan: elementScan(".hscan"),
+    sscan: elementScan(".sscan"),
+    zscan: elementScan(".zscan"),
+    publish: { arity: 3, access: "publish", keys: noKeys, answer: publish } as const,
+  }),
+);
+
+/** They exist, but depend on the connection or the node, or reach beyond a shard. */
+export const NOT_FOR_SCRIPTS: ReadonlySet<string> = new Set(
+  `acl asking auth client cluster command config debug discard exec flushall flushdb function hello info kvorum latency memory multi psubscribe
+  pubsub punsubscribe quit readonly readwrite reset role script slowlog subscribe unsubscribe unwatch wait watch`.split(
+    /\s+/,
+  ),
+);
+
+function select(_: Server, [index]: Args): Reply {
+  const database = parseInteger(index!);
+  if (database === undefined) return NOT_AN_INTEGER;
+  return database === 0 ? OK : new Failure("ERR DB index is out of range");
+}
+
+/** No replica knows who will listen. */
+function publish(server: Server, [channel, message]: Args): Reply {
+  server.publish(channel!, message!);
+  return 0;
+}
+
+/** Never the same twice in a shard, although a whole batch has one time: rate limiters use it as the member of a sorted set. */
+function time({ records, time: now }: Server): Reply {
+  const last = Number(binaryString(records.get(CLOCK_SPACE, "t") ?? EMPTY));
+  const microseconds = Math.max(now * 1000, last + 1);
+  records.put(CLOCK_SPACE, "t", bulk(microseconds));
+  return [bulk(Math.floor(microseconds / 1e6)), bulk(microseconds % 1e6)];
+}
+
+function* keys(server: Server, [pattern]: Args): Task<Reply> {
+  if (pattern!.length === 0) return (yield* server.perform("exists", [EMPTY])) === 1 ? [EMPTY] : [];
+  const all: Reply[] = [];
+  for (let from: Uint8Array | null = EMPTY; from !== null;) {
+    const [next, found] = (yield* server.perform(".scan", [
+      from,
+      bulk(LONGEST_STEP),
+      pattern!,
+      EMPTY,
+    ])) as Page;
+    all.push(...found);
+    from = next;
+  }
+  return all;
+}
+
+function* scan(
+  server: Server,
+  name: string,
+  key: Uint8Array | undefined,
+  [cursor, ...rest]: Args,
+): Task<Reply> {
+  const given = binaryString(cursor!);
+  const scope = key === undefined ? "" : ` ${binaryString(key)}`;
+  const from = positionOf(server.cursors.get(given + scope) ?? given);
+  if (from === null) return new Failure("ERR invalid cursor");
+  const options = parseScanOptions(rest, key === undefined);
+  if (options instanceof Failure) return options;
+  const step = [from, bulk(Math.max(options.count, SHORTEST_STEP)), options.match ?? EMPTY];
+  const page = yield* server.perform(name, key === undefined ? [...step, options.type] : [key, ...step]);
+  if (page instanceof Failure) return page;
+  const [position, found] = page as Page;
+  const next = position === null ? "0" : cursorOf(position);
+  server.cursors.set(formatNumber(Number(next), 17) + scope, next);
+  if (options.match?.length !== 0) return [binaryBytes(next), found];
+  // To a shard the empty pattern means all, and to Redis only the empty name.
+  const width = name === ".hscan" || name === ".zscan" ? 2 : 1;
+  return [binaryBytes(next), found.filter((_, i) => (found[i - (i % width)] as Uint8Array).length === 0)];
+}
+
+const cursorOf = (position: Uint8Array): string =>
+  CURSOR_PREFIX + Array.from(position, (byte) => String(byte).padStart(3, "0")).join("");
+
+function positionOf(cursor: string): Uint8Array | null {
+  if (cursor === "0") return EMPTY;
+  if (!cursor.startsWith(CURSOR_PREFIX) || cursor.length % 3 !== 0 || /\D/.test(cursor)) return null;
+  return Uint8Array.from(cursor.slice(CURSOR_PREFIX.length).match(/.../g) ?? [], Number);
+}

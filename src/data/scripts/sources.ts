@@ -1,0 +1,63 @@
+/** The scripts that a shard knows, by their SHA-1. When there are too many, the oldest go. */
+import { binaryBytes, binaryString, ByteReader, ByteWriter } from "../../core/bytes.ts";
+import type { RecordReader, RecordWriter } from "../../core/records.ts";
+import { OK } from "../../core/reply.ts";
+import { copyOf, u64 } from "../header.ts";
+import { EMPTY } from "../keys.ts";
+import { PIECE, type Work } from "../work.ts";
+
+const SPACE = "l";
+
+export const MOST_SCRIPTS = 10_000;
+const MOST_BYTES = 32 * 1024 * 1024;
+
+/** Scripts are numbered as they come. */
+interface Tally {
+  oldest: number;
+  next: number;
+  bytes: number;
+}
+
+/** Does not read the source, which a replica that has compiled it no longer needs. */
+export const hasSource = (records: RecordReader, sha: string): boolean =>
+  records.get(SPACE, `h${sha}`) !== undefined;
+
+export const sourceOf = (records: RecordReader, sha: string): Uint8Array | undefined =>
+  records.get(SPACE, `s${sha}`);
+
+/** Whether it is new. */
+export function storeSource(records: RecordWriter, sha: string, source: Uint8Array): boolean {
+  if (hasSource(records, sha)) return false;
+  const tally = tallyOf(records);
+  records.put(SPACE, `h${sha}`, EMPTY);
+  records.put(SPACE, `s${sha}`, copyOf(source));
+  records.put(SPACE, `n${u64(tally.next++)}`, binaryBytes(sha));
+  tally.bytes += source.length;
+  while (tally.bytes > MOST_BYTES || tally.next - tally.oldest > MOST_SCRIPTS) forgetOldest(records, tally);
+  const writer = new ByteWriter(24);
+  for (const number of [tally.oldest, tally.next, tally.bytes]) writer.varint(number);
+  records.put(SPACE, "t", writer.finish());
+  return true;
+}
+
+export function* forgetSources(records: RecordWriter): Work {
+  const tally = tallyOf(records);
+  while (tally.oldest < tally.next) {
+    forgetOldest(records, tally);
+    if (tally.oldest % PIECE === 0) yield;
+  }
+  records.delete(SPACE, "t");
+  return OK;
+}
+
+function tallyOf(records: RecordReader): Tally {
+  const reader = new ByteReader(records.get(SPACE, "t") ?? new Uint8Array(3));
+  return { oldest: reader.varint(), next: reader.varint(), bytes: reader.varint() };
+}
+
+function forgetOldest(records: RecordWriter, tally: Tally): void {
+  const place = `n${u64(tally.oldest++)}`;
+  const sha = binaryString(records.get(SPACE, place)!);
+  tally.bytes -= sourceOf(records, sha)!.length;
+  for (const id of [place, `h${sha}`, `s${sha}`]) records.delete(SPACE, id);
+}

@@ -1,0 +1,162 @@
+/** The shard as the commands of one script see it. Their writes are buffered until it ends, and their work is counted. */
+import { binaryString } from "../../core/bytes.ts";
+import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
+import type { Reply } from "../../core/reply.ts";
+import type { BatchHeader } from "../batch.ts";
+import type { Args, CommandSpec } from "../contract.ts";
+import { elementSpace, HASH, headerType, newElementSpace } from "../header.ts";
+import { OperationContext } from "../operation-context.ts";
+import type { ShardContext } from "../shard-state.ts";
+import { TrialRecords } from "../transactions/trial-records.ts";
+import { isWork, PAUSE, PIECE, type Task } from "../work.ts";
+import { guessFields, noteFields } from "./field-names.ts";
+import { ACCESSES_PER_TURN, MOST_ACCESSES, ScriptLimit } from "./limits.ts";
+
+const ACCESSES_PER_LOAD = 200;
+const EMPTY_RANGE: LoadedRange = { entries: [], more: false };
+
+/** Does not ask the store for collections that the script itself has created. */
+class EarlierRecords implements RecordReader {
+  readonly #records: RecordReader;
+  readonly #lastSpace: string;
+
+  constructor(records: RecordReader, version: number) {
+    this.#records = records;
+    this.#lastSpace = newElementSpace(version);
+  }
+
+  lacks(space: string): boolean {
+    return space[0] === this.#lastSpace[0] && space > this.#lastSpace;
+  }
+
+  get(space: string, id: string): Uint8Array | undefined {
+    return this.lacks(space) ? undefined : this.#records.get(space, id);
+  }
+
+  firstByte(space: string, id: string): number {
+    return this.lacks(space) ? -1 : this.#records.firstByte(space, id);
+  }
+}
+
+export class Workspace implements RecordWriter {
+  readonly conditions: BatchHeader;
+  readonly #records: RecordWriter;
+  readonly #earlier: EarlierRecords;
+  readonly #trial: TrialRecords;
+  readonly #context: OperationContext;
+  readonly #counts: { readonly keys: number; readonly collections: number };
+  /** Spaces that were loaded as a whole, as they were before the script. */
+  #loaded: Map<string, LoadedRange> | undefined;
+  #accesses = 0;
+  #nextPause = ACCESSES_PER_TURN;
+
+  /** Must end in `commit` or `discard`. */
+  constructor(records: RecordWriter, context: ShardContext) {
+    const { shard, time, maxValueBytes } = context;
+    this.conditions = { time, maxValueBytes, seed: Math.floor(context.random() * 2 ** 31) };
+    this.#records = records;
+    this.#earlier = new EarlierRecords(records, shard.version);
+    this.#trial = new TrialRecords(this.#earlier);
+    this.#context = new OperationContext(shard, (at) => context.noteExpiry(at));
+    this.#counts = { keys: shard.keys, collections: shard.collections };
+    shard.history.holdBack();
+  }
+
+  *commit(): Task<void> {
+    yield* this.#trial.writeTo(this.#records);
+    this.#context.shard.history.release(true);
+  }
+
+  /** Command numbers stay used. Notes of removals and expiries stay too: they only make somebody look again. */
+  discard(): void {
+    Object.assign(this.#context.shard, this.#counts);
+    this.#context.shard.history.release(false);
+  }
+
+  get(space: string, id: string): Uint8Array | undefined {
+    const value = this.#trial.get(space, id);
+    this.count(1 + ((value?.length ?? 0) >>> 10));
+    return value;
+  }
+
+  firstByte(space: string, id: string): number {
+    this.count(1);
+    return this.#trial.firstByte(space, id);
+  }
+
+  put(space: string, id: string, value: Uint8Array): void {
+    this.count(2 + ((id.length + value.length) >>> 8));
+    this.#trial.put(space, id, value);
+  }
+
+  delete(space: string, id: string): void {
+    this.count(2);
+    this.#trial.delete(space, id);
+  }
+
+  drop(space: string): void {
+    this.count(2);
+    this.#trial.drop(space);
+  }
+
+  count(accesses: number): void {
+    this.#accesses += accesses;
+    if (this.#accesses > MOST_ACCESSES) throw new ScriptLimit("accesses");
+  }
+
+  *perform(spec: CommandSpec, args: Args): Task<Reply> {
+    if (this.#accesses > this.#nextPause) {
+      this.#nextPause = this.#accesses + ACCESSES_PER_TURN;
+      yield PAUSE;
+    }
+    const context = this.#context;
+    context.beginUnder(this.conditions, ++context.shard.version);
+    if (spec.ranges !== undefined) {
+      const loaded: LoadedRange[] = [];
+      for (const request of spec.ranges(this, args, context))
+        loaded.push(yield* this.#range(request, args[0]));
+      context.loaded = loaded;
+    }
+    context.shard.history.command = spec.id;
+    const result = spec.run(this, args, context);
+    if (!isWork(result)) return result;
+    for (;;) {
+      const before = this.#accesses;
+      const { done, value } = result.next();
+      if (done === true) return value;
+      // Some pieces only compute.
+      this.count(Math.max(0, before + PIECE - this.#accesses));
+      yield PAUSE;
+    }
+  }
+
+  /** `key`: whose elements these probably are. */
+  *#range(request: RangeRequest, key: Uint8Array | undefined): Task<LoadedRange> {
+    const header = key && this.get(this.#context.shard.keySpace, binaryString(key));
+    const isWholeHash =
+      request.whole === true &&
+      header !== undefined &&
+      headerType(header) === HASH &&
+      elementSpace(header) === request.space;
+    const guessed = isWholeHash ? guessFields(this, header) : null;
+    if (guessed !== null) return guessed;
+    const widened = this.#trial.widen(request);
+    const stored = yield* this.#stored(widened);
+    this.count((stored.entries.length + widened.limit - request.limit) >>> 2);
+    const range = this.#trial.merge(request, stored);
+    if (isWholeHash) noteFields(this, range);
+    return range;
+  }
+
+  *#stored(request: RangeRequest): Task<LoadedRange> {
+    const { space, from, limit } = request;
+    if (this.#earlier.lacks(space)) return EMPTY_RANGE;
+    const known = from === "" ? this.#loaded?.get(space) : undefined;
+    if (known !== undefined && known.entries.length <= limit) return known;
+    const range = (yield { type: "load", requests: [request] })![0]!;
+    this.count(ACCESSES_PER_LOAD);
+    for (const { id, value } of range.entries) this.count(1 + ((id.length + value.length) >>> 8));
+    if (from === "" && !range.more) (this.#loaded ??= new Map()).set(space, range);
+    return range;
+  }
+}

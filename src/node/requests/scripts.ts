@@ -1,0 +1,218 @@
+/**
+ * A script's way through the node that was asked: it gets its scope, its shard gets the code, and what it published is sent once it has committed.
+ * The *home* shard has all scripts and libraries; any other gets a copy when it first needs one.
+ */
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
+import type { GroupId } from "../../core/ids.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
+import type { Logger } from "../../core/world.ts";
+import type { CommandCall, WatchedKey } from "../../data/contract.ts";
+import { internalCall } from "../../data/internal-call.ts";
+import { EMPTY } from "../../data/keys.ts";
+import { NO_SCRIPT, type Outcome } from "../../data/scripts/commands.ts";
+import { encodeScope, HOME_KEY, routingKeyOf } from "../../data/scripts/scope.ts";
+import type { CallOptions, Channels, ReplyCallback } from "../api.ts";
+import { DEFAULT_KEYSPACE } from "../catalog/state.ts";
+import { refuseContradiction, refuseMalformed, SCRIPT_ACROSS_SHARDS } from "./commands.ts";
+import { onEach } from "./on-each.ts";
+import type { Requests } from "./requests.ts";
+import type { RoutingTable } from "./routing-table.ts";
+
+export interface ScriptsHost {
+  readonly requests: Requests;
+  readonly channels: Channels;
+  readonly logger: Logger;
+  table(): RoutingTable;
+}
+
+const SCRIPT = internalCall(".script").spec;
+const LOG_LEVELS = ["debug", "debug", "info", "warn"] as const;
+
+const isMissing = (reply: Reply): boolean => reply instanceof Failure && reply.message === NO_SCRIPT.message;
+
+/** Takes the SHA-1 of the called function's library, which is empty for anything else. */
+type Resolved = (library: Uint8Array | Failure) => void;
+
+export class Scripts {
+  readonly #host: ScriptsHost;
+  /** By group, negative without the right to publish. */
+  readonly #scopes = new WeakMap<RoutingTable, Map<number, Uint8Array>>();
+
+  constructor(host: ScriptsHost) {
+    this.#host = host;
+  }
+
+  execute(call: CommandCall, options: CallOptions, done: ReplyCallback): void {
+    const group = refuseMalformed(call) ?? this.#groupOf(call);
+    if (group instanceof Failure) {
+      done(group, null);
+      return;
+    }
+    const attempt = (library: Uint8Array | Failure, isLast: boolean): void => {
+      if (library instanceof Failure) {
+        done(library, null);
+        return;
+      }
+      this.#host.requests.execute(this.#placed(call, library, options), options, (reply, seen) => {
+        if (isMissing(reply) && !isLast) this.#supply(group, call, (found) => attempt(found, true));
+        else this.#conclude(group, call, reply, (result) => done(result, seen));
+      });
+    };
+    this.#resolve(group, call, (library) => attempt(library, group === this.#home));
+  }
+
+  /** It cannot be tried again, so the shard is given all code first. */
+  transaction(
+    calls: readonly CommandCall[],
+    watched: readonly WatchedKey[],
+    options: CallOptions,
+    done: ReplyCallback,
+  ): void {
+    const scripts = calls.filter(({ spec }) => spec.script !== undefined);
+    const groups = scripts.map((call) => this.#groupOf(call));
+    const group = groups.find((each) => each instanceof Failure) ?? groups[0]!;
+    if (group instanceof Failure) {
+      done(group, null);
+      return;
+    }
+    const codeOf = ({ spec, args }: CommandCall): string =>
+      spec.script === "script" ? "" : `${spec.script} ${binaryString(args[0]!)}`;
+    const distinct = [...new Map(scripts.map((call) => [codeOf(call), call])).values()];
+    const conclude = (replies: readonly Reply[], concluded: (results: readonly Reply[]) => void): void =>
+      onEach(
+        [...calls.entries()],
+        ([i, call], next) =>
+          call.spec.script === undefined ? next(replies[i]!) : this.#conclude(group, call, replies[i]!, next),
+        concluded,
+      );
+    const send = (found: readonly Reply[]): void => {
+      const failure = found.find((each) => each instanceof Failure);
+      if (failure !== undefined) {
+        done(failure, null);
+        return;
+      }
+      const libraries = new Map(distinct.map((call, i) => [codeOf(call), found[i] as Uint8Array]));
+      const placed = calls.map((call) =>
+        call.spec.script === undefined ? call : this.#placed(call, libraries.get(codeOf(call))!, options),
+      );
+      this.#host.requests.transaction(placed, watched, options, (reply, seen) => {
+        if (Array.isArray(reply)) conclude(reply as readonly Reply[], (results) => done(results, seen));
+        else done(reply, seen);
+      });
+    };
+    onEach(distinct, (call, next) => this.#supply(group, call, next), send);
+  }
+
+  get #home(): GroupId {
+    return this.#host.table().groupOf(HOME_KEY);
+  }
+
+  #groupOf(call: CommandCall): GroupId | Failure {
+    const unready = this.#host.requests.refuseAny();
+    if (unready !== null) return unready;
+    const table = this.#host.table();
+    const group = table.groupOf(routingKeyOf(call));
+    if (
+      table.catalog.groups.length > 1 &&
+      call.spec.keys(call.args).some((at) => table.groupOf(call.args[at]!) !== group)
+    )
+      return SCRIPT_ACROSS_SHARDS;
+    return refuseContradiction(table, [{ group, call }], {}) ?? group;
+  }
+
+  #placed(call: CommandCall, library: Uint8Array, { mayPublish = true }: CallOptions): CommandCall {
+    const key = routingKeyOf(call);
+    return {
+      spec: SCRIPT,
+      args: [key, this.#scopeOf(key, mayPublish), library, binaryBytes(call.spec.name), ...call.args],
+    };
+  }
+
+  #scopeOf(key: Uint8Array, mayPublish: boolean): Uint8Array {
+    const table = this.#host.table();
+    const group = table.groupOf(key);
+    const id = mayPublish ? group : -group;
+    const known = this.#scopes.get(table) ?? new Map<number, Uint8Array>();
+    if (known.has(id)) return known.get(id)!;
+    const { name, shards, groups, limits } = table.keyspaceOfKey(key)!;
+    const isDefault = name === DEFAULT_KEYSPACE;
+    const scope = encodeScope({
+      keyspace: isDefault ? "" : name,
+      others: isDefault
+        ? table.catalog.keyspaces.map((other) => other.name).filter((other) => other !== name)
+        : [],
+      shard: groups.indexOf(group),
+      shards,
+      maxKeyBytes: limits.maxKeyBytes,
+      mayPublish,
+    });
+    this.#scopes.set(table, known.set(id, scope));
+    return scope;
+  }
+
+  /** Only the home shard knows which version of a library is the present one. */
+  #resolve(group: GroupId, { spec, args }: CommandCall, done: Resolved): void {
+    if (spec.script !== "function" || group === this.#home) done(EMPTY);
+    else
+      this.#ask(this.#home, ".function-find", args[0]!, (sha) =>
+        done((sha as Uint8Array | Failure | null) ?? EMPTY),
+      );
+  }
+
+  /** Sees to it that the shard has the code, if there is any. */
+  #supply(group: GroupId, call: CommandCall, done: Resolved): void {
+    this.#resolve(group, call, (library) => {
+      const sha = call.spec.script === "sha1" ? call.args[0]! : library;
+      if (sha instanceof Failure || sha.length === 0 || group === this.#home) {
+        done(library);
+        return;
+      }
+      const end = (reply: Reply): void => done(reply instanceof Failure ? reply : library);
+      const copy = (source: Reply): void => {
+        if (source instanceof Uint8Array) this.#ask(group, ".script-copy", source, end);
+        // The library has just been replaced or deleted.
+        else if (source === null && call.spec.script === "function") this.#supply(group, call, done);
+        else end(source);
+      };
+      this.#ask(group, ".script-exists", sha, (found) => {
+        if (Array.isArray(found) && found[0] === 0) this.#ask(this.#home, ".script-source", sha, copy);
+        else end(found);
+      });
+    });
+  }
+
+  #ask(group: GroupId, name: string, arg: Uint8Array, done: (reply: Reply) => void): void {
+    this.#host.requests.executeOn(group, internalCall(name, arg), {}, done);
+  }
+
+  /** The script has committed, so nothing that fails from here on may become its reply. */
+  #conclude(group: GroupId, { args }: CommandCall, outcome: Reply, done: (reply: Reply) => void): void {
+    if (outcome instanceof Failure) {
+      done(outcome);
+      return;
+    }
+    const { channels, logger } = this.#host;
+    const [reply, isNewSource, messages, logged] = outcome as Outcome;
+    for (const [level, text] of logged)
+      logger[LOG_LEVELS[level]!]({ text: new TextDecoder().decode(text) }, "a script logged");
+    onEach(
+      messages,
+      ([channel, message], next) => channels.publish(channel, message, next),
+      (results) =>
+        this.#warn(
+          results.find((each) => each instanceof Failure),
+          "a script's messages were not all published",
+        ),
+    );
+    if (!isNewSource || group === this.#home) done(reply);
+    else
+      this.#ask(this.#home, ".script-copy", args[0]!, (copied) => {
+        this.#warn(copied, "a script is known to one shard only");
+        done(reply);
+      });
+  }
+
+  #warn(result: Reply | undefined, consequence: string): void {
+    if (result instanceof Failure) this.#host.logger.warn({ reason: result.message }, consequence);
+  }
+}

@@ -1,0 +1,29 @@
+/** Which of a connection's scripts can go to their shard at once. The others may have to fetch their code first, and nothing may overtake them. */
+import { binaryString } from "../../core/bytes.ts";
+import type { CommandCall } from "../../data/contract.ts";
+import { HOME_KEY, routingKeyOf } from "../../data/scripts/scope.ts";
+import type { KvorumNode } from "../../node/api.ts";
+
+const MOST_REMEMBERED = 1000;
+
+export class ScriptCalls {
+  #sent: Set<string> | undefined;
+
+  /** To be asked once for each call, in their order. */
+  isDirect(node: KvorumNode, call: CommandCall): boolean {
+    if (call.spec.script === "script") return true;
+    const group = node.groupOfKey(routingKeyOf(call));
+    if (call.spec.script === "function") return group === node.groupOfKey(HOME_KEY);
+    const id = `${group} ${binaryString(call.args[0]!.subarray(0, 40))}`;
+    const sent = (this.#sent ??= new Set());
+    if (sent.has(id)) return true;
+    if (sent.size === MOST_REMEMBERED) sent.clear();
+    sent.add(id);
+    return false;
+  }
+
+  /** After SCRIPT FLUSH or SCRIPT LOAD, an earlier call says nothing about what a shard has. */
+  forget(): void {
+    this.#sent = undefined;
+  }
+}

@@ -1,0 +1,164 @@
+/** SCRIPT and FUNCTION. Sources are records of the home shard (docs/SCRIPTS.md), so what one node is told holds at all. */
+import { promisesOf } from "../../../core/replications.ts";
+import { Failure, OK, type Reply } from "../../../core/reply.ts";
+import type { Args } from "../../../data/contract.ts";
+import { HOME_KEY } from "../../../data/scripts/scope.ts";
+import { onEach } from "../../../node/requests/on-each.ts";
+import { NO_SHARDS } from "../cluster/view.ts";
+import { printable } from "../failures.ts";
+import type { ImmediateCommand, OrderedCommand, Session } from "../session.ts";
+import { bulk, container, later, type Subcommand, word } from "../values.ts";
+import { firstFailure, onShard } from "./shards.ts";
+
+type Done = (reply: Reply) => void;
+type Run = OrderedCommand["run"];
+type AskingShards = Pick<Subcommand, "arity" | "help"> & Pick<OrderedCommand, "everywhere" | "run">;
+
+const atHome =
+  (name: string): Run =>
+  ({ server: { node } }, args, done) => {
+    const home = node.groupOfKey(HOME_KEY);
+    if (home === null) done(NO_SHARDS);
+    else onShard(node, home, name, args, {}, done);
+  };
+
+const SCRIPT = {
+  name: "script",
+  group: "scripting",
+  since: "2.6.0",
+  summary: "Manages the scripts that EVALSHA knows",
+};
+const FUNCTION = {
+  name: "function",
+  group: "scripting",
+  since: "7.0.0",
+  summary: "Manages libraries of functions",
+};
+
+const OF_SCRIPT: Readonly<Record<string, AskingShards>> = {
+  load: {
+    arity: 3,
+    help: ["LOAD <script>", "Stores a script and answers its SHA-1."],
+    run: atHome(".script-load"),
+  },
+  exists: {
+    arity: -3,
+    help: ["EXISTS <sha1> [<sha1> ...]", "Tells which of these are known."],
+    run: atHome(".script-exists"),
+  },
+  flush: {
+    arity: -2,
+    help: ["FLUSH [ASYNC|SYNC]", "Forgets all scripts."],
+    everywhere: "write",
+    run: flushScripts,
+  },
+};
+
+/** A function runs with the roles of its caller, so only administrators may change one. */
+const OF_FUNCTION: Readonly<Record<string, AskingShards>> = {
+  load: {
+    arity: -3,
+    help: ["LOAD [REPLACE] <code>", "Stores a library and answers its name."],
+    everywhere: "admin",
+    run: loadLibrary,
+  },
+  delete: {
+    arity: 3,
+    help: ["DELETE <library>", "Removes a library."],
+    everywhere: "admin",
+    run: atHome(".function-delete"),
+  },
+  flush: {
+    arity: -2,
+    help: ["FLUSH [ASYNC|SYNC]", "Removes all libraries."],
+    everywhere: "admin",
+    run: flushLibraries,
+  },
+  list: {
+    arity: -2,
+    help: ["LIST [LIBRARYNAME <pattern>] [WITHCODE]", "Describes libraries and their functions."],
+    everywhere: "read",
+    run: atHome(".function-list"),
+  },
+  stats: { arity: 2, help: ["STATS", "Counts libraries and functions."], run: atHome(".function-stats") },
+};
+
+const kill: Subcommand = {
+  arity: 2,
+  help: ["KILL", "Does nothing: scripts are stopped by their limits."],
+  run: () => new Failure("NOTBUSY No scripts in execution right now."),
+};
+
+const debug: Subcommand = {
+  arity: 3,
+  help: ["DEBUG NO", "Does nothing: there is no debugger."],
+  run: (_session, [mode]) => (word(mode) === "NO" ? OK : new Failure("ERR Kvorum has no script debugger")),
+};
+
+const described = (subcommands: typeof OF_SCRIPT): Record<string, Subcommand> =>
+  Object.fromEntries(
+    Object.entries(subcommands).map(([name, { arity, help }]) => [name, later(arity, help)]),
+  );
+
+const ordered = (facts: typeof SCRIPT, subcommands: typeof OF_SCRIPT): OrderedCommand[] =>
+  Object.entries(subcommands).map(([name, subcommand]) => ({
+    ...facts,
+    ...subcommand,
+    kind: "ordered",
+    name: `${facts.name}|${name}`,
+    arity: subcommand.arity - Math.sign(subcommand.arity),
+    flags: ["noscript"],
+  }));
+
+export const SCRIPTING_COMMANDS: readonly ImmediateCommand[] = [
+  container(SCRIPT, { ...described(OF_SCRIPT), kill, debug }),
+  container(FUNCTION, { ...described(OF_FUNCTION), kill }),
+];
+
+export const SCRIPTING_LATER: readonly OrderedCommand[] = [
+  ...ordered(SCRIPT, OF_SCRIPT),
+  ...ordered(FUNCTION, OF_FUNCTION),
+];
+
+const isFlushMode = (args: Args): boolean =>
+  args.length === 0 || (args.length === 1 && ["SYNC", "ASYNC"].includes(word(args[0])));
+
+const tooManyArguments = (name: string): Failure =>
+  new Failure(`ERR unknown subcommand or wrong number of arguments for '${name}'. Try FUNCTION HELP.`);
+
+function flushScripts({ server: { node } }: Session, args: Args, done: Done): void {
+  if (!isFlushMode(args)) {
+    done(new Failure("ERR SCRIPT FLUSH only support SYNC|ASYNC option"));
+    return;
+  }
+  const shards = node
+    .keyspaces()
+    .flatMap(({ replication, shardList }) => (promisesOf(replication).ordered ? shardList : []));
+  onEach(
+    shards,
+    ({ group }, flushed) => onShard(node, group, ".script-flush", [], {}, flushed),
+    (replies) => done(firstFailure(replies) ?? replies[0] ?? NO_SHARDS),
+  );
+}
+
+function loadLibrary(session: Session, args: Args, done: Done): void {
+  const unknown = args.slice(0, -1).find((option) => word(option) !== "REPLACE");
+  if (unknown !== undefined)
+    done(new Failure(`ERR Unknown option given: ${printable(unknown, unknown.length)}`));
+  else
+    atHome(".function-load")(session, [bulk(args.length > 1 ? "replace" : "append"), args.at(-1)!], (names) =>
+      done(names instanceof Failure ? names : (names as Args)[0]!),
+    );
+}
+
+function loadAll(session: Session, policy: string, sources: Args, done: Done): void {
+  atHome(".function-load")(session, [bulk(policy), ...sources], (names) =>
+    done(names instanceof Failure ? names : OK),
+  );
+}
+
+function flushLibraries(session: Session, args: Args, done: Done): void {
+  if (args.length > 1) done(tooManyArguments("flush"));
+  else if (isFlushMode(args)) loadAll(session, "flush", [], done);
+  else done(new Failure("ERR FUNCTION FLUSH only supports SYNC|ASYNC option"));
+}

@@ -1,0 +1,26 @@
+/** What `kvorum verify` does, for every shard of a simulated cluster that has healed. */
+import type { AdminResult } from "../node/api.ts";
+import type { SimulatedCluster } from "./simulated-cluster.ts";
+
+const LIMIT_MS = 60_000;
+/** A leadership may be moving, or a replica catching up. */
+const TRIES = 10;
+
+/** The problems that it finds. */
+export function compareReplicas({ hosts, scheduler }: SimulatedCluster): readonly string[] {
+  const node = hosts.find((host) => host.node?.ready === true)?.node ?? null;
+  if (node === null) return ["no node is ready to compare replicas"];
+  return node.shards().flatMap(({ group }) => {
+    const results: AdminResult[] = [];
+    for (let i = 0; i < TRIES; i++) {
+      node.admin({ type: "verify", group }, (result) => (results[i] = result));
+      scheduler.runUntil(() => results[i] !== undefined, scheduler.now() + LIMIT_MS);
+      const result = results[i];
+      const verification = result?.ok === true ? result.verification : undefined;
+      if (verification?.equal === true) return [];
+      if (verification?.replicas.some(({ state }) => state === "wrong" || state === "differs")) break;
+      scheduler.run(scheduler.now() + 1000);
+    }
+    return [`the replicas of group ${group} are not equal: ${JSON.stringify(results.at(-1))}`];
+  });
+}

@@ -1,0 +1,37 @@
+/** Counters that scripts increment under keys which they do not declare, while they wait for ranges, use chance and time, or run into a limit. */
+import { binaryBytes } from "../../core/bytes.ts";
+import { sha1 } from "../../data/scripts/sha1.ts";
+import { counters, increment, readCounter } from "./counters.ts";
+import { commandCall, type MakeWorkload, pick } from "./workload.ts";
+
+const SCRIPT = `
+  local set, counter, by = KEYS[1], ARGV[1], ARGV[2]
+  local part = math.random(100)
+  redis.call('incrby', counter, part)
+  redis.call('sadd', set, part, redis.call('time')[2])
+  local drawn = redis.call('spop', set)
+  redis.call('hset', set .. part % 3, 'f' .. part % 7, drawn)
+  redis.call('psetex', set .. 'copy', part, cjson.encode(redis.call('hgetall', set .. part % 3)))
+  local function endless() return 1 + endless() end
+  if ARGV[3] == 'endless' then endless() end
+  return redis.call('incrby', counter, by - part)`;
+
+export const scripts: MakeWorkload = (prefix) => {
+  const sha = sha1(binaryBytes(SCRIPT));
+  const keys = ["{a}", "{b}", "{c}"].map((tag) => prefix + tag);
+  return {
+    ...counters(prefix),
+    name: "scripts",
+    keys,
+    comparesReplicas: true,
+    plan(dice) {
+      const key = pick(dice, keys);
+      if (dice.next() < 0.4) return readCounter(key);
+      const by = 1 + Math.floor(dice.next() * 5);
+      const args = ["1", `${key}set`, key, String(by), dice.next() < 0.05 ? "endless" : ""];
+      const call =
+        dice.next() < 0.1 ? commandCall("eval", SCRIPT, ...args) : commandCall("evalsha", sha, ...args);
+      return { ...increment(key, by), calls: [call] };
+    },
+  };
+};

@@ -1,0 +1,126 @@
+/** Scripts and functions answer as in Redis. */
+import { createHash } from "node:crypto";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import * as fc from "fast-check";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { findCommand } from "../../src/data/commands.ts";
+import { createNode, type EmbeddedNode } from "../../src/index.ts";
+import { TestClient, type Wire } from "../../src/server/resp/client.testkit.ts";
+import { tries } from "../extent.ts";
+import { type Command, KEYS, sequences, stateOf } from "./commands.testkit.ts";
+import { differences } from "./comparison.testkit.ts";
+import { redisIsInstalled, type RunningRedis, startRedis } from "./redis.testkit.ts";
+import { CALLS, LIBRARIES, SCRIPTS } from "./scripts.testkit.ts";
+
+/** ARGV: the protocol, then each command behind the number of its words. */
+const INTERPRETER = `
+  redis.setresp(ARGV[1])
+  local replies, at = {}, 2
+  while ARGV[at] do
+    replies[#replies + 1] = redis.pcall(unpack(ARGV, at + 1, at + ARGV[at])) or false
+    at = at + ARGV[at] + 1
+  end
+  return replies`;
+
+const ECHO = "return {KEYS, ARGV, redis.call('incr', 'calls')}";
+const SHA = createHash("sha1").update(ECHO).digest("hex");
+
+describe.skipIf(!redisIsInstalled()).each(["2", "3"])("scripts in RESP%s", (version) => {
+  let directory: string;
+  let redis: RunningRedis;
+  let kvorum: EmbeddedNode;
+  let both: readonly TestClient[];
+
+  beforeAll(async () => {
+    directory = await mkdtemp(join(tmpdir(), "kvorum-scripts-"));
+    kvorum = await createNode({ dataDir: join(directory, "n1"), respPort: 0 });
+    [redis] = await Promise.all([startRedis(), kvorum.ready()]);
+    both = [await redis.connect(), await TestClient.connect(kvorum.addresses.resp!)];
+    for (const client of both) await client.call("HELLO", version);
+  });
+
+  afterAll(async () => {
+    for (const each of [...both, kvorum, redis]) await each.close();
+    await rm(directory, { recursive: true });
+  });
+
+  async function check(commands: readonly Command[]): Promise<void> {
+    const [theirs, ours] = await Promise.all(both.map((client) => client.pipeline(...commands)));
+    expect(differences(commands, theirs!, ours!)).toEqual([]);
+  }
+
+  test("conversions, errors and the redis table", () =>
+    check(SCRIPTS.map((script) => ["EVAL", script, "0"])));
+
+  test("libraries and malformed calls", () =>
+    check([...LIBRARIES.map((code) => ["FUNCTION", "LOAD", code]), ...CALLS]));
+
+  test("a script is known from EVAL or SCRIPT LOAD until SCRIPT FLUSH, also within MULTI", () => {
+    const uses = [
+      ["EVALSHA", SHA.toUpperCase(), "1", "k", "a"],
+      ["EVALSHA_RO", SHA, "0"],
+      ["SCRIPT", "EXISTS", SHA, SHA.toUpperCase(), "x"],
+      ["MULTI"],
+      ["INCR", "calls"],
+      ["EVALSHA", SHA, "0", "a"],
+      ["EVAL", "error()", "0"],
+      ["EVAL", "", "9"],
+      ["GET", "calls"],
+      ["EXEC"],
+    ];
+    const changes = [
+      ["PING"],
+      ["EVAL", ECHO, "0"],
+      ["FLUSHALL"],
+      ["SCRIPT", "FLUSH"],
+      ["SCRIPT", "LOAD", ECHO],
+    ];
+    return check(changes.flatMap((change) => [change, ...uses]));
+  });
+
+  test("a function is known until its library is replaced or removed", () => {
+    const library = (name: string, flags: string): string =>
+      `#!LUA name="lib"\nredis.register_function{function_name='${name}', description='d', flags={${flags}},
+        callback=function(keys, args) return {keys, args, redis.call(args[1], keys[1])} end}`;
+    const uses = [
+      ["FCALL", "ONE", "1", "k", "incr"],
+      ["FCALL_RO", "one", "1", "k", "get"],
+      ["FUNCTION", "LIST", "LIBRARYNAME", "L*"],
+      ["FUNCTION", "STATS"],
+    ];
+    const changes = [
+      ["FUNCTION", "LOAD", library("one", "")],
+      ["FUNCTION", "LOAD", library("two", "")],
+      ["FUNCTION", "LOAD", "REPLACE", library("One", "'allow-stale', 'no-writes'")],
+      ["FUNCTION", "LOAD", "REPLACE", library("one", "'unknown'")],
+      ["FLUSHALL"],
+      ["SCRIPT", "FLUSH"],
+      ["FUNCTION", "LOAD", "REPLACE", library("two", "")],
+      ["FUNCTION", "DELETE", "lib"],
+      ["FUNCTION", "FLUSH"],
+    ];
+    return check(changes.flatMap((change) => [change, ...uses]));
+  });
+
+  test("any commands do in a script what they do there in Redis", async () => {
+    // In RESP3 a hash becomes a Lua table, which has no order.
+    const isComparable = ([name]: Command): boolean =>
+      findCommand(name!.toLowerCase()) !== undefined && (version === "2" || !/^(hgetall|lcs)$/i.test(name!));
+    await fc.assert(
+      fc.asyncProperty(sequences(40), sequences(80), async (before, generated) => {
+        await check([["FLUSHALL"], ...before]);
+        const commands = generated.filter(isComparable);
+        const words = commands.flatMap((command) => [command.length, ...command]);
+        const [theirs, ours] = await Promise.all(
+          both.map((client) => client.call("EVAL", INTERPRETER, 0, version, ...words)),
+        );
+        expect(ours).toHaveLength(commands.length);
+        expect(differences(commands, theirs as Wire[], ours as Wire[])).toEqual([]);
+        await check([...stateOf(KEYS), ["DBSIZE"]]);
+      }),
+      { ...tries(40), seed: Number(version) },
+    );
+  });
+});
