@@ -12,11 +12,11 @@
  * SADD adds what is a member already, HSET overwrites a field. GET does not go through the log: `read` is the state's answer alone. The state is a map in memory, without the store below.
  */
 import { measure, part, pool, report } from "../lib/micro.mjs";
+import { Records } from "../lib/records.mjs";
 
 const { ShardMachine } = await part("data/apply.js");
 const { BatchBuilder, decodeBatch } = await part("data/batch.js");
 const { findCommand } = await part("data/commands.js");
-const { Layer } = await part("storage/state/layer.js");
 
 const BATCH = 30;
 const KEYS = 1000;
@@ -24,26 +24,6 @@ const BATCHES = 200;
 const encoder = new TextEncoder();
 const value = new Uint8Array(100).fill(120);
 const header = { time: 1e12, seed: 5, maxValueBytes: 1 << 20 };
-
-/** What the overlay of a shard does, without the store below it. */
-class Records {
-  #layer = new Layer();
-  get(space, id) {
-    return this.#layer.get(space, id) ?? undefined;
-  }
-  firstByte(space, id) {
-    return this.get(space, id)?.[0] ?? -1;
-  }
-  put(space, id, bytes) {
-    this.#layer.set(space, id, bytes);
-  }
-  delete(space, id) {
-    this.#layer.set(space, id, null);
-  }
-  drop(space) {
-    this.#layer.drop(space);
-  }
-}
 
 // Not in order, and the same in every run.
 const number = (i) => (i * 617) % KEYS;

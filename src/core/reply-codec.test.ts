@@ -87,7 +87,7 @@ describe("malformed bytes are refused", () => {
     expect(() => decode(99)).toThrow("unknown reply tag 99");
     expect(() => decode(11, 0xff, 0xff, 0xff, 0xff, 0x0f)).toThrow(CodecError);
     expect(() => decode(9, 1, 0x80, 0x80, 0x04)).toThrow(CodecError);
-    expect(() => decode(...Array.from({ length: 40 }, (_, i) => (i % 2 === 0 ? 11 : 1)))).toThrow(
+    expect(() => decode(...Array.from({ length: 400 }, (_, i) => (i % 2 === 0 ? 11 : 1)))).toThrow(
       "levels deep",
     );
   });

@@ -35,7 +35,9 @@ export function nameHash(field: string): number {
 
 export function orderOf(header: Header): number[] {
   const from = orderOffset(header);
-  return Array.from({ length: (header.length - from) >>> 2 }, (_, i) => readU32(header, from + 4 * i));
+  const order: number[] = [];
+  for (let at = from; at + 4 <= header.length; at += 4) order.push(readU32(header, at));
+  return order;
 }
 
 /** The header of a hash whose number of fields is right already, after these came and went. */

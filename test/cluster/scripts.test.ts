@@ -89,11 +89,11 @@ test("messages and keyspace notifications come once, and not from a script that 
   await listener.config("SET", "notify-keyspace-events", "E$");
   await listener.subscribe("news", "__keyevent@0__:set");
   const script =
-    "redis.call('publish', 'news', ARGV[1]) redis.call('set', ARGV[1] .. '-key', 1) while ARGV[2] do end";
-  await client.eval(script, 0, "a");
-  await expect(client.eval(script, 0, "b", "for ever")).rejects.toThrow(/^SCRIPTLIMIT/);
-  await client.multi().eval(script, 0, "c").exec();
-  await expect.poll(() => heard.toSorted()).toEqual(["a", "a-key", "c", "c-key"]);
+    "redis.call('publish', 'news', ARGV[1]) redis.call('set', KEYS[1] .. ARGV[1], 1) while ARGV[2] do end";
+  await client.eval(script, 1, "{k}", "a");
+  await expect(client.eval(script, 1, "{k}", "b", "for ever")).rejects.toThrow(/^SCRIPTLIMIT/);
+  await client.multi().eval(script, 1, "{k}", "c").exec();
+  await expect.poll(() => heard.toSorted()).toEqual(["a", "c", "{k}a", "{k}c"]);
 });
 
 test("scripts and functions are known after all nodes were killed", async () => {
@@ -104,5 +104,5 @@ test("scripts and functions are known after all nodes were killed", async () => 
   cluster.start();
   await cluster.untilReady();
   const after = await at(1);
-  expect([await after.evalsha(sha, 1, "k", "x"), await after.fcall("f", 0)]).toEqual([1, 3]);
+  expect([await after.evalsha(sha, 1, "{k}", "x"), await after.fcall("f", 0)]).toEqual([1, 3]);
 });

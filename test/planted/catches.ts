@@ -34,6 +34,7 @@ const CHECKERS: readonly (readonly [RegExp, string])[] = [
   [/^violated: logs of group/, "log matching"],
   [/^violated: the leader of term/, "leader completeness"],
   [/applied different entries/, "state-machine safety"],
+  [/^the replicas of group/, "equal replicas"],
   [/stopped itself/, "the replica's own invariants"],
   [/^the fuzzer/, "the protocol's invariants"],
   [/^the simulation broke/, "an exception"],

@@ -124,6 +124,8 @@ function* runScript(
         : libraryFor(records, name, all[2]!);
   if (program instanceof Failure) return program;
   const isNew = form.script === "script" && storeSource(records, name, args[0]!);
+  // Compiling may have taken long.
+  yield PAUSE;
 
   const workspace = new Workspace(records, context);
   const dispatcher = new Dispatcher(workspace, decodeScope(all[1]!), find);

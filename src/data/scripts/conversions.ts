@@ -90,6 +90,7 @@ export function toReply(result: Value, protocol: Protocol): Reply {
     if (typeof value === "boolean") return protocol === 3 ? value : value ? 1 : null;
     if (!(value instanceof LuaTable)) return null;
     if (depth === MOST_REPLY_DEPTH) return TOO_DEEP;
+    charge(4 * STEPS_PER_VALUE);
     return tableReply(value, (inner) => convert(inner, depth + 1), counted);
   };
   return convert(result, 0);

@@ -53,7 +53,7 @@ class Suspension {
   }
 
   *finish(): Task<Reply> {
-    let step = this.#task.next(yield this.#first);
+    let step: IteratorResult<LoadStep | PauseStep, Reply> = { value: this.#first };
     while (step.done !== true) step = this.#task.next(yield step.value);
     return step.value;
   }
@@ -165,9 +165,9 @@ export class Execution implements Caller {
   }
 }
 
-/** Also when the reply is replayed: every pass must count alike. */
+/** Also when the reply is replayed, so that waiting does not add to the budget. */
 function chargeFor(words: readonly Value[]): void {
   let steps = STEPS_PER_WORD * words.length;
-  for (const word of words) if (typeof word === "string") steps += word.length >>> 4;
+  for (const word of words) if (typeof word === "string") steps += word.length >>> 2;
   charge(steps);
 }

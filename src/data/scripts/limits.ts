@@ -10,7 +10,7 @@ const MIB = 1024 * 1024;
 /** Scripts know the commands up to this version of the protocol between nodes, whatever else their replica knows. */
 export const SCRIPTS_VERSION = 4;
 
-export const MOST_SOURCE_BYTES = 256 * 1024;
+export const MOST_SOURCE_BYTES = 128 * 1024;
 /** Of one pass through the Lua code, which nothing interrupts. */
 export const MOST_STEPS = 5_000_000;
 export const MOST_MEMORY_BYTES = 64 * MIB;
@@ -28,7 +28,7 @@ const EXCESSES = {
   steps: `took more than ${MOST_STEPS} steps`,
   memory: `allocated more than ${MOST_MEMORY_BYTES / MIB} MiB`,
   depth: "nested its calls too deeply",
-  replays: "had to wait for the disk too often",
+  replays: "had to wait too often, for the disk or for long commands",
   accesses: `read or wrote more than ${MOST_ACCESSES} records`,
   output: `returned or published more than ${MOST_OUTPUT_BYTES / MIB} MiB`,
 } as const;

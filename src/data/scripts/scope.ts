@@ -34,8 +34,16 @@ export const encodeScope = ({
 }: Scope): Uint8Array =>
   binaryBytes([keyspace, shard, shards, maxKeyBytes, Number(mayPublish), ...others].join(":"));
 
+/** The scripts of a batch mostly have the same. */
+let last: { readonly text: string; readonly scope: Scope } | undefined;
+
 export function decodeScope(bytes: Uint8Array): Scope {
-  const words = binaryString(bytes).split(":");
+  const text = binaryString(bytes);
+  if (last?.text !== text) last = { text, scope: scopeOf(text.split(":")) };
+  return last.scope;
+}
+
+function scopeOf(words: readonly string[]): Scope {
   return {
     keyspace: words[0]!,
     shard: Number(words[1]),
