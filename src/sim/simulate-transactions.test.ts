@@ -27,7 +27,7 @@ test.each(extent({ gate: ALL.filter((_, i) => i % 7 === 4).slice(0, 3), soak: AL
   "$workload with $replication in the mix $mix, seed $seed",
   (options) => {
     const { problems, acknowledged } = simulate(options);
-    expect(problems, describeReplay(options)).toEqual([]);
+    expect(problems, `${describeReplay(options)}\n`).toEqual([]);
     expect(acknowledged).toBeGreaterThan(10);
   },
 );

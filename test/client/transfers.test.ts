@@ -36,9 +36,10 @@ test(
     const due = new Map(ACCOUNTS.map((account) => [account, 0]));
     let begun = 0;
     let kills = 0;
+    // On a quick machine, too, the last kill comes under load.
+    const isOver = (): boolean => begun >= TRANSFERS && kills === KILLS;
     const teller = async (): Promise<void> => {
-      // On a quick machine, too, the last kill comes under load.
-      while (begun < TRANSFERS || kills < KILLS) {
+      while (!isOver()) {
         const [from, to] = pickSeveral(random, ACCOUNTS, 2) as [string, string];
         // No two are equal, so one that is lost cannot hide one that is doubled.
         const amount = ++begun;
