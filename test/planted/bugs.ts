@@ -10,6 +10,7 @@ import { MEMBERSHIP_BUGS } from "./bugs/membership.ts";
 import { MERGING_BUGS } from "./bugs/merging.ts";
 import { NODE_BUGS } from "./bugs/node.ts";
 import { PRIMARY_BUGS } from "./bugs/primary.ts";
+import { QUEUE_BUGS } from "./bugs/queues.ts";
 import { REPLICATION_BUGS } from "./bugs/replication.ts";
 import { SCRIPT_BUGS } from "./bugs/scripts.ts";
 import { STORAGE_BUGS } from "./bugs/storage.ts";
@@ -28,6 +29,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...TRANSACTION_BUGS,
   ...SCRIPT_BUGS,
   ...DOOR_BUGS,
+  ...QUEUE_BUGS,
   ...CLIENT_BUGS,
   ...MEMBERSHIP_BUGS,
   ...MERGING_BUGS,

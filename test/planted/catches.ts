@@ -22,6 +22,7 @@ const CHECKERS: readonly (readonly [RegExp, string])[] = [
   [/^violated: not strictly serializable/, "strict serializability"],
   [/^violated: not conserved/, "conservation"],
   [/^transactions stay open/, "transactions that stay open"],
+  [/^violated: jobs:/, "what becomes of jobs"],
   [/^damage:/, "what becomes of damaged data"],
   [/the nodes show different values/, "convergence"],
   [/were acknowledged before it began/, "reads that see every acknowledged write"],

@@ -228,6 +228,13 @@ const SCENARIOS = {
     lasts: 0.3,
     cluster: { limits: { ...SHORT_LOGS, watchHistoryChanges: 12 } },
   },
+  queues: {
+    ...USUAL,
+    meaning: "producers and workers, while nodes crash",
+    workload: "queues",
+    faults: CRASHES,
+    interval: 1500,
+  },
   expiry: {
     ...USUAL,
     meaning: "values that expire, clocks that jump, restarts",

@@ -8,6 +8,7 @@ import { leases } from "./leases.ts";
 import { lists } from "./lists.ts";
 import { locks } from "./locks.ts";
 import { moves } from "./moves.ts";
+import { queues } from "./queues.ts";
 import { registers } from "./registers.ts";
 import { retries } from "./retries.ts";
 import { scripts } from "./scripts.ts";
@@ -76,6 +77,11 @@ export const WORKLOADS = {
   scripts: {
     meaning: "Lua scripts that count, wait for the disk and run into limits: replicas stay equal",
     make: scripts,
+  },
+  queues: {
+    meaning:
+      "jobs whose workers die and stall: none is lost, each has its effect once, groups keep their order",
+    make: queues,
   },
   "merging-counters": { meaning: "counters that grow at every node", make: mergingCounters },
   "merging-sets": {
