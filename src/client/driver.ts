@@ -147,7 +147,8 @@ export class ClientDriver {
       operation: { kind: "command", ...command },
       write: true,
       consistency: "linearizable",
-      timeout: FAREWELL_MS,
+      // The node goes on trying after the client has gone.
+      timeout: 10 * FAREWELL_MS,
       envelope: null,
       atLeast: 0,
       maxStaleness: null,

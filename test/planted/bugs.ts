@@ -6,6 +6,7 @@ import { DAMAGE_BUGS } from "./bugs/damage.ts";
 import { DATA_BUGS } from "./bugs/data.ts";
 import { DOOR_BUGS } from "./bugs/doors.ts";
 import { ELECTION_BUGS } from "./bugs/elections.ts";
+import { LOCK_BUGS } from "./bugs/locks.ts";
 import { MEMBERSHIP_BUGS } from "./bugs/membership.ts";
 import { MERGING_BUGS } from "./bugs/merging.ts";
 import { NODE_BUGS } from "./bugs/node.ts";
@@ -28,6 +29,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...DATA_BUGS,
   ...TRANSACTION_BUGS,
   ...SCRIPT_BUGS,
+  ...LOCK_BUGS,
   ...DOOR_BUGS,
   ...QUEUE_BUGS,
   ...CLIENT_BUGS,

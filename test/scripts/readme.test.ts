@@ -160,11 +160,17 @@ test("the whole programs in docs/CLIENT.md compile and run", () => {
   expect(() => runTypeScript(programs, emptyFolder("client"))).not.toThrow();
 });
 
+test("the programs in docs/LOCKS.md compile and run", () => {
+  const programs = inCluster(readFileSync(join(ROOT, "docs/LOCKS.md"), "utf8"));
+  expect(programs).toHaveLength(3);
+  expect(() => runTypeScript(programs, emptyFolder("locks"))).not.toThrow();
+});
+
 test("docs/REDIS.md and docs/COMMANDS.md list every command", async () => {
   const page = readFileSync(join(ROOT, "docs/REDIS.md"), "utf8");
   const table = /^## Commands\n.*?\n(\|.*?)\n\n/ms.exec(page)![1]!;
   const rows = readFileSync(join(ROOT, "docs/COMMANDS.md"), "utf8").matchAll(/^\| `([A-Z.-]+) /gm);
-  const listed = [...new Set([...table.matchAll(/`([A-Z]+)`/g), ...rows].map(([, name]) => name))];
+  const listed = [...new Set([...table.matchAll(/`([A-Z.]+)`/g), ...rows].map(([, name]) => name))];
   const answer = (await type(`redis-cli -p ${base} COMMAND LIST`))!;
   // Subcommands have a bar, and DEBUG is always refused.
   const known = [...answer.matchAll(/"([a-z.-]+)"/g)].map(([, name]) => name!.toUpperCase());

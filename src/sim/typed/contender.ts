@@ -34,6 +34,8 @@ export const fencedWrite = (key: string, token: number, unique: number): Planned
 
 /** Nearly all that the default margin allows for. */
 const DRIFT = 0.09;
+/** Replies take a good part of a lease. */
+const FAR = { ...NO_CLIENT_FAULTS, slow: 0.5, longDelay: 300 };
 const LOOK_EVERY_MS = 15;
 const REQUEST_TIMEOUT_MS = 2000;
 /** A node that has died answers nobody. */
@@ -94,29 +96,37 @@ export class Contender implements Actor {
   #start(): void {
     const { cluster } = this.#stage;
     const random = this.#stage.random.fork(this.#stage.unique());
-    const faults = this.#healed || random.chance(0.5) ? NO_CLIENT_FAULTS : drawClientNetwork(random);
+    const faults = this.#healed
+      ? NO_CLIENT_FAULTS
+      : random.pick([NO_CLIENT_FAULTS, FAR, drawClientNetwork(random)]);
     this.#clock = new ClientClock(cluster.scheduler, { rate: 1 + random.pick([-DRIFT, 0, DRIFT]) });
     this.#transport = new SimulatedClientTransport(cluster, random.fork("network"), faults, this.#clock);
     const runtime = { clock: this.#clock, random: random.fork("machine") };
     this.#driver = new ClientDriver(this.#transport, runtime, { attemptTimeout: random.between(50, 500) });
   }
 
-  /** Soon the process stands still for up to twice its lease, is killed, or closes its client. */
+  /** Soon the process stands still or is cut off for up to twice its lease, is killed, or closes its client. */
   #strike(round: Round): void {
     const { random, cluster } = this.#stage;
     cluster.scheduler.after(random.between(0, 100), () => {
       if (this.#healed || this.#round !== round) return;
       const clock = this.#clock;
-      if (random.chance(0.7)) {
+      const lasts = round.ttl * random.between(0.8, 2);
+      const fate = random.pick(["paused", "paused", "cut off", "cut off", "closed", "killed"] as const);
+      if (fate === "paused") {
         clock.pause();
-        cluster.scheduler.after(round.ttl * random.between(0.8, 2), () => clock.resume());
+        cluster.scheduler.after(lasts, () => clock.resume());
         return;
       }
-      if (random.chance(0.5)) this.#driver.close();
-      clock.kill();
-      this.#transport.close();
-      this.#start();
-      round.done();
+      if (fate === "closed") this.#driver.close();
+      else this.#transport.close();
+      cluster.scheduler.after(fate === "cut off" ? lasts : 0, () => {
+        if (clock.killed) return;
+        clock.kill();
+        this.#transport.close();
+        this.#start();
+        this.#round?.done();
+      });
     });
   }
 
