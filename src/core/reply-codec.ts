@@ -6,6 +6,7 @@ import { invariant } from "./assert.ts";
 import { CodecError, type ByteReader, type ByteWriter } from "./bytes.ts";
 import { ERRORS, type ErrorCode } from "./errors.ts";
 import {
+  Coordinate,
   Double,
   Failure,
   MapReply,
@@ -41,6 +42,7 @@ const TAG = {
   nullArray: 14,
   /** A failure with its code. */
   coded: 15,
+  coordinate: 16,
 } as const;
 
 /** Throws `InvariantError` for numbers that are no 64-bit integers, and beyond 128 levels. */
@@ -60,7 +62,7 @@ function encode(writer: ByteWriter, reply: Reply, depth: number): void {
   else if (reply instanceof Status) encodeText(writer, TAG.status, reply.text);
   else if (reply instanceof Failure) encodeFailure(writer, reply);
   else if (reply instanceof Double) {
-    writer.u8(TAG.double);
+    writer.u8(reply instanceof Coordinate ? TAG.coordinate : TAG.double);
     writer.f64(reply.value);
   } else if (reply instanceof NullArray) writer.u8(TAG.nullArray);
   else if (reply instanceof MapReply) {
@@ -145,6 +147,8 @@ function decode(reader: ByteReader, depth: number): Reply {
       return decodeCoded(reader);
     case TAG.double:
       return new Double(reader.f64());
+    case TAG.coordinate:
+      return new Coordinate(reader.f64());
     case TAG.array:
       return decodeAll(reader, depth);
     case TAG.set:

@@ -31,6 +31,10 @@ export class Double {
     this.value = value;
   }
 }
+/** A longitude or latitude, which Redis prints with more digits than other doubles. */
+export class Coordinate extends Double {
+  readonly decimals = 17;
+}
 /** Pairs in order: a RESP3 map, a flat array in RESP2. */
 export class MapReply {
   readonly pairs: readonly (readonly [Reply, Reply])[];

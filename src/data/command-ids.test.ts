@@ -22,6 +22,15 @@ const GIVEN: Readonly<Record<number, string>> = {
   141: "hincrbyfloat hrandfield",
   176: "sadd srem sismember smismember smembers scard spop srandmember smove sinter sinterstore",
   187: "sintercard sunion sunionstore sdiff sdiffstore",
+
+  // Sorted sets
+  288: "zadd zincrby zrem zcard zscore zmscore zrank zrevrank zcount zlexcount zrandmember .zscan",
+  300: "zpopmin zpopmax zmpop zrange zrevrange zrangebyscore zrevrangebyscore zrangebylex zrevrangebylex",
+  309: "zremrangebyrank zremrangebyscore zremrangebylex zrangestore .zrange zunion zinter zdiff zintercard",
+  318: "zunionstore zinterstore zdiffstore .zoperand",
+  336: "geoadd geopos geohash geodist geosearch geosearchstore georadius georadius_ro georadiusbymember",
+  345: "georadiusbymember_ro .geosearch",
+
   // Transactions
   400: ".versioned .export .import .part",
 

@@ -8,7 +8,7 @@ export function clientTable(): string {
   const rows = (access: CommandSpec["access"]): string =>
     allCommands
       .filter((spec) => spec.forClients && spec.access === access)
-      .map(({ name, id }) => `  ${/^[a-z]+$/.test(name) ? name : `"${name}"`}: ${id},`)
+      .map(({ name, id }) => `  ${/^[a-z_]+$/.test(name) ? name : `"${name}"`}: ${id},`)
       .join("\n");
   return `/** Written by \`npm run errors\` from the descriptors: what the typed client knows of commands, without their code. */
 

@@ -6,6 +6,7 @@ import { copyCommands } from "./copy.ts";
 import { counterCommands } from "./counters.ts";
 import { expiringCommands } from "./expiring.ts";
 import { freeingCommands } from "./freeing.ts";
+import { geoCommands } from "./geo/commands.ts";
 import { hashCounterCommands } from "./hash-counters.ts";
 import { hashCommands } from "./hashes.ts";
 import { keyspaceCommands } from "./keyspace.ts";
@@ -21,6 +22,7 @@ import { setAlgebraCommands } from "./set-algebra.ts";
 import { setCommands } from "./sets.ts";
 import { shardCommands } from "./shard-commands.ts";
 import { siblingCommands } from "./siblings.ts";
+import { sortedSetCommands } from "./sorted-sets/commands.ts";
 import { stringPartCommands } from "./string-parts.ts";
 import { stringCommands } from "./strings.ts";
 import { partCommand, transferCommands, versionedCommand } from "./transactions/commands.ts";
@@ -45,6 +47,8 @@ const all: readonly CommandSpec[] = [
   ...setCommands,
   ...randomMemberCommands,
   ...setAlgebraCommands,
+  ...sortedSetCommands,
+  ...geoCommands,
   ...queueCommands,
   versionedCommand(findCommand),
   partCommand(findCommand),

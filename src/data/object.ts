@@ -18,6 +18,7 @@ import {
   headerVersion,
   isCollection,
   SET,
+  SORTED_SET,
   stringValue,
   typeName,
   type Header,
@@ -91,6 +92,7 @@ function ranges(records: RecordReader, args: Args, context: ShardContext): reado
 }
 
 function encodingOf(header: Header, context: ShardContext): string {
+  if (headerType(header) === SORTED_SET) return elementCount(header) === 1 ? "listpack" : "skiplist";
   if (!isCollection(header)) return stringEncoding(stringValue(header));
   if (headerType(header) !== HASH && headerType(header) !== SET) return typeName(header);
   if (elementCount(header) > SMALL_COLLECTION) return "hashtable";

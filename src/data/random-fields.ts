@@ -20,12 +20,12 @@ interface Options {
   readonly withValues: boolean;
 }
 
-function parseOptions(args: Args): Options | Failure {
+export function parseDraw(args: Args, option = "withvalues"): Options | Failure {
   if (args.length === 1) return { count: null, withValues: false };
   const count = signedCountArg(args[1]!);
   if (count instanceof Failure) return count;
   if (args.length === 2) return { count, withValues: false };
-  if (args.length > 3 || optionName(args[2]!) !== "withvalues") return SYNTAX_ERROR;
+  if (args.length > 3 || optionName(args[2]!) !== option) return SYNTAX_ERROR;
   // The reply has twice as many elements.
   const exact = parseInteger(args[1]!)!;
   const most = LONG_MAX / 2n;
@@ -33,7 +33,7 @@ function parseOptions(args: Args): Options | Failure {
 }
 
 function ranges(records: RecordReader, args: Args, context: ShardContext): readonly RangeRequest[] {
-  const options = parseOptions(args);
+  const options = parseDraw(args);
   const hash = findHash(records, args, context);
   if (options instanceof Failure || hash === undefined || hash instanceof Failure) return NOTHING_TO_LOAD;
   const size = elementCount(hash);
@@ -44,7 +44,7 @@ function ranges(records: RecordReader, args: Args, context: ShardContext): reado
 
 /** With values: an array of [field, value] pairs, which RESP2 shows flat. */
 function* hrandfield(records: RecordReader, args: Args, context: ShardContext): Work {
-  const options = parseOptions(args);
+  const options = parseDraw(args);
   if (options instanceof Failure) return options;
   const hash = findHash(records, args, context);
   if (hash instanceof Failure) return hash;
@@ -75,7 +75,7 @@ export const randomFieldCommands: readonly CommandSpec[] = [
     arity: -2,
     keys: firstKey,
     pairs: true,
-    validate: (args) => failureOrNull(parseOptions(args)),
+    validate: (args) => failureOrNull(parseDraw(args)),
     ranges,
     run: hrandfield,
   }),

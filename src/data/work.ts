@@ -18,7 +18,7 @@ export interface PauseStep {
 
 export const PAUSE: PauseStep = { type: "pause" };
 
-export type Work = Generator<void, Reply, unknown>;
+export type Work<T = Reply> = Generator<void, T, unknown>;
 
 /** Work that may need ranges on its way: they are what a `load` step is answered with. */
 export type Task<T> = Generator<LoadStep | PauseStep, T, readonly LoadedRange[] | undefined>;
@@ -61,4 +61,16 @@ export function* filtered<T>(items: readonly T[], keep: (item: T) => boolean): G
     if (keep(item)) results.push(item);
   });
   return results;
+}
+
+/** A stable merge sort. */
+export function* sorted<T>(items: readonly T[], compare: (a: T, b: T) => number): Work<T[]> {
+  if (items.length <= 4 * PIECE) return items.toSorted(compare);
+  const left = yield* sorted(items.slice(0, items.length >> 1), compare);
+  const right = yield* sorted(items.slice(left.length), compare);
+  let i = 0;
+  let j = 0;
+  return yield* mapped(items, () =>
+    j === right.length || (i < left.length && compare(left[i]!, right[j]!) <= 0) ? left[i++]! : right[j++]!,
+  );
 }

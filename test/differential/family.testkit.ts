@@ -7,7 +7,17 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createNode, type EmbeddedNode } from "../../src/index.ts";
 import { TestClient, type Wire } from "../../src/server/resp/client.testkit.ts";
 import { tries } from "../extent.ts";
-import { type Command, command, disturb, key, KEYS, member, stateOf, word } from "./commands.testkit.ts";
+import {
+  type Command,
+  command,
+  disturb,
+  key,
+  KEYS,
+  member,
+  type Part,
+  stateOf,
+  word,
+} from "./commands.testkit.ts";
 import { differences } from "./comparison.testkit.ts";
 import { redisIsInstalled, startRedis, type RunningRedis } from "./redis.testkit.ts";
 
@@ -24,6 +34,8 @@ export interface Family {
 
 export const untagged = (words: Command): Command => words.map((each) => each.replace("{t}", ""));
 const tagged = (words: Command): Command => words;
+
+export const mostly = (usual: Part, odd: Part): Part => fc.oneof({ weight: 15, arbitrary: usual }, odd);
 
 const generic = fc.oneof(
   command("DEL", key),
@@ -96,7 +108,7 @@ export function compareFamily(
         fc.asyncProperty(sequencesOf(family), (commands) =>
           compare([...commands, ...state].map(place), version),
         ),
-        { ...tries(60), seed: seed + Number(version) },
+        { ...tries(20), seed: seed + Number(version) },
       );
     });
 

@@ -1,5 +1,6 @@
 /** Between replies and Lua values, as in Redis 7.0. Only within a run, whose budget pays for them. */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
+import { replyText } from "../../core/double-text.ts";
 import { Double, Failure, MapReply, NullArray, type Reply, SetReply, Status } from "../../core/reply.ts";
 import { allocate, charge, formatNumber, LuaError, LuaTable, typeOf, type Value } from "../../lua/index.ts";
 import { quoted, quotedAtEnd } from "../failures.ts";
@@ -47,7 +48,7 @@ export function toLua(reply: Reply, protocol: Protocol): Value {
   if (reply instanceof Status) return tableWith("ok", reply.text);
   if (reply instanceof Failure) return tableWith("err", reply.message);
   if (reply instanceof Double)
-    return protocol === 2 ? formatNumber(reply.value, 17) : tableWith("double", reply.value);
+    return protocol === 2 ? replyText(reply) : tableWith("double", reply.value);
   if (reply instanceof SetReply)
     return protocol === 2
       ? toLua(reply.members, 2)

@@ -6,6 +6,7 @@
  * needs; an idle connection holds no buffer at all. A large bulk is handed out as it is, without copying.
  */
 import { unreachable } from "../../core/assert.ts";
+import { replyText } from "../../core/double-text.ts";
 import {
   Double,
   Failure,
@@ -146,7 +147,7 @@ export class ReplyWriter {
       this.#open(reply, version);
       this.#elements(reply, version, 0, countOf(reply));
     } else if (reply instanceof Double) {
-      this.#double(reply.value, version);
+      this.#double(replyText(reply), version);
     } else if (reply instanceof NullArray) {
       this.#constant(version === 3 ? NULL_3 : NULL_ARRAY_2);
     } else if (typeof reply === "bigint") {
@@ -203,18 +204,11 @@ export class ReplyWriter {
     this.#slab[this.#at++] = LF;
   }
 
-  #double(value: number, version: RespVersion): void {
-    let text = String(value);
-    if (value === Number.POSITIVE_INFINITY) text = "inf";
-    else if (value === Number.NEGATIVE_INFINITY) text = "-inf";
-    else if (Number.isNaN(value)) text = "nan";
-    if (version === 2) {
-      this.#bulk(bytesOf(text));
-      return;
-    }
+  #double(text: string, version: RespVersion): void {
+    if (version === 2) this.#header(DOLLAR, text.length);
     this.#reserve(text.length + 3);
-    this.#slab[this.#at++] = COMMA;
-    this.#at += this.#slab.write(text, this.#at, "latin1");
+    if (version === 3) this.#slab[this.#at++] = COMMA;
+    for (let i = 0; i < text.length; i++) this.#slab[this.#at++] = text.charCodeAt(i);
     this.#slab[this.#at++] = CR;
     this.#slab[this.#at++] = LF;
   }
@@ -285,7 +279,11 @@ function countOf(reply: Elements): number {
 
 /** An array of arrays as one flat array: how RESP2 shows pairs. Other replies stay as they are. */
 export function flattened(reply: Reply): Reply {
-  return Array.isArray(reply) ? (reply as readonly Reply[]).flat(1) : reply;
+  if (!Array.isArray(reply) || !Array.isArray(reply[0])) return reply;
+  // `flat` takes several times as long.
+  const flat: Reply[] = [];
+  for (const pair of reply as readonly (readonly Reply[])[]) for (const part of pair) flat.push(part);
+  return flat;
 }
 
 /** A fair guess of what a reply holds in memory, for limits; exact where it matters, for bulks. */

@@ -154,7 +154,7 @@ export function keyRange(spec: CommandSpec): KeyRange {
 /** One entry of COMMAND, in the shape of Redis 7: ten elements. */
 function describe(entry: Entry): Reply {
   const { name, arity, flags, manual, access, range, subcommands } = entry;
-  const categories = [`@${manual.group}`, flags.includes("fast") ? "@fast" : "@slow"];
+  const categories = [`@${categoryOf(manual)}`, flags.includes("fast") ? "@fast" : "@slow"];
   if (access !== null) categories.unshift(`@${access}`);
   return [
     bulk(name),
@@ -169,6 +169,8 @@ function describe(entry: Entry): Reply {
     subcommands.map(describe),
   ];
 }
+
+const categoryOf = ({ group }: CommandManual): string => group.replace("-", "");
 
 const dataFlags = (spec: CommandSpec): readonly string[] =>
   spec.access === "read" ? ["readonly"] : ["write"];
@@ -236,7 +238,7 @@ function list(commands: CommandCatalog, args: Args): Reply {
     case "module":
       return [];
     case "aclcat":
-      return named(({ access, manual }) => access === value || manual.group === value);
+      return named(({ access, manual }) => access === value || categoryOf(manual) === value);
     case "pattern": {
       const matches = compileGlob(value);
       return named(({ name }) => matches(name));

@@ -1,5 +1,5 @@
 /**
- * SCAN, HSCAN and SSCAN. What is there from the start of a scan to its end is returned exactly once: shards are walked one
+ * SCAN, HSCAN, SSCAN and ZSCAN. What is there from the start of a scan to its end is returned exactly once: shards are walked one
  * after the other, and each in the order of its keys. Cursors are good at the node that gave them (see `cursors.ts`).
  */
 import { binaryString } from "../../../core/bytes.ts";
@@ -34,6 +34,7 @@ export const SCAN_COMMANDS: readonly OrderedCommand[] = [
   },
   elementScan("hscan", "hash", "Reads a hash page by page"),
   elementScan("sscan", "set", "Reads a set page by page"),
+  elementScan("zscan", "sorted-set", "Reads a sorted set page by page"),
 ];
 
 function scan(session: Session, args: Args, done: Done): void {
@@ -97,7 +98,7 @@ function nextRound(session: Session, { slots, ...position }: ScanPosition): Scan
   return { ...position, group: 0, from: NOTHING, slots: { walked, seen: slots.seen.joined(walked) } };
 }
 
-function elementScan(name: "hscan" | "sscan", group: string, summary: string): OrderedCommand {
+function elementScan(name: "hscan" | "sscan" | "zscan", group: string, summary: string): OrderedCommand {
   return {
     kind: "ordered",
     name,
@@ -137,7 +138,7 @@ function elementScan(name: "hscan" | "sscan", group: string, summary: string): O
           return;
         }
         const next = page.next === null ? 0 : cursors.save({ scope, group: 0, from: page.next }, cursor);
-        done(stepReply(next, onlyMatching(page, options.match, name === "hscan" ? 2 : 1)));
+        done(stepReply(next, onlyMatching(page, options.match, name === "sscan" ? 1 : 2)));
       });
     },
   };

@@ -1,0 +1,127 @@
+/** Commands that name their members. */
+import { Failure } from "../../core/reply.ts";
+import type { CommandSpec } from "../contract.ts";
+import type { CommandFacts } from "../define.ts";
+import { VALUE_TOO_LARGE } from "../failures.ts";
+import { removes } from "../key-events.ts";
+import type { ShardContext } from "../shard-state.ts";
+import { filtered, mapped, PIECE, type Work } from "../work.ts";
+import { type Addition, parseAddition } from "./arguments.ts";
+import { afterKey, sortedSetRead, sortedSetWrite } from "./define.ts";
+import { scoreReply } from "./replies.ts";
+import type { SortedSet } from "./sorted-set.ts";
+
+const NOT_A_NUMBER = new Failure("ERR resulting score is not a number (NaN)");
+const ZINCRBY = 289;
+
+export function* add(set: SortedSet, addition: Addition, context: ShardContext): Work {
+  const { nx, xx, gt, lt, ch, incr, entries } = addition;
+  let counted = 0;
+  let result: number | undefined;
+  for (let at = 0; at < entries.length; at++) {
+    if (at % PIECE === PIECE - 1) yield;
+    const { member, score: given } = entries[at]!;
+    if (member.length > context.maxValueBytes) return VALUE_TOO_LARGE;
+    const old = set.score(member);
+    if (old === undefined ? xx : nx) continue;
+    const score = incr && old !== undefined ? old + given : given;
+    if (Number.isNaN(score)) return NOT_A_NUMBER;
+    if (old !== undefined && ((gt && score <= old) || (lt && score >= old))) continue;
+    result = score;
+    if (score === old) continue;
+    set.put(member, score, old);
+    if (ch || old === undefined) counted++;
+  }
+  if (!incr) return counted;
+  // ZADD INCR has the notification of ZINCRBY.
+  context.shard.history.command = ZINCRBY;
+  return scoreReply(result);
+}
+
+const rankCommand = (reverse: boolean, facts: CommandFacts): CommandSpec =>
+  sortedSetRead({
+    ...facts,
+    syntax: "key member",
+    arity: 3,
+    parse: (args) => args[1]!,
+    run(set, member) {
+      const rank = set.rank(member);
+      return rank === undefined ? null : reverse ? set.size - 1 - rank : rank;
+    },
+  });
+
+export const memberCommands: readonly CommandSpec[] = [
+  sortedSetWrite({
+    id: 288,
+    name: "zadd",
+    syntax: "key [NX|XX] [GT|LT] [CH] [INCR] score member [score member ...]",
+    doc: ["sorted-set", "1.2.0", "Gives members their scores and counts the new ones"],
+    arity: -4,
+    keyFlags: ["RW update"],
+    event: "z zadd",
+    parse: parseAddition,
+    run: add,
+  }),
+  sortedSetWrite({
+    id: ZINCRBY,
+    name: "zincrby",
+    syntax: "key increment member",
+    doc: ["sorted-set", "1.2.0", "Adds to a member's score"],
+    arity: 4,
+    event: "z zincr",
+    parse: (args) => parseAddition(args, true),
+    run: add,
+  }),
+  sortedSetWrite({
+    id: 290,
+    name: "zrem",
+    syntax: "key member [member ...]",
+    doc: ["sorted-set", "1.2.0", "Takes members out and counts those that were there"],
+    arity: -3,
+    keyFlags: ["RW delete"],
+    event: removes("z zrem"),
+    frees: true,
+    parse: afterKey,
+    *run(set, members) {
+      return (yield* filtered(members, (member) => set.remove(member))).length;
+    },
+  }),
+  sortedSetRead({
+    id: 291,
+    name: "zcard",
+    syntax: "key",
+    doc: ["sorted-set", "1.2.0", "Counts the members"],
+    arity: 2,
+    keyFlags: ["RO"],
+    parse: () => null,
+    run: (set) => set.size,
+  }),
+  sortedSetRead({
+    id: 292,
+    name: "zscore",
+    syntax: "key member",
+    doc: ["sorted-set", "1.2.0", "Reads a member's score"],
+    arity: 3,
+    parse: (args) => args[1]!,
+    run: (set, member) => scoreReply(set.score(member)),
+  }),
+  sortedSetRead({
+    id: 293,
+    name: "zmscore",
+    syntax: "key member [member ...]",
+    doc: ["sorted-set", "6.2.0", "Reads the scores of several members"],
+    arity: -3,
+    parse: afterKey,
+    run: (set, members) => mapped(members, (member) => scoreReply(set.score(member))),
+  }),
+  rankCommand(false, {
+    id: 294,
+    name: "zrank",
+    doc: ["sorted-set", "2.0.0", "Counts the members before this one"],
+  }),
+  rankCommand(true, {
+    id: 295,
+    name: "zrevrank",
+    doc: ["sorted-set", "2.0.0", "Counts the members after this one"],
+  }),
+];

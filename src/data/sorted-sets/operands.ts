@@ -1,0 +1,84 @@
+/** What unions, intersections and differences work on: sorted sets, sets (all scores are 1), and what another shard has sent. */
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
+import type { RangeRequest, RecordReader } from "../../core/records.ts";
+import type { Failure } from "../../core/reply.ts";
+import type { Args } from "../contract.ts";
+import { MOST_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "../elements.ts";
+import { COLLECTION_TOO_LARGE, WRONG_TYPE } from "../failures.ts";
+import { elementCount, type Header, headerType, SET, SORTED_SET } from "../header.ts";
+import { findKey } from "../keys.ts";
+import { hasMember } from "../sets.ts";
+import type { ShardContext } from "../shard-state.ts";
+import { mapped, type Work } from "../work.ts";
+import type { Scored } from "./arguments.ts";
+import { SortedSet } from "./sorted-set.ts";
+
+export interface Operand {
+  readonly size: number;
+  score(member: Uint8Array): number | undefined;
+  entries(): Work<readonly Scored[] | Failure>;
+}
+
+class PlainSet implements Operand {
+  readonly header: Header;
+  readonly size: number;
+  /** Its place among the loaded ranges. */
+  place = -1;
+  readonly #records: RecordReader;
+  readonly #context: ShardContext;
+
+  constructor(records: RecordReader, context: ShardContext, header: Header) {
+    this.#records = records;
+    this.#context = context;
+    this.header = header;
+    this.size = elementCount(header);
+  }
+
+  score(member: Uint8Array): number | undefined {
+    return hasMember(this.#records, this.header, binaryString(member)) ? 1 : undefined;
+  }
+
+  *entries(): Work<readonly Scored[] | Failure> {
+    const loaded = this.#context.loaded[this.place];
+    if (loaded === undefined || loaded.more) return COLLECTION_TOO_LARGE;
+    return yield* mapped(loaded.entries, ({ id }) => ({ member: binaryBytes(id), score: 1 }));
+  }
+}
+
+export function sentOperand(entries: readonly Scored[]): Operand {
+  let scores: Map<string, number> | undefined;
+  return {
+    size: entries.length,
+    score(wanted) {
+      scores ??= new Map(entries.map(({ member, score }) => [binaryString(member), score]));
+      return scores.get(binaryString(wanted));
+    },
+    entries: () => mapped(entries, (entry) => entry),
+  };
+}
+
+interface Opened {
+  readonly operands: readonly Operand[] | Failure;
+  readonly ranges: readonly RangeRequest[];
+}
+
+/** `walked` chooses those that will be read whole: sets among them have to be loaded. */
+export function openOperands(
+  records: RecordReader,
+  context: ShardContext,
+  keys: Args,
+  walked: (all: readonly Operand[]) => readonly Operand[],
+): Opened {
+  const operands: Operand[] = [];
+  for (const key of keys) {
+    const header = findKey(records, context, binaryString(key));
+    if (header === undefined || headerType(header) === SORTED_SET)
+      operands.push(new SortedSet(records, context, header));
+    else if (headerType(header) === SET) operands.push(new PlainSet(records, context, header));
+    else return { operands: WRONG_TYPE, ranges: NOTHING_TO_LOAD };
+  }
+  const sets = walked(operands).filter((operand) => operand instanceof PlainSet);
+  sets.forEach((set, place) => (set.place = place));
+  const fits = sets.reduce((sum, { size }) => sum + size, 0) <= MOST_ELEMENTS;
+  return { operands, ranges: fits ? sets.map(({ header }) => wholeCollection(header)) : NOTHING_TO_LOAD };
+}
