@@ -68,6 +68,10 @@ describe("the outcome table", () => {
     );
   });
 
+  test("a write whose reply was too long to keep is not sent again", () => {
+    expect(word(judge("exactly-once", new Failure("", "reply-forgotten"), true))).toBe("unknown");
+  });
+
   test("what may pass is definite", () => {
     for (const code of Object.keys(ERRORS) as ErrorCode[]) {
       expect(mayPass(code) && !ERRORS[code].definite).toBe(false);

@@ -25,7 +25,7 @@
  *
  * ³ The keyspace is another one of that name: what earlier attempts may have done was done to the old one.
  *
- * `conflict` and `fenced` count as refused by the command.
+ * `conflict` and `fenced` count as refused by the command; `reply-forgotten` is indefinite and final.
  *
  * "May pass": not-leader, no-leader, overwritten, overloaded, disk-full, closing, unreachable, contended. A read changes nothing, so its
  * failure is a failure whatever became of its attempts.
@@ -74,6 +74,8 @@ export function judge(repetition: Repetition, reply: Reply, othersUnresolved: bo
       ? unknown(`an earlier attempt may have been done; a repetition was refused: ${message}`)
       : settle({ ok: false, error });
   }
+  // Another attempt would hear the same.
+  if (code === "reply-forgotten" && repetition !== "read") return settle({ ok: false, error });
   if (repetition === "at-most-once") return settle({ ok: false, error });
   return { type: "again", error, renew: "nothing" };
 }
