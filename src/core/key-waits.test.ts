@@ -31,13 +31,15 @@ class Shelf {
     },
   });
 
-  take(who: string, key = "k", hint: Partial<NotYet> = {}, timeout = Infinity): () => void {
+  take(who: string, from = "k", hint: Partial<NotYet> = {}, timeout = Infinity): () => void {
+    const keys = from.split(" ");
     return this.waits.wait({
-      key: binaryBytes(key),
+      keys: keys.map((key) => binaryBytes(key)),
       line: "take",
       timeout,
       attempt: (tried) => {
         this.attempts++;
+        const key = keys.find((each) => this.stock.get(each)) ?? "";
         const left = this.stock.get(key) ?? 0;
         this.stock.set(key, Math.max(0, left - 1));
         this.scheduler.after(10, () => tried(left > 0 ? null : { retryAfter: null, ...hint }));
@@ -129,4 +131,22 @@ test("deadline and cancellation wait for the attempt under way, and closing leav
   shelf.waits.close();
   expect(shelf.ends).toEqual(["a done", "b cancelled", "c timeout", "d cancelled"]);
   expect(shelf.scheduler.pending).toBe(0);
+});
+
+test("a waiter for several keys has its turn at each, and leaves every line when it is served", () => {
+  for (const first of ["x", "y"]) {
+    const shelf = new Shelf();
+    shelf.take("both", "x y x");
+    shelf.take("x", "x");
+    shelf.take("y", "y");
+    shelf.pass(100);
+    shelf.put(1, first);
+    shelf.pass(100);
+    expect(shelf.ends).toEqual(["both done"]);
+    shelf.put(1, "x");
+    shelf.put(1, "y");
+    shelf.pass(3 * LONGEST_SILENCE_MS);
+    expect(shelf.ends).toEqual(["both done", "x done", "y done"]);
+    expect(shelf.watches.size).toBe(0);
+  }
 });

@@ -5,7 +5,8 @@
  * No wake-up is lost. Changes and attempts are numbered by one counter, and a waiter is due while its key has changed since its
  * last attempt *began*. The start of a watch counts as a change, which covers whatever happened while nobody was watching.
  *
- * Waiters for the same thing form a line, of which only the front tries again: if that fails, the others would too.
+ * Waiters for the same thing form a line, of which only the front tries again: if that fails, the others would too. Whoever waits
+ * for several keys stands in a line at each.
  */
 import { binaryBytes, binaryString } from "./bytes.ts";
 import type { GroupId } from "./ids.ts";
@@ -25,10 +26,10 @@ export interface NotYet {
 export type WaitEnd = "done" | "timeout" | "cancelled";
 
 export interface Wait {
-  /** Whole, with the keyspace's prefix. */
-  readonly key: Uint8Array;
-  /** Names what is waited for. Waiters for one key share a line if this is equal. */
-  readonly line: string;
+  /** Whole, with the keyspace's prefix. A change of any of them is a reason to try again. */
+  readonly keys: readonly Uint8Array[];
+  /** Names what is waited for. Waiters for one key share a line if this is equal; null shares none. */
+  readonly line: string | null;
   /** Infinity: for ever. The first attempt is made in any case, at once. */
   readonly timeout: Millis;
   /** Calls back once; null ends the wait. It has to see all committed changes: a write, or a linearizable read. */
@@ -63,8 +64,7 @@ const LONGEST_TIMER_MS = 86_400_000;
 
 interface Waiter {
   readonly wait: Wait;
-  readonly waited: WaitedKey;
-  readonly line: Line;
+  readonly lines: readonly Line[];
   readonly deadline: Millis;
   rank: number;
   /** The counter when its last attempt began. */
@@ -78,6 +78,8 @@ interface Waiter {
 }
 
 interface Line {
+  readonly waited: WaitedKey;
+  readonly name: string | number;
   /** By rank, from the end of their first attempt on. */
   readonly waiters: Waiter[];
   /** With those in their first attempt. */
@@ -88,7 +90,7 @@ interface Line {
 
 interface WaitedKey {
   readonly name: string;
-  readonly lines: Map<string, Line>;
+  readonly lines: Map<Line["name"], Line>;
   /** The counter at its last change. */
   changed: number;
   watch: SharedWatch | null;
@@ -122,18 +124,13 @@ export class KeyWaits {
 
   /** Returns the function that cancels it. */
   wait(wait: Wait): () => void {
-    const name = binaryString(wait.key);
-    const waited: WaitedKey = this.#keys.get(name) ?? { name, lines: new Map(), changed: 0, watch: null };
-    this.#keys.set(name, waited);
-    const line = waited.lines.get(wait.line) ?? { waiters: [], size: 0, streak: 0 };
-    waited.lines.set(wait.line, line);
-    line.size++;
+    const rank = ++this.#counter;
+    const keys = new Set(wait.keys.map((key) => binaryString(key)));
     const waiter: Waiter = {
       wait,
-      waited,
-      line,
+      lines: Array.from(keys, (key) => this.#join(key, wait.line ?? rank)),
       deadline: this.#host.clock.now() + wait.timeout,
-      rank: ++this.#counter,
+      rank,
       tried: 0,
       retryAt: Infinity,
       refreshAt: Infinity,
@@ -154,6 +151,15 @@ export class KeyWaits {
     for (const waiter of lines.flatMap(({ waiters }) => waiters)) this.#cancel(waiter);
   }
 
+  #join(key: string, name: Line["name"]): Line {
+    const waited: WaitedKey = this.#keys.get(key) ?? { name: key, lines: new Map(), changed: 0, watch: null };
+    this.#keys.set(key, waited);
+    const line = waited.lines.get(name) ?? { waited, name, waiters: [], size: 0, streak: 0 };
+    waited.lines.set(name, line);
+    line.size++;
+    return line;
+  }
+
   #cancel(waiter: Waiter): void {
     waiter.cancelled = true;
     if (waiter.state === "waiting") this.#end(waiter, "cancelled");
@@ -164,8 +170,7 @@ export class KeyWaits {
     waiter.state = "trying";
     waiter.tried = this.#counter;
     waiter.wait.attempt((notYet) => {
-      const { line } = waiter;
-      line.streak = notYet === null ? line.streak + 1 : 0;
+      for (const line of waiter.lines) line.streak = notYet === null ? line.streak + 1 : 0;
       if (notYet === null) this.#end(waiter, "done");
       else if (waiter.cancelled || this.#closed) this.#end(waiter, "cancelled");
       else if (this.#host.clock.now() >= waiter.deadline) this.#end(waiter, "timeout");
@@ -174,21 +179,22 @@ export class KeyWaits {
   }
 
   #stay(waiter: Waiter, notYet: NotYet): void {
-    const { waiters } = waiter.line;
     const { rank = waiter.rank } = notYet;
     if (!waiter.inLine || rank !== waiter.rank) {
-      leaveLine(waiter);
-      waiters.splice(waiters.findLastIndex((other) => other.rank <= rank) + 1, 0, waiter);
+      leaveLines(waiter);
+      for (const { waiters } of waiter.lines)
+        waiters.splice(waiters.findLastIndex((other) => other.rank <= rank) + 1, 0, waiter);
       waiter.rank = rank;
       waiter.inLine = true;
     }
-    const { retryAfter, refreshAfter } = this.#watch(waiter.waited) ? notYet : SOON;
+    const watched = waiter.lines.every(({ waited }) => this.#watch(waited));
+    const { retryAfter, refreshAfter } = watched ? notYet : SOON;
     const now = this.#host.clock.now();
     waiter.state = "waiting";
     waiter.retryAt = now + (retryAfter ?? Infinity);
     waiter.refreshAt = now + (refreshAfter ?? Infinity);
     this.#setTimer(waiter);
-    this.#serve(waiter.line);
+    this.#serve(waiter.lines);
   }
 
   #setTimer(waiter: Waiter): void {
@@ -206,21 +212,21 @@ export class KeyWaits {
           waiter.tried = -1;
         }
         this.#setTimer(waiter);
-        this.#serve(waiter.line);
+        this.#serve(waiter.lines);
       }
     });
   }
 
-  #serve(line: Line): void {
+  #serve(lines: readonly Line[]): void {
     if (this.#closed) return;
-    this.#toServe.add(line);
+    for (const line of lines) this.#toServe.add(line);
     if (this.#serving) return;
     this.#serving = true;
     try {
       for (const next of this.#toServe) {
         this.#toServe.delete(next);
         for (const waiter of next.waiters.slice(0, Math.max(1, Math.min(next.streak, MOST_AT_A_TIME))))
-          if (waiter.state === "waiting" && waiter.tried < waiter.waited.changed) this.#try(waiter);
+          if (waiter.state === "waiting" && waiter.tried < next.waited.changed) this.#try(waiter);
       }
     } finally {
       this.#serving = false;
@@ -228,23 +234,25 @@ export class KeyWaits {
   }
 
   #end(waiter: Waiter, end: WaitEnd): void {
-    const { wait, waited, line } = waiter;
+    const { wait, lines } = waiter;
     waiter.state = "over";
     waiter.timer?.cancel();
-    leaveLine(waiter);
-    if (--line.size === 0) waited.lines.delete(wait.line);
-    if (waited.lines.size === 0) {
+    leaveLines(waiter);
+    for (const line of lines) {
+      const { waited } = line;
+      if (--line.size === 0) waited.lines.delete(line.name);
+      if (waited.lines.size > 0) continue;
       this.#keys.delete(waited.name);
       waited.watch?.keys.delete(waited);
     }
     wait.ended(end);
-    this.#serve(line);
+    this.#serve(lines);
   }
 
   #wake(keys: Iterable<WaitedKey>): void {
     for (const waited of Array.from(keys)) {
       waited.changed = ++this.#counter;
-      for (const line of Array.from(waited.lines.values())) this.#serve(line);
+      for (const line of Array.from(waited.lines.values())) this.#serve([line]);
     }
   }
 
@@ -319,9 +327,8 @@ export class KeyWaits {
   }
 }
 
-function leaveLine(waiter: Waiter): void {
-  const { waiters } = waiter.line;
-  if (waiter.inLine) waiters.splice(waiters.indexOf(waiter), 1);
+function leaveLines(waiter: Waiter): void {
+  if (waiter.inLine) for (const { waiters } of waiter.lines) waiters.splice(waiters.indexOf(waiter), 1);
   waiter.inLine = false;
 }
 

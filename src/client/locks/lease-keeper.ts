@@ -85,7 +85,7 @@ export class LeaseKeeper {
       driver.farewell({ name: ".lock-leave", args: [key, owner] });
     });
     this.#stopWaiting = waitsOf(driver).wait({
-      key,
+      keys: [key],
       line: "claim",
       timeout,
       attempt: (tried) => this.#claim(deadline, tried),

@@ -71,7 +71,7 @@ export function waitFor<T>(
       }
     };
     const cancel = waitsOf(driver).wait({
-      key,
+      keys: [key],
       line,
       timeout,
       attempt: (tried) => void once().then(tried),

@@ -1,4 +1,4 @@
-/** Calls that wait at this node for their key: blocking commands of RESP, long polls of HTTP. */
+/** Calls that wait at this node for their keys: blocking commands of RESP, long polls of HTTP. */
 import { ERRORS, mayPass } from "../../core/errors.ts";
 import { KeyWaits, SOON, type WaitEnd } from "../../core/key-waits.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
@@ -49,7 +49,7 @@ export class BlockedCalls {
     given: BlockOptions,
     done: (reply: Reply) => void,
   ): () => void {
-    const attempt = blocking.attempt === undefined ? call : callOf(blocking.attempt);
+    let attempt = blocking.attempt === undefined ? call : callOf(blocking.attempt);
     // A read of a replica that lags behind the watch would lose a wake-up.
     const { refusal, consistency: _consistency, maxStaleness: _maxStaleness, ...options } = given;
     /** The shard's last reply, and what has failed since; an unknown outcome is not hidden by a definite one. */
@@ -73,8 +73,8 @@ export class BlockedCalls {
     };
 
     const cancel = this.#waits.wait({
-      key: call.args[call.spec.keys(call.args)[0]!]!,
-      line: blocking.line ?? call.spec.name,
+      keys: blocking.keys ?? call.spec.keys(call.args).map((at) => call.args[at]!),
+      line: blocking.line === undefined ? call.spec.name : blocking.line,
       timeout: blocking.timeout,
       ended,
       attempt: (tried) => {
@@ -86,7 +86,9 @@ export class BlockedCalls {
           }
           last = reply;
           failure = null;
-          tried(blocking.notYet(reply));
+          const notYet = blocking.notYet(reply);
+          if (notYet !== null && blocking.next !== undefined) attempt = callOf(blocking.next(reply));
+          tried(notYet);
         };
         attempts++;
         const refused = refusal?.() ?? null;
