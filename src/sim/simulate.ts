@@ -120,11 +120,16 @@ export function simulate(options: SimulationOptions): SimulationResult {
   const { turned, options: world } = mix.knobs
     ? turnKnobs(random.fork("knobs"), mix.world ?? {})
     : { turned: [], options: mix.world ?? {} };
+  const workload: Workload = WORKLOADS[options.workload].make(`${KEYSPACE}:`);
+  const { sendQueueBytes = 0 } = workload;
+  const { tcp }: Partial<ClusterOptions> = world;
+  const roomier = (tcp?.maxQueueBytes ?? Infinity) < sendQueueBytes && {
+    tcp: { ...tcp, maxQueueBytes: sendQueueBytes },
+  };
   // Nobody uses the default keyspace: one shard of it costs least.
-  const clusterOptions = { defaultShards: 1, ...world, ...options.cluster, seed, nodes };
+  const clusterOptions = { defaultShards: 1, ...world, ...roomier, ...options.cluster, seed, nodes };
   const cluster = new SimulatedCluster(clusterOptions);
   const { scheduler } = cluster;
-  const workload: Workload = WORKLOADS[options.workload].make(`${KEYSPACE}:`);
   const clients = new Clients(cluster, workload, {
     clients: options.clients,
     pause: workload.pause,
