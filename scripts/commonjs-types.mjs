@@ -5,7 +5,7 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 
-const ENTRIES = ["index.d.ts", "client/index.d.ts"];
+const ENTRIES = ["index.d.ts", "client/index.d.ts", "postgres/index.d.ts"];
 const IMPORT = /(?:from |import\()"(\.{1,2}\/[^"]+)\.(?:js|ts)"/g;
 
 /** `dist`: built. Writes `dist/require`. */

@@ -3,11 +3,10 @@
  * its cable can be pulled: the node and the front end still reach each other then, and nobody else.
  */
 import { mkdtemp, rm } from "node:fs/promises";
-import { createServer } from "node:net";
-import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createNode, type EmbeddedNode } from "kvorum";
+import { freePorts } from "../web/ports.ts";
 import { START_MS } from "../web/run.ts";
 import { HOST } from "../web/site.ts";
 import { type Address, Link } from "./link.ts";
@@ -106,12 +105,4 @@ export class Cluster {
   #machineOf({ port }: Address): Machine {
     return 1 + this.#ports.findIndex(({ peerPort, respPort }) => port === peerPort || port === respPort);
   }
-}
-
-async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer());
-  await Promise.all(servers.map((server) => new Promise<void>((done) => void server.listen(0, HOST, done))));
-  const ports = servers.map((server) => (server.address() as AddressInfo).port);
-  await Promise.all(servers.map((server) => new Promise((done) => void server.close(done))));
-  return ports;
 }

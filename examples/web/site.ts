@@ -1,4 +1,4 @@
-/** What both examples need of the web: a page's files, careful headers, and errors that say what happened. */
+/** What the examples need of the web: a page's files, careful headers, and errors that say what happened. */
 import { readdirSync, readFileSync } from "node:fs";
 import type { AddressInfo } from "node:net";
 import { extname } from "node:path";

@@ -4,8 +4,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterAll, expect, test } from "vitest";
+import { Client } from "pg";
+import { afterAll, expect, onTestFinished, test } from "vitest";
+import { Postgres } from "../../examples/shop/postgres.ts";
+import type { Books } from "../../examples/shop/books.ts";
 import { until } from "../cluster/cluster.testkit.ts";
+import { postgresIsInstalled } from "../postgres/stores.testkit.ts";
 import { ask } from "./browser.testkit.ts";
 
 const SCRIPT = fileURLToPath(new URL("../../scripts/example.mjs", import.meta.url));
@@ -42,9 +46,48 @@ test("npm run example starts a cluster and the site, says where, and takes both 
   expect(run.output).toContain("stopped; the data stays");
 });
 
+test.skipIf(!postgresIsInstalled())(
+  "the shop's books balance after every kind of kill, and show a double charge",
+  async () => {
+    const postgres = await Postgres.create();
+    onTestFinished(() => postgres.close());
+    const run = example("shop", "--postgres", postgres.url);
+    const address = () => /the shop: (http:\S+)/.exec(run.output)?.[1];
+    const books = async () => (await ask("GET", `${address()}/api/books`)).body as unknown as Books;
+    const order = (body: object, key: string) => ask("POST", `${address()}/api/orders`, body, key);
+    const sql = new Client(postgres.url);
+    await sql.connect();
+    onTestFinished(() => sql.end());
+    const schemas = async () =>
+      (await sql.query<{ nspname: string }>("SELECT nspname FROM pg_namespace WHERE nspname ~ 'shop'")).rows;
+    try {
+      await until(async () => address() !== undefined || run.code !== undefined, "the shop's address");
+      expect(run.output).toContain("the shop: ");
+      // There are three clocks. Each order is sent twice, as by a browser that got no answer.
+      for (const kill of ["relay", "payment", "stock", "mail"])
+        expect(await order({ item: "clock", kill }, kill)).toEqual(
+          await order({ item: "clock", kill }, kill),
+        );
+      expect((await order({ item: "pony" }, "pony")).status).toBe(400);
+      await expect.poll(async () => (await books()).verdict, { interval: 250 }).toBe("balanced");
+      const { orders, lines } = await books();
+      expect(orders.map(({ stock }) => stock)).toEqual(["sold out", "shipped", "shipped", "shipped"]);
+      expect(orders.map(({ story }) => story.filter(({ isKill }) => isKill).length)).toEqual([1, 1, 1, 1]);
+      expect(lines.map(({ found }) => found)).toEqual([4, 360, 3, 4]);
+
+      await sql.query(`INSERT INTO ${(await schemas())[0]!.nspname}.ledger VALUES (1, 120)`);
+      await expect.poll(async () => (await books()).verdict).toBe("wrong");
+    } finally {
+      run.child.kill("SIGTERM");
+      await until(async () => run.code !== undefined, "the shop to end");
+    }
+    expect([run.code, await schemas()]).toEqual([0, []]);
+  },
+);
+
 test("an unknown example is refused with the list of those that there are", async () => {
   const run = example("blog");
   await until(async () => run.code !== undefined, "the answer");
   expect(run.code).toBe(1);
-  expect(run.output).toContain("npm run example likes | microblog");
+  expect(run.output).toContain("npm run example likes | microblog | shop");
 });

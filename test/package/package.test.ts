@@ -88,6 +88,36 @@ async function compiles(tsc: string, all: readonly Settings[], client = "kvorum/
     // @ts-expect-error: a counter counts
     export const wrong = async (): Promise<string> => count();`,
   );
+  await typeChecks(tsc, all);
+}
+
+/** Adds `pg`, without which everything before has had to work. */
+async function worksWithPostgres(tsc: string, all: readonly Settings[]): Promise<void> {
+  await expect(run("node", "-e", `import("kvorum/postgres")`)).rejects.toThrow("Cannot find package 'pg'");
+  mkdirSync(join(folder, "node_modules/@types"), { recursive: true });
+  for (const name of ["pg", "@types/pg"])
+    symlinkSync(join(ROOT, "node_modules", name), join(folder, "node_modules", name));
+  const use = "console.log(new Outbox(new pg.Pool()).ddl);";
+  write("sql.mjs", `import pg from "pg"; import { Outbox } from "kvorum/postgres"; ${use}`);
+  write("sql.cjs", `const pg = require("pg"); const { Outbox } = require("kvorum/postgres"); ${use}`);
+  for (const file of ["sql.mjs", "sql.cjs"])
+    expect((await run("node", file)).stdout).toContain("CREATE TABLE");
+  write(
+    "use.ts",
+    `import type { Pool } from "pg";
+    import { connect, queue } from "kvorum/client";
+    import { Outbox } from "kvorum/postgres";
+    export async function use(pool: Pool): Promise<void> {
+      const db = await connect("http://localhost", { keyspaces: { jobs: queue<number>() } });
+      await new Outbox(pool).enqueue(await pool.connect(), db.jobs, 1);
+      // @ts-expect-error: the queue takes numbers
+      await new Outbox(pool).enqueue(await pool.connect(), db.jobs, "one");
+    }`,
+  );
+  await typeChecks(tsc, all);
+}
+
+async function typeChecks(tsc: string, all: readonly Settings[]): Promise<void> {
   for (const [module, moduleResolution, type] of all) {
     write("package.json", JSON.stringify({ type }));
     const compilerOptions = { module, moduleResolution, target: "es2022", lib: ["es2022"], types: [] };
@@ -110,7 +140,7 @@ test("the package can be imported, required and compiled against, and has what u
   mkdirSync(join(installed, "kvorum"), { recursive: true });
   await run("tar", "xzf", file, "-C", join(installed, "kvorum"), "--strip-components=1");
   for (const name of readdirSync(join(ROOT, "node_modules"))) {
-    if (!name.startsWith(".")) symlinkSync(join(ROOT, "node_modules", name), join(installed, name));
+    if (!/^(\.|pg$|@types$)/.test(name)) symlinkSync(join(ROOT, "node_modules", name), join(installed, name));
   }
   await runs();
   await compiles(join(ROOT, "node_modules/.bin/tsc"), MODERN);
@@ -122,6 +152,7 @@ test("the package can be imported, required and compiled against, and has what u
   );
   const files = (await run("tar", "tzf", file)).stdout;
   expect(files).not.toMatch(/\.map$|\.test\.|testkit|experiments|error-page|buildinfo|stamp/m);
+  await worksWithPostgres(join(ROOT, "node_modules/.bin/tsc"), MODERN.slice(0, 2));
 });
 
 test("the client is also a package of its own, which needs no other", async () => {
@@ -175,5 +206,6 @@ test.each(extent<(keyof typeof SOURCES)[]>({ gate: [], soak: ["a file", "a git U
     await run("npm", "install", "--no-audit", "--no-fund", "--prefix", "typescript5", "typescript@5.9");
     const tsc = join(folder, "typescript5/node_modules/.bin/tsc");
     await compiles(tsc, [...MODERN, ["commonjs", "node", "commonjs"]]);
+    await worksWithPostgres(tsc, [...MODERN, ["commonjs", "node", "commonjs"]]);
   },
 );

@@ -26,7 +26,7 @@ import { Consumer, type ConsumeOptions } from "./consumer.ts";
 import { enqueue, type QueueInTransaction, within } from "./enqueue.ts";
 import { Gathered } from "./gathered.ts";
 import { PROGRESS } from "./job.ts";
-import { type Declared, Remote } from "./remote.ts";
+import { type Declared, INLET, type Inlet, Remote } from "./remote.ts";
 
 export interface ResultOptions {
   /** Milliseconds. Default: for ever. */
@@ -71,6 +71,11 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
 
   [WITHIN](scope: TransactionScope): QueueInTransaction<In> {
     return within(scope, this.#remote, this.#declared);
+  }
+
+  [INLET](): Inlet<In> {
+    const { values, defaults } = this.#declared;
+    return { remote: this.#remote, encode: values.encode, defaults };
   }
 
   async enqueue(data: In, options?: JobOptions<In> & WriteOptions): Promise<Enqueued> {

@@ -16,6 +16,15 @@ export interface Declared<In, Out, Result> {
   readonly defaults: JobSettings | undefined;
 }
 
+export const INLET: unique symbol = Symbol("the inlet of a queue");
+
+/** For adding jobs in other ways than `enqueue`, as the relay of an outbox does. */
+export interface Inlet<In> {
+  readonly remote: Remote;
+  readonly encode: Values<In, unknown>["encode"];
+  readonly defaults: JobSettings | undefined;
+}
+
 export class Remote {
   readonly caller: Caller;
   readonly names: Names;

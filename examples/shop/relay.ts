@@ -1,0 +1,14 @@
+/** The process that moves rows from the outbox into the queues. */
+import { assignment, post } from "./reports.ts";
+import { openShop } from "./shop.ts";
+
+const { site, ...addresses } = assignment();
+const { outbox, queues } = await openShop(addresses);
+
+await outbox.relay(Object.values(queues), {
+  onError: (error) => console.error(`relay: ${String(error)}`),
+  onEnqueued: async (ids, queue) => {
+    if (queue !== "steps:payment") return;
+    await Promise.all(ids.map((order) => post(`${site}/api/reports`, { order, moment: "relay" })));
+  },
+}).done;

@@ -1,0 +1,6 @@
+/** `kvorum/postgres`: queues and locks together with PostgreSQL's transactions. docs/POSTGRES.md is the manual. */
+export { Fences } from "./fences.ts";
+export { type Effect, Inbox, type InboxOptions, type Recorded } from "./inbox.ts";
+export { Outbox, type OutboxStats, type RowOptions } from "./outbox.ts";
+export type { Relay, RelayOptions } from "./relay.ts";
+export type { Queryable, TableOptions } from "./sql.ts";
