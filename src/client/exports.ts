@@ -65,6 +65,16 @@ export {
   type SetOf,
 } from "./schema/keyspaces.ts";
 export type { StandardSchema } from "./schema/standard-schema.ts";
+export { sortedSet, type SortedSetOf } from "./sorted-sets/declare.ts";
+export type { SortedSetKeyspace } from "./sorted-sets/keyspace.ts";
+export type {
+  ScoreCondition,
+  Scored,
+  ScoreOrder,
+  ScoreQuery,
+  ScoreRange,
+  SortedSetOperations,
+} from "./sorted-sets/operations.ts";
 export type { Fence } from "./transactions/fence.ts";
 export type { TransactionOptions } from "./transactions/transact.ts";
 export type * from "./transport.ts";

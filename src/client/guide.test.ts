@@ -20,6 +20,7 @@ import {
   openClient,
   register,
   set,
+  sortedSet,
   text,
 } from "./index.ts";
 
@@ -296,6 +297,22 @@ describe("the guide", () => {
         if (!(error instanceof CompactedError)) throw error;
         console.log("too much has happened: begin anew with the present state");
       }
+    });
+  });
+
+  test("sorted sets", async () => {
+    await told(async (connect) => {
+      const db = await connect("kvorum://localhost:7410", {
+        keyspaces: { boards: sortedSet<string>() },
+        ensure: true,
+      });
+      await db.boards.add("chess", "ada", 1500);
+      await db.boards.add("chess", "bob", 1480, { only: "higher" }); // keeps his best
+      await db.boards.increment("chess", "bob", 32); // 1512
+      const top = await db.boards.range("chess", { reverse: true, limit: 10 }); // [{ member, score }, …]
+      const place = await db.boards.rank("chess", "ada", { reverse: true }); // 1
+      await db.boards.trim("chess", 100, { reverse: true }); // the best hundred stay
+      expect([top[0], place]).toEqual([{ member: "bob", score: 1512 }, 1]);
     });
   });
 

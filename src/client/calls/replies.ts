@@ -1,7 +1,7 @@
 /** Replies as values. A reply of another kind than the command has is a defect, and says nothing about the outcome. */
 import { binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
-import { Failure, type Reply, SetReply } from "../../core/reply.ts";
+import { Double, Failure, type Reply, SetReply } from "../../core/reply.ts";
 import { InvalidValueError } from "../errors.ts";
 import { refusalError } from "../machine/outcome.ts";
 
@@ -30,6 +30,11 @@ export function exactNumber(integer: bigint): number {
   if (Number.isSafeInteger(number)) return number;
   const message = `${integer} is beyond 2^53: a JavaScript number cannot hold it exactly, a bigint can (counter({ bigint: true }), map({ codec: bigint() })).`;
   throw new InvalidValueError([{ path: [], message }]);
+}
+
+export function doubleOf(reply: Reply): number {
+  if (reply instanceof Double) return reply.value;
+  throw unexpected(reply);
 }
 
 export const isOne = (reply: Reply): boolean => numberOf(reply) === 1;

@@ -12,10 +12,10 @@ export type ElementOptions = ReadOptions & {
 
 const NOTHING = new Uint8Array(0);
 
-/** Pages of what `.sscan` or `.hscan` finds. */
+/** Pages of what the scan finds. */
 export async function* elements(
   caller: Caller,
-  name: ".sscan" | ".hscan",
+  name: ".sscan" | ".hscan" | ".zscan",
   names: Names,
   key: string,
   { pageSize, ...options }: ElementOptions,

@@ -47,8 +47,7 @@ export function toLua(reply: Reply, protocol: Protocol): Value {
   charge(STEPS_PER_VALUE);
   if (reply instanceof Status) return tableWith("ok", reply.text);
   if (reply instanceof Failure) return tableWith("err", reply.message);
-  if (reply instanceof Double)
-    return protocol === 2 ? replyText(reply) : tableWith("double", reply.value);
+  if (reply instanceof Double) return protocol === 2 ? replyText(reply) : tableWith("double", reply.value);
   if (reply instanceof SetReply)
     return protocol === 2
       ? toLua(reply.members, 2)

@@ -7,7 +7,14 @@ import { bytesOut, cursorOut, jsonOf, PAGING, READING } from "./inputs.ts";
 import { notACursor, pageOf } from "./pages.ts";
 import { type Checked, type DataRoute, route } from "./route.ts";
 
-const TYPES = { value: "string", map: "hash", set: "set", lock: "lock", queue: "queue" } as const;
+const TYPES = {
+  value: "string",
+  map: "hash",
+  set: "set",
+  "sorted-set": "zset",
+  lock: "lock",
+  queue: "queue",
+} as const;
 
 /** However sparse the keys are, one request takes no more steps than this; its page may then be short of its limit. */
 const MOST_STEPS = 16;
@@ -37,7 +44,7 @@ const list = route(
     query: {
       ...LISTING,
       type: z
-        .enum(["value", "map", "set", "lock", "queue"])
+        .enum(["value", "map", "set", "sorted-set", "lock", "queue"])
         .optional()
         .meta({ description: "Only keys of this type." }),
     },

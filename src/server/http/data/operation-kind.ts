@@ -1,5 +1,5 @@
 /** How a family of routes describes an operation that batches and transactions can contain (`operations.ts`). */
-import type { z } from "zod";
+import { z } from "zod";
 import type { Reply } from "../../../core/reply.ts";
 import type { CommandCall } from "../../../data/contract.ts";
 
@@ -20,3 +20,8 @@ export interface OperationKind<
 export const operationKind = <Takes extends z.ZodRawShape, Gives extends z.ZodType>(
   kind: OperationKind<Takes, Gives, z.infer<z.ZodObject<Takes>>>,
 ): OperationKind => kind;
+
+export const REMOVED = {
+  gives: z.strictObject({ removed: z.int() }),
+  result: (reply: Reply) => ({ removed: Number(reply) }),
+};

@@ -6,18 +6,15 @@ import { isAbsentVersion } from "../../../data/keys.ts";
 import { commandCall } from "./calls.ts";
 import { countOf } from "./counters.ts";
 import { bytes, bytesOut, integer, integerOut, jsonDuration, jsonOf } from "./inputs.ts";
-import { operationKind, type OperationKind } from "./operation-kind.ts";
+import { operationKind, type OperationKind, REMOVED } from "./operation-kind.ts";
 import { enqueueOperation } from "./queues/jobs.ts";
 import { ackOperation } from "./queues/workers.ts";
+import { sortedSetOperations } from "./sorted-sets.ts";
 
 const members = z.array(bytes).min(1);
 const ADDED = {
   gives: z.strictObject({ added: z.int() }),
   result: (reply: Reply) => ({ added: Number(reply) }),
-};
-const REMOVED = {
-  gives: z.strictObject({ removed: z.int() }),
-  result: (reply: Reply) => ({ removed: Number(reply) }),
 };
 
 const KINDS: Readonly<Record<string, OperationKind>> = {
@@ -71,6 +68,7 @@ const KINDS: Readonly<Record<string, OperationKind>> = {
     call: (key, { field }) => commandCall("hdel", key, field),
     ...REMOVED,
   }),
+  ...sortedSetOperations,
   enqueue: enqueueOperation,
   ack: ackOperation,
 };

@@ -11,12 +11,14 @@ import { workerRoutes } from "./queues/workers.ts";
 import { registerRoutes } from "./registers.ts";
 import type { DataRoute } from "./route.ts";
 import { setRoutes } from "./sets.ts";
+import { sortedSetRoutes } from "./sorted-sets.ts";
 
 export const DATA_ROUTES: readonly DataRoute[] = [
   ...keyRoutes,
   ...registerRoutes,
   ...counterRoutes,
   ...setRoutes,
+  ...sortedSetRoutes,
   ...mapRoutes,
   ...lockRoutes,
   ...jobRoutes,

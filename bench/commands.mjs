@@ -1,0 +1,128 @@
+/**
+ * Processor time for each command, summed over three nodes, beside three Redis with `appendfsync always` and `WAIT 1` after each
+ * pipeline of writes. Four connections keep 64 commands each under way. The rows are in `lib/command-rows.mjs`. Needs a build and `redis-server`.
+ *
+ *   node bench/commands.mjs [--only REGEX] [--seconds 1] [--nodes 3] [--no-redis] [--port 24300] [--profile FOLDER]
+ */
+import { parseArgs } from "node:util";
+import { Redis } from "ioredis";
+import { Cluster, sleep } from "./lib/cluster.mjs";
+import { ROWS } from "./lib/command-rows.mjs";
+import { PEERS } from "./lib/peers.mjs";
+import { Processes } from "./lib/processes.mjs";
+import { table, times } from "./lib/table.mjs";
+
+const { values: options } = parseArgs({
+  options: {
+    only: { type: "string", default: "" },
+    seconds: { type: "string", default: "1" },
+    nodes: { type: "string", default: "3" },
+    "no-redis": { type: "boolean", default: false },
+    port: { type: "string", default: "24300" },
+    profile: { type: "string" },
+  },
+});
+const PORT = Number(options.port);
+const NODES = Number(options.nodes);
+const DURATION_MS = 1000 * Number(options.seconds);
+const CONNECTIONS = 4;
+const DEPTH = 64;
+/** Kvorum writes to its store up to two seconds later, and that belongs to a write's cost. */
+const FLUSH_MS = 2100;
+
+const connect = (port) => Array.from({ length: CONNECTIONS }, () => new Redis(port, "127.0.0.1"));
+
+async function until(what, holds) {
+  for (let tries = 0; !(await holds()); tries++) {
+    if (tries === 600) throw new Error(`waited in vain until ${what}`);
+    await sleep(50);
+  }
+}
+
+async function startKvorum() {
+  const nodeFlags = options.profile === undefined ? [] : ["--cpu-prof", `--cpu-prof-dir=${options.profile}`];
+  const cluster = new Cluster({ nodes: NODES, port: PORT, nodeFlags, flags: ["--default-shards=1"] });
+  await cluster.start();
+  // Both stores are asked at their leader.
+  const any = new Redis(PORT, "127.0.0.1");
+  await any.del("nothing");
+  const [[, , [, port]]] = await any.cluster("SLOTS");
+  any.disconnect();
+  return { servers: cluster, clients: connect(port), cpu: () => cluster.cpuOfAll().all, flushes: true };
+}
+
+async function startRedis() {
+  const servers = new Processes();
+  servers.start((directory) => PEERS.redis.commands(directory, PORT + 50).slice(0, NODES));
+  await until("Redis starts", () => servers.output().split("Server initialized").length > NODES);
+  const clients = connect(PORT + 50);
+  await until(
+    "its replicas follow",
+    async () => (await clients[0].info()).split("state=online").length === NODES,
+  );
+  return { servers, clients, cpu: () => servers.cpu(), waits: NODES > 1 };
+}
+
+/** Answers how many commands were done. */
+async function drive({ clients, waits }, { command, writes }, duration) {
+  const end = performance.now() + duration;
+  let sent = 0;
+  const loop = async (client) => {
+    while (performance.now() < end) {
+      const pipeline = client.pipeline();
+      for (let i = 0; i < DEPTH; i++) pipeline.call(...command(sent++));
+      if (writes && waits) pipeline.wait(1, 0);
+      for (const [error] of await pipeline.exec()) if (error !== null) throw error;
+    }
+  };
+  await Promise.all(clients.map(loop));
+  return sent;
+}
+
+/** Until flushes and compactions are over. */
+async function settle(store) {
+  if (!store.flushes) return;
+  await sleep(FLUSH_MS);
+  await until("the nodes are idle", async () => {
+    const before = store.cpu();
+    await sleep(200);
+    return store.cpu() - before <= 20_000;
+  });
+}
+
+/** Microseconds for each row. */
+async function measure(store, rows) {
+  const costs = [];
+  const prepared = new Set([undefined]);
+  for (const row of rows) {
+    const prepares = !prepared.has(row.prepare);
+    if (prepares) for (const words of row.prepare()) await store.clients[0].call(...words);
+    prepared.add(row.prepare);
+    await drive(store, row, store.flushes ? DURATION_MS : 0);
+    if (prepares || row.writes) await settle(store);
+    const before = store.cpu();
+    const count = await drive(store, row, DURATION_MS);
+    if (row.writes) await settle(store);
+    costs.push((store.cpu() - before) / count);
+  }
+  for (const client of store.clients) client.disconnect();
+  await store.servers.stop();
+  return costs;
+}
+
+const rows = ROWS.filter(({ title }) => new RegExp(options.only, "i").test(title));
+const ours = await measure(await startKvorum(), rows);
+const theirs = options["no-redis"] ? [] : await measure(await startRedis(), rows);
+const ratio = (cost, other) => (other === undefined ? "" : times(cost / other));
+console.log(
+  table(
+    ["µs of CPU", "Kvorum", "Redis", "of Redis", "of the small one"],
+    rows.map(({ title, small }, i) => [
+      title,
+      ours[i].toFixed(1),
+      theirs[i]?.toFixed(1) ?? "",
+      ratio(ours[i], theirs[i]),
+      ratio(ours[i], ours[rows.findIndex((row) => row.title === small)]),
+    ]),
+  ),
+);

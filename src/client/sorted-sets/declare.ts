@@ -1,0 +1,35 @@
+import type { OfAck } from "../calls/options.ts";
+import type {
+  AckedOptions,
+  CheckedOptions,
+  EncodedOptions,
+  Opened,
+  OrderedOptions,
+  TypedOptions,
+} from "../schema/keyspaces.ts";
+import type { InputOf, OutputOf, StandardSchema } from "../schema/standard-schema.ts";
+import { type ValueOptions, valuesOf } from "../schema/values.ts";
+import { SortedSetKeyspace } from "./keyspace.ts";
+
+export type SortedSetOf<In, Out = In, Choices = unknown> = Opened<SortedSetKeyspace<In, Out, Choices>>;
+
+/** For each key distinct members in the order of their scores, and of their bytes where scores are equal. */
+export function sortedSet<S extends StandardSchema>(
+  options: CheckedOptions<S, AckedOptions>,
+): SortedSetOf<InputOf<S>, OutputOf<S>, OfAck>;
+export function sortedSet<T>(
+  options: TypedOptions<T, AckedOptions>,
+): SortedSetOf<NoInfer<T>, NoInfer<T>, OfAck>;
+export function sortedSet<S extends StandardSchema>(
+  options: CheckedOptions<S>,
+): SortedSetOf<InputOf<S>, OutputOf<S>>;
+export function sortedSet<T>(options: EncodedOptions<T>): SortedSetOf<T>;
+export function sortedSet<T>(options?: TypedOptions<T>): SortedSetOf<NoInfer<T>>;
+export function sortedSet<In, Out>(given: OrderedOptions & ValueOptions<In, Out> = {}): Opened<object> {
+  const { schema: _schema, codec: _codec, ...options } = given;
+  return {
+    kind: "opened",
+    options,
+    open: (caller, names) => new SortedSetKeyspace(caller, names, valuesOf(given)),
+  };
+}

@@ -1,0 +1,144 @@
+/** A keyspace with a sorted set for each key. */
+import type { Caller } from "../calls/caller.ts";
+import type { ReadOptions, WriteOptions } from "../calls/options.ts";
+import { textOf } from "../calls/replies.ts";
+import { type ElementOptions, elements } from "../keyspaces/elements.ts";
+import { KEY_READS, KEY_WRITES, Keyspace, notAString } from "../keyspaces/keyspace.ts";
+import type { Names } from "../keyspaces/names.ts";
+import type { Values } from "../schema/values.ts";
+import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
+import type { Watch, WatchOptions } from "../watch/watch.ts";
+import {
+  type ScoreCondition,
+  type Scored,
+  type ScoreOrder,
+  type ScoreQuery,
+  type ScoreRange,
+  SortedSetOperations,
+} from "./operations.ts";
+
+/** What transactions have of it. */
+const READS = [...KEY_READS, "score", "scores", "rank", "size", "range"] as const;
+const WRITES = [
+  ...KEY_WRITES,
+  "add",
+  "addAll",
+  "increment",
+  "remove",
+  "removeAll",
+  "removeRange",
+  "trim",
+  "clear",
+] as const;
+
+export class SortedSetKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
+  SortedSetOperations<In, Out>,
+  Choices
+> {
+  constructor(caller: Caller, names: Names, values: Values<In, Out>) {
+    super(caller, new SortedSetOperations(names, values), "zset");
+  }
+
+  [WITHIN](
+    scope: TransactionScope,
+  ): Scoped<SortedSetOperations<In, Out>, (typeof READS)[number], (typeof WRITES)[number]> {
+    return scoped(this.operations, scope, READS, WRITES);
+  }
+
+  /** Whether the member is new; with `only`, whether anything changed. */
+  add(
+    key: string,
+    member: In,
+    score: number,
+    options?: ScoreCondition & WriteOptions & Choices,
+  ): Promise<boolean> {
+    return this.writing((at) => at.add(key, member, score, options), options);
+  }
+
+  /** How many are new; with `only`, how many are new or changed. At least one has to be given. */
+  addAll(
+    key: string,
+    entries: readonly Scored<In>[],
+    options?: ScoreCondition & WriteOptions & Choices,
+  ): Promise<number> {
+    return this.writing((at) => at.addAll(key, entries, options), options);
+  }
+
+  /** The new score. A member that is not there starts at 0. */
+  increment(key: string, member: In, by = 1, options?: WriteOptions & Choices): Promise<number> {
+    return this.writing((at) => at.increment(key, member, by), options);
+  }
+
+  /** Whether it was a member. A sorted set without members is not there. */
+  remove(key: string, member: In, options?: WriteOptions & Choices): Promise<boolean> {
+    return this.writing((at) => at.remove(key, member), options);
+  }
+
+  /** How many of them were members. */
+  removeAll(key: string, members: readonly In[], options?: WriteOptions & Choices): Promise<number> {
+    return this.writing((at) => at.removeAll(key, members), options);
+  }
+
+  /** How many were removed. */
+  removeRange(key: string, range: ScoreRange, options?: WriteOptions & Choices): Promise<number> {
+    return this.writing((at) => at.removeRange(key, range), options);
+  }
+
+  /** Keeps the `keep` lowest members, or with `reverse` the highest. How many were removed. */
+  trim(key: string, keep: number, options?: ScoreOrder & WriteOptions & Choices): Promise<number> {
+    return this.writing((at) => at.trim(key, keep, options), options);
+  }
+
+  /** Takes out up to `count` members, the lowest first. */
+  popMin(key: string, count = 1, options?: WriteOptions & Choices): Promise<Scored<Out>[]> {
+    return this.writing((at) => at.popMin(key, count), options);
+  }
+
+  /** Takes out up to `count` members, the highest first. */
+  popMax(key: string, count = 1, options?: WriteOptions & Choices): Promise<Scored<Out>[]> {
+    return this.writing((at) => at.popMax(key, count), options);
+  }
+
+  /** Removes the whole sorted set. Whether it was there. */
+  clear(key: string, options?: WriteOptions & Choices): Promise<boolean> {
+    return this.writing((at) => at.clear(key), options);
+  }
+
+  score(key: string, member: In, options?: ReadOptions): Promise<number | undefined> {
+    return this.reading((at) => at.score(key, member), options);
+  }
+
+  scores(key: string, members: readonly In[], options?: ReadOptions): Promise<(number | undefined)[]> {
+    return this.reading((at) => at.scores(key, members), options);
+  }
+
+  /** How many members come before it. */
+  rank(key: string, member: In, options?: ScoreOrder & ReadOptions): Promise<number | undefined> {
+    return this.reading((at) => at.rank(key, member, options), options);
+  }
+
+  /** How many members there are, in all or within a range. */
+  size(key: string, options?: ScoreRange & ReadOptions): Promise<number> {
+    return this.reading((at) => at.size(key, options), options);
+  }
+
+  /** Members in order, as they are at one moment: at most a million, and 64 MiB. */
+  range(key: string, options?: ScoreQuery & ReadOptions): Promise<Scored<Out>[]> {
+    return this.reading((at) => at.range(key, options), options);
+  }
+
+  /** Walks through the members in no particular order. One that is there throughout comes exactly once, also if its score changes. */
+  async *entries(key: string, options: ElementOptions = {}): AsyncGenerator<Scored<Out>, void, undefined> {
+    for await (const page of elements(this.caller, ".zscan", this.operations.names, key, options)) {
+      for (let at = 0; at < page.length; at += 2) {
+        const score = Number(textOf(page[at + 1]!).replace("inf", "Infinity"));
+        yield { member: this.operations.decoded(page[at]!), score };
+      }
+    }
+  }
+
+  /** The keys whose members or scores change. What changed in them has to be read. */
+  watch(options?: WatchOptions): Watch<never> {
+    return this.watching(notAString, options);
+  }
+}

@@ -1,0 +1,75 @@
+import { expect, expectTypeOf, test } from "vitest";
+import { z } from "zod";
+import { FakeCluster, passing } from "../cluster.testkit.ts";
+import { type Database, openClient, type Scored, sortedSet, text } from "../index.ts";
+
+const keyspaces = {
+  board: sortedSet<string>(),
+  fast: sortedSet({ codec: text(), replication: "primary" }),
+  checked: sortedSet({ schema: z.string().transform((name) => Promise.resolve(name.length)) }),
+};
+
+async function story(tell: (db: Database<typeof keyspaces>) => Promise<void>): Promise<void> {
+  const cluster = new FakeCluster(1, {});
+  await passing(
+    cluster,
+    openClient(cluster.connect(), cluster.runtime, { keyspaces, ensure: true }).then(tell),
+  );
+}
+
+const LETTERS = [..."abcdefgh"].map((member, score) => ({ member, score }));
+const names = (entries: readonly Scored<string>[]): string => entries.map(({ member }) => member).join("");
+
+test("ranges, ranks and removals", () =>
+  story(async ({ board }) => {
+    expect(await board.addAll("k", LETTERS)).toBe(8);
+    expect(await board.range("k")).toEqual(LETTERS);
+    expect(names(await board.range("k", { above: 1, max: 6, reverse: true, offset: 1, limit: 3 }))).toBe(
+      "fed",
+    );
+    expect([await board.size("k"), await board.size("k", { min: 2, below: 4 })]).toEqual([8, 2]);
+    expect([await board.rank("k", "a", { reverse: true }), await board.rank("k", "z")]).toEqual([
+      7,
+      undefined,
+    ]);
+    expect([await board.trim("k", 7), await board.trim("k", 6, { reverse: true })]).toEqual([1, 1]);
+    expect([await board.popMin("k"), await board.popMax("k", 2)].map(names)).toEqual(["b", "gf"]);
+    expect([await board.removeRange("k", { above: 3 }), await board.remove("k", "c")]).toEqual([1, true]);
+    expect((await board.keys().next()).value).toBe("k");
+    expect([await board.removeAll("k", ["c", "d"]), await board.exists("k")]).toEqual([1, false]);
+  }));
+
+test("conditions, and what is no score", () =>
+  story(async ({ fast }) => {
+    expect(await fast.add("k", "a", 5, { only: "existing" })).toBe(false);
+    expect(await fast.add("k", "a", 5, { only: "new", ack: "all" })).toBe(true);
+    expect(await fast.add("k", "a", 4, { only: "higher" })).toBe(false);
+    expect(await fast.add("k", "a", 0.1, { only: "lower" })).toBe(true);
+    expect(await fast.increment("k", "a", 0.2)).toBe(0.1 + 0.2);
+    expect(await fast.scores("k", ["b", "a"])).toEqual([undefined, 0.1 + 0.2]);
+    await expect(fast.add("k", "a", Number.NaN)).rejects.toThrow("NaN is not a score");
+    await expect(fast.trim("k", -1)).rejects.toThrow("-1 is not a count");
+  }));
+
+test("a walk meets each member once while scores change", () =>
+  story(async ({ board }) => {
+    const all = Array.from({ length: 150 }, (_, i) => ({ member: `m${i}`, score: Math.log(i) }));
+    await board.addAll("k", all);
+    const seen: Scored<string>[] = [];
+    for await (const entry of board.entries("k", { pageSize: 7 })) {
+      seen.push(entry);
+      await board.increment("k", entry.member, 1000);
+    }
+    expect(seen.sort((a, b) => a.score - b.score)).toEqual(all);
+  }));
+
+test("a schema may take its time, and a transaction sees its own writes", () =>
+  story(async (db) => {
+    await db.checked.add("k", "four", 1);
+    const found = await db.transaction((tx) => {
+      tx.checked.increment("k", "four", 2);
+      return tx.checked.range("k");
+    });
+    expectTypeOf(found).toEqualTypeOf<Scored<number>[]>();
+    expect([found, await db.checked.score("k", "four")]).toEqual([[{ member: 4, score: 3 }], 3]);
+  }));

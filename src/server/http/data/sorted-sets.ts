@@ -1,0 +1,201 @@
+/** Members in the order of their scores. */
+import { z } from "zod";
+import type { Double, Reply } from "../../../core/reply.ts";
+import { entriesOf } from "../../../data/sorted-sets/replies.ts";
+import { parseDouble } from "../../../data/sorted-sets/scores.ts";
+import { commandCall, read, write } from "./calls.ts";
+import { bytes, bytesOut, jsonOf, PAGING, READING, WRITING } from "./inputs.ts";
+import { operationKind, type OperationKind, REMOVED } from "./operation-kind.ts";
+import { type DataRoute, route } from "./route.ts";
+
+const GROUP = "Sorted sets";
+const FLAGS = { new: "nx", existing: "xx", higher: "gt", lower: "lt" } as const;
+
+const score = z.union([z.number(), z.enum(["inf", "-inf"])], 'expected a number, "inf" or "-inf"');
+const scoreOut = (value: number): z.infer<typeof score> =>
+  Number.isFinite(value) ? value : value > 0 ? "inf" : "-inf";
+
+const BOUND_EXPECTED = "expected a score such as 1.5 or -inf, or (1.5 to exclude it";
+// In a query, the plus of +inf arrives as a space.
+const bound = z
+  .string()
+  .trim()
+  .refine((text) => parseDouble(Buffer.from(text.replace(/^\(/, ""))) !== undefined, BOUND_EXPECTED)
+  .meta({ description: "A score, `-inf` or `inf`; excluded if `(` stands before it." });
+const jsonBound = z.union([z.number(), bound], BOUND_EXPECTED);
+const BOUNDS = { min: bound.default("-inf"), max: bound.default("inf") };
+const order = z
+  .enum(["asc", "desc"])
+  .default("asc")
+  .meta({ description: "`desc` begins with the highest score." });
+
+const ENTRIES = {
+  gives: z.strictObject({ entries: z.array(z.strictObject({ member: bytesOut, score })) }),
+  result: (reply: Reply) => ({
+    entries: entriesOf(reply).map((entry) => ({
+      member: jsonOf(entry.member),
+      score: scoreOut(entry.score),
+    })),
+  }),
+};
+
+export const sortedSetOperations = {
+  addScores: operationKind({
+    takes: {
+      entries: z.array(z.strictObject({ member: bytes, score })).min(1),
+      only: z
+        .enum(["new", "existing", "higher", "lower"])
+        .optional()
+        .meta({
+          description: "Which members or scores are written. `higher` and `lower` also add new members.",
+        }),
+    },
+    call: (key, { entries, only }) =>
+      commandCall(
+        "zadd",
+        key,
+        "ch",
+        only === undefined ? [] : FLAGS[only],
+        entries.flatMap((entry) => [entry.score, entry.member]),
+      ),
+    gives: z.strictObject({ changed: z.int() }),
+    result: (reply) => ({ changed: Number(reply) }),
+  }),
+  incrementScore: operationKind({
+    takes: { member: bytes, by: score.default(1) },
+    call: (key, { member, by }) => commandCall("zincrby", key, by, member),
+    gives: z.strictObject({ score }),
+    result: (reply) => ({ score: scoreOut((reply as Double).value) }),
+  }),
+  removeScores: operationKind({
+    takes: { members: z.array(bytes).min(1) },
+    call: (key, { members }) => commandCall("zrem", key, members),
+    ...REMOVED,
+  }),
+  removeScoreRange: operationKind({
+    takes: { min: jsonBound, max: jsonBound },
+    call: (key, { min, max }) => commandCall("zremrangebyscore", key, min, max),
+    ...REMOVED,
+  }),
+  popScores: operationKind({
+    takes: { count: z.int().min(1).max(1000).default(1), order },
+    call: (key, given) => commandCall(given.order === "asc" ? "zpopmin" : "zpopmax", key, given.count),
+    ...ENTRIES,
+  }),
+} satisfies Record<string, OperationKind>;
+
+function change(
+  path: string,
+  id: keyof typeof sortedSetOperations,
+  summary: string,
+  description: string,
+): DataRoute {
+  const kind = sortedSetOperations[id];
+  return route(
+    {
+      method: "POST",
+      path: `/sorted-sets/{key}/${path}`,
+      id,
+      group: GROUP,
+      summary,
+      query: WRITING,
+      headers: ["idempotency-key", "kvorum-fence"],
+      body: z.strictObject(kind.takes),
+      answers: { 200: { description, schema: kind.gives } },
+    },
+    async (request) => ({ body: kind.result(await write(request, kind.call(request.key, request.body))) }),
+  );
+}
+
+const READ = { method: "GET", group: GROUP, body: "none" } as const;
+
+const range = route(
+  {
+    ...READ,
+    path: "/sorted-sets/{key}",
+    id: "listScores",
+    summary: "List members in the order of their scores",
+    query: {
+      ...READING,
+      ...BOUNDS,
+      order,
+      limit: PAGING.limit,
+      offset: z
+        .string()
+        .regex(/^\d{1,15}$/, "expected a whole number")
+        .transform(Number)
+        .default(0)
+        .meta({ description: "Members to skip." }),
+    },
+    answers: { 200: { description: "None if the key does not exist.", schema: ENTRIES.gives } },
+  },
+  async (request) => {
+    const { min, max, offset, limit } = request.query;
+    const bounds = request.query.order === "asc" ? [min, max] : [max, min, "rev"];
+    const call = commandCall("zrange", request.key, bounds, "byscore", "withscores", "limit", offset, limit);
+    return { body: ENTRIES.result(await read(request, call)) };
+  },
+);
+
+const count = route(
+  {
+    ...READ,
+    path: "/sorted-sets/{key}/count",
+    id: "countScores",
+    summary: "Count members",
+    query: { ...READING, ...BOUNDS },
+    answers: {
+      200: { description: "How many lie within the bounds.", schema: z.strictObject({ count: z.int() }) },
+    },
+  },
+  async (request) => {
+    const { min, max } = request.query;
+    return { body: { count: await read(request, commandCall("zcount", request.key, min, max)) } };
+  },
+);
+
+const scoreOfMember = route(
+  {
+    ...READ,
+    path: "/sorted-sets/{key}/members/{member}",
+    id: "getScore",
+    summary: "Read a member's score",
+    query: READING,
+    answers: {
+      200: { description: "Null if it is no member.", schema: z.strictObject({ score: score.nullable() }) },
+    },
+  },
+  async (request) => {
+    const reply = await read(request, commandCall("zscore", request.key, request.element("member")));
+    return { body: { score: reply === null ? null : scoreOut((reply as Double).value) } };
+  },
+);
+
+const rank = route(
+  {
+    ...READ,
+    path: "/sorted-sets/{key}/members/{member}/rank",
+    id: "getRank",
+    summary: "Count the members before this one",
+    query: { ...READING, order },
+    answers: {
+      200: { description: "Null if it is no member.", schema: z.strictObject({ rank: z.int().nullable() }) },
+    },
+  },
+  async (request) => {
+    const name = request.query.order === "asc" ? "zrank" : "zrevrank";
+    return { body: { rank: await read(request, commandCall(name, request.key, request.element("member"))) } };
+  },
+);
+
+export const sortedSetRoutes: readonly DataRoute[] = [
+  range,
+  count,
+  scoreOfMember,
+  rank,
+  change("add", "addScores", "Give members their scores", "How many are new or have another score."),
+  change("increment", "incrementScore", "Add to a member's score", "The new score."),
+  change("remove", "removeScores", "Remove members", "How many existed."),
+  change("remove-range", "removeScoreRange", "Remove the members between two scores", "How many there were."),
+  change("pop", "popScores", "Take out the lowest or highest members", "What was taken."),
+];
