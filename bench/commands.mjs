@@ -44,10 +44,12 @@ async function startKvorum() {
   const cluster = new Cluster({ nodes: NODES, port: PORT, nodeFlags, flags: ["--default-shards=1"] });
   await cluster.start();
   // Both stores are asked at their leader.
-  const any = new Redis(PORT, "127.0.0.1");
-  await any.del("nothing");
-  const [[, , [, port]]] = await any.cluster("SLOTS");
-  any.disconnect();
+  let port;
+  const leads = ({ keyspace, role }) => keyspace === "default" && role === "leader";
+  await until("the shard has a leader", async () => {
+    for (const node of cluster.nodes) if ((await cluster.status(node)).replicas.some(leads)) port = node.port;
+    return port !== undefined;
+  });
   return { servers: cluster, clients: connect(port), cpu: () => cluster.cpuOfAll().all, flushes: true };
 }
 

@@ -2,9 +2,8 @@
 import { Slabs } from "../../core/slabs.ts";
 import { readU32, writeU32 } from "../header.ts";
 
-/** Leaves are smaller: a change at a random place writes one to the disk, while branches are shared by many changes. */
-const LEAF_BYTES = 1024;
-const BRANCH_BYTES = 2048;
+/** Small, because every change copies the pages on its path, and writes a leaf to the disk. */
+export const PAGE_BYTES = 1024;
 /** Longer keys and values are records of their own. A page always has room for two entries. */
 export const INLINE_KEY = 128;
 export const INLINE_VALUE = 320;
@@ -62,6 +61,8 @@ export class Page {
   size: number;
   /** The record, or a copy with room to spare. */
   bytes: Uint8Array;
+  /** The draft will write it. */
+  pending = false;
   #copied = false;
 
   constructor(number: number, id: string, bytes: Uint8Array) {
@@ -78,10 +79,6 @@ export class Page {
 
   get length(): number {
     return this.start(this.size);
-  }
-
-  get capacity(): number {
-    return this.isLeaf ? LEAF_BYTES : BRANCH_BYTES;
   }
 
   /** Of the root: the last number that a record of the tree was given. */
@@ -128,14 +125,17 @@ export class Page {
   }
 
   addToCount(index: number, more: number): void {
-    this.#reserve(0);
-    writeU48(this.bytes, this.start(index + 1) - 2 * NUMBER_BYTES, this.count(index) + more);
+    if (!this.#copied) this.#reserve(0);
+    const at = this.start(index + 1) - 2 * NUMBER_BYTES;
+    writeU48(this.bytes, at, readU48(this.bytes, at) + more);
   }
 
   countBefore(index: number): number {
     if (this.isLeaf) return index;
+    const { bytes } = this;
+    const base = this.start(0) - 2 * NUMBER_BYTES;
     let sum = 0;
-    for (let i = 0; i < index; i++) sum += this.count(i);
+    for (let i = 0; i < index; i++) sum += readU48(bytes, base + readU16(bytes, ENDS_AT + 2 * i));
     return sum;
   }
 

@@ -62,6 +62,8 @@ export class Pages {
   }
 
   update(page: Page): void {
+    if (page.pending) return;
+    page.pending = true;
     if (page.number !== ROOT) (this.#changed ??= new Map()).set(page.number, page);
     this.#draft.update(page.id, page);
   }

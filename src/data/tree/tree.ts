@@ -9,7 +9,7 @@ import type { Draft } from "../draft.ts";
 import { EMPTY } from "../keys.ts";
 import { PIECE } from "../work.ts";
 import { Cursor } from "./cursor.ts";
-import { NUMBER_BYTES, type Page, writeU48 } from "./page.ts";
+import { NUMBER_BYTES, type Page, PAGE_BYTES, writeU48 } from "./page.ts";
 import { Pages } from "./pages.ts";
 
 export class Tree {
@@ -168,7 +168,7 @@ export class Tree {
   /** Splits the page, if the entry at `place` has made it too long. */
   #split(place: Cursor): void {
     let { page, above } = place;
-    if (page.length <= page.capacity) return;
+    if (page.length <= PAGE_BYTES) return;
     const pages = this.#pages;
     // Entries that come in order leave full pages behind.
     const index = place.isOutermost(1) ? place.index : place.isOutermost(-1) ? 1 : page.middle();
@@ -195,7 +195,7 @@ export class Tree {
     if (above === null) return this.#lowerRoot();
     const { page: parent, index } = above;
     if (page.size === 0) pages.remove(parent, index, 1);
-    else if (4 * page.length > page.capacity) return;
+    else if (4 * page.length > PAGE_BYTES) return;
     else if (!this.#merge(parent, index) && !this.#merge(parent, index + 1)) return;
     this.#shrink(above);
   }
@@ -206,7 +206,7 @@ export class Tree {
     const pages = this.#pages;
     const left = pages.child(parent, index - 1);
     const right = pages.child(parent, index);
-    if (4 * (left.length + right.length) > 3 * left.capacity) return false;
+    if (4 * (left.length + right.length) > 3 * PAGE_BYTES) return false;
     if (!left.isLeaf) {
       pages.insert(left, left.size, pages.key(parent, index), right.value(0));
       pages.remove(right, 0, 1);
