@@ -53,3 +53,12 @@ test("a reply is bounded in elements and in bytes", () => {
   for (const count of [-70_000, -1_000_001])
     expect(shard.run("zrandmember", "z", count)).toEqual({ error: expect.stringContaining("ask for fewer") });
 });
+
+test("a set moves to another shard although its pages are longer than a value may be", () => {
+  const target = new Shard();
+  target.maxValueBytes = 100;
+  expect(target.run(".import", "z", filled(200).run(".export", "z") as string)).not.toHaveProperty("error");
+  expect(target.run("zrank", "z", "m150")).toBe(150);
+  expect(target.run("zadd", "z", 1, "new", 2, "x".repeat(101))).toHaveProperty("error");
+  expect(target.run("zcard", "z")).toBe(200);
+});

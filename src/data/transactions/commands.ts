@@ -13,6 +13,7 @@ import {
   elementCount,
   elementSpace,
   expireAt,
+  HASH,
   type Header,
   headerType,
   isCollection,
@@ -24,6 +25,7 @@ import {
 } from "../header.ts";
 import { findKey, findKeyToReplace, keyVersion, storeKey, storeString } from "../keys.ts";
 import type { ShardContext } from "../shard-state.ts";
+import { PAGE_BYTES } from "../tree/page.ts";
 import { inPieces, isWork, type Work } from "../work.ts";
 import { readList } from "./steps.ts";
 
@@ -138,7 +140,9 @@ function* importKey(records: RecordWriter, args: Args, context: ShardContext): W
   if (exported instanceof Failure) return exported;
   const { source, elements } = exported;
   const values = isCollection(source) ? elements.map(({ value }) => value) : [stringValue(source)];
-  if (values.some(({ length }) => length > context.maxValueBytes)) return VALUE_TOO_LARGE;
+  // A record of a tree holds more than a value: a page of several, or a member with its score.
+  const slack = isCollection(source) && headerType(source) !== HASH ? 2 * PAGE_BYTES : 0;
+  if (values.some(({ length }) => length > context.maxValueBytes + slack)) return VALUE_TOO_LARGE;
   const old = findKeyToReplace(records, context, key);
   if (!isCollection(source)) {
     storeString(records, context, key, old, values[0]!, expireAt(source));
