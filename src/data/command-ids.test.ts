@@ -21,6 +21,7 @@ const GIVEN: Readonly<Record<number, string>> = {
   128: "hset hsetnx hmset hget hmget hgetall hdel hexists hlen hstrlen hkeys hvals hincrby",
   141: "hincrbyfloat hrandfield",
   176: "sadd srem sismember smismember smembers scard spop srandmember smove sinter sinterstore",
+  224: "lpush rpush lpushx rpushx lpop rpop lmove rpoplpush llen lrange lindex lpos lset linsert lrem ltrim",
   187: "sintercard sunion sunionstore sdiff sdiffstore",
 
   // Sorted sets

@@ -12,6 +12,8 @@ import { hashCommands } from "./hashes.ts";
 import { keyspaceCommands } from "./keyspace.ts";
 import { lcsCommands } from "./lcs.ts";
 import { lockCommands } from "./locks/commands.ts";
+import { endCommands } from "./lists/ends.ts";
+import { positionCommands } from "./lists/positions.ts";
 import { objectCommands } from "./object.ts";
 import { queueCommands } from "./queues/commands.ts";
 import { randomFieldCommands } from "./random-fields.ts";
@@ -46,6 +48,8 @@ const all: readonly CommandSpec[] = [
   ...randomFieldCommands,
   ...setCommands,
   ...randomMemberCommands,
+  ...endCommands,
+  ...positionCommands,
   ...setAlgebraCommands,
   ...sortedSetCommands,
   ...geoCommands,

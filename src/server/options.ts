@@ -305,7 +305,7 @@ const schema = z.strictObject({
     1,
     1_024,
     "shards",
-    "Shards of the keyspace default in a new cluster. With more than one, commands and transactions take only keys of one shard.",
+    "Shards of the keyspace default in a new cluster. With more than one, commands and transactions over several shards cost more, and a script takes only keys of one.",
     "1; with several processes, 4 for each founding process",
   ),
   defaultReplicas: optionalCount(
