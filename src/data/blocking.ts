@@ -19,7 +19,7 @@ export interface Blocking {
   readonly attempt?: NamedCall;
   /** Calls that wait for the same thing; null if no other does. Default: the command's name. */
   readonly line?: string | null;
-  /** An attempt with an unknown outcome may be followed by another one. Otherwise that failure is the answer. */
+  /** An attempt with an unknown outcome may be followed by another one. Otherwise it is a write, which the node sends in a session until it knows. */
   readonly repeatable: boolean;
   /** Null: this reply ends the wait. Like the following, it is never given a failure. */
   notYet(reply: Reply): NotYet | null;

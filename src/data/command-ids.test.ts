@@ -21,7 +21,6 @@ const GIVEN: Readonly<Record<number, string>> = {
   128: "hset hsetnx hmset hget hmget hgetall hdel hexists hlen hstrlen hkeys hvals hincrby",
   141: "hincrbyfloat hrandfield",
   176: "sadd srem sismember smismember smembers scard spop srandmember smove sinter sinterstore",
-  224: "lpush rpush lpushx rpushx lpop rpop lmove rpoplpush llen lrange lindex lpos lset linsert lrem ltrim",
   187: "sintercard sunion sunionstore sdiff sdiffstore",
 
   // Sorted sets
@@ -31,6 +30,11 @@ const GIVEN: Readonly<Record<number, string>> = {
   318: "zunionstore zinterstore zdiffstore .zoperand",
   336: "geoadd geopos geohash geodist geosearch geosearchstore georadius georadius_ro georadiusbymember",
   345: "georadiusbymember_ro .geosearch",
+
+  // Lists, and pops that wait
+  224: "lpush rpush lpushx rpushx lpop rpop lmove rpoplpush llen lrange lindex lpos lset linsert lrem ltrim",
+  240: "lmpop .in-turn .turn .line-join .line-leave",
+  360: "blpop brpop blmove brpoplpush blmpop bzpopmin bzpopmax bzmpop",
 
   // Transactions
   400: ".versioned .export .import .part",

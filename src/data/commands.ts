@@ -15,6 +15,7 @@ import { lockCommands } from "./locks/commands.ts";
 import { endCommands } from "./lists/ends.ts";
 import { positionCommands } from "./lists/positions.ts";
 import { objectCommands } from "./object.ts";
+import { firstPopCommands } from "./pops/commands.ts";
 import { queueCommands } from "./queues/commands.ts";
 import { randomFieldCommands } from "./random-fields.ts";
 import { randomMemberCommands } from "./random-members.ts";
@@ -50,6 +51,7 @@ const all: readonly CommandSpec[] = [
   ...randomMemberCommands,
   ...endCommands,
   ...positionCommands,
+  ...firstPopCommands(commandNamed),
   ...setAlgebraCommands,
   ...sortedSetCommands,
   ...geoCommands,

@@ -79,8 +79,8 @@ export interface CommandTraits {
   readonly lasting: boolean;
   /** If it fails, nothing of the transaction that contains it happens. */
   readonly guard: boolean;
-  /** How it waits, if these arguments ask for that. Only their number has been checked. */
-  readonly blocking: ((args: Args) => Blocking | null) | undefined;
+  /** How it waits, if these arguments ask for that. Only their number has been checked. `newWaiter` makes a name that no other has. */
+  readonly blocking: ((args: Args, newWaiter: () => string) => Blocking | null) | undefined;
   /** It calls a script: the node orders `.script` in its place. */
   readonly script: ScriptNaming | undefined;
   /** Of `.script`, in place of `run`. It may touch any key of its shard, and takes a command number for each command that it calls. */

@@ -17,6 +17,7 @@ import {
   headerType,
   headerVersion,
   isCollection,
+  LIST,
   SET,
   SORTED_SET,
   stringValue,
@@ -92,6 +93,7 @@ function ranges(records: RecordReader, args: Args, context: ShardContext): reado
 }
 
 function encodingOf(header: Header, context: ShardContext): string {
+  if (headerType(header) === LIST) return "quicklist";
   if (headerType(header) === SORTED_SET) return elementCount(header) === 1 ? "listpack" : "skiplist";
   if (!isCollection(header)) return stringEncoding(stringValue(header));
   if (headerType(header) !== HASH && headerType(header) !== SET) return typeName(header);

@@ -83,6 +83,7 @@ export function checkRecords({ records, machine }: Shard): void {
     "u",
     "f",
     "t",
+    "w",
     ...replySpaces,
     state.keySpace,
     expirySpaceOf(state.epoch),

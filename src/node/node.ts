@@ -115,7 +115,7 @@ export class Node implements KvorumNode {
       ask: (group, after, prefix, done) => this.#requests.askForChanges(group, after, prefix, done),
     });
     const { clock, random, log: logger } = world;
-    this.#blocked = new BlockedCalls(this, clock);
+    this.#blocked = new BlockedCalls(this, clock, () => random.next());
     this.lost = new LostFiles(world.disk);
     this.channels = new Channels({
       clock,

@@ -9,7 +9,8 @@ import { type CommandFacts, firstKey, readCommand, writeCommand } from "../defin
 import { SYNTAX_ERROR } from "../failures.ts";
 import type { ShardContext } from "../shard-state.ts";
 import { type Addition, parseAddFlags } from "../sorted-sets/arguments.ts";
-import { afterKey, sortedSetRead, sortedSetWrite } from "../sorted-sets/define.ts";
+import { afterKey } from "../collection-commands.ts";
+import { sortedSetRead, sortedSetWrite } from "../sorted-sets/define.ts";
 import { add } from "../sorted-sets/members.ts";
 import { entriesOf, storingAnswer } from "../sorted-sets/replies.ts";
 import { openSortedSet, replaceBySortedSet } from "../sorted-sets/sorted-set.ts";

@@ -10,7 +10,8 @@ import { removes } from "../key-events.ts";
 import type { ShardContext } from "../shard-state.ts";
 import { answering, type Plan } from "../transactions/plans.ts";
 import { inPieces, type Work } from "../work.ts";
-import { afterKey, listWrite, OF_LISTS } from "./define.ts";
+import { afterKey } from "../collection-commands.ts";
+import { listWrite, OF_LISTS } from "./define.ts";
 import { type End, openList } from "./list.ts";
 
 const ENDS = {
@@ -70,7 +71,7 @@ function popCommand(end: End): CommandSpec {
 
 type Way = readonly [from: End, to: End];
 
-function parseWay(args: Args): Way | Failure {
+export function parseWay(args: Args): Way | Failure {
   if (args.length === 2) return ["right", "left"];
   const [from, to] = [endArg(args[2]), endArg(args[3])];
   return from instanceof Failure || to instanceof Failure ? SYNTAX_ERROR : [from, to];
@@ -96,7 +97,7 @@ function* move(records: RecordWriter, args: Args, context: ShardContext): Work {
   return taken[0]!;
 }
 
-const moveApart = ([source, target]: Args, [from, to]: Way): Plan => ({
+export const moveApart = ([source, target]: Args, [from, to]: Way): Plan => ({
   asks: [
     ["lindex", source!, binaryBytes(ENDS[from].index)],
     ["llen", target!],

@@ -5,7 +5,8 @@ import type { Args, CommandSpec } from "../contract.ts";
 import { NO_SUCH_KEY, SYNTAX_ERROR, VALUE_TOO_LARGE } from "../failures.ts";
 import { removes } from "../key-events.ts";
 import { inPieces } from "../work.ts";
-import { afterKey, listRead, listWrite } from "./define.ts";
+import { afterKey } from "../collection-commands.ts";
+import { listRead, listWrite } from "./define.ts";
 import type { List } from "./list.ts";
 
 const NO_SUCH_INDEX = new Failure("ERR index out of range");

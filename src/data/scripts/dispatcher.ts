@@ -103,8 +103,8 @@ export class Dispatcher implements Server {
 
   #dataCommand(name: string, args: Args): CommandSpec | Failure {
     const spec = name.startsWith(".") ? undefined : this.#find(name);
-    if (spec === undefined || spec.peerVersion > SCRIPTS_VERSION)
-      return NOT_FOR_SCRIPTS.has(name) ? NOT_ALLOWED : UNKNOWN;
+    if (NOT_FOR_SCRIPTS.has(name)) return NOT_ALLOWED;
+    if (spec === undefined || spec.peerVersion > SCRIPTS_VERSION) return UNKNOWN;
     // What the last two need has to be arranged before they are in the log.
     if (spec.script !== undefined || spec.lasting || spec.resolve !== undefined) return NOT_ALLOWED;
     if (spec.subcommands === undefined || args.length === 0) return spec;

@@ -66,9 +66,10 @@ export const SERVER_COMMANDS: ReadonlyMap<string, ServerCommand> = new Map(
   }),
 );
 
-/** They exist, but depend on the connection or the node, or reach beyond a shard. */
+/** They exist, but wait, depend on the connection or the node, or reach beyond a shard. */
 export const NOT_FOR_SCRIPTS: ReadonlySet<string> = new Set(
-  `acl asking auth client cluster command config debug discard exec flushall flushdb function hello info kvorum latency memory multi psubscribe
+  `blpop brpop blmove brpoplpush bzpopmin bzpopmax
+  acl asking auth client cluster command config debug discard exec flushall flushdb function hello info kvorum latency memory multi psubscribe
   pubsub punsubscribe quit readonly readwrite reset role script slowlog subscribe unsubscribe unwatch wait watch`.split(
     /\s+/,
   ),

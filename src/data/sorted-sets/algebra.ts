@@ -13,7 +13,7 @@ import { compareBytes } from "../tree/page.ts";
 import { atOnce, sorted, type Work } from "../work.ts";
 import type { Scored } from "./arguments.ts";
 import { AGGREGATES, difference, intersection, type Operation, union, type Weighing } from "./combining.ts";
-import { countedKeys } from "./define.ts";
+import { countedKeys } from "../collection-commands.ts";
 import { openOperands, type Operand, sentOperand } from "./operands.ts";
 import { entriesOf, entriesReply, storing } from "./replies.ts";
 import { parseDouble } from "./scores.ts";

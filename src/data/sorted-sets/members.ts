@@ -7,7 +7,8 @@ import { removes } from "../key-events.ts";
 import type { ShardContext } from "../shard-state.ts";
 import { filtered, mapped, PIECE, type Work } from "../work.ts";
 import { type Addition, parseAddition } from "./arguments.ts";
-import { afterKey, sortedSetRead, sortedSetWrite } from "./define.ts";
+import { afterKey } from "../collection-commands.ts";
+import { sortedSetRead, sortedSetWrite } from "./define.ts";
 import { scoreReply } from "./replies.ts";
 import type { SortedSet } from "./sorted-set.ts";
 

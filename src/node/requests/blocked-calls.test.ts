@@ -2,25 +2,8 @@
 import { expect, test } from "vitest";
 import { LONGEST_SILENCE_MS } from "../../core/key-waits.ts";
 import { Failure } from "../../core/reply.ts";
-import { plain, Story } from "../../sim/stories.testkit.ts";
-import { commandCall } from "../../sim/workloads/workload.ts";
-import type { BlockOptions } from "../api.ts";
-
-function block(story: Story, host: string, text: string, options: BlockOptions = {}) {
-  const [name, ...args] = text.split(" ");
-  const answers: unknown[] = [];
-  const { node } = story.host(host);
-  const cancel = node!.block(commandCall(name!, ...args), options, (reply) => answers.push(plain(reply)));
-  story.pass(50);
-  const answer = (within: number): unknown => {
-    story.until(`the answer to ${text}`, () => answers.length > 0, within);
-    return answers[0];
-  };
-  return { answers, answer, cancel };
-}
-
-const followers = (story: Story): string[] =>
-  story.cluster.hosts.map(({ name }) => name).filter((name) => name !== story.leaderOf("l").name);
+import { Story } from "../../sim/stories.testkit.ts";
+import { block, followers } from "./blocked-calls.testkit.ts";
 
 test("waiters at any node are served in order, also after the leader was lost", () => {
   const story = new Story({ nodes: 5 });

@@ -1,16 +1,21 @@
 /** Calls that wait at this node for their keys: blocking commands of RESP, long polls of HTTP. */
-import { ERRORS, mayPass } from "../../core/errors.ts";
+import { mayPass } from "../../core/errors.ts";
 import { KeyWaits, SOON, type WaitEnd } from "../../core/key-waits.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
 import type { Blocking, NamedCall } from "../../data/blocking.ts";
+import { commandNamed } from "../../data/commands.ts";
 import type { CommandCall } from "../../data/contract.ts";
-import { internalCall } from "../../data/internal-call.ts";
+import { waiterNames } from "../../data/pops/turns.ts";
 import type { BlockOptions, KvorumNode } from "../api.ts";
 import { refuseMalformed } from "./commands.ts";
 import { failureReply } from "./failures.ts";
+import { isDefinite, OwnSessions, type SessionHost } from "./own-sessions.ts";
 
-type Host = Pick<KvorumNode, "execute" | "groupOfKey" | "watch">;
+type Host = SessionHost & Pick<KvorumNode, "watch">;
+
+/** For so long after the end of a wait the node still tries to learn what an attempt took, or to give it back. */
+const OVERTIME_MS = 30_000;
 
 const NO_ENVELOPE = failureReply(
   "contradiction",
@@ -20,8 +25,15 @@ const NO_ENVELOPE = failureReply(
 export class BlockedCalls {
   readonly #node: Host;
   readonly #waits: KeyWaits;
+  readonly #clock: Clock;
+  readonly #sessions: OwnSessions;
+  readonly #newWaiter: () => string;
+  #closed = false;
 
-  constructor(node: Host, clock: Clock) {
+  constructor(node: Host, clock: Clock, random: () => number) {
+    this.#clock = clock;
+    this.#sessions = new OwnSessions(node, clock);
+    this.#newWaiter = waiterNames(random);
     this.#node = node;
     this.#waits = new KeyWaits({
       clock,
@@ -32,7 +44,8 @@ export class BlockedCalls {
 
   /** See `KvorumNode.block`. */
   block(call: CommandCall, options: BlockOptions, done: (reply: Reply) => void): () => void {
-    const blocking = refuseMalformed(call) === null ? (call.spec.blocking?.(call.args) ?? null) : null;
+    const blocking =
+      refuseMalformed(call) === null ? (call.spec.blocking?.(call.args, this.#newWaiter) ?? null) : null;
     if (blocking === null) this.#node.execute(call, options, done);
     else if (options.envelope !== undefined) done(NO_ENVELOPE);
     else return this.#wait(call, blocking, options, done);
@@ -40,6 +53,7 @@ export class BlockedCalls {
   }
 
   close(): void {
+    this.#closed = true;
     this.#waits.close();
   }
 
@@ -57,8 +71,22 @@ export class BlockedCalls {
     let failure: Failure | null = null;
     let attempts = 0;
     let cancelled = false;
+    let deadline = this.#clock.now() + blocking.timeout;
+
+    /** `owed`: it gives back what nobody else can. */
+    const send = (sent: CommandCall, owed: boolean, answered: (reply: Reply) => void): void => {
+      if (blocking.repeatable) return this.#node.execute(sent, options, answered);
+      const persists = (inDoubt: boolean): boolean =>
+        (owed || inDoubt) && !this.#closed && this.#clock.now() < deadline + OVERTIME_MS;
+      return this.#sessions.write({ call: sent, options, persists }, answered);
+    };
 
     const ended = (end: WaitEnd): void => {
+      // A keyspace that merges has refused the session: let it say what it has against the command.
+      if (!blocking.repeatable && failure?.code === "contradiction") {
+        this.#node.execute(call, options, done);
+        return;
+      }
       // What succeeds at once has not waited, and is answered like any command.
       const left = end === "cancelled" || (cancelled && attempts > 1);
       const won = end === "done" && failure === null;
@@ -69,7 +97,7 @@ export class BlockedCalls {
       else reply = blocking.answer === undefined ? last! : blocking.answer(last!);
       // If it cannot be given back, it ends with its lease.
       if (undo === null) done(reply);
-      else this.#node.execute(callOf(undo), options, () => done(reply));
+      else send(callOf(undo), won, () => done(reply));
     };
 
     const cancel = this.#waits.wait({
@@ -92,20 +120,19 @@ export class BlockedCalls {
         };
         attempts++;
         const refused = refusal?.() ?? null;
-        if (refused === null) this.#node.execute(attempt, options, answered);
+        if (refused === null) send(attempt, false, answered);
         else answered(refused);
       },
     });
     return () => {
       cancelled = true;
+      deadline = Math.min(deadline, this.#clock.now());
       cancel();
     };
   }
 }
 
-const callOf = ({ name, args }: NamedCall): CommandCall => internalCall(name, ...args);
-
-const isDefinite = ({ code }: Failure): boolean => code === null || ERRORS[code].definite;
+const callOf = ({ name, args }: NamedCall): CommandCall => ({ spec: commandNamed(name), args });
 
 const passes = (failure: Failure, { repeatable }: Blocking): boolean =>
   isDefinite(failure) ? failure.code !== null && mayPass(failure.code) : repeatable;

@@ -36,8 +36,8 @@ describe.each([2, 3] as const)("ioredis, RESP%i", (protocol) => {
     expect((await redis.smembers("set")).sort()).toEqual(["x", "y"]);
     expect(await redis.incr("n")).toBe(1);
     expect(await redis.del("key", "hash", "nothing")).toBe(2);
-    await expect(redis.lpush("list", "x")).rejects.toThrow(
-      "ERR unknown command 'lpush', with args beginning with: 'list' 'x'",
+    await expect(redis.call("lshove", "list", "x")).rejects.toThrow(
+      "ERR unknown command 'lshove', with args beginning with: 'list' 'x'",
     );
     await expect(redis.hget("n", "f")).rejects.toThrow(/^WRONGTYPE /);
   });
@@ -161,7 +161,7 @@ describe.skipIf(!hasRedisCli())("redis-cli", () => {
     });
     await new Promise((resolve) => child.once("close", resolve));
     expect(output).toContain('"2"');
-    expect(output).toContain("A container for commands of Kvorum itself");
+    expect(output).toContain("Kvorum's own settings and reports");
     expect(running.server.stats.errors).toBe(0);
   });
 

@@ -325,7 +325,7 @@ export class Connection implements OperationClient {
       case "data":
         if (command.name === "lock.release") this.keptLocks.forget(args);
         if (command.spec.script !== undefined) this.#submit(new ScriptOperation(this, command, args, bytes));
-        else if ((command.spec.blocking?.(args) ?? null) === null)
+        else if ((command.spec.blocking?.(args, () => "") ?? null) === null)
           this.#submit(new DataOperation(this, command, args, bytes));
         else this.#submit(new BlockingOperation(this, command, args, bytes));
         return;

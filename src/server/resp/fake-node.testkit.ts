@@ -84,7 +84,7 @@ export class FakeNode implements KvorumNode {
   readonly #committing = new Set<GroupId>();
   /** Watchers are told as by a node, from the history of the shards here. */
   readonly watches: Watches;
-  readonly #blocked = new BlockedCalls(this, new NodeClock());
+  readonly #blocked = new BlockedCalls(this, new NodeClock(), Math.random);
   /** Of a node that is alone. */
   channels: Channels = channelsAlone();
   readonly lost = lostFilesIn("/does/not/exist");

@@ -154,14 +154,31 @@ export class ScriptOperation extends Running {
 export class Blocked {
   #cancel: (() => void) | null = null;
   #stopped = false;
+  #unblockedWith: Reply | undefined;
 
   get waits(): boolean {
     return this.#cancel !== null;
   }
 
-  set(cancel: (() => void) | null): void {
+  set(cancel: () => void): void {
     this.#cancel = cancel;
-    if (this.#stopped) cancel?.();
+    if (this.#stopped) cancel();
+  }
+
+  /** Ends the wait with this reply. False: there is none to end. */
+  unblock(reply: Reply): boolean {
+    if (this.#cancel === null || this.#unblockedWith !== undefined) return false;
+    this.#unblockedWith = reply;
+    this.#cancel();
+    return true;
+  }
+
+  /** What the client is told for the node's reply. What was won meanwhile and not given back is its own. */
+  end(reply: Reply): Reply {
+    const instead = this.#unblockedWith;
+    this.#cancel = null;
+    this.#unblockedWith = undefined;
+    return instead !== undefined && reply instanceof Failure && reply.code === "closing" ? instead : reply;
   }
 
   /** The connection is ending: nothing waits from now on. */
@@ -191,10 +208,9 @@ export class BlockingOperation extends Running {
     const refusal = (): Failure | null => connection.forbidden(command, args);
     const options = { ...this.#options, refusal };
     const cancel = connection.server.node.block({ spec: this.#spec, args }, options, (reply) => {
-      connection.blocked.set(null);
       // Waiting is not slowness, as in Redis' SLOWLOG.
       this.startedAt = performance.now();
-      connection.answer(this, reply);
+      connection.answer(this, connection.blocked.end(reply));
     });
     if (!this.answered) connection.blocked.set(cancel);
   }

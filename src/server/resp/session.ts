@@ -64,7 +64,7 @@ export interface Session {
   /** Sends what is owed, this command's reply included, and disconnects. Later commands are ignored. */
   closeAfterReply(): void;
   readonly keptLocks: KeptLocks;
-  readonly blocked: { readonly waits: boolean };
+  readonly blocked: { readonly waits: boolean; unblock(reply: Reply): boolean };
   /** Disconnects at once. */
   kill(reason: string): void;
   /** Sends what is owed, this command's reply included; from then on the connection speaks as `src/wire` says. */

@@ -43,12 +43,9 @@ export const sortedSetOperations = {
   addScores: operationKind({
     takes: {
       entries: z.array(z.strictObject({ member: bytes, score })).min(1),
-      only: z
-        .enum(["new", "existing", "higher", "lower"])
-        .optional()
-        .meta({
-          description: "Which members or scores are written. `higher` and `lower` also add new members.",
-        }),
+      only: z.enum(["new", "existing", "higher", "lower"]).optional().meta({
+        description: "Which members or scores are written. `higher` and `lower` also add new members.",
+      }),
     },
     call: (key, { entries, only }) =>
       commandCall(

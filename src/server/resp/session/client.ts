@@ -1,7 +1,7 @@
 /** CLIENT: what a session says about itself, and what others may know of it. */
-import { Failure, MapReply, OK, SetReply, type Reply } from "../../../core/reply.ts";
+import { Failure, MapReply, NULL_ARRAY, OK, SetReply, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/contract.ts";
-import { SYNTAX_ERROR, textOf } from "../failures.ts";
+import { NOT_AN_INTEGER, SYNTAX_ERROR, textOf } from "../failures.ts";
 import type { Session } from "../session.ts";
 import { bulk, container, integer, unrecognized, word } from "../values.ts";
 
@@ -125,6 +125,12 @@ export const CLIENT = container(
           [bulk("prefixes"), []],
         ]),
     },
+    unblock: {
+      arity: -3,
+      admin: true,
+      help: ["UNBLOCK <id> [TIMEOUT|ERROR]", "End the wait of a blocked client of this node."],
+      run: unblock,
+    },
     unpause: {
       arity: 2,
       help: ["UNPAUSE", "Accepted; clients are never paused."],
@@ -145,6 +151,19 @@ function setInfo(session: Session, args: Args): Reply {
   if (attribute === "LIB-NAME") session.libraryName = textOf(args[1]!);
   else session.libraryVersion = textOf(args[1]!);
   return OK;
+}
+
+function unblock(session: Session, args: Args): Reply {
+  if (args.length > 2)
+    return new Failure("ERR unknown subcommand or wrong number of arguments for 'unblock'. Try CLIENT HELP.");
+  const reason = args.length === 1 ? "TIMEOUT" : word(args[1]);
+  if (reason !== "TIMEOUT" && reason !== "ERROR")
+    return new Failure("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
+  const id = integer(args[0]);
+  if (id === undefined) return NOT_AN_INTEGER;
+  const reply =
+    reason === "ERROR" ? new Failure("UNBLOCKED client unblocked via CLIENT UNBLOCK") : NULL_ARRAY;
+  return session.server.clients.get(id)?.blocked.unblock(reply) === true ? 1 : 0;
 }
 
 function replyMode(session: Session, args: Args): Reply {
@@ -194,7 +213,10 @@ function describe(client: Session, now: number): string {
     ["name", client.name],
     ["age", Math.floor((now - client.connectedAt) / 1000)],
     ["idle", Math.floor((now - client.lastActiveAt) / 1000)],
-    ["flags", client.queued >= 0 ? "x" : client.subscriber.count > 0 ? "P" : "N"],
+    [
+      "flags",
+      client.queued >= 0 ? "x" : client.subscriber.count > 0 ? "P" : client.blocked.waits ? "b" : "N",
+    ],
     ["db", 0],
     ["sub", client.subscriber.channelCount],
     ["psub", client.subscriber.patternCount],

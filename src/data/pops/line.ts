@@ -1,0 +1,127 @@
+/** Who waits for the elements of a key, in order (SPEC.md). It is kept beside the key, which need not exist. */
+import { binaryBytes, binaryString, ByteReader, ByteWriter } from "../../core/bytes.ts";
+import type { RecordReader, RecordWriter } from "../../core/records.ts";
+import { Draft } from "../draft.ts";
+import { u64 } from "../header.ts";
+import { Tree } from "../tree/tree.ts";
+import { PIECE, type Work } from "../work.ts";
+import type { Kind } from "./pop.ts";
+import { OWNER_LENGTH, PLACE_LEASE_MS } from "./turns.ts";
+
+const SPACE = "w";
+/** For so long after elements have come, waiters take strictly one after the other. */
+export const SINGLE_FILE_MS = 100;
+/** The first waiter has so long to come for its element. */
+const GRACE_MS = 2000;
+
+type Pair = readonly [number, number];
+
+function encodePair(pair: Pair): Uint8Array {
+  const writer = new ByteWriter(16);
+  for (const number of pair) writer.varint(number);
+  return writer.finish();
+}
+
+function decodePair(bytes: Uint8Array): Pair {
+  const reader = new ByteReader(bytes);
+  return [reader.varint(), reader.varint()];
+}
+
+const rankKey = (rank: number): Uint8Array => binaryBytes(u64(rank));
+const ownerOf = (waiter: Uint8Array): string => binaryString(waiter.subarray(0, OWNER_LENGTH));
+
+/** Good for one command. */
+export class Line {
+  readonly #draft: Draft;
+  /** From rank to waiter. */
+  readonly #order: Tree;
+  /** From waiter to its rank and the end of its lease. */
+  readonly #places: Tree;
+  readonly #timesId: string;
+  readonly #now: number;
+  /** Since when waiters have been turned away while there are elements, and since when for the one who is first now; 0: not. */
+  #stockedAt = 0;
+  #calledAt = 0;
+
+  constructor(records: RecordReader, kind: Kind, key: Uint8Array, now: number) {
+    const name = kind[0]! + binaryString(key);
+    // All lines share the space, so its records are not counted.
+    this.#draft = new Draft(records, SPACE, Infinity);
+    this.#order = new Tree(this.#draft, `o${name}`);
+    this.#places = new Tree(this.#draft, `p${name}`);
+    this.#timesId = `t${name}`;
+    this.#now = now;
+    if (this.#order.size > 0) [this.#stockedAt, this.#calledAt] = decodePair(this.#draft.get(this.#timesId));
+  }
+
+  get isSingleFile(): boolean {
+    return this.#stockedAt === 0 || this.#now < this.#stockedAt + SINGLE_FILE_MS;
+  }
+
+  has(waiter: Uint8Array): boolean {
+    return this.#placeOf(waiter) !== undefined;
+  }
+
+  /** Everybody is ahead of a newcomer. */
+  aheadOf(waiter: Uint8Array): number {
+    const place = this.#placeOf(waiter);
+    return place === undefined ? this.#order.size : this.#order.rank(rankKey(place[0]));
+  }
+
+  /** Takes the last place, or renews the one that it has. Answers its rank. */
+  *join(waiter: Uint8Array, version: number, stocked: boolean): Work<number> {
+    const rank = this.#placeOf(waiter)?.[0] ?? version;
+    if (rank === version) this.#order.set(rankKey(rank), waiter);
+    this.#places.set(waiter, encodePair([rank, this.#now + PLACE_LEASE_MS]));
+    if (stocked && this.#calledAt > 0 && this.#now >= this.#calledAt + GRACE_MS)
+      yield* this.#passOver(waiter);
+    for (let gone = 1; this.#placeOf(this.#first)![1] <= this.#now; gone++) {
+      this.#remove(this.#first);
+      if (gone % PIECE === 0) yield;
+    }
+    this.#stockedAt = stocked ? this.#stockedAt || this.#now : 0;
+    this.#calledAt = stocked ? this.#calledAt || this.#now : 0;
+    return rank;
+  }
+
+  leave(waiter: Uint8Array, stocked: boolean): void {
+    this.#remove(waiter);
+    if (!stocked) this.#stockedAt = this.#calledAt = 0;
+  }
+
+  *save(records: RecordWriter): Work<void> {
+    if (this.#order.size === 0) this.#draft.delete(this.#timesId);
+    else this.#draft.update(this.#timesId, encodePair([this.#stockedAt, this.#calledAt]));
+    yield* this.#draft.writeInPieces(records);
+  }
+
+  get #first(): Uint8Array {
+    return this.#order.at(0).value();
+  }
+
+  #placeOf(waiter: Uint8Array): Pair | undefined {
+    const place = this.#order.size === 0 ? undefined : this.#places.get(waiter);
+    return place && decodePair(place);
+  }
+
+  /** The first waiter has not come. Its process is taken for dead, unless it is the one that asks. */
+  *#passOver(asker: Uint8Array): Work<void> {
+    if (this.aheadOf(asker) === 0) return;
+    const owner = ownerOf(this.#first);
+    this.#remove(this.#first);
+    if (owner === ownerOf(asker)) return;
+    for (let gone = 1; ; gone++) {
+      const next = this.#places.seek(binaryBytes(owner));
+      if (!next.valid || ownerOf(next.key()) !== owner) return;
+      this.#remove(next.key());
+      if (gone % PIECE === 0) yield;
+    }
+  }
+
+  #remove(waiter: Uint8Array): void {
+    const at = this.aheadOf(waiter);
+    if (at === 0) this.#calledAt = 0;
+    this.#places.delete(waiter);
+    this.#order.removeAt(at);
+  }
+}

@@ -1,0 +1,92 @@
+/** The invariants of src/data/pops/SPEC.md, in virtual time. */
+import { expect, test } from "vitest";
+import { Story } from "../../sim/stories.testkit.ts";
+import { TransactionStory } from "../transactions/transactions.testkit.ts";
+import { block, followers } from "./blocked-calls.testkit.ts";
+
+test("waiters at all nodes are served in order, after a failover and a long time", () => {
+  const story = new Story({ nodes: 5, defaultShards: 1 });
+  const hosts = followers(story);
+  const waiters = [3, 0, 0, 2, 1, 3, 2].map((i) => block(story, hosts[i]!, "blpop l 0"));
+  expect(story.do("n1", "exists l")).toBe(0);
+  story.leaderOf("l").crash();
+  story.pass(70_000);
+  for (const command of ["set l text", "del l", "rpush l 0 1 2", "rpush l 3", "rpush l 4", "rpush l 5 6"]) {
+    story.do(hosts[0]!, command);
+    story.pass(300);
+  }
+  expect(waiters.map(({ answers }) => answers)).toEqual(waiters.map((_, i) => [["l", String(i)]]));
+});
+
+test("a waiter for keys of several shards takes one element and leaves all lines", () => {
+  const story = new TransactionStory();
+  const first = block(story, "n1", "blpop a:k b:k 0");
+  const mover = block(story, "n2", "blmove b:k a:k left left 0");
+  const last = block(story, "n3", "blpop c:k a:k 0");
+  story.do("n1", "rpush b:k x y");
+  expect([first, mover, last].map(({ answer }) => answer(500))).toEqual([["b:k", "x"], "y", ["a:k", "y"]]);
+});
+
+test.each(["blpop a:k 0", "blpop a:k b:k 0", "brpoplpush a:k b:k 0"])(
+  "%s takes one element, whenever the leader dies",
+  (command) => {
+    const story = new TransactionStory();
+    for (let delay = 0; delay < 24; delay += 2) {
+      const leader = story.leaderOf("a:k");
+      const host = leader.name === "n1" ? "n2" : "n1";
+      const waiter = block(story, host, command);
+      story.do(leader.name, "rpush a:k x x");
+      story.pass(delay);
+      leader.crash();
+      expect(waiter.answer(15_000)).toEqual(command.startsWith("blpop") ? ["a:k", "x"] : "x");
+      story.pass(2000);
+      expect(story.do(host, "lpop a:k 9")).toEqual(["x"]);
+      leader.start();
+      story.ready();
+      story.pass(3000);
+    }
+  },
+);
+
+test("a dead node's waiters hold up the line once, and take nothing", () => {
+  const story = new Story();
+  const [dying, living] = followers(story) as [string, string];
+  for (let i = 0; i < 20; i++) block(story, dying, "blpop l 0");
+  const waiter = block(story, living, "blpop l 0");
+  story.host(dying).crash();
+  story.do(living, "rpush l x");
+  story.pass(1500);
+  expect(waiter.answers).toEqual([]);
+  expect(waiter.answer(1000)).toEqual(["l", "x"]);
+});
+
+test("a long line is served in a few round trips", () => {
+  const story = new Story();
+  const waiters = Array.from({ length: 150 }, (_, i) => block(story, `n${1 + (i % 3)}`, "blpop l 0"));
+  story.do("n1", `rpush l${" x".repeat(140)}`);
+  story.pass(400);
+  expect(waiters.map(({ answers }) => answers.length)).toEqual(waiters.map((_, i) => (i < 140 ? 1 : 0)));
+});
+
+test.each([
+  ["blmpop 0 1 l left count 2", "rpush l a b c", "lrange l 0 -1"],
+  ["bzpopmin l 0", "zadd l -inf a 1 b 2 c", "zrange l 0 -1"],
+  ["bzmpop 0 1 l max count 2", "zadd l 0.1 a 1e30 b inf c", "zrange l 0 -1"],
+])("what %s takes for a caller who has left goes back", (command, fill, read) => {
+  const story = new Story();
+  for (let delay = 0; ; delay++) {
+    const waiter = block(story, "n2", command);
+    story.ask("n1", fill);
+    story.pass(delay);
+    if (waiter.answers.length > 0) break;
+    waiter.cancel();
+    story.pass(200);
+    expect(story.do("n1", read)).toEqual(["a", "b", "c"]);
+    story.do("n1", "del l");
+  }
+});
+
+test("a keyspace that merges refuses the command by its name", () => {
+  const story = new TransactionStory({ replication: "gossip" });
+  expect(block(story, "n1", "blpop a:k 0").answers[0]).toMatch(/blpop.*positions in a list/i);
+});
