@@ -10,6 +10,7 @@ import {
   Double,
   Failure,
   MapReply,
+  NestedMap,
   NULL_ARRAY,
   NullArray,
   OK,
@@ -43,6 +44,7 @@ const TAG = {
   /** A failure with its code. */
   coded: 15,
   coordinate: 16,
+  nestedMap: 17,
 } as const;
 
 /** Throws `InvariantError` for numbers that are no 64-bit integers, and beyond 128 levels. */
@@ -66,7 +68,7 @@ function encode(writer: ByteWriter, reply: Reply, depth: number): void {
     writer.f64(reply.value);
   } else if (reply instanceof NullArray) writer.u8(TAG.nullArray);
   else if (reply instanceof MapReply) {
-    encodeCount(writer, TAG.map, reply.pairs.length, depth);
+    encodeCount(writer, reply instanceof NestedMap ? TAG.nestedMap : TAG.map, reply.pairs.length, depth);
     for (const [key, value] of reply.pairs) {
       encode(writer, key, depth - 1);
       encode(writer, value, depth - 1);
@@ -155,6 +157,8 @@ function decode(reader: ByteReader, depth: number): Reply {
       return new SetReply(decodeAll(reader, depth));
     case TAG.map:
       return new MapReply(decodePairs(reader, depth));
+    case TAG.nestedMap:
+      return new NestedMap(decodePairs(reader, depth));
     case TAG.nullArray:
       return NULL_ARRAY;
     default:

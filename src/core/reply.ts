@@ -42,6 +42,10 @@ export class MapReply {
     this.pairs = pairs;
   }
 }
+/** A map that RESP2 shows as an array of pairs, as XREAD answers. */
+export class NestedMap extends MapReply {
+  readonly nested = true;
+}
 /** Distinct members: a RESP3 set, an array in RESP2. */
 export class SetReply {
   readonly members: readonly Reply[];

@@ -36,6 +36,11 @@ const GIVEN: Readonly<Record<number, string>> = {
   240: "lmpop .in-turn .turn .line-join .line-leave",
   360: "blpop brpop blmove brpoplpush blmpop bzpopmin bzpopmax bzmpop",
 
+  // Streams
+  368: "xadd .xadd-trim xtrim xdel xsetid xlen xrange xrevrange xread xreadgroup .xread .xreadgroup",
+  380: "xack xpending xclaim xautoclaim xinfo xgroup .xgroup-create .xgroup-setid .xgroup-destroy",
+  389: ".xgroup-createconsumer .xgroup-delconsumer",
+
   // Transactions
   400: ".versioned .export .import .part",
 

@@ -74,8 +74,8 @@ function rowsOf(spec: CommandSpec): readonly string[] {
     return `| ${cells.map((cell) => cell.replaceAll("|", "\\|")).join(" | ")} |`;
   };
   if (subcommands === undefined) return [row(syntax, doc?.[2])];
-  return [...subcommands].map(([word, { hasKey, summary }]) =>
-    row(`${word.toUpperCase()}${hasKey ? " key" : ""}`, summary),
+  return [...subcommands].map(([word, { hasKey, syntax: rest, summary }]) =>
+    row(`${word.toUpperCase()}${hasKey ? " key" : ""}${rest ? ` ${rest}` : ""}`, summary),
   );
 }
 

@@ -26,6 +26,7 @@ import { setCommands } from "./sets.ts";
 import { shardCommands } from "./shard-commands.ts";
 import { siblingCommands } from "./siblings.ts";
 import { sortedSetCommands } from "./sorted-sets/commands.ts";
+import { streamCommands } from "./streams/commands.ts";
 import { stringPartCommands } from "./string-parts.ts";
 import { stringCommands } from "./strings.ts";
 import { partCommand, transferCommands, versionedCommand } from "./transactions/commands.ts";
@@ -55,6 +56,7 @@ const all: readonly CommandSpec[] = [
   ...setAlgebraCommands,
   ...sortedSetCommands,
   ...geoCommands,
+  ...streamCommands,
   ...queueCommands,
   versionedCommand(findCommand),
   partCommand(findCommand),

@@ -36,6 +36,8 @@ export interface SubcommandFacts {
   readonly summary: string;
   /** Its first argument is a key. */
   readonly hasKey?: true;
+  /** The arguments after the key. */
+  readonly syntax?: string;
 }
 
 /** How a key is used, in the words of COMMAND GETKEYSANDFLAGS. */

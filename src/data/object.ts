@@ -4,12 +4,11 @@
  */
 import { binaryBytes, binaryString } from "../core/bytes.ts";
 import type { RangeRequest, RecordReader } from "../core/records.ts";
-import { Failure, Status, type Reply } from "../core/reply.ts";
+import { Failure, type Reply } from "../core/reply.ts";
 import { keyArg, optionName } from "./arguments.ts";
 import type { Args, CommandSpec, SubcommandFacts } from "./contract.ts";
 import { firstKey, readCommand, secondKey } from "./define.ts";
 import { NOTHING_TO_LOAD, wholeCollection } from "./elements.ts";
-import { quoted, wrongArity } from "./failures.ts";
 import {
   elementCount,
   elementSpace,
@@ -27,6 +26,7 @@ import {
 import { findKey } from "./keys.ts";
 import { parseInteger } from "./numbers.ts";
 import type { ShardContext } from "./shard-state.ts";
+import { HELP, helpReply, refuseSubcommand } from "./subcommands.ts";
 
 /** Redis 7.0's defaults for hash-max-listpack-entries and set-max-intset-entries. */
 const SMALL_COLLECTION = 512;
@@ -44,16 +44,8 @@ const SUBCOMMAND_FACTS = new Map<string, SubcommandFacts>([
   ["freq", { arity: 3, summary: "Answers an error: accesses are not counted", hasKey: true }],
   ["idletime", { arity: 3, summary: "Tells the seconds since the key was written", hasKey: true }],
   ["refcount", { arity: 3, summary: "Answers 1: values are never shared", hasKey: true }],
-  ["help", { arity: 2, summary: "Lists the subcommands" }],
+  ["help", HELP],
 ]);
-
-const HELP = [
-  "OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
-  ...[...SUBCOMMAND_FACTS].flatMap(([name, { summary, hasKey }]) => [
-    `${name.toUpperCase()}${hasKey ? " <key>" : ""}`,
-    `    ${summary}.`,
-  ]),
-].map((line) => new Status(line));
 
 const SUBCOMMANDS: Readonly<Record<string, (header: Header, context: ShardContext) => Reply>> = {
   encoding: (header, context) => binaryBytes(encodingOf(header, context)),
@@ -64,22 +56,13 @@ const SUBCOMMANDS: Readonly<Record<string, (header: Header, context: ShardContex
   refcount: () => 1,
 };
 
-function validate(args: Args): Failure | null {
-  const name = optionName(args[0]!);
-  const arity = name === "help" ? 1 : 2;
-  if (name !== "help" && !Object.hasOwn(SUBCOMMANDS, name)) {
-    return new Failure(
-      `ERR unknown subcommand '${quoted(binaryString(args[0]!.subarray(0, 128)))}'. Try OBJECT HELP.`,
-    );
-  }
-  return args.length === arity ? null : wrongArity(`object|${name}`);
-}
+const validate = (args: Args): Failure | null => refuseSubcommand("object", SUBCOMMAND_FACTS, args);
 
 function run(records: RecordReader, args: Args, context: ShardContext): Reply {
   const refused = validate(args);
   if (refused !== null) return refused;
   const name = optionName(args[0]!);
-  if (name === "help") return HELP;
+  if (name === "help") return helpReply("object", SUBCOMMAND_FACTS);
   const header = findKey(records, context, binaryString(args[1]!));
   return header === undefined ? null : SUBCOMMANDS[name]!(header, context);
 }

@@ -1,7 +1,16 @@
 /** Between replies and Lua values, as in Redis 7.0. Only within a run, whose budget pays for them. */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { replyText } from "../../core/double-text.ts";
-import { Double, Failure, MapReply, NullArray, type Reply, SetReply, Status } from "../../core/reply.ts";
+import {
+  Double,
+  Failure,
+  MapReply,
+  NestedMap,
+  NullArray,
+  type Reply,
+  SetReply,
+  Status,
+} from "../../core/reply.ts";
 import { allocate, charge, formatNumber, LuaError, LuaTable, typeOf, type Value } from "../../lua/index.ts";
 import { quoted, quotedAtEnd } from "../failures.ts";
 import { LONG_MIN } from "../numbers.ts";
@@ -57,6 +66,7 @@ export function toLua(reply: Reply, protocol: Protocol): Value {
         );
   if (reply instanceof MapReply) {
     if (protocol === 3) return keyed("map", reply.pairs);
+    if (reply instanceof NestedMap) return toLua(reply.pairs, 2);
     const flat: Value[] = [];
     for (const [key, value] of reply.pairs) flat.push(toLua(key, 2), toLua(value, 2));
     return new LuaTable(flat);

@@ -11,6 +11,7 @@ import {
   Double,
   Failure,
   MapReply,
+  NestedMap,
   NullArray,
   OK,
   QUEUED,
@@ -163,7 +164,7 @@ export class ReplyWriter {
   #open(reply: Elements, version: RespVersion): void {
     if (reply instanceof MapReply) {
       if (version === 3) this.#header(PERCENT, reply.pairs.length);
-      else this.#header(STAR, reply.pairs.length * 2);
+      else this.#header(STAR, reply.pairs.length * (reply instanceof NestedMap ? 1 : 2));
     } else if (reply instanceof SetReply) this.#header(version === 3 ? TILDE : STAR, reply.members.length);
     else this.#header(STAR, reply.length);
   }
@@ -172,6 +173,7 @@ export class ReplyWriter {
     if (reply instanceof MapReply) {
       for (let at = from; at < to; at++) {
         const [key, value] = reply.pairs[at]!;
+        if (version === 2 && reply instanceof NestedMap) this.#header(STAR, 2);
         this.write(key, version);
         this.write(value, version);
       }
