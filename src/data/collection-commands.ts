@@ -11,7 +11,7 @@ interface Savable {
   save(records: RecordWriter, context: ShardContext, key: Uint8Array): Work<void>;
 }
 
-interface Definition<Collection, Parsed> extends CommandFacts {
+export interface Definition<Collection, Parsed> extends CommandFacts {
   readonly arity: number;
   readonly parse: (args: Args) => Parsed | Failure;
   readonly run: (collection: Collection, parsed: Parsed, context: ShardContext) => Reply | Work;
