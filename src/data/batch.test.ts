@@ -130,7 +130,7 @@ describe("a malformed batch is refused", () => {
     };
     expect(() => decodeBatch(changed(0, 2))).toThrow("batch has format 2");
     expect(() => decodeBatch(changed(25, 127))).toThrow("command 127 is not known here");
-    expect(() => decodeBatch(changed(25, 2))).toThrow("command 2 is not known here");
+    expect(() => decodeBatch(changed(25, 15))).toThrow("command 15 is not known here");
     expect(() => decodeBatch(changed(25, 32))).toThrow("get with 2 arguments");
     expect(() => decodeBatch(changed(1, 0xff))).toThrow("is not a whole number");
   });

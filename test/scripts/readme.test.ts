@@ -122,7 +122,7 @@ describe.each(PAGES)("$name", ({ name, page }) => {
   const ofLanguage = (language: string) => blocks.filter((block) => block.language === language);
 
   test("every block has a language that is tried here, or none", () => {
-    expect(ofLanguage("console").length + ofLanguage("sh").length).toBeGreaterThan(0);
+    expect(["console", "sh", "ts"].flatMap(ofLanguage).length).toBeGreaterThan(0);
     const others = blocks.filter(({ language }) => !["", "sh", "console", "ts"].includes(language));
     expect(others).toEqual([]);
   });

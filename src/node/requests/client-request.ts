@@ -9,6 +9,7 @@ import type { CommandCall } from "../../data/contract.ts";
 import type { CallOptions, KvorumNode, ReplyCallback } from "../api.ts";
 import { failureReply } from "./failures.ts";
 import type { ForwardedRequest } from "./frames.ts";
+import { isAllOrNothing } from "../../data/transactions/perform.ts";
 
 export type ClientRequest<Call extends NumberedCall = CommandCall> = Omit<ForwardedRequest<Call>, "id">;
 
@@ -62,11 +63,16 @@ function refuse(node: KvorumNode, { group, operation, write }: ClientRequest): F
     const key = firstKey(call);
     if (key !== undefined) keys.push(key);
   }
+  const isElsewhere = (key: Uint8Array): boolean => node.groupOfKey(key) !== group;
+  // Of a transaction the group only decides; a batch lies there whole.
+  const maySpan = operation.kind === "transaction" && isAllOrNothing(operation);
   // Without a key the group is all there is to go by; that of the catalog takes no commands of clients.
   const isWrong =
     keys.length === 0
       ? !node.shards().some((shard) => shard.group === group)
-      : keys.every((key) => node.groupOfKey(key) !== group);
+      : maySpan
+        ? keys.every(isElsewhere)
+        : keys.some(isElsewhere);
   if (!isWrong) return null;
   // By an old catalog, keys of a newer keyspace lie elsewhere: a client that believed it would give up its session.
   const { obstacle } = node.status();
