@@ -65,6 +65,7 @@ export {
   type SetOf,
 } from "./schema/keyspaces.ts";
 export type { StandardSchema } from "./schema/standard-schema.ts";
+export { max, min, type MonotonicKeyspace, type MonotonicOptions } from "./keyspaces/monotonic.ts";
 export { sortedSet, type SortedSetOf } from "./sorted-sets/declare.ts";
 export type { SortedSetKeyspace } from "./sorted-sets/keyspace.ts";
 export type {

@@ -63,10 +63,14 @@ export const isReplication = (name: string): name is Replication => Object.hasOw
 export const promisesOf = (replication: Replication): Promises =>
   isReplication(replication) ? PROMISES[replication] : MERGING;
 
-/** What concurrent SETs of one key become where replicas merge: the one with the latest stamp, or all of them until a later SET has seen them. */
-export const CONFLICTS = ["latest", "siblings"] as const;
+/** What concurrent SETs of one key become where replicas merge: the latest, all of them until a later SET has seen them, the highest or the lowest (docs/CONFLICTS.md). */
+export const CONFLICTS = ["latest", "siblings", "max", "min"] as const;
 
 export type Conflicts = (typeof CONFLICTS)[number];
+
+/** Values are numbers that move in one direction. */
+export const isMonotonic = (conflicts: Conflicts | null): conflicts is "max" | "min" =>
+  conflicts === "max" || conflicts === "min";
 
 /** How many of the N replicas (`replicas`) take part in an operation of a quorum. */
 export interface QuorumSpec {

@@ -27,6 +27,7 @@ import { Watchers } from "./watchers.ts";
 import { WORKLOADS, type WorkloadName } from "./workloads/workloads.ts";
 import type { Circumstances, Workload } from "./workloads/workload.ts";
 import { compareReplicas } from "./compare-replicas.ts";
+import { PEER_VERSION } from "../core/world.ts";
 
 export interface SimulationOptions {
   readonly seed: number;
@@ -126,8 +127,17 @@ export function simulate(options: SimulationOptions): SimulationResult {
   const roomier = (tcp?.maxQueueBytes ?? Infinity) < sendQueueBytes && {
     tcp: { ...tcp, maxQueueBytes: sendQueueBytes },
   };
+  const upgraded = workload.conflicts !== undefined && { peerVersion: PEER_VERSION };
   // Nobody uses the default keyspace: one shard of it costs least.
-  const clusterOptions = { defaultShards: 1, ...world, ...roomier, ...options.cluster, seed, nodes };
+  const clusterOptions = {
+    defaultShards: 1,
+    ...world,
+    ...roomier,
+    ...upgraded,
+    ...options.cluster,
+    seed,
+    nodes,
+  };
   const cluster = new SimulatedCluster(clusterOptions);
   const { scheduler } = cluster;
   const clients = new Clients(cluster, workload, {
@@ -157,7 +167,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
   cluster.start();
   if (!cluster.untilReady(START_LIMIT_MS))
     problems.push(`the cluster was not ready after ${START_LIMIT_MS} ms`);
-  createKeyspace(cluster, options, problems);
+  createKeyspace(cluster, options, workload, problems);
   sample();
   const watchers = new Watchers(cluster, groupsOf(cluster), workload.watched ?? []);
   watchers.start();
@@ -226,7 +236,12 @@ export function simulate(options: SimulationOptions): SimulationResult {
   };
 }
 
-function createKeyspace(cluster: SimulatedCluster, options: SimulationOptions, problems: string[]): void {
+function createKeyspace(
+  cluster: SimulatedCluster,
+  options: SimulationOptions,
+  { conflicts }: Workload,
+  problems: string[],
+): void {
   const { replication, quorum, ack, shards } = options;
   const { scheduler } = cluster;
   const request: AdminRequest = {
@@ -237,6 +252,7 @@ function createKeyspace(cluster: SimulatedCluster, options: SimulationOptions, p
       shards,
       ...(quorum === undefined ? {} : { quorum }),
       ...(ack === undefined ? {} : { ack }),
+      ...(conflicts === undefined ? {} : { conflicts }),
     },
   };
   const ask = (): AdminResult => {

@@ -17,6 +17,8 @@ import { Timeline } from "./timeline.ts";
 export interface ClusterOptions {
   readonly seed: number;
   readonly nodes: number;
+  /** What all hosts commit to. Default: they take no part in upgrades. */
+  readonly peerVersion?: number;
   readonly network?: Partial<NetworkFaults>;
   readonly disk?: Partial<DiskFaults>;
   readonly limits?: Partial<NodeLimits>;
@@ -162,6 +164,7 @@ export class SimulatedCluster {
         observe: (event) => this.#observe(name, event),
       },
     );
+    host.peerVersion = this.#options.peerVersion ?? null;
     this.hosts.push(host);
     return host;
   }

@@ -1,6 +1,7 @@
 /** Keyspaces that merge over three real nodes: what one node is told by HTTP or RESP, the others show, and a node that is killed stops nobody. */
 import { Redis } from "ioredis";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { bigint, connect, max, min } from "../../src/client/index.ts";
 import { TestCluster, type TestNode, until } from "./cluster.testkit.ts";
 
 let cluster: TestCluster;
@@ -79,5 +80,39 @@ describe.each(["gossip", "quorum"] as const)("a %s keyspace", (replication) => {
     c.start();
     await cluster.untilReady();
     await shows(c, `${replication}/counters/k`, { value: 20 });
+  });
+});
+
+describe.each(["gossip", "quorum"] as const)("policies for conflicts with %s", (replication) => {
+  const options = { replication, shards: 1 };
+  const url = (): string => `kvorum://127.0.0.1:${nodes[0].ports.resp}`;
+
+  /** Closes the client, and frees the names for the next replication. */
+  function dropLater(db: { close(): unknown }, ...names: string[]): void {
+    onTestFinished(async () => {
+      await db.close();
+      for (const name of names) await nodes[0].admin({ type: "keyspace-drop", name });
+    });
+  }
+
+  function redis(): Redis {
+    const client = new Redis(nodes[0].ports.resp, "127.0.0.1");
+    onTestFinished(() => client.disconnect());
+    return client;
+  }
+
+  test("max and min, by the typed client, RESP and HTTP", async () => {
+    const keyspaces = { high: max(options), low: min({ ...options, codec: bigint() }) };
+    const db = await connect(url(), { keyspaces, ensure: true });
+    dropLater(db, "high", "low");
+    await db.high.set("ada", 70);
+    await db.high.set("ada", 50);
+    await redis().set("high:ada", 8);
+    expect(await ask(nodes[0], "PUT", "high/keys/ada", "9")).toBe("204");
+    expect(await db.high.get("ada")).toBe(70);
+    await shows(nodes[0], "high/keys/ada", "200 70");
+    for (const more of [2n, 1n, 3n]) await db.low.set("k", 2n ** 60n + more);
+    expect(await db.low.get("k")).toBe(2n ** 60n + 1n);
+    expect(JSON.stringify(await ask(nodes[0], "GET", "low/explain"))).toContain("only a lower one");
   });
 });

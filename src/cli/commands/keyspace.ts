@@ -69,7 +69,7 @@ function addCreate(keyspace: Command, context: CliContext): void {
     .option("--ack <who>", ACK_HELP)
     .option(
       "--conflicts <policy>",
-      `gossip, quorum: what concurrent SETs of a key become: ${CONFLICTS.join(", ")} (default: latest)`,
+      `gossip, quorum: what concurrent writes become: ${CONFLICTS.join(", ")} (default: latest)`,
     )
     .option(
       "--placement <rule>",

@@ -139,7 +139,7 @@ type Merging =
 /** A kind of keyspace that brings its own code, so that programs which do not declare it do not bundle it. */
 export interface Opened<Handle> {
   readonly kind: "opened";
-  readonly options: OrderedOptions;
+  readonly options: KeyspaceOptions;
   /** For `ensure`, unless the options name a number; not compared with the catalog. */
   readonly defaultShards?: number;
   open(caller: Caller, names: Names): Handle;

@@ -1,12 +1,13 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
+import { CONFLICTS, type Conflicts } from "../../core/replications.ts";
 import { causal, dotMap } from "../lattices/causal.testkit.ts";
-import { knows } from "../lattices/index.ts";
+import { knows, maxRegisters, minRegisters } from "../lattices/index.ts";
 import { call, plain } from "../data.testkit.ts";
 import { atOnce } from "../work.ts";
 import { splitAddress } from "./address.ts";
 import { decodeDelta, joinedDeltas, type Store, storesOf } from "./delta.ts";
-import { Replica } from "./merging.testkit.ts";
+import { type Replica, threeReplicas } from "./merging.testkit.ts";
 import { checkRecords } from "./records.testkit.ts";
 import { tries } from "../../../test/extent.ts";
 
@@ -73,7 +74,7 @@ const steps: fc.Arbitrary<Step[]> = fc.array(
       arbitrary: fc.record({ do: fc.constantFrom("restart" as const, "wait" as const), at: who }),
     },
   ),
-  { maxLength: 40 },
+  { maxLength: 40, size: "max" },
 );
 
 const READS = [
@@ -88,8 +89,12 @@ const READS = [
 ] as const;
 
 class Story {
-  readonly replicas = [new Replica(1), new Replica(2), new Replica(3)];
+  readonly replicas: Replica[];
   readonly deltas: Uint8Array[][] = [[], [], []];
+
+  constructor(conflicts: Conflicts = "siblings") {
+    this.replicas = threeReplicas(conflicts);
+  }
 
   take(step: Step): void {
     switch (step.do) {
@@ -169,31 +174,34 @@ class Story {
   }
 }
 
-test("whatever is lost, late, doubled, repaired and restarted: replicas converge, and old deltas change nothing more", () => {
-  fc.assert(
-    fc.property(steps, (script) => {
-      const story = new Story();
-      for (const step of script) story.take(step);
-      story.heal();
-      const [first, ...others] = story.replicas as [Replica, Replica, Replica];
-      const items = first.items();
-      const replies = READS.map(([name, ...args]) => first.run(name, ...args));
-      for (const other of others) {
-        expect(other.items()).toEqual(items);
-        expect(other.shard.summary.tree.root).toEqual(first.shard.summary.tree.root);
-        expect(other.shard.summary.context()).toEqual(first.shard.summary.context());
-        expect(READS.map(([name, ...args]) => other.run(name, ...args))).toEqual(replies);
-      }
-      for (const from of [0, 1, 2])
-        for (const delta of story.sent(from)) for (const to of story.replicas) to.merge(delta);
-      for (const one of story.replicas) {
-        expect(one.items()).toEqual(items);
-        checkRecords(one);
-      }
-    }),
-    tries(40),
-  );
-});
+test.each(CONFLICTS.filter((conflicts) => conflicts !== "latest"))(
+  "%s: whatever is lost, late, doubled, repaired and restarted: replicas converge, and old deltas change nothing more",
+  (conflicts) => {
+    fc.assert(
+      fc.property(steps, (script) => {
+        const story = new Story(conflicts);
+        for (const step of script) story.take(step);
+        story.heal();
+        const [first, ...others] = story.replicas as [Replica, Replica, Replica];
+        const items = first.items();
+        const replies = READS.map(([name, ...args]) => first.run(name, ...args));
+        for (const other of others) {
+          expect(other.items()).toEqual(items);
+          expect(other.shard.summary.tree.root).toEqual(first.shard.summary.tree.root);
+          expect(other.shard.summary.context()).toEqual(first.shard.summary.context());
+          expect(READS.map(([name, ...args]) => other.run(name, ...args))).toEqual(replies);
+        }
+        for (const from of [0, 1, 2])
+          for (const delta of story.sent(from)) for (const to of story.replicas) to.merge(delta);
+        for (const one of story.replicas) {
+          expect(one.items()).toEqual(items);
+          checkRecords(one);
+        }
+      }),
+      tries(40),
+    );
+  },
+);
 
 const states = causal("items", dotMap<Store>({ ...storesOf(2), ...anyStore() }));
 
@@ -273,8 +281,8 @@ test("a replica holds the join of the deltas that it had, whatever their order",
 
 test("a log repeated from any state that was stored gives the same bytes and replies", () => {
   fc.assert(
-    fc.property(steps, fc.nat(30), (script, at) => {
-      const story = new Story();
+    fc.property(steps, fc.nat(30), fc.constantFrom(...CONFLICTS), (script, at, conflicts) => {
+      const story = new Story(conflicts);
       const early = script.slice(0, at);
       for (const step of early) if (step.do !== "restart") story.take(step);
       const stored = story.replicas.map((one) => ({ copy: one.reopened(), from: one.log.length }));
@@ -291,3 +299,32 @@ test("a log repeated from any state that was stored gives the same bytes and rep
     tries(40),
   );
 });
+
+test.each([
+  ["max", maxRegisters],
+  ["min", minRegisters],
+] as const)(
+  "a %s register never goes back at any replica, and ends as the join of all writes",
+  (conflicts, model) => {
+    fc.assert(
+      fc.property(steps, fc.infiniteStream(fc.integer({ min: -30, max: 30 })), (script, numbers) => {
+        const story = new Story(conflicts);
+        const shown = (): (number | null)[] =>
+          story.replicas.map((one) => JSON.parse(one.run("GET", "a") as string) as number | null);
+        let all = model.bottom;
+        for (const step of script) {
+          const before = shown();
+          if (step.do === "write") {
+            const value = Number(numbers.next().value) / 2;
+            story.replicas[step.at]!.run("SET", "a", value);
+            all = model.join(all, value);
+          } else story.take(step);
+          expect(shown().map((now, at) => model.join(before[at]!, now))).toEqual(shown());
+        }
+        story.heal();
+        expect(shown()).toEqual([all, all, all]);
+      }),
+      tries(30),
+    );
+  },
+);

@@ -2,6 +2,7 @@
  * Times to live. An expiry is part of a register's write, so that the write that counts decides; EXPIRE writes the register anew.
  * Sets and hashes have none: what would it mean for an element that the other side adds?
  */
+import { isMonotonic } from "../../core/replications.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { keyArg } from "../arguments.ts";
 import type { Args } from "../contract.ts";
@@ -10,6 +11,7 @@ import { parseConditions, permits } from "../expiring.ts";
 import { STRING } from "./address.ts";
 import { expiring, expiryOf } from "./cells.ts";
 import type { MergingCommand, Writing } from "./look.ts";
+import { NEVER_EXPIRES } from "./registers.ts";
 
 const NO_COLLECTIONS = new Failure(
   "ERR only strings expire in a merging keyspace; DEL the key when its time has come, or use a raft keyspace",
@@ -21,6 +23,7 @@ function expire(work: Writing, args: Args, name: string, unit: ExpiryUnit): Repl
   if (conditions instanceof Failure) return conditions;
   const moment = expireMoment(args[1]!, unit, work.now, name);
   if (moment instanceof Failure) return moment;
+  if (isMonotonic(work.conflicts)) return NEVER_EXPIRES;
   const key = keyArg(args, 0);
   const cell = work.cell(key, STRING);
   if (cell === undefined) return work.hasElements(key) ? NO_COLLECTIONS : 0;

@@ -1,5 +1,6 @@
 /** Hashes: every field is an item of its own, a register and a counter. */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
+import { isMonotonic } from "../../core/replications.ts";
 import { Failure, MapReply, OK, type Reply } from "../../core/reply.ts";
 import { integerArg, keyArg } from "../arguments.ts";
 import type { Args } from "../contract.ts";
@@ -8,19 +9,20 @@ import { fromBytes } from "../lattices/index.ts";
 import { fitting } from "../numbers.ts";
 import { inPieces, mapped, type Work } from "../work.ts";
 import { FIELD, splitAddress } from "./address.ts";
-import { adding, cells, numberOf, textOf, writing } from "./cells.ts";
+import { adding, cells, numberOf } from "./cells.ts";
 import type { Entries, Look, MergingCommand, Writing } from "./look.ts";
+import { assigning, NO_INCREMENTS, shownValue, valueProblem } from "./registers.ts";
 
 const NOT_AN_INTEGER_FIELD = new Failure("ERR hash value is not an integer");
 
 type Entry = Entries[number];
 
 export const fieldOf = ({ id }: Entry): Uint8Array => binaryBytes(splitAddress(id).part);
-export const valueOf = ({ value }: Entry): Uint8Array | null => textOf(fromBytes(cells, value)) ?? null;
+export const valueOf = (look: Look, { value }: Entry): Uint8Array | null =>
+  shownValue(look, fromBytes(cells, value));
 
 function field(look: Look, key: string, name: string): Uint8Array | null {
-  const cell = look.cell(key, FIELD, name);
-  return cell === undefined ? null : (textOf(cell) ?? null);
+  return shownValue(look, look.cell(key, FIELD, name));
 }
 
 /** How many fields are new, or why nothing was stored. */
@@ -30,12 +32,16 @@ function* setFields(work: Writing, args: Args, name: string): Generator<void, nu
   const size = work.size(key, FIELD);
   if (size instanceof Failure) return size;
   for (const arg of args) if (arg.length > work.maxValueBytes) return VALUE_TOO_LARGE;
+  for (let i = 2; i < args.length; i += 2) {
+    const problem = valueProblem(work, args[i]!);
+    if (problem !== null) return problem;
+  }
   let added = 0;
   yield* inPieces(args, (arg, i) => {
     if (i % 2 === 0) return;
     const part = binaryString(arg);
     if (work.cell(key, FIELD, part) === undefined) added++;
-    work.changeCell(key, FIELD, part, writing(args[i + 1]!, 0, work.stamp()));
+    work.changeCell(key, FIELD, part, assigning(work, args[i + 1]!));
   });
   return added;
 }
@@ -57,6 +63,7 @@ function* hdel(work: Writing, args: Args): Work {
 function hincrby(work: Writing, args: Args): Reply {
   const by = integerArg(args[2]!);
   if (by instanceof Failure) return by;
+  if (isMonotonic(work.conflicts)) return NO_INCREMENTS;
   const key = keyArg(args, 0);
   const size = work.size(key, FIELD);
   if (size instanceof Failure) return size;
@@ -84,13 +91,13 @@ function reading(reply: (look: Look, key: string, args: Args) => Reply): Merging
 }
 
 /** A read of all fields, in byte order. */
-function readingAll(reply: (entries: Entries) => Work): MergingCommand {
+function readingAll(reply: (entries: Entries, look: Look) => Work): MergingCommand {
   return {
     access: "read",
     ranges: (look, args) => look.whole(keyArg(args, 0), FIELD),
     run(look, args) {
       const entries = look.wholeEntries(keyArg(args, 0), FIELD);
-      return entries instanceof Failure ? entries : reply(entries);
+      return entries instanceof Failure ? entries : reply(entries, look);
     },
   };
 }
@@ -117,9 +124,9 @@ export const hashCommands: Readonly<Record<string, MergingCommand>> = {
       return look.size(keyArg(args, 0), FIELD);
     },
   },
-  hgetall: readingAll(function* (entries) {
-    return new MapReply(yield* mapped(entries, (entry) => [fieldOf(entry), valueOf(entry)] as const));
+  hgetall: readingAll(function* (entries, look) {
+    return new MapReply(yield* mapped(entries, (entry) => [fieldOf(entry), valueOf(look, entry)] as const));
   }),
   hkeys: readingAll((entries) => mapped(entries, fieldOf)),
-  hvals: readingAll((entries) => mapped(entries, valueOf)),
+  hvals: readingAll((entries, look) => mapped(entries, (entry) => valueOf(look, entry))),
 };

@@ -9,9 +9,10 @@ import { splitExpiryId } from "../header.ts";
 import { toBytes } from "../lattices/index.ts";
 import { inPieces, type Work } from "../work.ts";
 import { FIELD, KINDS, MEMBER, STRING } from "./address.ts";
-import { cells, expiryOf, textOf } from "./cells.ts";
+import { cells, expiryOf } from "./cells.ts";
 import { EXPIRIES } from "./items.ts";
 import type { Look, MergingCommand, Writing } from "./look.ts";
+import { shownValue } from "./registers.ts";
 
 /** Due keys that one `.expire` frees. */
 const MOST_DUE = 200;
@@ -65,7 +66,7 @@ function entry(look: Look, args: Args): Reply {
     binaryBytes(type.text),
     cell === undefined ? 0 : versionOf(toBytes(cells, cell)),
     expiry === 0 ? -1 : Math.max(expiry - look.now, 0),
-    cell === undefined ? null : (textOf(cell) ?? null),
+    shownValue(look, cell),
   ];
 }
 

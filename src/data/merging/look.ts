@@ -1,6 +1,7 @@
 /** What a command sees of the shard, and what one that writes does to it. */
 import { invariant } from "../../core/assert.ts";
 import type { LoadedRange, RangeRequest, RecordReader } from "../../core/records.ts";
+import type { Conflicts } from "../../core/replications.ts";
 import { Failure } from "../../core/reply.ts";
 import type { Args } from "../contract.ts";
 import { WRONG_TYPE } from "../failures.ts";
@@ -63,8 +64,6 @@ export interface WriteCommand {
 }
 
 export type MergingCommand = ReadCommand | WriteCommand;
-
-export type Conflicts = "latest" | "siblings";
 
 export class Look {
   /** Wall clock in milliseconds: of the batch, or of the reader. */

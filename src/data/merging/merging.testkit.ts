@@ -1,6 +1,7 @@
 /** Replicas of one merging shard in memory: commands in words, deltas by hand. */
 import type { StateAnswer, StateQuery } from "../../core/merging.ts";
 import { replicaId } from "../../core/ids.ts";
+import type { Conflicts } from "../../core/replications.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { LoadedRange } from "../../core/records.ts";
 import { BatchBuilder, decodeBatch } from "../batch.ts";
@@ -25,18 +26,26 @@ export class Replica {
   readonly deltas: Uint8Array[] = [];
   readonly log: Entry[] = [];
   readonly #maxCloud: number;
+  readonly #conflicts: Conflicts;
   /** How often the last run let others go on. */
   pauses = 0;
   time = 1_700_000_000_000;
   seed = 1;
 
-  constructor(id: number, maxCloud = 10_000, records = new MapRecords(), meta?: Uint8Array) {
+  constructor(
+    id: number,
+    maxCloud = 10_000,
+    records = new MapRecords(),
+    meta?: Uint8Array,
+    conflicts: Conflicts = "siblings",
+  ) {
+    this.#conflicts = conflicts;
     this.id = id;
     this.#maxCloud = maxCloud;
     this.records = records;
     this.shard = new MergingShard(records, {
       replica: replicaId(id),
-      conflicts: "siblings",
+      conflicts,
       maxCloud,
       // What is remembered may change nothing: one remembers all, one little, one nothing.
       rememberedBytes: [1 << 20, 0, 1000][id % 3]!,
@@ -86,7 +95,13 @@ export class Replica {
 
   /** The same state in another process: from what was stored. */
   reopened(): Replica {
-    return new Replica(this.id, this.#maxCloud, this.records.snapshot(), this.shard.encodeMeta());
+    return new Replica(
+      this.id,
+      this.#maxCloud,
+      this.records.snapshot(),
+      this.shard.encodeMeta(),
+      this.#conflicts,
+    );
   }
 
   /** Takes over all that the other has, and then what it knows: anti-entropy without a fault. */
@@ -124,4 +139,9 @@ export class Replica {
           : run.next(step.requests.map((request) => this.records.load(request)));
     }
   }
+}
+
+export function threeReplicas(conflicts: Conflicts): [Replica, Replica, Replica] {
+  const replica = (id: number): Replica => new Replica(id, undefined, undefined, undefined, conflicts);
+  return [replica(1), replica(2), replica(3)];
 }

@@ -37,7 +37,7 @@ function within({ entries, more }: LoadedRange, { to }: Span): LoadedRange {
 
 function elementScan(
   kind: typeof MEMBER | typeof FIELD,
-  shown: (entry: Entries[number]) => readonly Reply[],
+  shown: (entry: Entries[number], look: Look) => readonly Reply[],
 ): MergingCommand {
   return {
     access: "read",
@@ -66,7 +66,7 @@ function elementScan(
       const found = entries.filter(({ id }) => matches(splitAddress(id).part));
       return [
         next === null ? null : binaryBytes(next.slice(addressOf(key, kind).length)),
-        found.flatMap(shown),
+        found.flatMap((entry) => shown(entry, look)),
       ];
     },
   };
@@ -119,7 +119,7 @@ export const scanCommands: Readonly<Record<string, MergingCommand>> = {
     run: scan,
   },
   ".sscan": elementScan(MEMBER, (entry) => [fieldOf(entry)]),
-  ".hscan": elementScan(FIELD, (entry) => [fieldOf(entry), valueOf(entry)]),
+  ".hscan": elementScan(FIELD, (entry, look) => [fieldOf(entry), valueOf(look, entry)]),
   ".randomkey": {
     access: "read",
     ranges: (look) =>

@@ -15,8 +15,8 @@ import { FIELD, STRING } from "./address.ts";
 import { type Cell, cells, resolving, textOf } from "./cells.ts";
 import type { Look, MergingCommand, Writing } from "./look.ts";
 
-const LATEST_ONLY = new Failure(
-  "ERR this keyspace shows the latest of concurrent writes; create it with conflicts: siblings to see all",
+const NO_SIBLINGS = new Failure(
+  "ERR this keyspace shows only one of concurrent writes; create it with conflicts: siblings to see all",
   "contradiction",
 );
 
@@ -32,7 +32,7 @@ function placeOf(args: Args, at: number): Place | Failure {
 }
 
 function siblings(look: Look, args: Args): Reply {
-  if (look.conflicts !== "siblings") return LATEST_ONLY;
+  if (look.conflicts !== "siblings") return NO_SIBLINGS;
   const place = placeOf(args, 1);
   if (place instanceof Failure) return place;
   const key = keyArg(args, 0);
@@ -54,7 +54,7 @@ function valuesOf({ writes, counts }: Cell): Reply[] {
 }
 
 function resolve(work: Writing, args: Args): Reply {
-  if (work.conflicts !== "siblings") return LATEST_ONLY;
+  if (work.conflicts !== "siblings") return NO_SIBLINGS;
   const place = placeOf(args, 3);
   if (place instanceof Failure) return place;
   const seen = parseToken(args[1]!);

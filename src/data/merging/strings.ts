@@ -1,6 +1,7 @@
 /** Strings: registers, and counters added to them. */
 import { binaryString } from "../../core/bytes.ts";
 import type { RangeRequest } from "../../core/records.ts";
+import { isMonotonic } from "../../core/replications.ts";
 import { Failure, OK, type Reply } from "../../core/reply.ts";
 import { integerArg, keyArg } from "../arguments.ts";
 import type { Args } from "../contract.ts";
@@ -12,18 +13,19 @@ import { parseStringOptions } from "../string-options.ts";
 import { parseSpan, partOf } from "../string-parts.ts";
 import { inPieces, type Work } from "../work.ts";
 import { kindOf, STRING } from "./address.ts";
-import { adding, expiryOf, numberOf, textOf, writing } from "./cells.ts";
+import { adding, expiryOf, numberOf } from "./cells.ts";
 import type { Look, MergingCommand, Writing } from "./look.ts";
+import { assigning, NEVER_EXPIRES, NO_INCREMENTS, shownValue, valueProblem } from "./registers.ts";
 
 function get(look: Look, key: string): Uint8Array | null | Failure {
   const cell = look.string(key);
   if (cell instanceof Failure) return cell;
-  return cell === undefined ? null : (textOf(cell) ?? null);
+  return shownValue(look, cell);
 }
 
 function store(work: Writing, key: string, value: Uint8Array, expiry: number): void {
   if (expiry !== 0 && expiry <= work.now) work.remove(key, STRING);
-  else work.changeCell(key, STRING, "", writing(value, expiry, work.stamp()));
+  else work.changeCell(key, STRING, "", assigning(work, value, expiry));
 }
 
 const NO_RANGES: readonly RangeRequest[] = [];
@@ -56,7 +58,8 @@ function set(work: Writing, args: Args): Reply {
   else if (typeof expiry === "object" && expiry !== null)
     moment = positiveExpireMoment(expiry.arg, expiry.unit, work.now, "set");
   if (moment instanceof Failure) return moment;
-  const others = otherKinds(work, [key]);
+  if (moment !== 0 && isMonotonic(work.conflicts)) return NEVER_EXPIRES;
+  const others = valueProblem(work, value) ?? otherKinds(work, [key]);
   if (others instanceof Failure) return others;
   removeOthers(work);
   store(work, key, value, moment);
@@ -71,6 +74,7 @@ function setExpiring(name: "setex" | "psetex", unit: ExpiryUnit): MergingCommand
     run(work, args) {
       const moment = positiveExpireMoment(args[1]!, unit, work.now, name);
       if (moment instanceof Failure) return moment;
+      if (isMonotonic(work.conflicts)) return NEVER_EXPIRES;
       if (args[2]!.length > work.maxValueBytes) return VALUE_TOO_LARGE;
       const others = otherKinds(work, [keyArg(args, 0)]);
       if (others instanceof Failure) return others;
@@ -87,7 +91,10 @@ const everyOther = (args: Args): string[] => args.filter((_, i) => i % 2 === 0).
 
 function* mset(work: Writing, args: Args): Work {
   if (args.length % 2 !== 0) return wrongArity("mset");
-  for (let i = 1; i < args.length; i += 2) if (args[i]!.length > work.maxValueBytes) return VALUE_TOO_LARGE;
+  for (let i = 1; i < args.length; i += 2) {
+    const problem = args[i]!.length > work.maxValueBytes ? VALUE_TOO_LARGE : valueProblem(work, args[i]!);
+    if (problem !== null) return problem;
+  }
   const others = otherKinds(work, everyOther(args));
   if (others instanceof Failure) return others;
   removeOthers(work);
@@ -98,6 +105,7 @@ function* mset(work: Writing, args: Args): Work {
 }
 
 function add(work: Writing, key: string, by: bigint): Reply {
+  if (isMonotonic(work.conflicts)) return NO_INCREMENTS;
   const cell = work.string(key);
   if (cell instanceof Failure) return cell;
   const value = cell === undefined ? 0n : numberOf(cell);

@@ -24,6 +24,7 @@ import {
 } from "./state.ts";
 import { changeView, firstView, type ViewCommand, viewAnew } from "./views.ts";
 import { deleteUser, setUser, type UserDelete, type UserSet } from "./users.ts";
+import { awaitedVersion } from "./known-everywhere.ts";
 
 export type CatalogCommand =
   /** The first entry: the founding members. Proposed by the first leader. */
@@ -271,6 +272,9 @@ export function createKeyspace(catalog: Catalog, wanted: KeyspaceDeclaration): C
   const nodes = catalog.nodes.filter((node) => !node.leaving);
   const spec = keyspaceSpec(wanted, nodes.length);
   if ("code" in spec) return refuse(catalog, spec.code, spec.message);
+  // A leader of an older version logs this unchecked and then refuses it: so must every replica of the catalog.
+  if (awaitedVersion(catalog, spec) !== null)
+    return refuse(catalog, "upgrade-pending", `conflicts ${spec.conflicts} needs all nodes upgraded.`);
   const { name, replicas, shards, placement } = spec;
 
   const loads = currentLoads(catalog).filter((load) => nodes.some((node) => node.id === load.node));

@@ -88,7 +88,7 @@ export function summaryOf({
 }: KeyspaceSpec): string {
   const choices = [
     ...(quorum === null ? [] : [`r ${quorum.r}`, `w ${quorum.w}`, quorum.sloppy ? "sloppy" : "strict"]),
-    ...(conflicts === "siblings" ? ["siblings"] : []),
+    ...(conflicts === null || conflicts === "latest" ? [] : [conflicts]),
     ...(ack === undefined ? [] : [`ack ${ack}`]),
   ];
   const protocol = choices.length === 0 ? replication : `${replication} (${choices.join(", ")})`;

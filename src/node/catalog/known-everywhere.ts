@@ -3,10 +3,10 @@
  * protocol it does not know, and have another catalog from then on.
  */
 import type { NodeId } from "../../core/ids.ts";
-import { isReplication, promisesOf } from "../../core/replications.ts";
+import { CONFLICTS, isReplication, promisesOf } from "../../core/replications.ts";
 import type { KeyspaceDeclaration } from "../api.ts";
 import { laggards } from "../cluster/upgrade.ts";
-import type { Catalog } from "./state.ts";
+import { type Catalog, clusterVersion } from "./state.ts";
 
 /** Which nodes may not know the keyspace's protocol, and what to do; null: all do. `versionOf`: 0 for a node that cannot be reached. */
 export function unknownTo(
@@ -19,4 +19,11 @@ export function unknownTo(
   if (doubtful.length === 0) return null;
   const names = doubtful.map(({ name }) => name).join(", ");
   return `All nodes have to know the replication "${replication}", and ${names} cannot be asked or runs an older version: start or upgrade it, or remove it.`;
+}
+
+/** The version that all nodes have yet to commit to for the keyspace's `conflicts`; null: none. */
+export function awaitedVersion(catalog: Catalog, { conflicts }: KeyspaceDeclaration): number | null {
+  const isNew =
+    conflicts !== "latest" && conflicts !== "siblings" && CONFLICTS.some((known) => known === conflicts);
+  return isNew && clusterVersion(catalog) < 4 ? 4 : null;
 }

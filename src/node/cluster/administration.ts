@@ -12,10 +12,11 @@ import { askEach, Questions, type Silence } from "../requests/questions.ts";
 import type { OrderedReplica } from "../../replication/log/ordered-replica.ts";
 import { Request } from "../../replication/request.ts";
 import type { RoutingTable } from "../requests/routing-table.ts";
-import { unknownTo } from "../catalog/known-everywhere.ts";
+import { awaitedVersion, unknownTo } from "../catalog/known-everywhere.ts";
 import { lackOfRoom } from "../catalog/room.ts";
 import { DEFAULT_KEYSPACE } from "../catalog/state.ts";
 import { SeenRequests } from "../requests/seen-requests.ts";
+import { whyNotYet } from "./upgrade.ts";
 
 export interface AdministrationHost {
   readonly clock: Clock;
@@ -261,6 +262,16 @@ export class Administration {
     const { command } = remote;
     if (command.type === "keyspace-create" && command.spec.name !== DEFAULT_KEYSPACE) {
       const { catalog } = this.#host.table();
+      const version = awaitedVersion(catalog, command.spec);
+      if (version !== null) {
+        const novelty = {
+          version,
+          what: `conflicts ${command.spec.conflicts}`,
+          code: "upgrade-pending",
+        } as const;
+        done(failed(...whyNotYet(catalog, novelty, (node) => this.#host.versionOf(node))));
+        return;
+      }
       const problem =
         unknownTo(catalog, command.spec, (node) => this.#host.versionOf(node)) ??
         lackOfRoom(catalog, command.spec, this.#host.maxShards);

@@ -71,3 +71,13 @@ test("given that all were upgraded, then it works with a node down and after res
   expect(formatOf(story, "n4")).toBe(4);
   expect(story.do("n4", LOCK)).toEqual(expect.any(Number));
 });
+
+test("a keyspace with a new policy for conflicts waits for the last node", () => {
+  const { story, upgrade } = oldCluster();
+  const spec = { name: "high", replication: "gossip", conflicts: "max", shards: 1 } as const;
+  upgrade("n1");
+  expect(story.admin("n1", { type: "keyspace-create", spec })).toMatchObject({ code: "upgrade-pending" });
+  upgrade("n2");
+  upgrade("n3");
+  expect(story.admin("n1", { type: "keyspace-create", spec })).toMatchObject({ ok: true });
+});

@@ -48,17 +48,19 @@ export function noveltyOf(operation: Operation, shards: number, version: number)
   return novelty !== null && novelty.version > version ? novelty : null;
 }
 
-export function refuseNovelty(
+export const refuseNovelty = (catalog: Catalog, novelty: Novelty, versionOf: VersionOf): Failure =>
+  failureReply(...whyNotYet(catalog, novelty, versionOf));
+
+export function whyNotYet(
   catalog: Catalog,
   { version, what, code }: Novelty,
   versionOf: VersionOf,
-): Failure {
+): [code: Novelty["code"] | "no-leader", message: string] {
   const reasons = laggards(catalog, version, versionOf).map(({ id, name }) =>
     versionOf(id) === 0 ? `${name} is down and may run an older version` : `${name} runs an older version`,
   );
-  if (reasons.length > 0)
-    return failureReply(code, `${what} needs all nodes upgraded: ${reasons.join(", ")}.`);
+  if (reasons.length > 0) return [code, `${what} needs all nodes upgraded: ${reasons.join(", ")}.`];
   // A matter of moments, so an error after which clients try again.
   const names = catalog.nodes.filter((node) => committedVersion(node) < version).map(({ name }) => name);
-  return failureReply("no-leader", `${what} has to wait for ${names.join(", ")} to complete the upgrade.`);
+  return ["no-leader", `${what} has to wait for ${names.join(", ")} to complete the upgrade.`];
 }

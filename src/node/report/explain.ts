@@ -409,16 +409,25 @@ function stalenessOf(
   };
 }
 
-function conflictsOf(policy: Conflicts): Explanation["conflicts"] {
-  const values =
-    policy === "latest"
-      ? "Of concurrent SETs of a key the one with the latest timestamp wins; the others are lost, although they were acknowledged."
-      : "Of concurrent SETs of a key all values remain, as siblings, until a client that has read them writes again.";
-  return {
-    policy,
-    text: `${values} Counters, sets and maps lose nothing: increments add up, adding a member wins over removing it concurrently, and fields merge one by one.`,
-  };
-}
+const LATEST_WINS =
+  "Of concurrent SETs of a key the one with the latest timestamp wins; the others are lost, although they were acknowledged.";
+const NOTHING_LOST =
+  "Counters, sets and maps lose nothing: increments add up, adding a member wins over removing it concurrently, and fields merge one by one.";
+
+const monotonicText = (better: string): string =>
+  `Values and fields are numbers, and only a ${better} one replaces another, whatever the clocks say. Increments and expiry are refused. Adding a member to a set wins over removing it concurrently.`;
+
+const CONFLICT_TEXTS: Readonly<Record<Conflicts, string>> = {
+  latest: `${LATEST_WINS} ${NOTHING_LOST}`,
+  siblings: `Of concurrent SETs of a key all values remain, as siblings, until a client that has read them writes again. ${NOTHING_LOST}`,
+  max: monotonicText("higher"),
+  min: monotonicText("lower"),
+};
+
+const conflictsOf = (policy: Conflicts): Explanation["conflicts"] => ({
+  policy,
+  text: CONFLICT_TEXTS[policy],
+});
 
 const NO_FAILOVER: Explanation["failover"] = {
   electionTimeout: null,

@@ -195,3 +195,30 @@ function checkSurvivor(operations: readonly Operation[], read: Operation, damage
     [write, later, read],
   );
 }
+
+/** A max register shows a number that was written. In the end, and with `fresh` always, no higher one was acknowledged before. */
+export function checkMaxima(
+  operations: readonly Operation[],
+  key: HistoryKey,
+  damage: Damage,
+  fresh: boolean,
+): Verdict {
+  const own = operations.filter((one) => one.key === key);
+  const writes = own.filter((one) => one.f === "write" && mayHaveHappened(one));
+  const last = lastReads(operations, key);
+  for (const read of own.filter(isRead)) {
+    const shows = `${String(key)} shows ${canonical(read.output)}`;
+    if (read.output !== null && !writes.some(({ input }) => input === read.output))
+      return refused(`${shows}, which nobody has written`, [], [read]);
+    if (mayLose(damage) || !(fresh || last.includes(read))) continue;
+    const higher = writes.find(
+      (one) =>
+        one.outcome === "ok" &&
+        one.return < read.call &&
+        Number(one.input) > Number(read.output ?? -Infinity),
+    );
+    if (higher !== undefined)
+      return refused(`${shows}, after a higher number was acknowledged`, [], [higher, read]);
+  }
+  return ACCEPTED;
+}

@@ -1,5 +1,11 @@
 /** What merging keyspaces are for, and what they promise: counters that grow, sets, and registers, at any node at any time. */
-import { checkConvergence, checkElements, checkGrowth, checkReplaced } from "../checkers/merging.ts";
+import {
+  checkConvergence,
+  checkElements,
+  checkGrowth,
+  checkMaxima,
+  checkReplaced,
+} from "../checkers/merging.ts";
 import type { HistoryKey } from "../history/event.ts";
 import { increment, readCounter } from "./counters.ts";
 import { onElement, readSet } from "./sets.ts";
@@ -98,6 +104,27 @@ export const mergingRegisters: MakeWorkload = (prefix) => {
     verdicts: (operations, { damage }) => [
       checkConvergence(operations, keys),
       checkReplaced(operations, keys, damage),
+    ],
+  };
+};
+
+export const mergingMaxima: MakeWorkload = (prefix) => {
+  const registers = mergingRegisters(prefix);
+  const { keys } = registers;
+  return {
+    ...registers,
+    name: "merging-maxima",
+    conflicts: "max",
+    plan(dice, unique) {
+      const key = String(pick(dice, keys));
+      if (dice.next() < 0.4) return readRegister(key);
+      // They drift upwards, so that some win and some lose throughout the run.
+      const value = String(unique + Math.floor(dice.next() * 100));
+      return { f: "write", key, value, calls: [commandCall("set", key, value)], output: () => value };
+    },
+    verdicts: (operations, { damage, fresh }) => [
+      checkConvergence(operations, keys),
+      ...keys.map((key) => checkMaxima(operations, key, damage, fresh)),
     ],
   };
 };

@@ -1,6 +1,6 @@
 /** What clients do to a cluster, in the words of the history and as commands. Simulated and real clusters share them. */
 import type { Millis } from "../../core/machine.ts";
-import type { Consistency } from "../../core/replications.ts";
+import type { Conflicts, Consistency } from "../../core/replications.ts";
 import { invariant } from "../../core/assert.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { Repetition } from "../../client/machine/outcome.ts";
@@ -74,6 +74,8 @@ export interface Workload {
   readonly name: string;
   /** Which object its history is checked as; null when only `verdicts` judges it. */
   readonly model: ModelName | null;
+  /** What its keyspace has to be created with. */
+  readonly conflicts?: Conflicts;
   /** The keys of its history. */
   readonly keys: readonly HistoryKey[];
   /** Milliseconds between two operations of one client, on average. */

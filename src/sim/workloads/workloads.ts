@@ -17,7 +17,7 @@ import { sets } from "./sets.ts";
 import { staleReads } from "./stale-reads.ts";
 import { transactions } from "./transactions.ts";
 import { mergingSessions } from "./merging-sessions.ts";
-import { mergingCounters, mergingRegisters, mergingSets } from "./merging.ts";
+import { mergingCounters, mergingMaxima, mergingRegisters, mergingSets } from "./merging.ts";
 import type { MakeWorkload } from "./workload.ts";
 
 interface WorkloadRow {
@@ -92,6 +92,7 @@ export const WORKLOADS = {
     meaning: "registers written and deleted at every node, and agreed on in the end",
     make: mergingRegisters,
   },
+  "merging-maxima": { meaning: "numbers written at every node: the highest stays", make: mergingMaxima },
   "merging-sessions": {
     meaning: "the typed client counts through any node, and sees what it has added and read before",
     make: mergingSessions,
@@ -108,6 +109,7 @@ export const MERGING_WORKLOAD_NAMES = [
   "merging-sets",
   "merging-registers",
   "merging-sessions",
+  "merging-maxima",
 ] as const satisfies readonly (keyof typeof WORKLOADS)[];
 
 export type WorkloadName = keyof typeof WORKLOADS;

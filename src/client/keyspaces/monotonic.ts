@@ -1,0 +1,47 @@
+/** Keyspaces with a number for each key that only rises, or only falls. */
+import type { MergingWriteOptions } from "../calls/options.ts";
+import type { MergingOptions, Opened, TypedOptions } from "../schema/keyspaces.ts";
+import { valuesOf } from "../schema/values.ts";
+import type { MergingRegisterKeyspace } from "./merging.ts";
+import { RegisterKeyspace } from "./register.ts";
+
+export interface MonotonicKeyspace<N extends number | bigint = number> extends Pick<
+  MergingRegisterKeyspace<N>,
+  "name" | "get" | "getMany" | "exists" | "delete" | "keys" | "keyPage" | "entries" | "count"
+> {
+  /** The key keeps what it has if that is higher (`max`) or lower (`min`). Safe to repeat. */
+  set(key: string, value: N, options?: MergingWriteOptions): Promise<void>;
+}
+
+/** Default: `gossip`. With `codec: bigint()` values are 64-bit integers. */
+export type MonotonicOptions<N> = TypedOptions<N, Partial<MergingOptions>> & { readonly conflicts?: never };
+
+function monotonic<N extends number | bigint>(
+  conflicts: "max" | "min",
+  { codec, ...options }: MonotonicOptions<N>,
+): Opened<MonotonicKeyspace<N>> {
+  return {
+    kind: "opened",
+    options: { replication: "gossip", ...options, conflicts } as MergingOptions,
+    open: (caller, names) =>
+      new RegisterKeyspace(caller, names, valuesOf<N, N>(codec === undefined ? {} : { codec })),
+  };
+}
+
+/** For each key the highest number that was written to it, at any node. */
+export function max(options?: MonotonicOptions<number>): Opened<MonotonicKeyspace>;
+export function max(options: MonotonicOptions<bigint>): Opened<MonotonicKeyspace<bigint>>;
+export function max<N extends number | bigint>(
+  options: MonotonicOptions<N> = {},
+): Opened<MonotonicKeyspace<N>> {
+  return monotonic("max", options);
+}
+
+/** For each key the lowest number that was written to it, at any node. */
+export function min(options?: MonotonicOptions<number>): Opened<MonotonicKeyspace>;
+export function min(options: MonotonicOptions<bigint>): Opened<MonotonicKeyspace<bigint>>;
+export function min<N extends number | bigint>(
+  options: MonotonicOptions<N> = {},
+): Opened<MonotonicKeyspace<N>> {
+  return monotonic("min", options);
+}

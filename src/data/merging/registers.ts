@@ -1,0 +1,62 @@
+/**
+ * A cell's register under the keyspace's `conflicts`. With `max` and `min` it is monotonic: its writes are numbers, and a read shows
+ * the best of them instead of the latest. Cells are stored and joined alike under all policies.
+ */
+import { binaryBytes } from "../../core/bytes.ts";
+import { isMonotonic } from "../../core/replications.ts";
+import { Failure } from "../../core/reply.ts";
+import type { Mutation } from "../lattices/index.ts";
+import { parseInteger } from "../numbers.ts";
+import { parseDouble } from "../sorted-sets/scores.ts";
+import { type Cell, textOf, writing } from "./cells.ts";
+import type { Look, Writing } from "./look.ts";
+
+const refusal = (why: string): Failure =>
+  new Failure(`ERR a keyspace with conflicts max or min ${why}`, "contradiction");
+
+const NUMBERS_ONLY = refusal("holds finite numbers only, such as 42 or -1.5");
+export const NO_INCREMENTS = refusal("has no increments; write the new number, or count in another keyspace");
+export const NEVER_EXPIRES = refusal("has no expiry, which would take a value back; DEL the key instead");
+
+/** 64-bit integers are exact; all else is a double. */
+const parseNumber = (value: Uint8Array): number | bigint | undefined =>
+  parseInteger(value) ?? parseDouble(value);
+
+function beats({ conflicts }: Look, one: Uint8Array, other: Uint8Array): boolean {
+  const [a, b] = [parseNumber(one)!, parseNumber(other)!];
+  return conflicts === "max" ? a > b : a < b;
+}
+
+/** Why the keyspace cannot hold this value; null: it can. */
+export function valueProblem({ conflicts }: Look, value: Uint8Array): Failure | null {
+  return isMonotonic(conflicts) && !Number.isFinite(Number(parseNumber(value))) ? NUMBERS_ONLY : null;
+}
+
+/** What a read shows. */
+export function shownValue(look: Look, cell: Cell | undefined): Uint8Array | null {
+  if (cell === undefined) return null;
+  if (!isMonotonic(look.conflicts)) return textOf(cell) ?? null;
+  let best: Uint8Array | null = null;
+  for (const { value: write } of cell.writes)
+    if (best === null || beats(look, write.value, best)) best = write.value;
+  return best;
+}
+
+export function assigning(work: Writing, value: Uint8Array, expiry = 0): Mutation<Cell> {
+  return isMonotonic(work.conflicts)
+    ? offering(work, binaryBytes(String(parseNumber(value))))
+    : writing(value, expiry, work.stamp());
+}
+
+/**
+ * A losing offer is an event too: the number that beats it may be on fewer than W disks, or be deleted concurrently. Each replica
+ * writes its own best, never that of another one, which would undo such a deletion.
+ */
+function offering(work: Writing, offer: Uint8Array): Mutation<Cell> {
+  return ({ writes }, dot) => {
+    const own = writes.find((write) => write.dot.replica === dot.replica)?.value.value;
+    const value = own !== undefined && beats(work, own, offer) ? own : offer;
+    const outdone = writes.filter((write) => !beats(work, write.value.value, value));
+    return writing(value, 0, work.stamp())({ writes: outdone, counts: [] }, dot);
+  };
+}
