@@ -63,8 +63,8 @@ export const isReplication = (name: string): name is Replication => Object.hasOw
 export const promisesOf = (replication: Replication): Promises =>
   isReplication(replication) ? PROMISES[replication] : MERGING;
 
-/** What concurrent SETs of one key become where replicas merge: the latest, all of them until a later SET has seen them, the highest or the lowest (docs/CONFLICTS.md). */
-export const CONFLICTS = ["latest", "siblings", "max", "min"] as const;
+/** What concurrent SETs of one key become where replicas merge: the latest, all of them until a later SET has seen them, the highest or the lowest. `timestamps` is `latest` for the members of sets too. See docs/CONFLICTS.md. */
+export const CONFLICTS = ["latest", "siblings", "max", "min", "timestamps"] as const;
 
 export type Conflicts = (typeof CONFLICTS)[number];
 

@@ -1,7 +1,7 @@
 /** Keyspaces that merge over three real nodes: what one node is told by HTTP or RESP, the others show, and a node that is killed stops nobody. */
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { bigint, connect, max, min } from "../../src/client/index.ts";
+import { bigint, connect, max, min, set, text } from "../../src/client/index.ts";
 import { TestCluster, type TestNode, until } from "./cluster.testkit.ts";
 
 let cluster: TestCluster;
@@ -114,5 +114,18 @@ describe.each(["gossip", "quorum"] as const)("policies for conflicts with %s", (
     for (const more of [2n, 1n, 3n]) await db.low.set("k", 2n ** 60n + more);
     expect(await db.low.get("k")).toBe(2n ** 60n + 1n);
     expect(JSON.stringify(await ask(nodes[0], "GET", "low/explain"))).toContain("only a lower one");
+  });
+
+  test("sets decided by timestamps", async () => {
+    const keyspaces = { likes: set({ ...options, conflict: "latest", codec: text() }) };
+    const db = await connect(url(), { keyspaces, ensure: true });
+    dropLater(db, "likes");
+    await db.likes.addAll("post", ["ada", "bob"]);
+    await shows(nodes[0], "likes/sets/post/members/bob", { member: true });
+    expect(await redis().srem("likes:post", "bob", "eve")).toBe(1);
+    await expect.poll(() => db.likes.all("post"), { timeout: 30_000 }).toEqual(["ada"]);
+    expect(await ask(nodes[0], "GET", "likes/explain")).toMatchObject({
+      conflicts: { policy: "timestamps" },
+    });
   });
 });

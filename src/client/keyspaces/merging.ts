@@ -72,7 +72,7 @@ export interface MergingCounterKeyspace<N extends number | bigint = number> exte
   delete(key: string, options?: MergingWriteOptions): Promise<boolean>;
 }
 
-/** A member that is added outlives a removal which had not seen it. */
+/** A member that is added outlives a removal which had not seen it; with `conflict: "latest"` the later of the two wins. */
 export interface MergingSetKeyspace<In, Out = In> extends MergingKeyspace {
   add(key: string, member: In, options?: MergingWriteOptions): Promise<boolean>;
   /** How many of them are new. At least one has to be given. */

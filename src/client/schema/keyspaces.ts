@@ -207,7 +207,15 @@ export function counter({ bigint, ...options }: KeyspaceOptions & Partial<AsBigi
   return { kind: "counter", options, ...(bigint === true ? { bigint } : {}) } as Descriptor;
 }
 
+/** Of an addition and a removal the later one wins: short for `conflicts: "timestamps"`, by default with `gossip`. */
+type LatestOptions = Partial<MergingOptions> & { readonly conflict: "latest"; readonly conflicts?: never };
+
 /** A set of values for each key. Members are equal when their bytes are: with JSON, when they have equal contents. */
+export function set<S extends StandardSchema>(
+  options: CheckedOptions<S, LatestOptions>,
+): MergingSetOf<InputOf<S>, OutputOf<S>>;
+export function set<T>(options: EncodedOptions<T, LatestOptions>): MergingSetOf<T>;
+export function set<T>(options: TypedOptions<T, LatestOptions>): MergingSetOf<NoInfer<T>>;
 export function set<S extends StandardSchema>(
   options: CheckedOptions<S, AckedOptions>,
 ): SetOf<InputOf<S>, OutputOf<S>> & Acked;
@@ -221,8 +229,13 @@ export function set<T>(options: EncodedOptions<T>): SetOf<T>;
 export function set<T>(options: EncodedOptions<T, MergingOptions>): MergingSetOf<T>;
 export function set<T>(options: TypedOptions<T, MergingOptions>): MergingSetOf<NoInfer<T>>;
 export function set<T>(options?: TypedOptions<T>): SetOf<NoInfer<T>>;
-export function set(options: AnyValueOptions = {}): Descriptor {
-  return described("set", options);
+export function set({
+  conflict,
+  ...options
+}: Partial<AnyValueOptions> & { readonly conflict?: "latest" } = {}): Descriptor {
+  const chosen =
+    conflict === "latest" ? { replication: "gossip", ...options, conflicts: "timestamps" } : options;
+  return described("set", chosen as AnyValueOptions);
 }
 
 /** Values under names (fields) for each key, each read and replaced on its own. */

@@ -14,9 +14,14 @@ export const STRING = 1;
 export const MEMBER = 2;
 /** A field of a hash: a register and a counter. */
 export const FIELD = 3;
+/** A member of a set that is decided by timestamps, or its tombstone. Last among a key's items, so that no range has to skip tombstones. */
+export const STAMPED = 15;
 
+/** What a key's header counts. A stamped member that is present counts as a member. */
 export const KINDS = [STRING, MEMBER, FIELD] as const;
-export type Kind = (typeof KINDS)[number];
+export type Kind = (typeof KINDS)[number] | typeof STAMPED;
+export type ElementKind = Exclude<Kind, typeof STRING>;
+export type CellKind = Exclude<Kind, typeof MEMBER>;
 
 export interface Address {
   readonly key: string;
@@ -37,7 +42,7 @@ export function addressOf(key: string, kind: Kind, part = ""): string {
 }
 
 /** What stands between key and part. */
-const MARKS = ["", ...KINDS.map((kind) => String.fromCharCode(kind))];
+const MARKS = Array.from({ length: STAMPED + 1 }, (_, kind) => String.fromCharCode(kind));
 
 function prefixOf(key: string): string {
   if (key.length < 0x80) return String.fromCharCode(key.length) + key;
@@ -89,6 +94,6 @@ function kindAt(address: string, at: number): Kind {
   return kind;
 }
 
-const isKind = (value: number): value is Kind => value === STRING || value === MEMBER || value === FIELD;
+const isKind = (value: number): value is Kind => (value >= STRING && value <= FIELD) || value === STAMPED;
 
 export const addressBytes = binaryBytes;

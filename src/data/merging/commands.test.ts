@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { allCommands, findCommand } from "../commands.ts";
 import { call, type Plain, plain, Shard } from "../data.testkit.ts";
 import { refusalOf } from "./commands.ts";
-import { Replica } from "./merging.testkit.ts";
+import { Replica, threeReplicas } from "./merging.testkit.ts";
 import { checkRecords } from "./records.testkit.ts";
 import { tries } from "../../../test/extent.ts";
 
@@ -47,20 +47,25 @@ test("every command that is not refused is total, and answers what `validate` re
 /** Whose answers are made of versions or of chance, or which ordered keyspaces do not have. */
 const INCOMPARABLE = new Set([".entry", ".siblings", ".resolve", ".randomkey", "srandmember"]);
 
-test("alone, a replica answers as an ordered keyspace does", () => {
-  fc.assert(
-    fc.property(fc.array(anything, { maxLength: 40 }), (commands) => {
-      const replica = new Replica(1);
-      const shard = new Shard();
-      for (const [name, args] of commands) {
-        const asked = call(name, ...args);
-        if (INCOMPARABLE.has(name) || (asked.spec.validate?.(asked.args) ?? null) !== null) continue;
-        const reply = replica.run(name, ...args);
-        // Only strings expire here: from then on the two would go apart.
-        if (says(reply, "only strings expire")) return;
-        expect([name, args, reply]).toEqual([name, args, shard.run(name, ...args)]);
-      }
-    }),
-    tries(150),
-  );
-});
+test.each(["siblings", "timestamps"] as const)(
+  "%s: alone, a replica answers as an ordered keyspace does",
+  (conflicts) => {
+    fc.assert(
+      fc.property(fc.array(anything, { maxLength: 40 }), (commands) => {
+        const [replica] = threeReplicas(conflicts);
+        const shard = new Shard();
+        for (const [name, args] of commands) {
+          const asked = call(name, ...args);
+          if (INCOMPARABLE.has(name) || (asked.spec.validate?.(asked.args) ?? null) !== null) continue;
+          // Tombstones fall due as well.
+          if (conflicts === "timestamps" && [".expire", ".next-expiry"].includes(name)) continue;
+          const reply = replica.run(name, ...args);
+          // Only strings expire here: from then on the two would go apart.
+          if (says(reply, "only strings expire")) return;
+          expect([name, args, reply]).toEqual([name, args, shard.run(name, ...args)]);
+        }
+      }),
+      tries(150),
+    );
+  },
+);

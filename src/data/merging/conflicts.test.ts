@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import type { Plain } from "../data.testkit.ts";
 import { type Replica, threeReplicas } from "./merging.testkit.ts";
 import { checkRecords } from "./records.testkit.ts";
+import { TOMBSTONE_MS } from "./stamped.ts";
 
 const run = (replica: Replica, ...lines: string[]): Plain[] =>
   lines.map((line) => replica.run(...(line.split(" ") as [string, ...string[]])));
@@ -46,4 +47,38 @@ test("a losing offer survives a concurrent deletion, and another replica's delet
   expect(run(b, "SET k 5", "GET k")[1]).toBe("100");
   meet(a, b);
   expect(a.run("GET", "k")).toBe("5");
+});
+
+test.each([
+  ["latest", 1],
+  ["timestamps", 0],
+] as const)("with %s, an addition and a later removal that had not seen it leave %i", (conflicts, left) => {
+  for (const removal of ["SREM s x", "DEL s", ".flush"]) {
+    const [a, b] = threeReplicas(conflicts);
+    run(a, "SADD s x");
+    meet(a, b);
+    run(a, "SADD s x");
+    b.time++;
+    run(b, removal);
+    meet(a, b);
+    expect(run(a, "SISMEMBER s x", "SCARD s", "EXISTS s", ".dbsize")).toEqual([left, left, left, left]);
+  }
+});
+
+test("tombstones are invisible and go after a day: what they removed stays away, an addition that they never met counts", () => {
+  const [a, b] = threeReplicas("timestamps");
+  run(b, "SADD s seen z");
+  meet(a, b);
+  run(b, "SADD s unseen");
+  a.time++;
+  expect(run(a, "SREM s seen unseen", "SRANDMEMBER s 5", "SINTERCARD 1 s", ".next-expiry")).toEqual([
+    1,
+    ["z"],
+    1,
+    a.time + TOMBSTONE_MS,
+  ]);
+  a.time += TOMBSTONE_MS;
+  run(a, ".expire");
+  meet(a, b);
+  expect(b.run("SMISMEMBER", "s", "seen", "unseen")).toEqual([0, 1]);
 });

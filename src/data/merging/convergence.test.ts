@@ -2,7 +2,15 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { CONFLICTS, type Conflicts } from "../../core/replications.ts";
 import { causal, dotMap } from "../lattices/causal.testkit.ts";
-import { knows, maxRegisters, minRegisters } from "../lattices/index.ts";
+import {
+  knows,
+  lwwAdd,
+  lwwElements,
+  lwwElementSets,
+  lwwRemove,
+  maxRegisters,
+  minRegisters,
+} from "../lattices/index.ts";
 import { call, plain } from "../data.testkit.ts";
 import { atOnce } from "../work.ts";
 import { splitAddress } from "./address.ts";
@@ -10,6 +18,7 @@ import { decodeDelta, joinedDeltas, type Store, storesOf } from "./delta.ts";
 import { type Replica, threeReplicas } from "./merging.testkit.ts";
 import { checkRecords } from "./records.testkit.ts";
 import { tries } from "../../../test/extent.ts";
+import { TOMBSTONE_MS } from "./stamped.ts";
 
 const keys = fc.constantFrom("a", "b");
 const parts = fc.constantFrom("x", "y", "z");
@@ -328,3 +337,37 @@ test.each([
     );
   },
 );
+
+test("a set decided by timestamps ends as its model does, and stays so once its tombstones are gone", () => {
+  fc.assert(
+    fc.property(steps, fc.infiniteStream(fc.tuple(fc.boolean(), parts)), (script, changes) => {
+      const story = new Story("timestamps");
+      let model = lwwElementSets.bottom;
+      let wall = story.replicas[0]!.time;
+      for (const step of script) {
+        if (step.do === "write") {
+          const [adds, member] = changes.next().value as [boolean, string];
+          const one = story.replicas[step.at]!;
+          one.time = ++wall;
+          one.run(adds ? "SADD" : "SREM", "a", member);
+          model = lwwElementSets.join(
+            model,
+            (adds ? lwwAdd : lwwRemove)({ wall, logical: 0, node: one.shard.replica }, member),
+          );
+        } else story.take(step);
+      }
+      const members = lwwElements(model).sort();
+      for (const later of [0, TOMBSTONE_MS]) {
+        story.replicas[0]!.time += later;
+        story.heal();
+        for (const one of story.replicas) {
+          for (const from of [0, 1, 2]) for (const delta of story.sent(from)) one.merge(delta);
+          expect(one.run(".sscan", "a", "", 10, "*")).toEqual([null, members]);
+        }
+      }
+      for (const one of story.replicas) expect(Object.keys(one.items())).toHaveLength(members.length);
+      checkRecords(story.replicas[0]!);
+    }),
+    tries(30),
+  );
+});

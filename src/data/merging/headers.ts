@@ -1,6 +1,6 @@
 /** How many items of each kind a key has: its header, kept decoded while it is worked with. */
 import { ByteReader, ByteWriter } from "../../core/bytes.ts";
-import { type Kind, MEMBER, STRING } from "./address.ts";
+import { FIELD, type Kind, STRING } from "./address.ts";
 
 /** How many items of each kind a key has. */
 export interface Counts {
@@ -33,13 +33,13 @@ export class Header implements Counts {
 
   add(kind: Kind, by: 1 | -1): void {
     if (kind === STRING) this.strings += by;
-    else if (kind === MEMBER) this.members += by;
-    else this.fields += by;
+    else if (kind === FIELD) this.fields += by;
+    else this.members += by;
   }
 }
 
 export function countOf(counts: Counts, kind: Kind): number {
-  return kind === STRING ? counts.strings : kind === MEMBER ? counts.members : counts.fields;
+  return kind === STRING ? counts.strings : kind === FIELD ? counts.fields : counts.members;
 }
 
 export const totalOf = ({ strings, members, fields }: Counts): number => strings + members + fields;

@@ -14,18 +14,30 @@ import type { LoadedRange, RangeRequest, RecordWriter } from "../../core/records
 import { u64 } from "../header.ts";
 import { fromBytes } from "../lattices/index.ts";
 import { inPieces } from "../work.ts";
-import { type Kind, MEMBER, type Span, STRING } from "./address.ts";
+import { type Kind, MEMBER, type Span, STAMPED, STRING } from "./address.ts";
 import { Ages } from "./ages.ts";
 import { type Cell, expiryOf, SMALL_BYTES } from "./cells.ts";
 import { type Store, storesOf } from "./delta.ts";
 import { type Counts, encodeCounts, Header, totalOf } from "./headers.ts";
 import type { Meta } from "./meta.ts";
+import { isPresent } from "./stamped.ts";
 
 export const ITEMS = "m";
 export const INDEX = "n";
 export const KEYS = "k";
 export const EXPIRIES = "x";
 export const LEAVES = "t";
+export const PRESENT = "p";
+export const TOMBSTONES = "y";
+
+/** Where the elements of a kind are listed by their addresses, without tombstones. */
+export const spaceOf = (kind: Kind): string => (kind === STAMPED ? PRESENT : ITEMS);
+
+/** Whether its key's header counts it. */
+const isCounted = (kind: Kind, store: Store): boolean =>
+  kind === STAMPED ? isPresent(store as Cell) : !storesOf(kind).isEmpty(store);
+
+export const canExpire = (kind: Kind): boolean => kind === STRING || kind === STAMPED;
 
 /** One shape for all replicas of Kvorum: they compare their trees. */
 const SHAPE = { fanout: 16, depth: 4, seed: 0x6b76_6d74 };
@@ -138,7 +150,7 @@ export class Items {
       store,
       stored: bytes !== undefined,
       entry: bytes === undefined ? NO_ENTRY : this.#entryOf(address, bytes),
-      expiry: kind === STRING ? expiryOf(store as Cell) : 0,
+      expiry: canExpire(kind) ? expiryOf(store as Cell) : 0,
       place: placeOf(address),
       changed: false,
     };
@@ -154,10 +166,9 @@ export class Items {
 
   /** Puts `store` in the place of what the item held. */
   change(held: Held, store: Store): void {
-    const { isEmpty } = storesOf(held.kind);
-    const was = !isEmpty(this.storeOf(held));
+    const was = isCounted(held.kind, this.storeOf(held));
     held.store = store;
-    if (was === isEmpty(store)) this.#count(held.key, held.kind, was ? -1 : 1);
+    if (was !== isCounted(held.kind, store)) this.#count(held.key, held.kind, was ? -1 : 1);
     if (held.changed) return;
     held.changed = true;
     this.#changed.push(held);
@@ -182,6 +193,7 @@ export class Items {
     held.changed = false;
     const { address, kind, place } = held;
     const store = held.store!;
+    if (kind === STAMPED) this.#indexPresence(held, isPresent(store as Cell));
     if (storesOf(kind).isEmpty(store)) {
       if (!held.stored) return;
       held.stored = false;
@@ -204,7 +216,7 @@ export class Items {
     if (!held.stored) this.#records.put(INDEX, u32(place) + address, NOTHING);
     held.stored = true;
     this.#noteInTree(held, hash);
-    if (kind === STRING) this.#indexExpiry(held, expiryOf(store as Cell));
+    if (canExpire(kind)) this.#indexExpiry(held, expiryOf(store as Cell));
   }
 
   #entryOf(address: string, bytes: Uint8Array): Hash64 {
@@ -254,13 +266,20 @@ export class Items {
     header.stored = totalOf(header) > 0;
   }
 
+  #indexPresence({ address, stored, expiry }: Held, present: boolean): void {
+    if (present === (stored && expiry === 0)) return;
+    if (present) this.#records.put(PRESENT, address, NOTHING);
+    else this.#records.delete(PRESENT, address);
+  }
+
   #indexExpiry(held: Held, to: number): void {
     const from = held.expiry;
     if (from === to) return;
     held.expiry = to;
-    if (from !== 0) this.#records.delete(EXPIRIES, u64(from) + held.key);
+    const [space, name] = held.kind === STAMPED ? [TOMBSTONES, held.address] : [EXPIRIES, held.key];
+    if (from !== 0) this.#records.delete(space, u64(from) + name);
     if (to === 0) return;
-    this.#records.put(EXPIRIES, u64(to) + held.key, NOTHING);
+    this.#records.put(space, u64(to) + name, NOTHING);
     this.#noteExpiry(to);
   }
 }

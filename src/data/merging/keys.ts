@@ -8,9 +8,9 @@ import type { Args } from "../contract.ts";
 import { splitExpiryId } from "../header.ts";
 import { toBytes } from "../lattices/index.ts";
 import { inPieces, type Work } from "../work.ts";
-import { FIELD, KINDS, MEMBER, STRING } from "./address.ts";
+import { type Address, FIELD, KINDS, MEMBER, splitAddress, STAMPED, STRING } from "./address.ts";
 import { cells, expiryOf } from "./cells.ts";
-import { EXPIRIES } from "./items.ts";
+import { EXPIRIES, TOMBSTONES } from "./items.ts";
 import type { Look, MergingCommand, Writing } from "./look.ts";
 import { shownValue } from "./registers.ts";
 
@@ -76,12 +76,29 @@ function versionOf(bytes: Uint8Array): number {
   return (high % 2 ** 21) * 2 ** 32 + low;
 }
 
+function rangesOfDue(look: Look, limit: number): readonly RangeRequest[] {
+  const spaces = look.memberKind === STAMPED ? [EXPIRIES, TOMBSTONES] : [EXPIRIES];
+  return spaces.map((space) => ({ space, from: "", limit }));
+}
+
+/** What `rangesOfDue` loaded, the soonest first. */
+function dueItems({ loaded }: Look): { readonly expiry: number; readonly item: Address }[] {
+  return loaded
+    .flatMap(({ entries }, range) =>
+      entries.map(({ id }) => {
+        const { expiry, key } = splitExpiryId(id);
+        const item: Address = range === 0 ? { key, kind: STRING, part: "" } : splitAddress(key);
+        return { expiry, item };
+      }),
+    )
+    .sort((a, b) => a.expiry - b.expiry);
+}
+
 /** Answers when to order the next one, in milliseconds, or -1. */
 function expire(work: Writing): Reply {
-  for (const [i, { id }] of work.loaded[0]!.entries.entries()) {
-    const { expiry, key } = splitExpiryId(id);
+  for (const [i, { expiry, item }] of dueItems(work).entries()) {
     if (expiry > work.now || i === MOST_DUE) return expiry;
-    work.forget(key, STRING);
+    work.forget(item);
   }
   return NOTHING_DUE;
 }
@@ -102,15 +119,12 @@ export const keyCommands: Readonly<Record<string, MergingCommand>> = {
   ".dbsize": { access: "read", run: ({ meta }) => meta.keys },
   ".expire": {
     access: "write",
-    ranges: () => [{ space: EXPIRIES, from: "", limit: MOST_DUE + 1 }],
+    ranges: (look) => rangesOfDue(look, MOST_DUE + 1),
     run: expire,
   },
   ".next-expiry": {
     access: "read",
-    ranges: () => [{ space: EXPIRIES, from: "", limit: 1 }],
-    run({ loaded }) {
-      const first = loaded[0]?.entries[0];
-      return first === undefined ? NOTHING_DUE : splitExpiryId(first.id).expiry;
-    },
+    ranges: (look) => rangesOfDue(look, 1),
+    run: (look) => dueItems(look)[0]?.expiry ?? NOTHING_DUE,
   },
 };

@@ -21,23 +21,27 @@ import {
 import { SeededRandom } from "../random.ts";
 import { mapped, type Work } from "../work.ts";
 import {
+  type Address,
   addressOf,
-  type FIELD,
+  type CellKind,
+  type ElementKind,
   type Kind,
   KINDS,
   MEMBER,
   spanOfKey,
   spanOfKind,
   splitAddress,
+  STAMPED,
   STRING,
 } from "./address.ts";
 import { type Cell, cells, changedCell, isDue } from "./cells.ts";
 import { encodeDelta, type Item, type Store, storesOf } from "./delta.ts";
 import { type Counts, countOf, totalOf } from "./headers.ts";
-import { type Held, ITEMS, type Items } from "./items.ts";
+import { type Held, ITEMS, type Items, PRESENT, spaceOf } from "./items.ts";
 import type { Meta } from "./meta.ts";
 import type { Trace } from "./reading.ts";
 import type { Reply } from "../../core/reply.ts";
+import { isPresent, stampedRemoval } from "./stamped.ts";
 
 /** No command looks at more elements than this at once. */
 export const MOST_ELEMENTS = 100_000;
@@ -72,6 +76,8 @@ export class Look {
   trace: Trace | null = null;
   /** What the keyspace makes of concurrent writes. */
   readonly conflicts: Conflicts;
+  /** The kind of item that members of sets are here. */
+  readonly memberKind: typeof MEMBER | typeof STAMPED;
   readonly meta: Meta;
   readonly records: RecordReader;
   protected readonly items: Items;
@@ -79,6 +85,7 @@ export class Look {
 
   constructor(records: RecordReader, items: Items, meta: Meta, conflicts: Conflicts) {
     this.conflicts = conflicts;
+    this.memberKind = conflicts === "timestamps" ? STAMPED : MEMBER;
     this.records = records;
     this.items = items;
     this.meta = meta;
@@ -104,7 +111,7 @@ export class Look {
   }
 
   /** The cell of a string or field, unless it is empty or due. */
-  cell(key: string, kind: typeof STRING | typeof FIELD, part = ""): Cell | undefined {
+  cell(key: string, kind: CellKind, part = ""): Cell | undefined {
     const cell = this.store(key, kind, part) as Cell;
     return cells.isEmpty(cell) || isDue(cell, this.now) ? undefined : cell;
   }
@@ -115,6 +122,7 @@ export class Look {
   }
 
   hasMember(key: string, member: string): boolean {
+    if (this.memberKind === STAMPED) return isPresent(this.store(key, STAMPED, member) as Cell);
     const address = addressOf(key, MEMBER, member);
     this.trace?.point(address);
     return this.items.has(address, MEMBER);
@@ -139,7 +147,7 @@ export class Look {
   }
 
   /** How many there are; a failure when the key holds other kinds only. */
-  size(key: string, kind: typeof MEMBER | typeof FIELD): number | Failure {
+  size(key: string, kind: ElementKind): number | Failure {
     const counts = this.counts(key);
     const count = countOf(counts, kind);
     if (count > 0 || totalOf(counts) === 0) return count;
@@ -156,22 +164,25 @@ export class Look {
     const requests: RangeRequest[] = [];
     let total = 0;
     for (const key of new Set(keys)) {
-      const items = totalOf(this.counts(key));
-      total += items;
+      const counts = this.counts(key);
+      const stamped = this.memberKind === STAMPED ? counts.members : 0;
+      const items = totalOf(counts) - stamped;
+      total += items + stamped;
+      if (stamped > 0) requests.push({ space: PRESENT, from: spanOfKey(key).from, limit: stamped });
       if (items > 0) requests.push({ space: ITEMS, from: spanOfKey(key).from, limit: items });
     }
     return total > MOST_ELEMENTS ? TOO_LARGE : requests;
   }
 
   /** All elements of one kind. */
-  whole(key: string, kind: typeof MEMBER | typeof FIELD): readonly RangeRequest[] {
+  whole(key: string, kind: ElementKind): readonly RangeRequest[] {
     const size = this.size(key, kind);
     if (size instanceof Failure || size === 0 || size > MOST_ELEMENTS) return [];
-    return [{ space: ITEMS, from: spanOfKind(key, kind).from, limit: size }];
+    return [{ space: spaceOf(kind), from: spanOfKind(key, kind).from, limit: size }];
   }
 
   /** What `whole` loaded, as the `at`th range. */
-  wholeEntries(key: string, kind: typeof MEMBER | typeof FIELD, at = 0): Entries | Failure {
+  wholeEntries(key: string, kind: ElementKind, at = 0): Entries | Failure {
     const size = this.size(key, kind);
     if (size instanceof Failure) return size;
     if (size > MOST_ELEMENTS) return TOO_LARGE;
@@ -214,10 +225,11 @@ export class Writing extends Look {
   }
 
   override hasMember(key: string, member: string): boolean {
+    if (this.memberKind === STAMPED) return super.hasMember(key, member);
     return !dotSets.isEmpty(this.store(key, MEMBER, member) as DotFun<null>);
   }
 
-  changeCell(key: string, kind: typeof STRING | typeof FIELD, part: string, mutation: Mutation<Cell>): void {
+  changeCell(key: string, kind: CellKind, part: string, mutation: Mutation<Cell>): void {
     const held = this.#hold(key, kind, part);
     const cell = this.items.storeOf(held) as Cell;
     const dot = this.#nextDot();
@@ -235,23 +247,27 @@ export class Writing extends Look {
       this.items.change(held, changed(dots, store, replaced));
   }
 
-  /** Removes all that is seen of the item. */
+  /** Removes all that is seen of the item; of a stamped member also what is earlier and not seen yet. */
   remove(key: string, kind: Kind, part = ""): void {
+    if (kind === STAMPED) {
+      this.changeCell(key, kind, part, stampedRemoval(this.stamp(), this.now));
+      return;
+    }
     const held = this.#hold(key, kind, part);
     const stores = storesOf(kind);
     if (this.#note(held, NONE, stores.dots(this.items.storeOf(held)), null))
       this.items.change(held, stores.empty);
   }
 
-  /** The same, by the item's address. */
+  /** The same, by the item's address. A tombstone stays as it is. */
   removeAt(address: string): void {
     const { key, kind, part } = splitAddress(address);
-    this.remove(key, kind, part);
+    if (kind !== STAMPED || this.hasMember(key, part)) this.remove(key, kind, part);
   }
 
   /** Removes an item whose time has come, here only: every replica comes to that by itself. */
-  forget(key: string, kind: Kind): void {
-    this.items.change(this.#hold(key, kind, ""), storesOf(kind).empty);
+  forget({ key, kind, part }: Address): void {
+    this.items.change(this.#hold(key, kind, part), storesOf(kind).empty);
   }
 
   /** Writes down what has changed so far: records are about to be loaded. */

@@ -9,11 +9,11 @@ import { hash64, type Hash64 } from "../../core/hash64.ts";
 import type { MerkleTree } from "../../core/merkle-tree.ts";
 import { u64 } from "../header.ts";
 import { fromBytes } from "../lattices/index.ts";
-import { KINDS, splitAddress, STRING } from "./address.ts";
+import { KINDS, MEMBER, splitAddress, STAMPED } from "./address.ts";
 import { type Cell, expiryOf } from "./cells.ts";
 import { storesOf } from "./delta.ts";
 import { countOf, Header } from "./headers.ts";
-import { EXPIRIES, INDEX, indexId, ITEMS, KEYS, LEAVES } from "./items.ts";
+import { canExpire, EXPIRIES, INDEX, indexId, ITEMS, KEYS, LEAVES, PRESENT, TOMBSTONES } from "./items.ts";
 
 export class RecordCheck {
   items = 0;
@@ -53,14 +53,18 @@ export class RecordCheck {
     this.#leaves.join(this.#tree.hashEntry(this.#writer.finish()));
     this.#index.join(hashOf(indexId(address)));
     const { key, kind } = splitAddress(address);
-    this.#headers.add(hashOf(key, kind), 1);
-    const expiry = kind === STRING ? expiryOf(fromBytes(storesOf(kind), value) as Cell) : 0;
-    if (expiry !== 0) this.#expiries.join(hashOf(u64(expiry) + key));
+    const expiry = canExpire(kind) ? expiryOf(fromBytes(storesOf(kind), value) as Cell) : 0;
+    if (expiry !== 0) this.#expiries.join(hashOf(u64(expiry) + (kind === STAMPED ? address : key)));
+    if (kind !== STAMPED) this.#headers.add(hashOf(key, kind), 1);
+    else if (expiry === 0) {
+      this.#headers.add(hashOf(key, MEMBER), 1);
+      this.#index.join(hashOf(address));
+    }
   }
 
   #addDerived(space: string, id: string, value: Uint8Array): void {
-    if (space === INDEX) this.#index.join(hashOf(id));
-    else if (space === EXPIRIES) this.#expiries.join(hashOf(id));
+    if (space === INDEX || space === PRESENT) this.#index.join(hashOf(id));
+    else if (space === EXPIRIES || space === TOMBSTONES) this.#expiries.join(hashOf(id));
     else if (space === LEAVES) {
       const reader = new ByteReader(value);
       this.#leaves.join({ high: reader.u32(), low: reader.u32() });

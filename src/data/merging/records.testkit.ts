@@ -4,13 +4,14 @@ import { ByteWriter, binaryBytes, binaryString } from "../../core/bytes.ts";
 import { MerkleTree } from "../../core/merkle-tree.ts";
 import { u64 } from "../header.ts";
 import { fromBytes, knows, toBytes } from "../lattices/index.ts";
-import { type Kind, KINDS, splitAddress, STRING } from "./address.ts";
+import { type Kind, KINDS, MEMBER, splitAddress, STAMPED, STRING } from "./address.ts";
 import { type Cell, expiryOf } from "./cells.ts";
 import { storesOf } from "./delta.ts";
 import { countOf, Header } from "./headers.ts";
 import { indexId } from "./items.ts";
 import type { Replica } from "./merging.testkit.ts";
 import { Meta } from "./meta.ts";
+import { RecordCheck } from "./record-check.ts";
 
 export function checkRecords(replica: Replica): void {
   const { records, shard } = replica;
@@ -21,6 +22,8 @@ export function checkRecords(replica: Replica): void {
   const dots = new Set<string>();
   const counts = new Map<string, Map<Kind, number>>();
   const expiries: string[] = [];
+  const present: string[] = [];
+  const tombstones: string[] = [];
 
   for (const [address, bytes] of space("m")) {
     const { key, kind } = splitAddress(address);
@@ -35,8 +38,17 @@ export function checkRecords(replica: Replica): void {
       dots.add(`${dot.replica}.${dot.counter}`);
     }
     tree.update(binaryBytes(address), null, bytes);
+    if (kind === STAMPED) {
+      const until = expiryOf(store as Cell);
+      if (until !== 0) {
+        tombstones.push(u64(until) + address);
+        continue;
+      }
+      present.push(address);
+    }
+    const counted = kind === STAMPED ? MEMBER : kind;
     const ofKey = counts.get(key) ?? new Map<Kind, number>();
-    counts.set(key, ofKey.set(kind, (ofKey.get(kind) ?? 0) + 1));
+    counts.set(key, ofKey.set(counted, (ofKey.get(counted) ?? 0) + 1));
     const expiry = kind === STRING ? expiryOf(store as Cell) : 0;
     if (expiry !== 0) expiries.push(u64(expiry) + key);
   }
@@ -48,6 +60,7 @@ export function checkRecords(replica: Replica): void {
   expect(shard.keys).toBe(counts.size);
   // M5: the expiry index names exactly the strings that expire.
   expect(ids("x")).toEqual(expiries.sort());
+  expect([ids("p"), ids("y")]).toEqual([present.sort(), tombstones.sort()]);
   // M6: the tree is that of the items, in memory and in the records.
   const stored = new Map(space("t").map(([leaf, hash]) => [leaf, binaryString(hash)]));
   const expected = new Map<string, string>();
@@ -60,7 +73,10 @@ export function checkRecords(replica: Replica): void {
   expect(stored).toEqual(expected);
   expect(shard.summary.tree.root).toEqual(tree.root);
   // M7: nothing else is there.
-  for (const name of records.spaces.keys()) expect("mnkxt").toContain(name);
+  for (const name of records.spaces.keys()) expect("mnkxtpy").toContain(name);
+  const check = new RecordCheck(tree);
+  for (const name of records.spaces.keys()) for (const [id, value] of space(name)) check.add(name, id, value);
+  expect(check.fits).toBe(true);
 }
 
 function decodeCounts(bytes: Uint8Array): ReadonlyMap<Kind, number> {

@@ -8,9 +8,18 @@ import { COUNT_TOO_LARGE } from "../failures.ts";
 import { sampleCount } from "../random-members.ts";
 import { chooseDistinct, chooseOne, chooseRepeatedly, sampleOf, sampleRanges } from "../sampling.ts";
 import { matcher, stepSize } from "../scans.ts";
-import { addressOf, FIELD, KINDS, MEMBER, type Span, spanOfKind, splitAddress } from "./address.ts";
+import {
+  addressOf,
+  type ElementKind,
+  FIELD,
+  KINDS,
+  MEMBER,
+  type Span,
+  spanOfKind,
+  splitAddress,
+} from "./address.ts";
 import { fieldOf, valueOf } from "./hashes.ts";
-import { ITEMS, KEYS } from "./items.ts";
+import { ITEMS, KEYS, spaceOf } from "./items.ts";
 import { typeOf } from "./keys.ts";
 import { type Entries, type Look, type MergingCommand, MOST_ELEMENTS } from "./look.ts";
 
@@ -36,18 +45,20 @@ function within({ entries, more }: LoadedRange, { to }: Span): LoadedRange {
 }
 
 function elementScan(
-  kind: typeof MEMBER | typeof FIELD,
+  kindIn: (look: Look) => ElementKind,
   shown: (entry: Entries[number], look: Look) => readonly Reply[],
 ): MergingCommand {
   return {
     access: "read",
     ranges(look, args) {
+      const kind = kindIn(look);
       const limit = stepSize(args[2]!);
       const size = look.size(keyArg(args, 0), kind);
       if (limit instanceof Failure || size instanceof Failure || size === 0) return [];
-      return [{ space: ITEMS, from: addressOf(keyArg(args, 0), kind, keyArg(args, 1)), limit }];
+      return [{ space: spaceOf(kind), from: addressOf(keyArg(args, 0), kind, keyArg(args, 1)), limit }];
     },
     run(look, args) {
+      const kind = kindIn(look);
       const key = keyArg(args, 0);
       const limit = stepSize(args[2]!);
       if (limit instanceof Failure) return limit;
@@ -78,8 +89,8 @@ function rangesOfSample(look: Look, args: Args): readonly RangeRequest[] {
   if (count instanceof Failure || size instanceof Failure || size === 0 || count === 0) return [];
   const wanted = Math.min(size, Math.max(count ?? 1, 1));
   if (wanted > MOST_ELEMENTS) return [];
-  const prefix = spanOfKind(keyArg(args, 0), MEMBER).from;
-  const ranges = sampleRanges(ITEMS, size, wanted, () => look.random());
+  const prefix = spanOfKind(keyArg(args, 0), look.memberKind).from;
+  const ranges = sampleRanges(spaceOf(look.memberKind), size, wanted, () => look.random());
   return ranges.map((range) => ({ ...range, from: prefix + range.from }));
 }
 
@@ -93,7 +104,7 @@ function srandmember(look: Look, args: Args): Reply {
   if (size === 0 || count === 0) return count === null ? null : [];
   if (Math.min(Math.abs(count ?? 1), (count ?? 1) > 0 ? size : Infinity) > MOST_ELEMENTS)
     return COUNT_TOO_LARGE;
-  const span = spanOfKind(key, MEMBER);
+  const span = spanOfKind(key, look.memberKind);
   const members = sampleOf(look.loaded.map((range) => within(range, span))).map(fieldOf);
   const random = (): number => look.random();
   if (count === null) return chooseOne(members, random) ?? null;
@@ -118,8 +129,14 @@ export const scanCommands: Readonly<Record<string, MergingCommand>> = {
     },
     run: scan,
   },
-  ".sscan": elementScan(MEMBER, (entry) => [fieldOf(entry)]),
-  ".hscan": elementScan(FIELD, (entry, look) => [fieldOf(entry), valueOf(look, entry)]),
+  ".sscan": elementScan(
+    (look) => look.memberKind,
+    (entry) => [fieldOf(entry)],
+  ),
+  ".hscan": elementScan(
+    () => FIELD,
+    (entry, look) => [fieldOf(entry), valueOf(look, entry)],
+  ),
   ".randomkey": {
     access: "read",
     ranges: (look) =>

@@ -4,7 +4,6 @@ import type { RangeRequest } from "../../core/records.ts";
 import { Failure, SetReply } from "../../core/reply.ts";
 import type { Args } from "../contract.ts";
 import { parseSintercard } from "../set-algebra.ts";
-import { MEMBER } from "./address.ts";
 import { type Look, type MergingCommand, MOST_ELEMENTS, TOO_LARGE } from "./look.ts";
 import { membersOf } from "./sets.ts";
 
@@ -35,7 +34,7 @@ const difference: Operation = {
 function plan(operation: Operation, look: Look, keys: readonly string[]): readonly string[] | Failure {
   const sizes = new Map<string, number>();
   for (const key of keys) {
-    const size = look.size(key, MEMBER);
+    const size = look.size(key, look.memberKind);
     if (size instanceof Failure) return size;
     sizes.set(key, size);
   }
@@ -46,7 +45,7 @@ function plan(operation: Operation, look: Look, keys: readonly string[]): readon
 
 function rangesOf(operation: Operation, look: Look, keys: readonly string[]): readonly RangeRequest[] {
   const needed = plan(operation, look, keys);
-  return needed instanceof Failure ? [] : needed.flatMap((key) => look.whole(key, MEMBER));
+  return needed instanceof Failure ? [] : needed.flatMap((key) => look.whole(key, look.memberKind));
 }
 
 function evaluate(operation: Operation, look: Look, keys: readonly string[]): readonly string[] | Failure {
@@ -55,7 +54,7 @@ function evaluate(operation: Operation, look: Look, keys: readonly string[]): re
   const loaded: (readonly string[])[] = [];
   let at = 0;
   for (const key of needed) {
-    const entries = look.wholeEntries(key, MEMBER, at);
+    const entries = look.wholeEntries(key, look.memberKind, at);
     if (entries instanceof Failure) return entries;
     if (entries.length > 0) at++;
     loaded.push(membersOf(entries));

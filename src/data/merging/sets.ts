@@ -1,4 +1,4 @@
-/** Sets: every member is an item. An addition is an event also where the member is there, so that it wins over a concurrent removal. */
+/** Sets: every member is an item. An addition is an event also where the member is there, so that it wins over a concurrent removal, or with timestamps over an earlier one. */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { Failure, SetReply } from "../../core/reply.ts";
 import { keyArg } from "../arguments.ts";
@@ -7,8 +7,9 @@ import { VALUE_TOO_LARGE } from "../failures.ts";
 import type { Mutation } from "../lattices/index.ts";
 import type { DotFun } from "../lattices/index.ts";
 import { inPieces, mapped, type Work } from "../work.ts";
-import { MEMBER, splitAddress } from "./address.ts";
+import { MEMBER, splitAddress, STAMPED } from "./address.ts";
 import type { Entries, Look, MergingCommand, Writing } from "./look.ts";
+import { stampedAddition } from "./stamped.ts";
 
 const adding: Mutation<DotFun<null>> = (store, dot) => ({
   store: [{ dot, value: null }],
@@ -26,7 +27,8 @@ function* sadd(work: Writing, args: Args): Work {
   yield* inPieces(args.slice(1), (arg) => {
     const member = binaryString(arg);
     if (!work.hasMember(key, member)) added++;
-    work.changeMember(key, member, adding);
+    if (work.memberKind === STAMPED) work.changeCell(key, STAMPED, member, stampedAddition(work.stamp()));
+    else work.changeMember(key, member, adding);
   });
   return added;
 }
@@ -38,9 +40,10 @@ function* srem(work: Writing, args: Args): Work {
   let removed = 0;
   yield* inPieces(args.slice(1), (arg) => {
     const member = binaryString(arg);
-    if (!work.hasMember(key, member)) return;
-    work.remove(key, MEMBER, member);
-    removed++;
+    if (work.hasMember(key, member)) removed++;
+    // What is too long to be added needs no tombstone.
+    else if (arg.length > work.maxValueBytes) return;
+    work.remove(key, work.memberKind, member);
   });
   return removed;
 }
@@ -72,9 +75,9 @@ export const setCommands: Readonly<Record<string, MergingCommand>> = {
   },
   smembers: {
     access: "read",
-    ranges: (look, args) => look.whole(keyArg(args, 0), MEMBER),
+    ranges: (look, args) => look.whole(keyArg(args, 0), look.memberKind),
     *run(look, args) {
-      const entries = look.wholeEntries(keyArg(args, 0), MEMBER);
+      const entries = look.wholeEntries(keyArg(args, 0), look.memberKind);
       if (entries instanceof Failure) return entries;
       return new SetReply(yield* mapped(entries, ({ id }) => binaryBytes(splitAddress(id).part)));
     },

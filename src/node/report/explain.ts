@@ -422,6 +422,7 @@ const CONFLICT_TEXTS: Readonly<Record<Conflicts, string>> = {
   siblings: `Of concurrent SETs of a key all values remain, as siblings, until a client that has read them writes again. ${NOTHING_LOST}`,
   max: monotonicText("higher"),
   min: monotonicText("lower"),
+  timestamps: `${LATEST_WINS} Of adding a member to a set and removing it the later one wins too; a removal is remembered for 24 hours. Increments add up, and fields merge one by one.`,
 };
 
 const conflictsOf = (policy: Conflicts): Explanation["conflicts"] => ({

@@ -93,6 +93,10 @@ export const WORKLOADS = {
     make: mergingRegisters,
   },
   "merging-maxima": { meaning: "numbers written at every node: the highest stays", make: mergingMaxima },
+  "merging-stamped-sets": {
+    meaning: "merging-sets where timestamps decide between adding and removing",
+    make: (prefix) => ({ ...mergingSets(prefix), name: "merging-stamped-sets", conflicts: "timestamps" }),
+  },
   "merging-sessions": {
     meaning: "the typed client counts through any node, and sees what it has added and read before",
     make: mergingSessions,
@@ -110,6 +114,7 @@ export const MERGING_WORKLOAD_NAMES = [
   "merging-registers",
   "merging-sessions",
   "merging-maxima",
+  "merging-stamped-sets",
 ] as const satisfies readonly (keyof typeof WORKLOADS)[];
 
 export type WorkloadName = keyof typeof WORKLOADS;
