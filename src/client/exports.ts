@@ -67,6 +67,7 @@ export {
 export type { StandardSchema } from "./schema/standard-schema.ts";
 export { max, min, type MonotonicKeyspace, type MonotonicOptions } from "./keyspaces/monotonic.ts";
 export { sortedSet, type SortedSetOf } from "./sorted-sets/declare.ts";
+export type { MergingSortedSetKeyspace } from "./sorted-sets/merging.ts";
 export type { SortedSetKeyspace } from "./sorted-sets/keyspace.ts";
 export type {
   ScoreCondition,

@@ -1,7 +1,7 @@
 /** Keyspaces that merge over three real nodes: what one node is told by HTTP or RESP, the others show, and a node that is killed stops nobody. */
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { bigint, connect, max, min, set, text } from "../../src/client/index.ts";
+import { bigint, connect, max, min, set, sortedSet, text } from "../../src/client/index.ts";
 import { TestCluster, type TestNode, until } from "./cluster.testkit.ts";
 
 let cluster: TestCluster;
@@ -127,5 +127,17 @@ describe.each(["gossip", "quorum"] as const)("policies for conflicts with %s", (
     expect(await ask(nodes[0], "GET", "likes/explain")).toMatchObject({
       conflicts: { policy: "timestamps" },
     });
+  });
+
+  test("sorted sets", async () => {
+    const keyspaces = { board: sortedSet({ ...options, codec: text() }) };
+    const db = await connect(url(), { keyspaces, ensure: true });
+    dropLater(db, "board");
+    await db.board.add("week", "ada", 1.5);
+    await db.board.increment("week", "bob", 2);
+    expect(await db.board.range("week", { reverse: true, limit: 1 })).toEqual([{ member: "bob", score: 2 }]);
+    await shows(nodes[0], "board/sorted-sets/week/count", { count: 2 });
+    expect(await redis().zrevrange("board:week", 0, -1, "WITHSCORES")).toEqual(["bob", "2", "ada", "1.5"]);
+    await expect(db.board.increment("week", "bob", 0.5)).rejects.toThrow("whole increments");
   });
 });

@@ -18,12 +18,12 @@ export interface MergingScanOptions extends MergingPageSize {
   readonly prefix?: string;
 }
 
-interface MergingPageSize {
+export interface MergingPageSize {
   /** About as many are fetched at a time. Default 500, at most 10 000. */
   readonly pageSize?: number;
 }
 
-interface MergingKeyspace {
+export interface MergingKeyspace {
   /** As it is called in the catalog. */
   readonly name: string;
   exists(key: string, options?: MergingReadOptions): Promise<boolean>;

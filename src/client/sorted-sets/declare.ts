@@ -3,13 +3,15 @@ import type {
   AckedOptions,
   CheckedOptions,
   EncodedOptions,
+  KeyspaceOptions,
+  MergingOptions,
   Opened,
-  OrderedOptions,
   TypedOptions,
 } from "../schema/keyspaces.ts";
 import type { InputOf, OutputOf, StandardSchema } from "../schema/standard-schema.ts";
 import { type ValueOptions, valuesOf } from "../schema/values.ts";
 import { SortedSetKeyspace } from "./keyspace.ts";
+import type { MergingSortedSetKeyspace } from "./merging.ts";
 
 export type SortedSetOf<In, Out = In, Choices = unknown> = Opened<SortedSetKeyspace<In, Out, Choices>>;
 
@@ -23,9 +25,16 @@ export function sortedSet<T>(
 export function sortedSet<S extends StandardSchema>(
   options: CheckedOptions<S>,
 ): SortedSetOf<InputOf<S>, OutputOf<S>>;
+export function sortedSet<S extends StandardSchema>(
+  options: CheckedOptions<S, MergingOptions>,
+): Opened<MergingSortedSetKeyspace<InputOf<S>, OutputOf<S>>>;
+export function sortedSet<T>(options: EncodedOptions<T, MergingOptions>): Opened<MergingSortedSetKeyspace<T>>;
+export function sortedSet<T>(
+  options: TypedOptions<T, MergingOptions>,
+): Opened<MergingSortedSetKeyspace<NoInfer<T>>>;
 export function sortedSet<T>(options: EncodedOptions<T>): SortedSetOf<T>;
 export function sortedSet<T>(options?: TypedOptions<T>): SortedSetOf<NoInfer<T>>;
-export function sortedSet<In, Out>(given: OrderedOptions & ValueOptions<In, Out> = {}): Opened<object> {
+export function sortedSet<In, Out>(given: KeyspaceOptions & ValueOptions<In, Out> = {}): Opened<object> {
   const { schema: _schema, codec: _codec, ...options } = given;
   return {
     kind: "opened",

@@ -66,7 +66,7 @@ export class SortedSetKeyspace<In, Out = In, Choices = unknown> extends Keyspace
 
   /** The new score. A member that is not there starts at 0. */
   increment(key: string, member: In, by = 1, options?: WriteOptions & Choices): Promise<number> {
-    return this.writing((at) => at.increment(key, member, by), options);
+    return this.writing((at) => at.increment(key, member, by), options, "additive");
   }
 
   /** Whether it was a member. A sorted set without members is not there. */

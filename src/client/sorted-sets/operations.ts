@@ -99,6 +99,9 @@ export class SortedSetOperations<In, Out> extends KeyOperations {
   }
 
   size(key: string, range: ScoreRange = {}): Operation<number> {
+    // Where replicas merge, ZCOUNT loads all members.
+    if ((range.min ?? range.max ?? range.above ?? range.below) === undefined)
+      return this.read("zcard", key, [], numberOf);
     return this.read("zcount", key, boundsOf(range).map(word), numberOf);
   }
 

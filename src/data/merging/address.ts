@@ -14,11 +14,13 @@ export const STRING = 1;
 export const MEMBER = 2;
 /** A field of a hash: a register and a counter. */
 export const FIELD = 3;
+/** A member of a sorted set: its score, a register and a counter. */
+export const SCORE = 4;
 /** A member of a set that is decided by timestamps, or its tombstone. Last among a key's items, so that no range has to skip tombstones. */
 export const STAMPED = 15;
 
 /** What a key's header counts. A stamped member that is present counts as a member. */
-export const KINDS = [STRING, MEMBER, FIELD] as const;
+export const KINDS = [STRING, MEMBER, FIELD, SCORE] as const;
 export type Kind = (typeof KINDS)[number] | typeof STAMPED;
 export type ElementKind = Exclude<Kind, typeof STRING>;
 export type CellKind = Exclude<Kind, typeof MEMBER>;
@@ -94,6 +96,6 @@ function kindAt(address: string, at: number): Kind {
   return kind;
 }
 
-const isKind = (value: number): value is Kind => (value >= STRING && value <= FIELD) || value === STAMPED;
+const isKind = (value: number): value is Kind => (value >= STRING && value <= SCORE) || value === STAMPED;
 
 export const addressBytes = binaryBytes;

@@ -44,8 +44,8 @@ test("every command that is not refused is total, and answers what `validate` re
   );
 });
 
-/** Whose answers are made of versions or of chance, or which ordered keyspaces do not have. */
-const INCOMPARABLE = new Set([".entry", ".siblings", ".resolve", ".randomkey", "srandmember"]);
+/** Whose answers are made of versions or of chance, or have no fixed order, or which ordered keyspaces do not have. */
+const INCOMPARABLE = new Set([".entry", ".siblings", ".resolve", ".randomkey", "srandmember", ".zscan"]);
 
 test.each(["siblings", "timestamps"] as const)(
   "%s: alone, a replica answers as an ordered keyspace does",
@@ -69,3 +69,42 @@ test.each(["siblings", "timestamps"] as const)(
     );
   },
 );
+
+test("alone, a sorted set answers as an ordered one does", () => {
+  const of = fc.constantFrom<string[]>;
+  const [member, score, rank] = [
+    of("a", "b", "c", "", "\xff"),
+    of("0", "-0", "1", "2.5", "-inf", "inf"),
+    of("0", "1", "-1", "-2", "9"),
+  ];
+  const [bound, lex] = [fc.oneof(score, of("(1", "(0")), of("-", "+", "[a", "(a", "[c", "(c")];
+  const command = fc.oneof(
+    fc.tuple(of("zadd z", "zadd z ch"), score, member, score, member),
+    fc.tuple(of("zincrby z", "zadd z incr"), rank, member),
+    fc.tuple(of("zrem z", "zscore z", "zmscore z a", "zrank z", "zrevrank z", "zadd l 0 b 0"), member),
+    fc.tuple(of("zrange z", "zrevrange z", "zremrangebyrank z"), rank, rank),
+    fc.tuple(of("zcount z", "zremrangebyscore z"), bound, bound),
+    fc.tuple(of("zrangebyscore z", "zrevrangebyscore z"), bound, bound, of("withscores", "limit 1 2")),
+    fc.tuple(of("zlexcount l", "zrangebylex l", "zrevrangebylex l", "zremrangebylex l"), lex, lex),
+    fc.tuple(of("zcard z", "type z", "del z", "get z", "set l 1", "del l")),
+  );
+  fc.assert(
+    fc.property(fc.array(command, { minLength: 60 }), (commands) => {
+      const [replica, shard] = [new Replica(1), new Shard()];
+      for (const pieces of commands) {
+        const words = pieces.join(" ").split(" ") as [string, ...string[]];
+        expect([words, replica.run(...words)]).toEqual([words, shard.run(...words)]);
+      }
+    }),
+    tries(40),
+  );
+});
+
+test.each([
+  ["nx", "1", "both sides"],
+  ["gt", "1", "conflicts max"],
+  ["incr", "0.5", "whole increments"],
+  ["incr", "inf", "whole increments"],
+])("ZADD %s %s is refused with the reason", (flag, score, reason) => {
+  expect(JSON.stringify(plain(refusalOf(call("zadd", "z", flag, score, "m"))))).toContain(reason);
+});

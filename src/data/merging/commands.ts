@@ -10,6 +10,7 @@ import { scanCommands } from "./scans.ts";
 import { setAlgebraCommands } from "./set-algebra.ts";
 import { setCommands } from "./sets.ts";
 import { siblingCommands } from "./siblings.ts";
+import { sortedSetCommands } from "./sorted-sets.ts";
 import { stringCommands } from "./strings.ts";
 
 const table: ReadonlyMap<string, MergingCommand> = new Map(
@@ -18,6 +19,7 @@ const table: ReadonlyMap<string, MergingCommand> = new Map(
     ...setCommands,
     ...setAlgebraCommands,
     ...hashCommands,
+    ...sortedSetCommands,
     ...keyCommands,
     ...expiringCommands,
     ...scanCommands,

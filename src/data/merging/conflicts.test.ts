@@ -82,3 +82,24 @@ test("tombstones are invisible and go after a day: what they removed stays away,
   meet(a, b);
   expect(b.run("SMISMEMBER", "s", "seen", "unseen")).toEqual([0, 1]);
 });
+
+test.each([
+  ["latest", "ZADD z 30 m", "ZADD z 20 m", "20"],
+  ["max", "ZADD z 30 m", "ZADD z 20 m", "30"],
+  ["latest", "ZINCRBY z 1 m", "ZINCRBY z 2 m", "13.5"],
+  ["latest", "ZINCRBY z 1 m", "ZADD z 20 m", "21"],
+  ["latest", "ZADD z 30 m", "ZREM z m", "30"],
+  ["latest", "ZINCRBY z 1 m", "ZREM z m", "1"],
+] as const)(
+  "with %s and a score of 10.5, %s beside a later %s makes %s",
+  (conflicts, first, second, score) => {
+    const [a, b] = threeReplicas(conflicts);
+    run(a, "ZADD z 10.5 m");
+    meet(a, b);
+    run(a, first);
+    b.time++;
+    run(b, second);
+    meet(a, b);
+    expect(a.run(".zscan", "z", "", 10, "*")).toEqual([null, ["m", score]]);
+  },
+);

@@ -8,7 +8,7 @@ import { VALUE_TOO_LARGE, WOULD_OVERFLOW, wrongArity } from "../failures.ts";
 import { fromBytes } from "../lattices/index.ts";
 import { fitting } from "../numbers.ts";
 import { inPieces, mapped, type Work } from "../work.ts";
-import { FIELD, splitAddress } from "./address.ts";
+import { FIELD, type SCORE, splitAddress } from "./address.ts";
 import { adding, cells, numberOf } from "./cells.ts";
 import type { Entries, Look, MergingCommand, Writing } from "./look.ts";
 import { assigning, NO_INCREMENTS, shownValue, valueProblem } from "./registers.ts";
@@ -46,15 +46,16 @@ function* setFields(work: Writing, args: Args, name: string): Generator<void, nu
   return added;
 }
 
-function* hdel(work: Writing, args: Args): Work {
+/** HDEL and ZREM. */
+export function* removeCells(work: Writing, args: Args, kind: typeof FIELD | typeof SCORE): Work {
   const key = keyArg(args, 0);
-  const size = work.size(key, FIELD);
+  const size = work.size(key, kind);
   if (size instanceof Failure) return size;
   let removed = 0;
   yield* inPieces(args.slice(1), (arg) => {
     const part = binaryString(arg);
-    if (work.cell(key, FIELD, part) === undefined) return;
-    work.remove(key, FIELD, part);
+    if (work.cell(key, kind, part) === undefined) return;
+    work.remove(key, kind, part);
     removed++;
   });
   return removed;
@@ -111,7 +112,7 @@ export const hashCommands: Readonly<Record<string, MergingCommand>> = {
       return added instanceof Failure ? added : OK;
     },
   },
-  hdel: { access: "write", run: hdel },
+  hdel: { access: "write", run: (work, args) => removeCells(work, args, FIELD) },
   hincrby: { access: "write", run: hincrby },
   hget: reading((look, key, args) => field(look, key, keyArg(args, 1))),
   hmget: reading((look, key, args) => args.slice(1).map((arg) => field(look, key, binaryString(arg)))),

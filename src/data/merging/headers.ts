@@ -1,12 +1,13 @@
 /** How many items of each kind a key has: its header, kept decoded while it is worked with. */
 import { ByteReader, ByteWriter } from "../../core/bytes.ts";
-import { FIELD, type Kind, STRING } from "./address.ts";
+import { FIELD, type Kind, SCORE, STRING } from "./address.ts";
 
 /** How many items of each kind a key has. */
 export interface Counts {
   readonly strings: number;
   readonly members: number;
   readonly fields: number;
+  readonly scores: number;
 }
 
 export class Header implements Counts {
@@ -14,6 +15,7 @@ export class Header implements Counts {
   strings = 0;
   members = 0;
   fields = 0;
+  scores = 0;
   /** It has a record. */
   stored: boolean;
   /** Its record is to be written. */
@@ -28,21 +30,25 @@ export class Header implements Counts {
     this.strings = reader.varint();
     this.members = reader.varint();
     this.fields = reader.varint();
+    if (reader.remaining > 0) this.scores = reader.varint();
     reader.end();
   }
 
   add(kind: Kind, by: 1 | -1): void {
     if (kind === STRING) this.strings += by;
     else if (kind === FIELD) this.fields += by;
+    else if (kind === SCORE) this.scores += by;
     else this.members += by;
   }
 }
 
 export function countOf(counts: Counts, kind: Kind): number {
+  if (kind === SCORE) return counts.scores;
   return kind === STRING ? counts.strings : kind === FIELD ? counts.fields : counts.members;
 }
 
-export const totalOf = ({ strings, members, fields }: Counts): number => strings + members + fields;
+export const totalOf = ({ strings, members, fields, scores }: Counts): number =>
+  strings + members + fields + scores;
 
 const writer = new ByteWriter();
 
@@ -65,5 +71,7 @@ function encode(counts: Counts): Uint8Array {
   writer.varint(counts.strings);
   writer.varint(counts.members);
   writer.varint(counts.fields);
+  // Left out otherwise, so that versions without sorted sets can read the header.
+  if (counts.scores > 0) writer.varint(counts.scores);
   return writer.finish();
 }

@@ -8,7 +8,7 @@ import type { Args } from "../contract.ts";
 import { splitExpiryId } from "../header.ts";
 import { toBytes } from "../lattices/index.ts";
 import { inPieces, type Work } from "../work.ts";
-import { type Address, FIELD, KINDS, MEMBER, splitAddress, STAMPED, STRING } from "./address.ts";
+import { type Address, FIELD, KINDS, MEMBER, SCORE, splitAddress, STAMPED, STRING } from "./address.ts";
 import { cells, expiryOf } from "./cells.ts";
 import { EXPIRIES, TOMBSTONES } from "./items.ts";
 import type { Look, MergingCommand, Writing } from "./look.ts";
@@ -47,6 +47,7 @@ const TYPES = [
   [STRING, new Status("string")],
   [FIELD, new Status("hash")],
   [MEMBER, new Status("set")],
+  [SCORE, new Status("zset")],
 ] as const;
 const NO_TYPE = new Status("none");
 

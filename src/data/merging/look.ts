@@ -47,7 +47,7 @@ import { isPresent, stampedRemoval } from "./stamped.ts";
 export const MOST_ELEMENTS = 100_000;
 
 export const TOO_LARGE = new Failure(
-  `ERR the collection has more than ${MOST_ELEMENTS} elements; walk with SSCAN or HSCAN, remove with SREM or HDEL piece by piece`,
+  `ERR the collection has more than ${MOST_ELEMENTS} elements; walk with SSCAN, HSCAN or ZSCAN, remove with SREM, HDEL or ZREM piece by piece`,
   "too-large",
 );
 
@@ -142,8 +142,8 @@ export class Look {
 
   /** It has members or fields. */
   hasElements(key: string): boolean {
-    const { members, fields } = this.counts(key);
-    return members + fields > 0;
+    const { members, fields, scores } = this.counts(key);
+    return members + fields + scores > 0;
   }
 
   /** How many there are; a failure when the key holds other kinds only. */

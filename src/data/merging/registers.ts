@@ -14,7 +14,7 @@ import type { Look, Writing } from "./look.ts";
 const refusal = (why: string): Failure =>
   new Failure(`ERR a keyspace with conflicts max or min ${why}`, "contradiction");
 
-const NUMBERS_ONLY = refusal("holds finite numbers only, such as 42 or -1.5");
+export const NUMBERS_ONLY = refusal("holds finite numbers only, such as 42 or -1.5");
 export const NO_INCREMENTS = refusal("has no increments; write the new number, or count in another keyspace");
 export const NEVER_EXPIRES = refusal("has no expiry, which would take a value back; DEL the key instead");
 

@@ -44,7 +44,7 @@ function within({ entries, more }: LoadedRange, { to }: Span): LoadedRange {
   return { entries: inside, more: more && inside.length === entries.length };
 }
 
-function elementScan(
+export function elementScan(
   kindIn: (look: Look) => ElementKind,
   shown: (entry: Entries[number], look: Look) => readonly Reply[],
 ): MergingCommand {

@@ -1,5 +1,6 @@
 /** Commands that name their members. */
 import { Failure } from "../../core/reply.ts";
+import { because, CANNOT_MERGE } from "../cannot-merge.ts";
 import type { CommandSpec } from "../contract.ts";
 import type { CommandFacts } from "../define.ts";
 import { VALUE_TOO_LARGE } from "../failures.ts";
@@ -39,6 +40,21 @@ export function* add(set: SortedSet, addition: Addition, context: ShardContext):
   return scoreReply(result);
 }
 
+const COMPARES = because(
+  "GT and LT would compare with one replica's score",
+  "use plain ZADD in a keyspace with conflicts max or min",
+);
+
+function whyNotMerging(addition: Addition | Failure): string | null {
+  if (addition instanceof Failure) return null;
+  const { nx, xx, gt, lt, incr, entries } = addition;
+  if (nx || xx) return CANNOT_MERGE.first;
+  if (gt || lt) return COMPARES;
+  return incr && !Number.isSafeInteger(entries[0]!.score)
+    ? CANNOT_MERGE.floats("whole increments below 2^53")
+    : null;
+}
+
 const rankCommand = (reverse: boolean, facts: CommandFacts): CommandSpec =>
   sortedSetRead({
     ...facts,
@@ -60,6 +76,7 @@ export const memberCommands: readonly CommandSpec[] = [
     arity: -4,
     keyFlags: ["RW update"],
     event: "z zadd",
+    cannotMerge: (args) => whyNotMerging(parseAddition(args)),
     parse: parseAddition,
     run: add,
   }),
@@ -70,6 +87,7 @@ export const memberCommands: readonly CommandSpec[] = [
     doc: ["sorted-set", "1.2.0", "Adds to a member's score"],
     arity: 4,
     event: "z zincr",
+    cannotMerge: (args) => whyNotMerging(parseAddition(args, true)),
     parse: (args) => parseAddition(args, true),
     run: add,
   }),

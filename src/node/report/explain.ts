@@ -415,7 +415,7 @@ const NOTHING_LOST =
   "Counters, sets and maps lose nothing: increments add up, adding a member wins over removing it concurrently, and fields merge one by one.";
 
 const monotonicText = (better: string): string =>
-  `Values and fields are numbers, and only a ${better} one replaces another, whatever the clocks say. Increments and expiry are refused. Adding a member to a set wins over removing it concurrently.`;
+  `Values, fields and scores are numbers, and only a ${better} one replaces another, whatever the clocks say. Increments and expiry are refused. Adding a member to a set wins over removing it concurrently.`;
 
 const CONFLICT_TEXTS: Readonly<Record<Conflicts, string>> = {
   latest: `${LATEST_WINS} ${NOTHING_LOST}`,

@@ -1,4 +1,5 @@
 /** What merging keyspaces are for, and what they promise: counters that grow, sets, and registers, at any node at any time. */
+import { Double, type Reply } from "../../core/reply.ts";
 import {
   checkConvergence,
   checkElements,
@@ -126,5 +127,33 @@ export const mergingMaxima: MakeWorkload = (prefix) => {
       checkConvergence(operations, keys),
       ...keys.map((key) => checkMaxima(operations, key, damage, fresh)),
     ],
+  };
+};
+
+const scoreIn = (replies: readonly Reply[] | null): number =>
+  replies?.[0] instanceof Double ? replies[0].value : 0;
+
+/** The operations and checks of sets and of counters, carried out on sorted sets. */
+export const mergingSortedSets: MakeWorkload = (prefix) => {
+  const [sets, counters] = [mergingSets(`${prefix}members.`), mergingCounters(`${prefix}scores.`)];
+  const translated = (operation: PlannedOperation): PlannedOperation => {
+    const [key, value] = [String(operation.key), String(operation.value)];
+    const by = (name: string, ...args: string[]): PlannedOperation => ({
+      ...operation,
+      calls: [commandCall(name, key, ...args)],
+    });
+    if (operation.f === "add") return by("zadd", value.at(-1)!, value);
+    if (operation.f === "remove") return by("zrem", value);
+    if (operation.f === "increment") return { ...by("zincrby", value, "m"), output: scoreIn };
+    if (counters.keys.includes(key)) return { ...by("zscore", "m"), output: scoreIn };
+    return { ...by("zrange", "0", "-1"), output: (replies) => (replies![0] as readonly Reply[]).map(textOf) };
+  };
+  return {
+    ...sets,
+    name: "merging-sorted-sets",
+    keys: [...sets.keys, ...counters.keys],
+    plan: (dice, unique) => translated(pick(dice, [sets, counters]).plan(dice, unique)),
+    lastRead: (key) => translated(readSet(key)),
+    verdicts: (...history) => [sets, counters].flatMap((part) => part.verdicts!(...history)),
   };
 };

@@ -17,7 +17,13 @@ import { sets } from "./sets.ts";
 import { staleReads } from "./stale-reads.ts";
 import { transactions } from "./transactions.ts";
 import { mergingSessions } from "./merging-sessions.ts";
-import { mergingCounters, mergingMaxima, mergingRegisters, mergingSets } from "./merging.ts";
+import {
+  mergingCounters,
+  mergingMaxima,
+  mergingRegisters,
+  mergingSets,
+  mergingSortedSets,
+} from "./merging.ts";
 import type { MakeWorkload } from "./workload.ts";
 
 interface WorkloadRow {
@@ -97,6 +103,10 @@ export const WORKLOADS = {
     meaning: "merging-sets where timestamps decide between adding and removing",
     make: (prefix) => ({ ...mergingSets(prefix), name: "merging-stamped-sets", conflicts: "timestamps" }),
   },
+  "merging-sorted-sets": {
+    meaning: "members come and go as in merging-sets, and scores grow as counters do",
+    make: mergingSortedSets,
+  },
   "merging-sessions": {
     meaning: "the typed client counts through any node, and sees what it has added and read before",
     make: mergingSessions,
@@ -115,6 +125,7 @@ export const MERGING_WORKLOAD_NAMES = [
   "merging-sessions",
   "merging-maxima",
   "merging-stamped-sets",
+  "merging-sorted-sets",
 ] as const satisfies readonly (keyof typeof WORKLOADS)[];
 
 export type WorkloadName = keyof typeof WORKLOADS;

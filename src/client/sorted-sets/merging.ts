@@ -1,0 +1,30 @@
+import type { MergingReadOptions, MergingWriteOptions } from "../calls/options.ts";
+import type { MergingKeyspace, MergingPageSize } from "../keyspaces/merging.ts";
+import type { Scored, ScoreOrder, ScoreQuery, ScoreRange } from "./operations.ts";
+
+/** Sorted sets whose replicas merge, member by member. Ranks and ranges sort the whole set, of at most 100,000 members. */
+export interface MergingSortedSetKeyspace<In, Out = In> extends Omit<
+  MergingKeyspace,
+  "expire" | "persist" | "expiresIn"
+> {
+  /** Whether the member is new. With `conflicts` `max` or `min`, only a higher or lower score replaces one. */
+  add(key: string, member: In, score: number, options?: MergingWriteOptions): Promise<boolean>;
+  addAll(key: string, entries: readonly Scored<In>[], options?: MergingWriteOptions): Promise<number>;
+  /** By a whole number. Not sent again by itself, as in counters. */
+  increment(key: string, member: In, by?: number, options?: MergingWriteOptions): Promise<number>;
+  remove(key: string, member: In, options?: MergingWriteOptions): Promise<boolean>;
+  removeAll(key: string, members: readonly In[], options?: MergingWriteOptions): Promise<number>;
+  removeRange(key: string, range: ScoreRange, options?: MergingWriteOptions): Promise<number>;
+  /** Keeps the `keep` lowest members that the replica has, or with `reverse` the highest. */
+  trim(key: string, keep: number, options?: ScoreOrder & MergingWriteOptions): Promise<number>;
+  clear(key: string, options?: MergingWriteOptions): Promise<boolean>;
+  score(key: string, member: In, options?: MergingReadOptions): Promise<number | undefined>;
+  scores(key: string, members: readonly In[], options?: MergingReadOptions): Promise<(number | undefined)[]>;
+  rank(key: string, member: In, options?: ScoreOrder & MergingReadOptions): Promise<number | undefined>;
+  size(key: string, options?: ScoreRange & MergingReadOptions): Promise<number>;
+  range(key: string, options?: ScoreQuery & MergingReadOptions): Promise<Scored<Out>[]>;
+  entries(
+    key: string,
+    options?: MergingPageSize & MergingReadOptions,
+  ): AsyncGenerator<Scored<Out>, void, undefined>;
+}

@@ -1,0 +1,147 @@
+/** Sorted sets: every member is a cell, as a field of a hash is. ZADD writes its register, and ZINCRBY adds to its counter. */
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
+import { doubleText } from "../../core/double-text.ts";
+import type { RangeRequest } from "../../core/records.ts";
+import { isMonotonic } from "../../core/replications.ts";
+import { Failure } from "../../core/reply.ts";
+import { keyArg } from "../arguments.ts";
+import type { Args } from "../contract.ts";
+import { VALUE_TOO_LARGE } from "../failures.ts";
+import { fromBytes } from "../lattices/index.ts";
+import {
+  parseAddition,
+  parseQuery,
+  parseRange,
+  type QueryForm,
+  type Range,
+} from "../sorted-sets/arguments.ts";
+import { entriesReply, scoreReply } from "../sorted-sets/replies.ts";
+import { spanOfQuery, spanOfRange } from "../sorted-sets/spans.ts";
+import { filtered, inPieces, mapped, type Work } from "../work.ts";
+import { SCORE } from "./address.ts";
+import { adding, cells } from "./cells.ts";
+import { fieldOf, removeCells } from "./hashes.ts";
+import type { Look, MergingCommand, Writing } from "./look.ts";
+import { rankingOf, scoreOf } from "./ranking.ts";
+import { assigning, NO_INCREMENTS, NUMBERS_ONLY } from "./registers.ts";
+import { elementScan } from "./scans.ts";
+
+function scoreAt(look: Look, key: string, member: Uint8Array): number | undefined {
+  const cell = look.cell(key, SCORE, binaryString(member));
+  return cell === undefined ? undefined : scoreOf(look, cell);
+}
+
+/** Conditions and fractional increments were refused before. */
+function* add(work: Writing, args: Args, increments: boolean): Work {
+  const addition = parseAddition(args, increments);
+  if (addition instanceof Failure) return addition;
+  const { entries, incr, ch } = addition;
+  const key = keyArg(args, 0);
+  const size = work.size(key, SCORE);
+  if (size instanceof Failure) return size;
+  if (entries.some(({ member }) => member.length > work.maxValueBytes)) return VALUE_TOO_LARGE;
+  if (isMonotonic(work.conflicts)) {
+    if (incr) return NO_INCREMENTS;
+    if (entries.some(({ score }) => !Number.isFinite(score))) return NUMBERS_ONLY;
+  }
+  const counted = yield* filtered(entries, ({ member, score }) => {
+    const old = scoreAt(work, key, member);
+    const change = incr ? adding(BigInt(score)) : assigning(work, binaryBytes(String(score)));
+    work.changeCell(key, SCORE, binaryString(member), change);
+    return old === undefined || (ch && old !== scoreAt(work, key, member));
+  });
+  return incr ? scoreReply(scoreAt(work, key, entries[0]!.member)) : counted.length;
+}
+
+const scoring = (several: boolean): MergingCommand => ({
+  access: "read",
+  *run(look, args) {
+    const key = keyArg(args, 0);
+    const size = look.size(key, SCORE);
+    if (size instanceof Failure) return size;
+    const scores = yield* mapped(args.slice(1), (member) => scoreReply(scoreAt(look, key, member)));
+    return several ? scores : scores[0]!;
+  },
+});
+
+const ranges = (look: Look, args: Args): readonly RangeRequest[] => look.whole(keyArg(args, 0), SCORE);
+
+const ranking = (reverse: boolean): MergingCommand => ({
+  access: "read",
+  ranges,
+  *run(look, args) {
+    const set = yield* rankingOf(look, keyArg(args, 0));
+    return set instanceof Failure ? set : set.rank(keyArg(args, 1), reverse);
+  },
+});
+
+const reading = (form: QueryForm): MergingCommand => ({
+  access: "read",
+  ranges,
+  *run(look, args) {
+    const query = parseQuery(args, form);
+    if (query instanceof Failure) return query;
+    const set = yield* rankingOf(look, keyArg(args, 0));
+    if (set instanceof Failure) return set;
+    const found = yield* mapped(set.within(spanOfQuery(set, query)), ({ member, score }) => ({
+      member: binaryBytes(member),
+      score,
+    }));
+    return yield* entriesReply(query.reverse ? found.reverse() : found, query.withScores);
+  },
+});
+
+/** Counts the members in `key min max`, and shows each to `visit`. */
+function* inRange(
+  look: Look,
+  args: Args,
+  by: Range["by"],
+  visit?: (key: string, member: string) => void,
+): Work {
+  const range = parseRange(by, args[1]!, args[2]!);
+  if (range instanceof Failure) return range;
+  const key = keyArg(args, 0);
+  const set = yield* rankingOf(look, key);
+  if (set instanceof Failure) return set;
+  const span = spanOfRange(set, range);
+  if (visit !== undefined) yield* inPieces(set.within(span), ({ member }) => visit(key, member));
+  return span.count;
+}
+
+const removing = (by: Range["by"]): MergingCommand => ({
+  access: "write",
+  ranges,
+  run: (work, args) => inRange(work, args, by, (key, member) => work.remove(key, SCORE, member)),
+});
+
+export const sortedSetCommands: Readonly<Record<string, MergingCommand>> = {
+  zadd: { access: "write", run: (work, args) => add(work, args, false) },
+  zincrby: { access: "write", run: (work, args) => add(work, args, true) },
+  zrem: { access: "write", run: (work, args) => removeCells(work, args, SCORE) },
+  zcard: {
+    access: "read",
+    run(look, args) {
+      look.traceKey(keyArg(args, 0));
+      return look.size(keyArg(args, 0), SCORE);
+    },
+  },
+  zscore: scoring(false),
+  zmscore: scoring(true),
+  zrank: ranking(false),
+  zrevrank: ranking(true),
+  zcount: { access: "read", ranges, run: (look, args) => inRange(look, args, "score") },
+  zlexcount: { access: "read", ranges, run: (look, args) => inRange(look, args, "lex") },
+  zrange: reading({}),
+  zrevrange: reading({ by: "rank", reverse: true }),
+  zrangebyscore: reading({ by: "score", reverse: false }),
+  zrevrangebyscore: reading({ by: "score", reverse: true }),
+  zrangebylex: reading({ by: "lex", reverse: false }),
+  zrevrangebylex: reading({ by: "lex", reverse: true }),
+  zremrangebyrank: removing("rank"),
+  zremrangebyscore: removing("score"),
+  zremrangebylex: removing("lex"),
+  ".zscan": elementScan(
+    () => SCORE,
+    (entry, look) => [fieldOf(entry), binaryBytes(doubleText(scoreOf(look, fromBytes(cells, entry.value))))],
+  ),
+};
