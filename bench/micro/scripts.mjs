@@ -34,11 +34,11 @@ const USUAL = {
     return {n, redis.call('PTTL', KEYS[1])}`,
   "add a job, drop one": `local id = redis.call('INCR', 'q:id')
     redis.call('HSET', 'q:' .. id, 'name', 'mail', 'data', ARGV[1], 'opts', cjson.encode({attempts = 3}), 'delay', 0)
-    redis.pcall('ZADD', 'q:due', id, id)
-    redis.pcall('LPUSH', 'q:wait', id)
-    redis.pcall('XADD', 'q:events', 'MAXLEN', '~', 1000, '*', 'event', 'added', 'jobId', id)
+    redis.call('ZADD', 'q:due', id, id)
+    redis.call('LPUSH', 'q:wait', id)
+    redis.call('XADD', 'q:events', 'MAXLEN', '~', 1000, '*', 'event', 'added', 'jobId', id)
     if id > 1000 then
-      redis.pcall('RPOP', 'q:wait') redis.pcall('ZREM', 'q:due', id - 1000) redis.call('DEL', 'q:' .. id - 1000)
+      redis.call('RPOP', 'q:wait') redis.call('ZREM', 'q:due', id - 1000) redis.call('DEL', 'q:' .. id - 1000)
     end
     return id`,
 };
@@ -54,6 +54,9 @@ const ENDLESS = {
   GET: forEver("redis.call('GET', 'k')"),
   SET: forEver("redis.call('SET', i, i)"),
   HSET: forEver("redis.call('HSET', 'h' .. i % 1000, i, i)"),
+  ZADD: forEver("redis.call('ZADD', 'z', i, i)"),
+  LPUSH: forEver("redis.call('LPUSH', 'l', i)"),
+  ZRANGE: forEver("redis.call('ZADD', 'z', i / 7, i) redis.call('ZRANGE', 'z', 0, 500, 'WITHSCORES')"),
   INCRBYFLOAT: forEver("redis.call('INCRBYFLOAT', 'k', '0.1')"),
   BITCOUNT: forEver("if i == 1 then redis.call('SET', 'k', s) end redis.call('BITCOUNT', 'k')"),
   "cyclic reply": "local t = {} t[1], t[2] = t, t return t",

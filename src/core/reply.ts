@@ -76,3 +76,12 @@ export type Reply =
 export const OK = new Status("OK");
 export const QUEUED = new Status("QUEUED");
 export const NULL_ARRAY = new NullArray();
+
+/** An array of arrays as one flat array: how RESP2 shows pairs. Other replies stay as they are. */
+export function flattened(reply: Reply): Reply {
+  if (!Array.isArray(reply) || !Array.isArray(reply[0])) return reply;
+  // `flat` takes several times as long.
+  const flat: Reply[] = [];
+  for (const pair of reply as readonly (readonly Reply[])[]) for (const part of pair) flat.push(part);
+  return flat;
+}

@@ -96,6 +96,14 @@ test("messages and keyspace notifications come once, and not from a script that 
   await expect.poll(() => heard.toSorted()).toEqual(["a", "c", "{k}a", "{k}c"]);
 });
 
+test("a script's write wakes a client that is blocked at another node", async () => {
+  const [client, waiter, observer] = [await at(0), await at(1), await at(1)];
+  const popped = waiter.blpop("{q}jobs", 0);
+  await expect.poll(() => observer.info("clients")).toContain("blocked_clients:1");
+  await client.eval("redis.call('rpush', KEYS[1] .. 'jobs', 'job')", 1, "{q}");
+  expect(await popped).toEqual(["{q}jobs", "job"]);
+});
+
 test("scripts and functions are known after all nodes were killed", async () => {
   const before = await at(0);
   const sha = (await before.script("LOAD", APPEND)) as string;

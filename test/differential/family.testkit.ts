@@ -20,6 +20,7 @@ import {
 } from "./commands.testkit.ts";
 import { differences } from "./comparison.testkit.ts";
 import { redisIsInstalled, startRedis, type RunningRedis } from "./redis.testkit.ts";
+import { inScript } from "./scripts.testkit.ts";
 
 export interface Family {
   /** Over `KEYS`. None may block, also with a word more or less. */
@@ -122,6 +123,24 @@ export function compareFamily(
       for (const client of [...writers, ...listeners]) await client.close();
       expect(heard[1]).toEqual(heard[0]);
     });
+  });
+
+  test.skipIf(!redisIsInstalled())(`${name} as in Redis, called by a script`, async () => {
+    const both = await connectBoth();
+    await fc.assert(
+      fc.asyncProperty(fc.array(family.commands, { maxLength: 120, size: "max" }), async (generated) => {
+        const commands = [...generated, ...KEYS.flatMap(family.state)];
+        const [theirs, ours] = await Promise.all(
+          both.map((client) => client.pipeline(["FLUSHALL"], inScript(commands, "2"))),
+        );
+        expect(ours![1]).toHaveLength(commands.length);
+        expect(differences(commands, theirs![1] as Wire[], ours![1] as Wire[], family.comparable)).toEqual(
+          [],
+        );
+      }),
+      { ...tries(10), seed: 1 },
+    );
+    for (const client of both) await client.close();
   });
   return compare;
 }

@@ -12,17 +12,7 @@ import { tries } from "../extent.ts";
 import { type Command, KEYS, sequences, stateOf } from "./commands.testkit.ts";
 import { differences } from "./comparison.testkit.ts";
 import { redisIsInstalled, type RunningRedis, startRedis } from "./redis.testkit.ts";
-import { CALLS, LIBRARIES, SCRIPTS } from "./scripts.testkit.ts";
-
-/** ARGV: the protocol, then each command behind the number of its words. */
-const INTERPRETER = `
-  redis.setresp(ARGV[1])
-  local replies, at = {}, 2
-  while ARGV[at] do
-    replies[#replies + 1] = redis.pcall(unpack(ARGV, at + 1, at + ARGV[at])) or false
-    at = at + ARGV[at] + 1
-  end
-  return replies`;
+import { CALLS, inScript, LIBRARIES, SCRIPTS } from "./scripts.testkit.ts";
 
 const ECHO = "return {KEYS, ARGV, redis.call('incr', 'calls')}";
 const SHA = createHash("sha1").update(ECHO).digest("hex");
@@ -112,9 +102,8 @@ describe.skipIf(!redisIsInstalled()).each(["2", "3"])("scripts in RESP%s", (vers
       fc.asyncProperty(sequences(40), sequences(80), async (before, generated) => {
         await check([["FLUSHALL"], ...before]);
         const commands = generated.filter(isComparable);
-        const words = commands.flatMap((command) => [command.length, ...command]);
         const [theirs, ours] = await Promise.all(
-          both.map((client) => client.call("EVAL", INTERPRETER, 0, version, ...words)),
+          both.map((client) => client.call(...inScript(commands, version))),
         );
         expect(ours).toHaveLength(commands.length);
         expect(differences(commands, theirs as Wire[], ours as Wire[])).toEqual([]);

@@ -1,6 +1,26 @@
 /** Scripts, libraries and calls at the edges of what Redis takes. */
 import type { Command } from "./commands.testkit.ts";
 
+/** ARGV: the protocol, then each command behind the number of its words. */
+const INTERPRETER = `
+  redis.setresp(ARGV[1])
+  local replies, at = {}, 2
+  while ARGV[at] do
+    replies[#replies + 1] = redis.pcall(unpack(ARGV, at + 1, at + ARGV[at])) or false
+    at = at + ARGV[at] + 1
+  end
+  return replies`;
+
+/** One script that calls all of them, and answers their replies. */
+export const inScript = (commands: readonly Command[], version: string): Command => [
+  "EVAL",
+  INTERPRETER,
+  "1",
+  "{t}",
+  version,
+  ...commands.flatMap((command) => [String(command.length), ...command]),
+];
+
 export const SCRIPTS: readonly string[] = [
   "return redis.call()",
   "return redis.pcall()",
@@ -35,11 +55,13 @@ export const SCRIPTS: readonly string[] = [
   "#!lua flags=a\n",
   '#!lua "a\n',
   "return",
+  "return {redis.pcall('blpop','l',0),redis.pcall('blmpop',0,1,'l','left'),redis.pcall('xread','block',0,'streams','x',0)}",
+  "redis.call('zadd','z',0.1,'a',2,'b') return {redis.call('zscan','z',0),redis.call('del','z')}",
   "return true",
   "return false",
   "return {1,nil,2}",
   "return {true,false,{},{{'a'}},-0.5,2^53,2^62,1/0}",
-  "return {{double=1.5},{double=1/0},{map={a={set={b=1}}}}}",
+  "return {{double=1.5},{double=0.1},{double=1/0},{map={a={set={b=1}}}}}",
   "redis.setresp(3) return {true,false}",
   "return {cjson.null,function() end,'\\0\\255'}",
   "return setmetatable({},{__index=function() return 1 end})",

@@ -1,10 +1,11 @@
 /** What `redis.call` does with its words: finds the command, checks it against the script's scope, and starts it. */
 import { binaryBytes } from "../../core/bytes.ts";
-import { Failure, type Reply } from "../../core/reply.ts";
+import { Failure, flattened, type Reply } from "../../core/reply.ts";
 import { formatNumber, type Value } from "../../lua/index.ts";
 import { admitsArguments, optionName } from "../arguments.ts";
 import type { Args, CommandSpec } from "../contract.ts";
 import { VALUE_TOO_LARGE } from "../failures.ts";
+import { parseInteger } from "../numbers.ts";
 import type { Task } from "../work.ts";
 import type { Protocol } from "./conversions.ts";
 import type { Workspace } from "./workspace.ts";
@@ -28,6 +29,16 @@ const READ_ONLY = new Failure("ERR Write commands are not allowed from read-only
 const NO_CHANNEL = new Failure(
   "ERR The user executing the script can't publish to the channel mentioned in the command",
 );
+
+/** Those that Redis 7.0 refuses. Other commands that could wait answer at once, as within MULTI. */
+const BLOCKING_POPS: ReadonlySet<string> = new Set([
+  "blpop",
+  "brpop",
+  "brpoplpush",
+  "blmove",
+  "bzpopmin",
+  "bzpopmax",
+]);
 
 /** A message is as much work for the node that sends it. */
 const ACCESSES_PER_MESSAGE = 50;
@@ -62,7 +73,7 @@ export class Dispatcher implements Server {
     const { command, args } = call;
     if ("answer" in command) return command.answer(this, args);
     const task = this.records.perform(command, args);
-    return command.pairs && protocol === 2 ? flattened(task) : task;
+    return command.pairs && protocol === 2 ? inResp2(task) : task;
   }
 
   mayCall(words: readonly Value[]): boolean | Failure {
@@ -98,7 +109,11 @@ export class Dispatcher implements Server {
     }
     const command = SERVER_COMMANDS.get(name) ?? this.#dataCommand(name, args);
     if (command instanceof Failure) return command;
-    return admitsArguments(command.arity, args.length) ? { command, args } : WRONG_ARITY;
+    if (!admitsArguments(command.arity, args.length)) return WRONG_ARITY;
+    if (BLOCKING_POPS.has(name)) return NOT_ALLOWED;
+    if (name.startsWith("xread") && hasBlockOption(args))
+      return new Failure(`ERR ${words[0] as string} command is not allowed with BLOCK option from scripts`);
+    return { command, args };
   }
 
   #dataCommand(name: string, args: Args): CommandSpec | Failure {
@@ -124,7 +139,17 @@ export class Dispatcher implements Server {
   }
 }
 
-function* flattened(task: Task<Reply>): Task<Reply> {
-  const reply = yield* task;
-  return Array.isArray(reply) ? (reply as readonly Reply[]).flat(1) : reply;
+/** Of XREAD and XREADGROUP. False also if something malformed comes first: the command tells that. */
+function hasBlockOption(args: Args): boolean {
+  for (let at = 0; at < args.length - 1; at++) {
+    const option = optionName(args[at]!);
+    if (option === "group") at += 2;
+    else if (option === "count" && parseInteger(args[at + 1]!) !== undefined) at++;
+    else if (option !== "noack") return option === "block";
+  }
+  return false;
+}
+
+function* inResp2(task: Task<Reply>): Task<Reply> {
+  return flattened(yield* task);
 }

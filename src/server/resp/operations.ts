@@ -1,6 +1,6 @@
 /** Commands under way: what each does when its turn in the order of its connection has come. */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
-import { Failure, OK, type Reply } from "../../core/reply.ts";
+import { Failure, flattened, OK, type Reply } from "../../core/reply.ts";
 import type { Args, CommandSpec } from "../../data/contract.ts";
 import type { CallOptions } from "../../node/api.ts";
 import { type Access, Operation } from "./order.ts";
@@ -16,7 +16,7 @@ import { callOptionsFor, forScripts } from "./session/call-options.ts";
 import type { ScriptCalls } from "./script-calls.ts";
 import type { Slot } from "./slots.ts";
 import type { Transaction, Watches } from "./transaction.ts";
-import { flattened, type RespVersion } from "./writer.ts";
+import { type RespVersion } from "./writer.ts";
 
 /** The connection, as its operations see it. */
 export interface OperationClient extends Session {

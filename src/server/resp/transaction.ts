@@ -1,13 +1,13 @@
 /** What MULTI queues and WATCH remembers, until EXEC or DISCARD. */
 import { binaryString } from "../../core/bytes.ts";
-import { Failure, NULL_ARRAY, type Reply } from "../../core/reply.ts";
+import { Failure, flattened, NULL_ARRAY, type Reply } from "../../core/reply.ts";
 import type { Args, CommandCall, WatchedKey } from "../../data/contract.ts";
 import type { CallOptions, KvorumNode } from "../../node/api.ts";
 import type { Access } from "./order.ts";
 import type { Monitoring } from "./monitoring/monitoring.ts";
 import { type DataCommand, fullName, type ImmediateCommand, type Session } from "./session.ts";
 import { forScripts, transactionOptions } from "./session/call-options.ts";
-import { flattened, type RespVersion } from "./writer.ts";
+import { type RespVersion } from "./writer.ts";
 
 export const EXECABORT = new Failure("EXECABORT Transaction discarded because of previous errors.");
 const WATCH_FAILED = new Failure("EXECABORT Transaction discarded because a WATCH before it had failed.");

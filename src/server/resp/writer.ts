@@ -279,15 +279,6 @@ function countOf(reply: Elements): number {
   return reply instanceof SetReply ? reply.members.length : reply.length;
 }
 
-/** An array of arrays as one flat array: how RESP2 shows pairs. Other replies stay as they are. */
-export function flattened(reply: Reply): Reply {
-  if (!Array.isArray(reply) || !Array.isArray(reply[0])) return reply;
-  // `flat` takes several times as long.
-  const flat: Reply[] = [];
-  for (const pair of reply as readonly (readonly Reply[])[]) for (const part of pair) flat.push(part);
-  return flat;
-}
-
 /** A fair guess of what a reply holds in memory, for limits; exact where it matters, for bulks. */
 export function replyBytes(reply: Output): number {
   if (reply instanceof Uint8Array) return reply.length + 32;
