@@ -12,6 +12,8 @@ const basics = () => [
   ["HSET", "hash", ...many(100, (i) => [`field${i}`, VALUE])],
 ];
 
+const backlog = () => [["RPUSH", "list", ...many(10_000, () => VALUE)]];
+
 function sortedSetRows(power) {
   const size = 10 ** power;
   const key = `sorted${power}`;
@@ -61,6 +63,16 @@ export const ROWS = [
     writes: true,
     command: () => ["EVAL", LIMITER, 1, `limit${below(1000)}`, 600_000],
   },
+  { title: "LRANGE of 10", prepare: backlog, command: () => ["LRANGE", "list", 500, 509] },
+  ...[
+    ["LPOP", "list"],
+    ["BLPOP", "list", 1],
+  ].map((pop) => ({
+    title: `RPUSH, ${pop[0]}`,
+    writes: true,
+    prepare: backlog,
+    command: (nth) => (nth % 2 === 0 ? ["RPUSH", "list", VALUE] : pop),
+  })),
   ...sortedSetRows(3),
   ...sortedSetRows(6),
 ];

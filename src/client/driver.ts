@@ -136,9 +136,9 @@ export class ClientDriver {
     else this.#farewellTimer = this.clock.setTimer(FAREWELL_MS, () => this.#hangUp());
   }
 
-  /** For listeners of `onClose`: a last write to the command's first key, which is tried once, to give back what a lease holds. */
-  farewell(command: ClientCommand): void {
-    const group = this.groupOfKey(command.args[0]!);
+  /** For listeners of `onClose`: a last write to the command's key, which is tried once, to give back what a lease holds. */
+  farewell(command: ClientCommand, key = command.args[0]!): void {
+    const group = this.groupOfKey(key);
     const node = group === null ? undefined : (this.leaderOf(group) ?? this.#topology?.nodes[0]);
     if (group === null || node === undefined) return;
     this.#farewells++;

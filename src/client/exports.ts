@@ -66,6 +66,9 @@ export {
 } from "./schema/keyspaces.ts";
 export type { StandardSchema } from "./schema/standard-schema.ts";
 export { max, min, type MonotonicKeyspace, type MonotonicOptions } from "./keyspaces/monotonic.ts";
+export { list, type ListOf } from "./lists/declare.ts";
+export type { ListKeyspace, PopOptions } from "./lists/keyspace.ts";
+export type { ListEnd, ListOperations, ListRange } from "./lists/operations.ts";
 export { sortedSet, type SortedSetOf } from "./sorted-sets/declare.ts";
 export type { MergingSortedSetKeyspace } from "./sorted-sets/merging.ts";
 export type { SortedSetKeyspace } from "./sorted-sets/keyspace.ts";

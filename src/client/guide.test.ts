@@ -16,6 +16,7 @@ import {
   counter,
   type Keyspaces,
   KvorumError,
+  list,
   map,
   openClient,
   register,
@@ -297,6 +298,20 @@ describe("the guide", () => {
         if (!(error instanceof CompactedError)) throw error;
         console.log("too much has happened: begin anew with the present state");
       }
+    });
+  });
+
+  test("lists", async () => {
+    await told(async (connect) => {
+      const db = await connect("kvorum://localhost:7410", {
+        keyspaces: { inbox: list<string>() },
+        ensure: true,
+      });
+      await db.inbox.pushAll("ada", ["hello", "lunch?", "bye"]);
+      await db.inbox.trim("ada", { start: -100 }); // keeps the newest 100
+      const next = await db.inbox.pop("ada", { wait: 10_000 }); // "hello"
+      const rest = await db.inbox.range("ada"); // ["lunch?", "bye"]
+      expect([next, rest]).toEqual(["hello", ["lunch?", "bye"]]);
     });
   });
 

@@ -7,6 +7,7 @@ import { DATA_BUGS } from "./bugs/data.ts";
 import { DOOR_BUGS } from "./bugs/doors.ts";
 import { ELECTION_BUGS } from "./bugs/elections.ts";
 import { LOCK_BUGS } from "./bugs/locks.ts";
+import { POP_BUGS } from "./bugs/pops.ts";
 import { MEMBERSHIP_BUGS } from "./bugs/membership.ts";
 import { MERGING_BUGS } from "./bugs/merging.ts";
 import { NODE_BUGS } from "./bugs/node.ts";
@@ -30,6 +31,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...TRANSACTION_BUGS,
   ...SCRIPT_BUGS,
   ...LOCK_BUGS,
+  ...POP_BUGS,
   ...DOOR_BUGS,
   ...QUEUE_BUGS,
   ...CLIENT_BUGS,

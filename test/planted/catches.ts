@@ -23,6 +23,7 @@ const CHECKERS: readonly (readonly [RegExp, string])[] = [
   [/^violated: not conserved/, "conservation"],
   [/^transactions stay open/, "transactions that stay open"],
   [/^violated: jobs:/, "what becomes of jobs"],
+  [/^violated: pops:/, "each element popped once"],
   [/^violated: leases:/, "what leases promise"],
   [/^damage:/, "what becomes of damaged data"],
   [/the nodes show different values/, "convergence"],

@@ -321,6 +321,20 @@ const SCENARIOS = {
     faults: [...PARTITIONS, ...CRASHES],
     cluster: UNEVEN_LINKS,
   },
+  "list-pops": {
+    ...USUAL,
+    meaning: "clients wait for elements of lists while frames are lost and connections break",
+    workload: "list-pops",
+    faults: ["lossy"],
+    shards: 1,
+  },
+  "sorted-set-pops": {
+    ...USUAL,
+    meaning: "clients wait for elements of sorted sets while leaders stall or are cut off",
+    workload: "sorted-set-pops",
+    faults: ["pause", "isolate"],
+    interval: 1500,
+  },
   leases: {
     ...USUAL,
     meaning: "owners of locks that are paused and drift; leaders that stall or are cut off",

@@ -1,5 +1,6 @@
 /** One command on one key, as plain data: the same for a call of its own and inside a batch. */
 import { binaryBytes } from "../../core/bytes.ts";
+import { KvorumError } from "../../core/errors.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { CommandName, ReadName, WriteName } from "../../data/command-ids.ts";
 import type { ClientCommand } from "../transport.ts";
@@ -36,6 +37,11 @@ type Rest = Args | Promise<Args>;
 
 /** ASCII words and numbers as arguments. */
 export const word = (value: string | number | bigint): Uint8Array => binaryBytes(String(value));
+
+export function checkedCount(count: number): number {
+  if (Number.isSafeInteger(count) && count >= 0) return count;
+  throw new KvorumError("bad-request", `${count} is not a count: give a whole number from 0 on.`);
+}
 
 /** Rejects with what a schema has against a value. */
 export function commandsOf(operations: readonly Operation<unknown>[]): Promise<ClientCommand[]> {

@@ -1,7 +1,7 @@
 /** The commands of a sorted set, for calls, batches and transactions. */
 import { KvorumError } from "../../core/errors.ts";
 import type { Reply } from "../../core/reply.ts";
-import { type Args, type Operation, word } from "../calls/operation.ts";
+import { type Args, checkedCount, type Operation, word } from "../calls/operation.ts";
 import { arrayOf, bytesOf, doubleOf, isOne, numberOf } from "../calls/replies.ts";
 import { encodedAll } from "../keyspaces/encoded.ts";
 import { KeyOperations } from "../keyspaces/keyspace.ts";
@@ -148,11 +148,6 @@ const scoreOf = (reply: Reply): number | undefined => (reply === null ? undefine
 function scoreText(score: number): string {
   if (typeof score === "number" && !Number.isNaN(score)) return String(score);
   throw new KvorumError("bad-request", `${String(score)} is not a score: give a number.`);
-}
-
-function checkedCount(count: number): number {
-  if (Number.isSafeInteger(count) && count >= 0) return count;
-  throw new KvorumError("bad-request", `${count} is not a count: give a whole number from 0 on.`);
 }
 
 const boundsOf = ({ min = -Infinity, max = Infinity, above, below }: ScoreRange): string[] => [

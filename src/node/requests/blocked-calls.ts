@@ -91,13 +91,18 @@ export class BlockedCalls {
       const left = end === "cancelled" || (cancelled && attempts > 1);
       const won = end === "done" && failure === null;
       const undo = last === undefined || (won && !left) ? null : (blocking.undo?.(last) ?? null);
+      const answer = (): Reply => (blocking.answer === undefined ? last! : blocking.answer(last!));
       let reply: Reply;
       if (failure !== null) reply = failure;
       else if (left && (!won || undo !== null)) reply = failureReply("closing");
-      else reply = blocking.answer === undefined ? last! : blocking.answer(last!);
-      // If it cannot be given back, it ends with its lease.
+      else reply = answer();
       if (undo === null) done(reply);
-      else send(callOf(undo), won, () => done(reply));
+      else
+        send(callOf(undo), won, (undone) => {
+          // Places and locks end with their leases. An element that could not go back is better off with a caller who may still listen.
+          if (!won || blocking.repeatable || !(undone instanceof Failure)) done(reply);
+          else done(isDefinite(undone) ? answer() : undone);
+        });
     };
 
     const cancel = this.#waits.wait({

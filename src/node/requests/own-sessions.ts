@@ -22,7 +22,7 @@ interface Session {
   readonly open: Set<number>;
 }
 
-export interface Write {
+interface Write {
   readonly call: CommandCall;
   readonly options: CallOptions;
   /** Whether it is sent again after a failure that may pass. `inDoubt`: it may have been done. */
@@ -32,7 +32,7 @@ export interface Write {
 export const isDefinite = ({ code }: Failure): boolean => code === null || ERRORS[code].definite;
 
 /** Says nothing about the command: the shard was not reached, had no time for it, or did not answer. */
-export const isPassing = (reply: Reply): boolean =>
+const isPassing = (reply: Reply): boolean =>
   reply instanceof Failure &&
   reply.code !== null &&
   reply.code !== "reply-forgotten" &&

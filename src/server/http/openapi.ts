@@ -38,6 +38,7 @@ const GROUPS: Readonly<Record<string, string>> = {
   Locks: "Leases with fencing tokens: mutexes, read/write locks, semaphores, elections, presence.",
   Counters: "64-bit counters.",
   Sets: "Sets of members under one key.",
+  Lists: "Sequences that grow and shrink at both ends.",
   "Sorted sets": "Members in the order of their scores.",
   Maps: "Fields with values under one key.",
   Queues: "Jobs, each leased to one worker at a time: for producers, workers and operators.",

@@ -8,6 +8,7 @@ import { leases } from "./leases.ts";
 import { lists } from "./lists.ts";
 import { locks } from "./locks.ts";
 import { moves } from "./moves.ts";
+import { pops } from "./pops.ts";
 import { queues } from "./queues.ts";
 import { registers } from "./registers.ts";
 import { retries } from "./retries.ts";
@@ -89,6 +90,11 @@ export const WORKLOADS = {
       "jobs whose workers die and stall: none is lost, each has its effect once, groups keep their order",
     make: queues,
   },
+  "list-pops": {
+    meaning: "lists with pops that wait: each element is taken once, in order",
+    make: pops("list-pops"),
+  },
+  "sorted-set-pops": { meaning: "the same with sorted sets, by score", make: pops("sorted-set-pops") },
   "merging-counters": { meaning: "counters that grow at every node", make: mergingCounters },
   "merging-sets": {
     meaning: "elements added once, and removed where they are seen: none is lost, none returns",

@@ -11,6 +11,7 @@ const TYPES = {
   value: "string",
   map: "hash",
   set: "set",
+  list: "list",
   "sorted-set": "zset",
   lock: "lock",
   queue: "queue",
@@ -44,7 +45,7 @@ const list = route(
     query: {
       ...LISTING,
       type: z
-        .enum(["value", "map", "set", "sorted-set", "lock", "queue"])
+        .enum(["value", "map", "list", "set", "sorted-set", "lock", "queue"])
         .optional()
         .meta({ description: "Only keys of this type." }),
     },

@@ -9,6 +9,7 @@ import { bytes, bytesOut, integer, integerOut, jsonDuration, jsonOf } from "./in
 import { operationKind, type OperationKind, REMOVED } from "./operation-kind.ts";
 import { enqueueOperation } from "./queues/jobs.ts";
 import { ackOperation } from "./queues/workers.ts";
+import { listOperations } from "./lists.ts";
 import { sortedSetOperations } from "./sorted-sets.ts";
 
 const members = z.array(bytes).min(1);
@@ -68,6 +69,7 @@ const KINDS: Readonly<Record<string, OperationKind>> = {
     call: (key, { field }) => commandCall("hdel", key, field),
     ...REMOVED,
   }),
+  ...listOperations,
   ...sortedSetOperations,
   enqueue: enqueueOperation,
   ack: ackOperation,

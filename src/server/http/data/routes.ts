@@ -11,6 +11,7 @@ import { workerRoutes } from "./queues/workers.ts";
 import { registerRoutes } from "./registers.ts";
 import type { DataRoute } from "./route.ts";
 import { setRoutes } from "./sets.ts";
+import { listRoutes } from "./lists.ts";
 import { sortedSetRoutes } from "./sorted-sets.ts";
 
 export const DATA_ROUTES: readonly DataRoute[] = [
@@ -18,6 +19,7 @@ export const DATA_ROUTES: readonly DataRoute[] = [
   ...registerRoutes,
   ...counterRoutes,
   ...setRoutes,
+  ...listRoutes,
   ...sortedSetRoutes,
   ...mapRoutes,
   ...lockRoutes,

@@ -3,9 +3,9 @@ import { z } from "zod";
 import type { Double, Reply } from "../../../core/reply.ts";
 import { entriesOf } from "../../../data/sorted-sets/replies.ts";
 import { parseDouble } from "../../../data/sorted-sets/scores.ts";
-import { commandCall, read, write } from "./calls.ts";
-import { bytes, bytesOut, jsonOf, PAGING, READING, WRITING } from "./inputs.ts";
-import { operationKind, type OperationKind, REMOVED } from "./operation-kind.ts";
+import { commandCall, read } from "./calls.ts";
+import { bytes, bytesOut, jsonOf, PAGING, READING } from "./inputs.ts";
+import { operationKind, type OperationKind, operationRoutes, REMOVED } from "./operation-kind.ts";
 import { type DataRoute, route } from "./route.ts";
 
 const GROUP = "Sorted sets";
@@ -81,28 +81,7 @@ export const sortedSetOperations = {
   }),
 } satisfies Record<string, OperationKind>;
 
-function change(
-  path: string,
-  id: keyof typeof sortedSetOperations,
-  summary: string,
-  description: string,
-): DataRoute {
-  const kind = sortedSetOperations[id];
-  return route(
-    {
-      method: "POST",
-      path: `/sorted-sets/{key}/${path}`,
-      id,
-      group: GROUP,
-      summary,
-      query: WRITING,
-      headers: ["idempotency-key", "kvorum-fence"],
-      body: z.strictObject(kind.takes),
-      answers: { 200: { description, schema: kind.gives } },
-    },
-    async (request) => ({ body: kind.result(await write(request, kind.call(request.key, request.body))) }),
-  );
-}
+const change = operationRoutes(GROUP, "/sorted-sets", sortedSetOperations);
 
 const READ = { method: "GET", group: GROUP, body: "none" } as const;
 

@@ -1,0 +1,31 @@
+import type { OfAck } from "../calls/options.ts";
+import type {
+  AckedOptions,
+  CheckedOptions,
+  EncodedOptions,
+  Opened,
+  OrderedOptions,
+  TypedOptions,
+} from "../schema/keyspaces.ts";
+import type { InputOf, OutputOf, StandardSchema } from "../schema/standard-schema.ts";
+import { type ValueOptions, valuesOf } from "../schema/values.ts";
+import { ListKeyspace } from "./keyspace.ts";
+
+export type ListOf<In, Out = In, Choices = unknown> = Opened<ListKeyspace<In, Out, Choices>>;
+
+/** For each key a sequence of values, which grows and shrinks at both ends. */
+export function list<S extends StandardSchema>(
+  options: CheckedOptions<S, AckedOptions>,
+): ListOf<InputOf<S>, OutputOf<S>, OfAck>;
+export function list<T>(options: TypedOptions<T, AckedOptions>): ListOf<NoInfer<T>, NoInfer<T>, OfAck>;
+export function list<S extends StandardSchema>(options: CheckedOptions<S>): ListOf<InputOf<S>, OutputOf<S>>;
+export function list<T>(options: EncodedOptions<T>): ListOf<T>;
+export function list<T>(options?: TypedOptions<T>): ListOf<NoInfer<T>>;
+export function list<In, Out>(given: OrderedOptions & ValueOptions<In, Out> = {}): Opened<object> {
+  const { schema: _schema, codec: _codec, ...options } = given;
+  return {
+    kind: "opened",
+    options,
+    open: (caller, names) => new ListKeyspace(caller, names, valuesOf(given)),
+  };
+}

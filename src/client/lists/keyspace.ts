@@ -1,0 +1,110 @@
+/** A keyspace with a list for each key. */
+import type { Millis } from "../../core/machine.ts";
+import type { Caller } from "../calls/caller.ts";
+import type { ReadOptions, WriteOptions } from "../calls/options.ts";
+import { KEY_READS, KEY_WRITES, Keyspace, notAString } from "../keyspaces/keyspace.ts";
+import type { Names } from "../keyspaces/names.ts";
+import type { Values } from "../schema/values.ts";
+import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
+import type { Watch, WatchOptions } from "../watch/watch.ts";
+import { Turns } from "./in-turn.ts";
+import { isHead, type ListEnd, ListOperations, type ListRange } from "./operations.ts";
+
+/** What transactions have of it. Their writes answer nothing: `get` a value, then `pop` it. */
+const READS = [...KEY_READS, "get", "indexOf", "range", "size"] as const;
+const WRITES = [...KEY_WRITES, "push", "pushAll", "pop", "set", "remove", "trim", "clear"] as const;
+
+export interface PopOptions extends ListEnd {
+  /** How long to wait for a value, in line with all other waiters; may be `Infinity`. `timeout` then bounds each attempt. Default 0. */
+  readonly wait?: Millis;
+}
+
+export class ListKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
+  ListOperations<In, Out>,
+  Choices
+> {
+  readonly #turns: Turns;
+
+  constructor(caller: Caller, names: Names, values: Values<In, Out>) {
+    super(caller, new ListOperations(names, values), "list");
+    this.#turns = new Turns(caller, names.keyspace);
+  }
+
+  [WITHIN](
+    scope: TransactionScope,
+  ): Scoped<ListOperations<In, Out>, (typeof READS)[number], (typeof WRITES)[number]> {
+    return scoped(this.operations, scope, READS, WRITES);
+  }
+
+  /** The new size. */
+  push(key: string, value: In, options?: ListEnd & WriteOptions & Choices): Promise<number> {
+    return this.writing((at) => at.push(key, value, options), options);
+  }
+
+  /** The new size. The values keep their order, at either end. At least one has to be given. */
+  pushAll(key: string, values: readonly In[], options?: ListEnd & WriteOptions & Choices): Promise<number> {
+    return this.writing((at) => at.pushAll(key, values, options), options);
+  }
+
+  /** Undefined: there is no value, and none came in time. A wait that is aborted just as it gets a value still returns it. */
+  async pop(key: string, options?: PopOptions & WriteOptions & Choices): Promise<Out | undefined> {
+    if (options?.wait === undefined || options.wait === 0)
+      return this.writing((at) => at.pop(key, options), options);
+    const { names, decoded } = this.operations;
+    const command = isHead(options.at) ? "blpop" : "brpop";
+    return decoded(await this.#turns.pop(command, names.inside(key), options.wait, options));
+  }
+
+  /** Up to `count` values, in the order in which they leave. */
+  popMany(key: string, count: number, options?: ListEnd & WriteOptions & Choices): Promise<Out[]> {
+    return this.writing((at) => at.popMany(key, count, options), options);
+  }
+
+  /** Replaces a value. A definite `bad-request` if there is none at that index. */
+  set(key: string, index: number, value: In, options?: WriteOptions & Choices): Promise<void> {
+    return this.writing((at) => at.set(key, index, value), options);
+  }
+
+  /** Removes all equal values, or the first `count`. How many there were. */
+  remove(
+    key: string,
+    value: In,
+    options?: { readonly count?: number } & WriteOptions & Choices,
+  ): Promise<number> {
+    return this.writing((at) => at.remove(key, value, options), options);
+  }
+
+  /** Keeps only this range. A list without values is not there. */
+  trim(key: string, range: ListRange, options?: WriteOptions & Choices): Promise<void> {
+    return this.writing((at) => at.trim(key, range), options);
+  }
+
+  /** Removes the whole list. Whether it was there. */
+  clear(key: string, options?: WriteOptions & Choices): Promise<boolean> {
+    return this.writing((at) => at.clear(key), options);
+  }
+
+  /** 0 is the head, -1 the tail. */
+  get(key: string, index: number, options?: ReadOptions): Promise<Out | undefined> {
+    return this.reading((at) => at.get(key, index), options);
+  }
+
+  /** Of the first equal value. */
+  indexOf(key: string, value: In, options?: ReadOptions): Promise<number | undefined> {
+    return this.reading((at) => at.indexOf(key, value), options);
+  }
+
+  /** Values as they are at one moment: at most a million, and 64 MiB. */
+  range(key: string, options?: ListRange & ReadOptions): Promise<Out[]> {
+    return this.reading((at) => at.range(key, options), options);
+  }
+
+  size(key: string, options?: ReadOptions): Promise<number> {
+    return this.reading((at) => at.size(key), options);
+  }
+
+  /** The keys whose lists change. What changed in them has to be read. */
+  watch(options?: WatchOptions): Watch<never> {
+    return this.watching(notAString, options);
+  }
+}

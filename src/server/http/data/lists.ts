@@ -1,0 +1,134 @@
+/** Sequences that grow and shrink at both ends. */
+import { z } from "zod";
+import type { Reply } from "../../../core/reply.ts";
+import { block, commandCall, malformed, read, write } from "./calls.ts";
+import { bytes, bytesOut, jsonOf, PAGING, READING, wait, WRITING } from "./inputs.ts";
+import { operationKind, type OperationKind, operationRoutes, REMOVED } from "./operation-kind.ts";
+import { type DataRoute, route } from "./route.ts";
+
+const GROUP = "Lists";
+
+const end = z.enum(["head", "tail"]);
+const index = z.int().meta({ description: "0 is the head, -1 the tail." });
+const POP = { count: z.int().min(1).max(1000).default(1), at: end.default("head") };
+
+const SIZE = {
+  gives: z.strictObject({ size: z.int() }),
+  result: (reply: Reply) => ({ size: Number(reply) }),
+};
+const DONE = { gives: z.strictObject({}), result: () => ({}) };
+const ELEMENTS = {
+  gives: z.strictObject({ elements: z.array(bytesOut) }),
+  result: (reply: Reply) => ({
+    elements: Array.isArray(reply) ? (reply as Uint8Array[]).map((element) => jsonOf(element)) : [],
+  }),
+};
+
+export const listOperations = {
+  pushElements: operationKind({
+    takes: { elements: z.array(bytes).min(1), at: end.default("tail") },
+    call: (key, { elements, at }) =>
+      at === "head" ? commandCall("lpush", key, elements.toReversed()) : commandCall("rpush", key, elements),
+    ...SIZE,
+  }),
+  popElements: operationKind({
+    takes: POP,
+    call: (key, { count, at }) => commandCall(at === "head" ? "lpop" : "rpop", key, count),
+    ...ELEMENTS,
+  }),
+  setElement: operationKind({
+    takes: { index, element: bytes },
+    call: (key, given) => commandCall("lset", key, given.index, given.element),
+    ...DONE,
+  }),
+  removeElements: operationKind({
+    takes: {
+      element: bytes,
+      count: z.int().min(1).optional().meta({ description: "From the head. Default: all." }),
+    },
+    call: (key, { element, count }) => commandCall("lrem", key, count ?? 0, element),
+    ...REMOVED,
+  }),
+  trimList: operationKind({
+    takes: { first: index.default(0), last: index.default(-1) },
+    call: (key, { first, last }) => commandCall("ltrim", key, first, last),
+    ...DONE,
+  }),
+} satisfies Record<string, OperationKind>;
+
+const change = operationRoutes(GROUP, "/lists", listOperations);
+const READ = { method: "GET", group: GROUP, body: "none" } as const;
+
+const range = route(
+  {
+    ...READ,
+    path: "/lists/{key}",
+    id: "listElements",
+    summary: "List elements in their order",
+    query: {
+      ...READING,
+      limit: PAGING.limit,
+      first: z
+        .string()
+        .regex(/^-?\d{1,15}$/, "expected a whole number")
+        .transform(Number)
+        .default(0)
+        .meta({ description: "The index to begin at; a negative one counts from the tail." }),
+    },
+    answers: { 200: { description: "None if the key does not exist.", schema: ELEMENTS.gives } },
+  },
+  async (request) => {
+    const { first, limit } = request.query;
+    const last = Math.min(first + limit - 1, first < 0 ? -1 : Infinity);
+    return { body: ELEMENTS.result(await read(request, commandCall("lrange", request.key, first, last))) };
+  },
+);
+
+const size = route(
+  {
+    ...READ,
+    path: "/lists/{key}/size",
+    id: "countElements",
+    summary: "Count elements",
+    query: READING,
+    answers: { 200: { description: "0 if the key does not exist.", schema: SIZE.gives } },
+  },
+  async (request) => ({ body: SIZE.result(await read(request, commandCall("llen", request.key))) }),
+);
+
+const pop = route(
+  {
+    method: "POST",
+    path: "/lists/{key}/pop",
+    id: "popElements",
+    group: GROUP,
+    summary: "Take elements from an end, or wait for some",
+    query: { ...WRITING, wait: wait.optional() },
+    headers: ["idempotency-key", "kvorum-fence"],
+    body: z.strictObject(POP),
+    answers: { 200: { description: "What was taken, if anything.", schema: ELEMENTS.gives } },
+  },
+  async (request) => {
+    const { key, body, query, incoming } = request;
+    if (!query.wait)
+      return { body: ELEMENTS.result(await write(request, listOperations.popElements.call(key, body))) };
+    if (incoming.headers["kvorum-fence"] !== undefined)
+      throw malformed("Kvorum-Fence", "a request that waits cannot have one");
+    const side = body.at === "head" ? "left" : "right";
+    const reply = await block(
+      request,
+      commandCall("blmpop", query.wait / 1000, 1, key, side, "count", body.count),
+    );
+    return { body: ELEMENTS.result(Array.isArray(reply) ? (reply as readonly Reply[])[1]! : null) };
+  },
+);
+
+export const listRoutes: readonly DataRoute[] = [
+  range,
+  size,
+  change("push", "pushElements", "Add elements at an end, in the order given", "The new size."),
+  pop,
+  change("set", "setElement", "Replace the element at an index", "It is replaced."),
+  change("remove", "removeElements", "Remove equal elements", "How many there were."),
+  change("trim", "trimList", "Keep only the elements from one index to another", "The others are removed."),
+];

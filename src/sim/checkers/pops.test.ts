@@ -1,0 +1,30 @@
+import { expect, test } from "vitest";
+import type { HistoryEvent } from "../history/event.ts";
+import { pairOperations } from "../history/pair.ts";
+import { checkPops, type PopOrder } from "./pops.ts";
+import { formatVerdict } from "./verdict.ts";
+
+/** `+1` pushes, `-1` pops, `-` finds nothing, `?` is a pop with an unknown outcome. */
+test.each<[string, number[], PopOrder, RegExp]>([
+  ["- +2 +1 -2", [1], "arrival", /^ok/],
+  ["+2 +1 -1", [2], "score", /^ok/],
+  ["+1 +2 ? -2", [], "arrival", /^ok/],
+  ["+2 +1 -2", [1], "score", /passed over/],
+  ["+2 +1 -1 -2", [], "arrival", /passed over/],
+  ["+1 -", [1], "arrival", /passed over/],
+  ["+1 +2 ?", [], "arrival", /are gone/],
+  ["+1 -1 -1", [], "arrival", /twice/],
+  ["+1 -1", [1], "arrival", /too often/],
+  ["-1 +1", [], "arrival", /never pushed/],
+])("%s leaves %j by %s: %s", (steps, left, order, verdict) => {
+  const events = [...steps.split(" "), "="].flatMap(([sign, digit], i): HistoryEvent[] => {
+    const f = sign === "+" ? "push" : sign === "=" ? "read" : "pop";
+    const element = digit === undefined ? null : Number(digit);
+    const common = { process: i, f, key: "k", time: i };
+    return [
+      { ...common, type: "invoke", value: f === "pop" ? ["k"] : element },
+      { ...common, type: sign === "?" ? "info" : "ok", value: f === "read" ? left : element },
+    ];
+  });
+  expect(formatVerdict(checkPops(pairOperations(events), order))).toMatch(verdict);
+});

@@ -1,0 +1,100 @@
+/** Unique elements are pushed to lists or sorted sets, and popped. In a simulation others wait for them, at any node and over several shards. */
+import { ERRORS } from "../../core/errors.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
+import type { Actor, Stage } from "../actor.ts";
+import { checkPops } from "../checkers/pops.ts";
+import {
+  byEitherClient,
+  commandCall,
+  type MakeWorkload,
+  numberedKeys,
+  pick,
+  pickSeveral,
+  textOf,
+} from "./workload.ts";
+
+const KINDS = {
+  "list-pops": { order: "arrival", pop: "lpop", read: "lrange" },
+  "sorted-set-pops": { order: "score", pop: "zpopmin", read: "zrange" },
+} as const;
+
+/** Padded, so that a few of them fill a page of the tree. */
+const elementText = (element: number): string => String(element).padEnd(100);
+
+function elementIn(reply: Reply | undefined, at: number): number | null {
+  const text = textOf(Array.isArray(reply) ? (reply as readonly Reply[])[at] : reply);
+  return text === null ? null : Number(text);
+}
+
+/** A Redis client that blocks. If its node dies, it never learns the outcome. */
+function waiter(stage: Stage, command: string, keys: readonly string[]): Actor {
+  const { cluster, random, ack } = stage;
+  return {
+    heal: () => undefined,
+    act(done) {
+      const { node, clock } = random.pick(cluster.hosts);
+      let answered = false;
+      const look = (): void => {
+        if (answered || node === null || clock === null || clock.killed) done();
+        else cluster.scheduler.after(20, look);
+      };
+      cluster.scheduler.after(20, look);
+      if (node === null) return;
+      const wanted = pickSeveral(random, keys, random.chance(0.3) ? 2 : 1);
+      const call = commandCall(command, ...wanted, random.between(0.01, 3).toFixed(3));
+      const end = stage.invoke("wait", wanted[0]!, wanted);
+      clock?.deliver(() =>
+        node.block(call, ack === null ? {} : { ack }, (reply) => {
+          if (clock.killed) return;
+          answered = true;
+          if (reply instanceof Failure)
+            end(reply.code === null || ERRORS[reply.code].definite ? "fail" : "info");
+          else end("ok", elementIn(reply, 1));
+        }),
+      );
+    },
+  };
+}
+
+export const pops =
+  (name: keyof typeof KINDS): MakeWorkload =>
+  (prefix) => {
+    const { order, pop, read } = KINDS[name];
+    const keys = numberedKeys(prefix, 3);
+    // Nobody waits for the first key, so that it grows.
+    const awaited = keys.slice(1);
+    return {
+      name,
+      model: null,
+      keys,
+      pause: 60,
+      comparesReplicas: true,
+      plan(dice, unique) {
+        const key = pick(dice, keys);
+        if (dice.next() < (awaited.includes(key) ? 0.1 : 0.45)) {
+          const output = (replies: readonly Reply[] | null): number | null => elementIn(replies![0], 0);
+          return byEitherClient(
+            dice,
+            { f: "pop", key, value: [key], calls: [commandCall(pop, key)], output },
+            key,
+          );
+        }
+        const value = Math.floor(dice.next() * 100) * 1e9 + unique;
+        const call =
+          order === "score"
+            ? commandCall("zadd", key, String(value), elementText(value))
+            : commandCall("rpush", key, elementText(value));
+        return byEitherClient(dice, { f: "push", key, value, calls: [call], output: () => null }, key);
+      },
+      actor: (stage) => waiter(stage, `b${pop}`, awaited),
+      sendQueueBytes: 1024 * 1024,
+      lastRead: (key) => ({
+        f: "read",
+        key,
+        value: null,
+        calls: [commandCall(read, String(key), "0", "-1")],
+        output: (replies) => (replies![0] as readonly Reply[]).map((element) => elementIn(element, 0)),
+      }),
+      verdicts: (operations) => [checkPops(operations, order)],
+    };
+  };
