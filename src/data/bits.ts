@@ -11,11 +11,11 @@ import { EMPTY, findKey, findKeyToWrite, isString, storeKey } from "./keys.ts";
 import type { ShardContext } from "./shard-state.ts";
 import { fromBack, resolveSpan, stretchedString } from "./string-parts.ts";
 
-const BAD_OFFSET = new Failure("ERR bit offset is not an integer or out of range");
+export const BAD_OFFSET = new Failure("ERR bit offset is not an integer or out of range");
 const BAD_BIT = new Failure("ERR bit is not an integer or out of range");
 const NOT_A_BIT = new Failure("ERR The bit argument must be 1 or 0.");
 
-function parseOffset(arg: Uint8Array): number | Failure {
+export function parseOffset(arg: Uint8Array): number | Failure {
   const offset = offsetArg(arg);
   return offset instanceof Failure || offset < 0 ? BAD_OFFSET : offset;
 }

@@ -6,7 +6,7 @@ import { allCommands, commandById, findCommand } from "./commands.ts";
  * Logs on disk hold these numbers, so this list only grows. Each row counts up from its number.
  *
  * 0–15 belong to the framing of a batch, and 27 and 28 stay unused. Ranges: 16 internal, 32 strings, 72 counters, 80 keys,
- * 128 hashes, 176 sets, 224 lists, 288 sorted sets, 368 streams, 400 transactions, 416 locks, 448 queues, 512 lattices.
+ * 128 hashes, 176 sets, 192 various, 224 lists, 288 sorted sets, 368 streams, 400 transactions, 416 locks, 448 queues, 512 lattices.
  */
 const GIVEN: Readonly<Record<number, string>> = {
   16: ".version .scan .dbsize .randomkey .next-expiry .expire .flush .hscan .sscan .session-open",
@@ -22,6 +22,7 @@ const GIVEN: Readonly<Record<number, string>> = {
   141: "hincrbyfloat hrandfield",
   176: "sadd srem sismember smismember smembers scard spop srandmember smove sinter sinterstore",
   187: "sintercard sunion sunionstore sdiff sdiffstore",
+  192: "bitfield bitfield_ro bitop pfadd pfcount pfmerge sort sort_ro dump restore",
 
   // Sorted sets
   288: "zadd zincrby zrem zcard zscore zmscore zrank zrevrank zcount zlexcount zrandmember .zscan",

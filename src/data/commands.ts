@@ -1,14 +1,18 @@
 /** All commands, by name and by number. */
 import { invariant } from "../core/assert.ts";
+import { bitFieldCommands } from "./bit-fields.ts";
+import { bitopCommand } from "./bit-operations.ts";
 import { bitCommands } from "./bits.ts";
 import type { CommandSpec } from "./contract.ts";
 import { copyCommands } from "./copy.ts";
 import { counterCommands } from "./counters.ts";
+import { dumpCommands } from "./dumps.ts";
 import { expiringCommands } from "./expiring.ts";
 import { freeingCommands } from "./freeing.ts";
 import { geoCommands } from "./geo/commands.ts";
 import { hashCounterCommands } from "./hash-counters.ts";
 import { hashCommands } from "./hashes.ts";
+import { hyperLogLogCommands } from "./hyperloglog/commands.ts";
 import { keyspaceCommands } from "./keyspace.ts";
 import { lcsCommands } from "./lcs.ts";
 import { lockCommands } from "./locks/commands.ts";
@@ -25,6 +29,7 @@ import { setAlgebraCommands } from "./set-algebra.ts";
 import { setCommands } from "./sets.ts";
 import { shardCommands } from "./shard-commands.ts";
 import { siblingCommands } from "./siblings.ts";
+import { sortCommands } from "./sort.ts";
 import { sortedSetCommands } from "./sorted-sets/commands.ts";
 import { streamCommands } from "./streams/commands.ts";
 import { stringPartCommands } from "./string-parts.ts";
@@ -38,11 +43,16 @@ const all: readonly CommandSpec[] = [
   ...stringCommands,
   ...stringPartCommands,
   ...bitCommands,
+  ...bitFieldCommands,
+  bitopCommand,
+  ...hyperLogLogCommands,
   ...lcsCommands,
   ...counterCommands,
   ...keyspaceCommands,
   ...expiringCommands,
   ...copyCommands,
+  ...sortCommands,
+  ...dumpCommands,
   ...objectCommands,
   ...lockCommands,
   ...hashCommands,

@@ -42,7 +42,7 @@ export function quotedAtEnd(word: string): string {
   return quoted(untilNul(word).replace(/[\r\n]+$/, ""));
 }
 
-function untilNul(word: string): string {
+export function untilNul(word: string): string {
   const end = word.indexOf("\0");
   return end < 0 ? word : word.slice(0, end);
 }

@@ -78,7 +78,7 @@ function* setFields(
   return added.length;
 }
 
-function hset(records: RecordWriter, args: Args, context: ShardContext): Work {
+export function hset(records: RecordWriter, args: Args, context: ShardContext): Work {
   return setFields(records, args, context, "hset");
 }
 

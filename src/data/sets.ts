@@ -32,7 +32,7 @@ export function hasMember(records: RecordReader, set: Header | undefined, member
   return set !== undefined && records.get(elementSpace(set), member) !== undefined;
 }
 
-function* sadd(records: RecordWriter, args: Args, context: ShardContext): Work {
+export function* sadd(records: RecordWriter, args: Args, context: ShardContext): Work {
   const key = keyArg(args, 0);
   const set = findSetToWrite(records, context, key);
   if (set instanceof Failure) return set;

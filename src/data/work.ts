@@ -39,6 +39,9 @@ export function isWork(result: Reply | Work): result is Work {
 /** Elements between two pauses. Each may have to be read from the store: some milliseconds. */
 export const PIECE = 1000;
 
+/** The same for what goes through a string byte by byte. */
+export const PIECE_BYTES = 1024 * 1024;
+
 export function* inPieces<T>(
   items: readonly T[],
   use: (item: T, at: number) => void,

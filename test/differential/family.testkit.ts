@@ -31,6 +31,8 @@ export interface Family {
   readonly comparable?: (command: Command, reply: Wire) => Wire;
   /** Lines whose keyspace notifications are compared. Keys are written as `a{t}`. */
   readonly changes?: readonly string[];
+  /** For each test of the gate; a family of few commands needs fewer. */
+  readonly sequences?: number;
 }
 
 export const untagged = (words: Command): Command => words.map((each) => each.replace("{t}", ""));
@@ -109,7 +111,7 @@ export function compareFamily(
         fc.asyncProperty(sequencesOf(family), (commands) =>
           compare([...commands, ...state].map(place), version),
         ),
-        { ...tries(20), seed: seed + Number(version) },
+        { ...tries(family.sequences ?? 20), seed: seed + Number(version) },
       );
     });
 

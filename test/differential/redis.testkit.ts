@@ -37,7 +37,8 @@ export async function startRedis(): Promise<RunningRedis> {
     "slowlog-log-slower-than": "-1",
   };
   const args = Object.entries(settings).flatMap(([name, value]) => [`--${name}`, value]);
-  const child = spawn(PROGRAM, args, { stdio: "ignore" });
+  // SORT ALPHA goes by the locale.
+  const child = spawn(PROGRAM, args, { stdio: "ignore", env: { LC_ALL: "C" } });
   const address = `127.0.0.1:${port}`;
   await answering(address, child);
   return {

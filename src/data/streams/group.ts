@@ -112,12 +112,12 @@ export class Group {
   }
 
   /** Notes that the consumer is active, and creates it if need be. */
-  see(name: Uint8Array): Consumer {
+  see(name: Uint8Array, time = this.stream.command.context.time): Consumer {
     const known = this.findConsumer(name);
     if (known === undefined) this.stream.cause = CAUSE.createConsumer;
     const writer = new ByteWriter();
     writer.varint(known?.number ?? this.#numberFor(name));
-    writer.varint(this.stream.command.context.time);
+    writer.varint(time);
     const record = writer.finish();
     this.consumers.set(name, record);
     return this.#consumer(name, record);

@@ -169,13 +169,17 @@ export class Stream {
   }
 
   entryReply(id: Id, value: Uint8Array): Reply {
+    return [idReply(id), this.fieldsOf(value)];
+  }
+
+  fieldsOf(value: Uint8Array): Uint8Array[] {
     const fields: Uint8Array[] = [];
     for (const reader = new ByteReader(value); reader.remaining > 0;) {
       const [name, content] = [reader.bytes(), reader.bytes()];
       this.command.charge(name.length + content.length);
       fields.push(name, content);
     }
-    return [idReply(id), fields];
+    return fields;
   }
 
   /** Whether XDEL has left a gap among the entries, at this id or later. */

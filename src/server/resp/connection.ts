@@ -46,12 +46,14 @@ import {
   type LoginCommand,
   type ReplyMode,
   type ServerContext,
+  type Session,
   type SubscriptionCommand,
   type TransactionCommand,
 } from "./session.ts";
 import { notForSubscribers, Subscriber } from "./subscriber.ts";
 import { subcommandOf } from "./session/subcommands.ts";
-import { Answer, LaterSlot, type Slot } from "./slots.ts";
+import { Answer, LaterSlot, Marker, type Slot } from "./slots.ts";
+import type { Tracker } from "./tracking/tracker.ts";
 import { EXECABORT, Transaction, Watches } from "./transaction.ts";
 import { Window } from "./window.ts";
 import type { AttachedPeer } from "../wire/attached-client.ts";
@@ -130,6 +132,7 @@ export class Connection implements OperationClient {
   replyMode: ReplyMode = "on";
   cluster: string | null;
   principal: Principal | null = null;
+  tracker: Tracker | null = null;
 
   readonly subscriber: Subscriber;
   readonly scriptCalls = new ScriptCalls();
@@ -147,6 +150,7 @@ export class Connection implements OperationClient {
   /** Replies owed, oldest at `#head`. */
   #slots: Slot[] = [];
   #head = 0;
+  #lastBlocker: Slot | null = null;
   /** Where the next part of the oldest reply begins; 0: nothing of it was written. */
   #part = 0;
   #inputBytes = 0;
@@ -221,6 +225,7 @@ export class Connection implements OperationClient {
   }
 
   reset(): void {
+    this.tracker?.stop();
     this.keptLocks.releaseAll();
     this.subscriber.clear();
     this.#transaction = null;
@@ -243,6 +248,7 @@ export class Connection implements OperationClient {
   }
 
   attach(): void {
+    this.tracker?.stop();
     this.subscriber.clear();
     this.#attaching = true;
     this.closeAfterReply();
@@ -286,6 +292,7 @@ export class Connection implements OperationClient {
   /** `command` as a failure: why it is none. */
   #dispatch(command: Command | Failure, args: Args, bytes: number): void {
     this.#advanceReplyMode();
+    this.tracker?.nextCommand();
     if (command instanceof Failure) {
       this.#refuse(command);
       return;
@@ -327,7 +334,7 @@ export class Connection implements OperationClient {
         if (command.spec.script !== undefined) this.#submit(new ScriptOperation(this, command, args, bytes));
         else if ((command.spec.blocking?.(args, () => "") ?? null) === null)
           this.#submit(new DataOperation(this, command, args, bytes));
-        else this.#submit(new BlockingOperation(this, command, args, bytes));
+        else this.#submit((this.#lastBlocker = new BlockingOperation(this, command, args, bytes)));
         return;
       case "immediate": {
         const startedAt = performance.now();
@@ -421,6 +428,7 @@ export class Connection implements OperationClient {
 
   /** An operation whose turn in the order has come. */
   launch(operation: Running): void {
+    this.tracker?.starting(operation);
     this.#window.launch(operation);
   }
 
@@ -441,6 +449,7 @@ export class Connection implements OperationClient {
     operation.answered = true;
     operation.reply = reply;
     this.#count(operation.command, operation.args, operation.startedAt, reply);
+    this.tracker?.answered(operation, reply);
     operation.args = NO_ARGS;
     this.#countFailure(reply);
     this.#inputBytes -= operation.bytes;
@@ -467,6 +476,7 @@ export class Connection implements OperationClient {
           this.#part = writer.writePart(slot.reply, slot.version, this.#part);
           if (this.#part > 0) break;
         } else if (!slot.silent) writer.write(slot.reply, slot.version);
+        else if (slot instanceof Marker) setImmediate(slot.reached);
         this.#head++;
         this.#replyBytes -= slot.bytes;
         slot = slots[this.#head];
@@ -512,6 +522,7 @@ export class Connection implements OperationClient {
   #compact(): void {
     if (this.#head === this.#slots.length) {
       if (this.#head > 0) this.#slots = [];
+      this.#lastBlocker = null;
       this.#head = 0;
     } else if (this.#head > 256 && this.#head * 2 > this.#slots.length) {
       this.#slots = this.#slots.slice(this.#head);
@@ -562,6 +573,7 @@ export class Connection implements OperationClient {
     if (this.#closed) return;
     this.#closed = true;
     this.subscriber.close();
+    this.tracker?.stop();
     this.keptLocks.close();
     this.#parser.stop();
     this.#order.stop();
@@ -634,6 +646,7 @@ export class Connection implements OperationClient {
   #submit(operation: Running): void {
     this.#slots.push(operation);
     this.#inputBytes += operation.bytes;
+    this.tracker?.submitted(operation);
     this.#order.submit(operation);
   }
 
@@ -651,6 +664,28 @@ export class Connection implements OperationClient {
   #hear(message: Pushes): void {
     if (this.#closed) return;
     this.#push(message);
+    this.#limitPushes();
+  }
+
+  pushAfterReads(message: Pushes, target: Session): void {
+    if (this.#closed) return;
+    const bytes = replyBytes(message);
+    const slot =
+      target === this
+        ? new Answer(message, this.version, false, bytes)
+        : new Marker(bytes, () => target.pushAfterReads(message, target));
+    // A command that blocks may never answer, and nothing behind it has started.
+    const blocker =
+      this.#lastBlocker?.answered === false
+        ? this.#slots.findIndex((each) => !each.answered && each instanceof BlockingOperation)
+        : -1;
+    this.#slots.splice(blocker < 0 ? this.#slots.length : blocker, 0, slot);
+    this.#replyBytes += bytes;
+    this.#scheduleFlush();
+    this.#limitPushes();
+  }
+
+  #limitPushes(): void {
     const limit = this.server.options.maxSubscriberBytes;
     const unsent = this.outputBytes;
     if (unsent <= limit) {

@@ -1,7 +1,7 @@
 /** Commands under way: what each does when its turn in the order of its connection has come. */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { Failure, flattened, OK, type Reply } from "../../core/reply.ts";
-import type { Args, CommandSpec } from "../../data/contract.ts";
+import type { Args, CommandCall, CommandSpec } from "../../data/contract.ts";
 import type { CallOptions } from "../../node/api.ts";
 import { type Access, Operation } from "./order.ts";
 import type {
@@ -69,6 +69,11 @@ export abstract class Running extends Operation implements Slot {
   }
 
   protected abstract execute(): void;
+
+  /** The commands on data that it consists of. */
+  calls(): readonly CommandCall[] {
+    return this.command.kind === "data" ? [{ spec: this.command.spec, args: this.args }] : [];
+  }
 
   start(): void {
     this.connection.launch(this);
@@ -296,6 +301,10 @@ export class ExecOperation extends Running {
 
   keys(): string[] {
     return this.#transaction.keys(this.#watches);
+  }
+
+  override calls(): readonly CommandCall[] {
+    return this.#transaction.calls();
   }
 
   protected execute(): void {

@@ -1,4 +1,4 @@
-/** Roles hold for whatever a script does. */
+/** Roles hold for whatever a script does, and for tracking. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -59,6 +59,22 @@ test.each([
   [["FUNCTION", "FLUSH"], /^-NOPERM/],
 ])("%j", async (command, reply) => {
   expect(await ann.call(...command)).toMatch(reply);
+});
+
+test("tracking tells only of keys that the user may read, and only that user", async () => {
+  const connect = (): Promise<TestClient> => TestClient.connect(server.addresses.resp!);
+  const [root, cache] = [await connect(), await connect()];
+  const [, id] = await root.pipeline(
+    ["AUTH", "root", "secret"],
+    ["CLIENT", "ID"],
+    ["MGET", "secret", "own:k", "seen:k"],
+  );
+  await cache.call("HELLO", 3, "AUTH", "ann", "secret");
+  expect(await cache.call("CLIENT", "TRACKING", "ON", "REDIRECT", id as number)).toMatch(/^-NOPERM/);
+  await cache.call("CLIENT", "TRACKING", "ON", "BCAST");
+  for (const key of ["secret", "seen:k"]) await root.call("SET", key, 1);
+  expect(await cache.read()).toEqual({ push: ["invalidate", ["seen:k"]] });
+  await Promise.all([root.close(), cache.close()]);
 });
 
 test("within MULTI too", async () => {

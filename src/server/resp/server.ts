@@ -180,6 +180,7 @@ class RespDoor implements RespServer, ConnectionHost {
         this.#sweepSubscribers();
         this.#followTimeout();
         this.shared.notifications.follow();
+        this.shared.tracking.follow();
       });
       this.#followTimeout();
       this.log.info({ address: this.address }, "Redis clients may connect");

@@ -107,7 +107,6 @@ describe("CLIENT", () => {
       "-ERR wrong number of arguments for 'client|setname' command",
     );
     expect(await call("CLIENT", "TRACKING", "OFF")).toBe("+OK");
-    expect(await call("CLIENT", "TRACKING", "ON")).toMatch(/^-ERR /);
     expect(await call("CLIENT")).toBe("-ERR wrong number of arguments for 'client' command");
     expect((await call("CLIENT", "HELP")) as Wire[]).toContain("+KILL <ip:port> | <option> <value> ...");
   });

@@ -14,7 +14,8 @@ import type { RespOptions, RespStats } from "./options.ts";
 import type { Shared } from "./shared.ts";
 import type { KeptLocks } from "./kept-locks.ts";
 import type { Subscriber } from "./subscriber.ts";
-import type { Output, RespVersion } from "./writer.ts";
+import type { Tracker } from "./tracking/tracker.ts";
+import type { Output, Pushes, RespVersion } from "./writer.ts";
 
 /** Whether replies are sent: `skip-next` once CLIENT REPLY SKIP was read, `skip` for the command behind it. */
 export type ReplyMode = "on" | "off" | "skip-next" | "skip";
@@ -58,7 +59,11 @@ export interface Session {
   cluster: string | null;
   /** Who has logged in. */
   principal: Principal | null;
+  /** Null while CLIENT TRACKING is off. */
+  tracker: Tracker | null;
 
+  /** Sends the message to `target` after the replies of all of this client's reads that have started. */
+  pushAfterReads(message: Pushes, target: Session): void;
   /** Forgets everything the client has set up: login, transaction, watches, name, protocol, consistency, quorum, ack, redirects (RESET). */
   reset(): void;
   /** Sends what is owed, this command's reply included, and disconnects. Later commands are ignored. */

@@ -4,16 +4,19 @@ import type { KvorumNode } from "../../node/api.ts";
 import { Monitoring } from "./monitoring/monitoring.ts";
 import { Notifications } from "./notifications/notifications.ts";
 import { DEFAULT_OPTIONS, type RespOptions } from "./options.ts";
+import { TrackingTable } from "./tracking/table.ts";
 
 export class Shared {
   readonly options: RespOptions;
   readonly monitoring = new Monitoring();
   readonly notifications: Notifications;
+  readonly tracking: TrackingTable;
   /** Settings of Redis that mean nothing here, as CONFIG SET left them. */
   readonly accepted = new Map<string, string>();
 
   constructor(node: KvorumNode, log: Logger, options: Partial<RespOptions> = {}) {
     this.notifications = new Notifications(node, log);
+    this.tracking = new TrackingTable(node);
     this.options = { ...DEFAULT_OPTIONS, ...options };
   }
 }

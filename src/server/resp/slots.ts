@@ -25,6 +25,15 @@ export class Answer implements Slot {
   }
 }
 
+/** Sends nothing itself: `reached` is called when all replies before it have been written. */
+export class Marker extends Answer {
+  readonly reached: () => void;
+  constructor(bytes: number, reached: () => void) {
+    super(null, 2, true, bytes);
+    this.reached = reached;
+  }
+}
+
 /** The place of a reply that comes later, and before anything behind it is looked at. */
 export class LaterSlot implements Slot {
   answered = false;

@@ -92,11 +92,15 @@ export class Transaction {
     return reads ? "read" : "write";
   }
 
-  /** How it is to be done, as the session has chosen by now. */
-  options(session: Session): CallOptions {
-    const calls = this.#queued.flatMap(({ command, args }) =>
+  calls(): CommandCall[] {
+    return this.#queued.flatMap(({ command, args }) =>
       command.kind === "data" ? [{ spec: command.spec, args }] : [],
     );
+  }
+
+  /** How it is to be done, as the session has chosen by now. */
+  options(session: Session): CallOptions {
+    const calls = this.calls();
     const options = transactionOptions(session, calls);
     return calls.some(({ spec }) => spec.script !== undefined) ? forScripts(session, options) : options;
   }

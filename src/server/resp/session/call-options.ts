@@ -13,11 +13,11 @@ const CALL_OPTIONS: Readonly<Record<Consistency, CallOptions>> = {
 
 const NOTHING_CHOSEN: CallOptions = {};
 
-type Chooser = Pick<Session, "consistency" | "quorum" | "ack" | "server">;
+type Chooser = Pick<Session, "consistency" | "quorum" | "ack" | "server" | "tracker">;
 
-/** How a connection's calls are to be done. */
-export const callOptionsOf = (session: { readonly consistency: Consistency }): CallOptions =>
-  CALL_OPTIONS[session.consistency];
+/** How a connection's calls are to be done. A stale reply would stay in a client's cache for good. */
+export const callOptionsOf = (session: Pick<Session, "consistency" | "tracker">): CallOptions =>
+  CALL_OPTIONS[session.tracker === null ? session.consistency : "linearizable"];
 
 /** The same of a call with keys, with what the connection has chosen for keyspaces such as theirs. */
 export function callOptionsFor(session: Chooser, { spec, args }: CommandCall): CallOptions {

@@ -1,8 +1,9 @@
 /** CLIENT: what a session says about itself, and what others may know of it. */
-import { Failure, MapReply, NULL_ARRAY, OK, SetReply, type Reply } from "../../../core/reply.ts";
+import { Failure, NULL_ARRAY, OK, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/contract.ts";
 import { NOT_AN_INTEGER, SYNTAX_ERROR, textOf } from "../failures.ts";
 import type { Session } from "../session.ts";
+import { redirectOf, TRACKING_SUBCOMMANDS } from "../tracking/commands.ts";
 import { bulk, container, integer, unrecognized, word } from "../values.ts";
 
 export const invalidClientName = new Failure(
@@ -93,44 +94,13 @@ export const CLIENT = container(
       help: ["NO-TOUCH <ON|OFF>", "Accepted; reading a key changes nothing."],
       run: (_session, args) => (["ON", "OFF"].includes(word(args[0])) ? OK : SYNTAX_ERROR),
     },
-    tracking: {
-      arity: -3,
-      help: ["TRACKING <ON|OFF> ...", "OFF is accepted; Kvorum has no client-side caching."],
-      run(_session, args) {
-        const mode = word(args[0]);
-        if (mode === "OFF") return OK;
-        return mode === "ON" ? new Failure("ERR Kvorum does not support client-side caching") : SYNTAX_ERROR;
-      },
-    },
-    caching: {
-      arity: 3,
-      help: ["CACHING <YES|NO>", "Refused: tracking is always off."],
-      run: () =>
-        new Failure(
-          "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled",
-        ),
-    },
-    getredir: {
-      arity: 2,
-      help: ["GETREDIR", "Return -1: tracking is always off."],
-      run: () => -1,
-    },
-    trackinginfo: {
-      arity: 2,
-      help: ["TRACKINGINFO", "Report that tracking is off."],
-      run: () =>
-        new MapReply([
-          [bulk("flags"), new SetReply([bulk("off")])],
-          [bulk("redirect"), -1],
-          [bulk("prefixes"), []],
-        ]),
-    },
     unblock: {
       arity: -3,
       admin: true,
       help: ["UNBLOCK <id> [TIMEOUT|ERROR]", "End the wait of a blocked client of this node."],
       run: unblock,
     },
+    ...TRACKING_SUBCOMMANDS,
     unpause: {
       arity: 2,
       help: ["UNPAUSE", "Accepted; clients are never paused."],
@@ -236,7 +206,7 @@ function describe(client: Session, now: number): string {
     ["events", "r"],
     ["cmd", client.lastCommand],
     ["user", userOf(client)],
-    ["redir", -1],
+    ["redir", redirectOf(client)],
     ["resp", client.version],
     ["lib-name", client.libraryName],
     ["lib-ver", client.libraryVersion],

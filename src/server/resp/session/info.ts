@@ -117,7 +117,7 @@ function clientsSection({ clients, stats, options, cursors }: ServerContext): Fi
     ["cluster_connections", 0],
     ["maxclients", options.maxConnections],
     ["blocked_clients", [...clients.values()].filter(({ blocked }) => blocked.waits).length],
-    ["tracking_clients", 0],
+    ["tracking_clients", [...clients.values()].filter(({ tracker }) => tracker !== null).length],
     ["client_buffered_bytes", stats.bufferedBytes],
     ["slow_clients_closed", stats.slowClientsClosed],
     ["idle_clients_closed", stats.idleClientsClosed],

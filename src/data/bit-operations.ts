@@ -1,0 +1,89 @@
+/** BITOP. Shorter strings count as followed by zeros. */
+import type { RecordWriter } from "../core/records.ts";
+import { Failure } from "../core/reply.ts";
+import { keyArg, optionName } from "./arguments.ts";
+import { CANNOT_MERGE } from "./cannot-merge.ts";
+import type { Args, CommandSpec } from "./contract.ts";
+import { allKeys, writeCommand } from "./define.ts";
+import { SYNTAX_ERROR } from "./failures.ts";
+import { EMPTY, findKeyToReplace, removeKey, storeString } from "./keys.ts";
+import type { ShardContext } from "./shard-state.ts";
+import { findStrings, type Operand, withStrings } from "./string-operands.ts";
+import { answering } from "./transactions/plans.ts";
+import { atOnce, PIECE, PIECE_BYTES, type Work } from "./work.ts";
+
+const ONE_SOURCE = new Failure("ERR BITOP NOT must be called with a single source key.");
+
+function validate(args: Args): Failure | null {
+  const operator = optionName(args[0]!);
+  if (operator === "not") return args.length === 3 ? null : ONE_SOURCE;
+  return ["and", "or", "xor"].includes(operator) ? null : SYNTAX_ERROR;
+}
+
+function fold(operator: string, target: Uint8Array, source: Uint8Array): void {
+  const { length } = source;
+  if (operator === "and") for (let i = 0; i < length; i++) target[i]! &= source[i]!;
+  else if (operator === "or") for (let i = 0; i < length; i++) target[i]! |= source[i]!;
+  else if (operator === "xor") for (let i = 0; i < length; i++) target[i]! ^= source[i]!;
+  else for (let i = 0; i < length; i++) target[i] = ~source[i]!;
+}
+
+function* combine(args: Args, operands: Iterable<Operand>): Work<Uint8Array | Failure> {
+  const refusal = validate(args);
+  if (refusal !== null) return refusal;
+  const operator = optionName(args[0]!);
+  let result = EMPTY;
+  let shortest = Infinity;
+  let seen = 0;
+  let sincePause = 0;
+  for (const operand of operands) {
+    if (operand instanceof Failure) return operand;
+    const source = operand ?? EMPTY;
+    shortest = Math.min(shortest, source.length);
+    if (source.length > result.length) {
+      const longer = new Uint8Array(source.length);
+      longer.set(result);
+      result = longer;
+    }
+    for (let at = 0; at < source.length; at += PIECE_BYTES) {
+      const piece = source.subarray(at, at + PIECE_BYTES);
+      fold(seen === 0 && operator === "and" ? "or" : operator, result.subarray(at), piece);
+      sincePause += piece.length;
+      if (sincePause >= PIECE_BYTES) yield;
+      sincePause %= PIECE_BYTES;
+    }
+    if (++seen % PIECE === 0) yield;
+  }
+  return operator === "and" ? result.fill(0, shortest) : result;
+}
+
+function* bitop(records: RecordWriter, args: Args, context: ShardContext): Work {
+  const result = yield* combine(args, findStrings(records, context, args.slice(2)));
+  if (result instanceof Failure) return result;
+  const key = keyArg(args, 1);
+  const old = findKeyToReplace(records, context, key);
+  if (result.length > 0) storeString(records, context, key, old, result, 0);
+  else if (old !== undefined) removeKey(records, context, key, old);
+  return result.length;
+}
+
+export const bitopCommand: CommandSpec = writeCommand({
+  id: 194,
+  name: "bitop",
+  syntax: "(AND|OR|XOR|NOT) destination key [key ...]",
+  doc: ["bitmap", "2.6.0", "Combines strings bit by bit, and stores the result"],
+  arity: -4,
+  keys: (args) => allKeys(args).slice(1),
+  keyFlags: ["OW update", "RO access"],
+  peerVersion: 4,
+  event: "$ set",
+  cannotMerge: CANNOT_MERGE.moves,
+  validate,
+  apart: (args) =>
+    withStrings(args.slice(2), (operands) => {
+      const result = atOnce(combine(args, operands));
+      if (result instanceof Failure) return answering(result);
+      return answering(result.length, [result.length > 0 ? ["set", args[1]!, result] : ["del", args[1]!]]);
+    }),
+  run: bitop,
+});

@@ -1,0 +1,88 @@
+/** The changed keys of all ordered shards, or word that some may have been missed. */
+import type { GroupId, NodeId } from "../../../core/ids.ts";
+import { promisesOf } from "../../../core/replications.ts";
+import type { KvorumNode, WatchHandle } from "../../../node/api.ts";
+
+interface FeedListener {
+  changed(keys: readonly Uint8Array[]): void;
+  anyMayHaveChanged(): void;
+}
+
+interface Followed {
+  readonly handle: WatchHandle;
+  started: boolean;
+  leader: NodeId | null;
+}
+
+export class Feed {
+  readonly #node: KvorumNode;
+  readonly #listener: FeedListener;
+  /** Null for a shard that merges: it cannot be watched. */
+  readonly #shards = new Map<GroupId, Followed | null>();
+  /** No client can have cached anything yet. */
+  #isNew = true;
+
+  constructor(node: KvorumNode, listener: FeedListener) {
+    this.#node = node;
+    this.#listener = listener;
+    this.follow();
+    setImmediate(() => (this.#isNew = false));
+  }
+
+  /** Every change of the key from now on will be reported. */
+  covers(key: Uint8Array): boolean {
+    const group = this.#node.groupOfKey(key);
+    return group !== null && this.#shards.get(group)?.started === true;
+  }
+
+  /** To be called now and then. A new keyspace hides keys of `default`; a lost leader may mean lost writes, or that this node is cut off. */
+  follow(): void {
+    let isSteady = true;
+    for (const { replication, shardList } of this.#node.keyspaces()) {
+      for (const { group } of shardList) {
+        const shard = this.#shards.get(group);
+        const leader = this.#node.leaderOf(group);
+        if (shard === null || shard?.leader === leader) continue;
+        isSteady = false;
+        if (shard !== undefined) shard.leader = leader;
+        else
+          this.#shards.set(
+            group,
+            promisesOf(replication).ordered ? { handle: this.#watch(group), started: false, leader } : null,
+          );
+      }
+    }
+    if (!isSteady) this.#gap();
+  }
+
+  close(): void {
+    for (const shard of this.#shards.values()) shard?.handle.close();
+  }
+
+  #watch(group: GroupId): WatchHandle {
+    return this.#node.watch(
+      group,
+      {},
+      {
+        onStart: () => {
+          this.#shards.get(group)!.started = true;
+          this.#gap();
+        },
+        onEvents: (events) => {
+          const changes = events.flatMap((event) => event.changes);
+          const keys = changes.flatMap((change) => (change.kind === "flush" ? [] : [change.key]));
+          if (keys.length < changes.length) this.#listener.anyMayHaveChanged();
+          else this.#listener.changed(keys);
+        },
+        onEnd: () => {
+          this.#shards.delete(group);
+          this.#listener.anyMayHaveChanged();
+        },
+      },
+    );
+  }
+
+  #gap(): void {
+    if (!this.#isNew) this.#listener.anyMayHaveChanged();
+  }
+}

@@ -1,0 +1,58 @@
+import { expect, test } from "vitest";
+import { binaryBytes } from "../../../core/bytes.ts";
+import type { KvorumNode, WatchListener } from "../../../node/api.ts";
+import { type Cache, TrackingTable } from "./table.ts";
+
+const KEY = binaryBytes("k");
+
+async function tracked(mostBytes?: number) {
+  const shard = { leader: 1 as number | null, listener: null as WatchListener | null };
+  const node = {
+    keyspaces: () => [{ replication: "raft", shardList: [{ group: 1 }] }],
+    groupOfKey: () => 1,
+    leaderOf: () => shard.leader,
+    watch(_group: number, _options: object, listener: WatchListener) {
+      shard.listener = listener;
+      return { close: () => (shard.listener = null) };
+    },
+  };
+  const table = new TrackingTable(node as unknown as KvorumNode, mostBytes);
+  const heard: (string | null)[] = [];
+  const cache: Cache = {
+    broadcast: () => [],
+    skips: () => false,
+    invalidate: (keys) => void heard.push(...(keys ?? [null])),
+  };
+  table.join(cache, false);
+  shard.listener!.onStart(0);
+  await new Promise((done) => void setImmediate(done));
+  return { shard, table, cache, heard };
+}
+
+test("a gap invalidates everything as it begins and as it ends, and no key is covered in between", async () => {
+  const { shard, table, heard } = await tracked();
+  shard.listener!.onEnd("compacted", "", 9);
+  expect(heard).toEqual([null]);
+  table.follow();
+  expect(table.covers(KEY)).toBe(false);
+  heard.length = 0;
+  shard.listener!.onStart(9);
+  expect([heard, table.covers(KEY)]).toEqual([[null], true]);
+});
+
+test("so does the loss of a leader, once", async () => {
+  const { shard, table, heard } = await tracked();
+  table.follow();
+  shard.leader = null;
+  table.follow();
+  table.follow();
+  expect(heard).toEqual([null]);
+});
+
+test("a full table invalidates its oldest keys, and the last client ends the watch", async () => {
+  const { shard, table, cache, heard } = await tracked(1000);
+  for (const key of "abcde") table.remember(cache, key);
+  expect(heard).toEqual(["a", "b"]);
+  table.leave(cache);
+  expect(shard.listener).toBeNull();
+});

@@ -1,0 +1,115 @@
+/** Which clients of this node may have cached which keys. Nothing is watched while none of them tracks. */
+import { binaryString } from "../../../core/bytes.ts";
+import type { KvorumNode } from "../../../node/api.ts";
+import { Feed } from "./feed.ts";
+
+/** Keys are binary strings. */
+export interface Cache {
+  /** Those of the changed keys that it wants to hear of without having read them. */
+  broadcast(keys: readonly string[]): readonly string[];
+  /** Asked once for each change that it would hear of. */
+  skips(key: string): boolean;
+  /** Null: all keys. */
+  invalidate(keys: readonly string[] | null): void;
+}
+
+const MOST_BYTES = 64 * 1024 * 1024;
+/** Of one key for one client. */
+const weightOf = (key: string): number => key.length + 256;
+
+export class TrackingTable {
+  readonly #node: KvorumNode;
+  readonly #mostBytes: number;
+  readonly #keysOf = new Map<Cache, Set<string>>();
+  readonly #broadcasts = new Set<Cache>();
+  /** Oldest first. */
+  readonly #readers = new Map<string, Set<Cache>>();
+  #bytes = 0;
+  #feed: Feed | null = null;
+
+  constructor(node: KvorumNode, mostBytes = MOST_BYTES) {
+    this.#node = node;
+    this.#mostBytes = mostBytes;
+  }
+
+  join(cache: Cache, isBroadcast: boolean): void {
+    this.#feed ??= new Feed(this.#node, this);
+    this.#keysOf.set(cache, new Set());
+    if (isBroadcast) this.#broadcasts.add(cache);
+  }
+
+  leave(cache: Cache): void {
+    for (const key of this.#keysOf.get(cache) ?? []) this.forget(cache, key);
+    this.#keysOf.delete(cache);
+    this.#broadcasts.delete(cache);
+    if (this.#keysOf.size > 0) return;
+    this.#feed?.close();
+    this.#feed = null;
+  }
+
+  follow(): void {
+    this.#feed?.follow();
+  }
+
+  covers(key: Uint8Array): boolean {
+    return this.#feed?.covers(key) === true;
+  }
+
+  remember(cache: Cache, key: string): void {
+    const keys = this.#keysOf.get(cache);
+    if (keys === undefined || keys.has(key)) return;
+    keys.add(key);
+    this.#readers.set(key, (this.#readers.get(key) ?? new Set<Cache>()).add(cache));
+    this.#bytes += weightOf(key);
+    if (this.#bytes > this.#mostBytes) this.#invalidate(this.#oldest(), () => false);
+  }
+
+  has(cache: Cache, key: string): boolean {
+    return this.#keysOf.get(cache)?.has(key) === true;
+  }
+
+  /** False: it was not remembered. */
+  forget(cache: Cache, key: string): boolean {
+    if (this.#keysOf.get(cache)?.delete(key) !== true) return false;
+    const readers = this.#readers.get(key)!;
+    readers.delete(cache);
+    if (readers.size === 0) this.#readers.delete(key);
+    this.#bytes -= weightOf(key);
+    return true;
+  }
+
+  changed(changed: readonly Uint8Array[]): void {
+    const keys = changed.map(binaryString);
+    this.#invalidate(keys, (cache, key) => cache.skips(key));
+    for (const cache of this.#broadcasts)
+      cache.invalidate([...new Set(cache.broadcast(keys).filter((key) => !cache.skips(key)))]);
+  }
+
+  anyMayHaveChanged(): void {
+    this.#readers.clear();
+    this.#bytes = 0;
+    for (const keys of this.#keysOf.values()) keys.clear();
+    for (const cache of this.#keysOf.keys()) cache.invalidate(null);
+  }
+
+  /** Many at a time: finding the front of a Map takes longer with each deletion. */
+  *#oldest(): Iterable<string> {
+    for (const key of this.#readers.keys()) {
+      if (this.#bytes <= this.#mostBytes * 0.99) return;
+      yield key;
+    }
+  }
+
+  #invalidate(keys: Iterable<string>, skips: (cache: Cache, key: string) => boolean): void {
+    const stale = new Map<Cache, string[]>();
+    for (const key of keys) {
+      for (const cache of this.#readers.get(key) ?? []) {
+        if (skips(cache, key)) continue;
+        this.forget(cache, key);
+        if (!stale.has(cache)) stale.set(cache, []);
+        stale.get(cache)!.push(key);
+      }
+    }
+    for (const [cache, its] of stale) cache.invalidate(its);
+  }
+}

@@ -1,0 +1,183 @@
+/**
+ * Client-side caching, for one connection. No stale value stays cached, because:
+ *
+ * 1. a key is remembered before it is read, and the read is linearizable: any change that it misses is still to be reported;
+ * 2. an invalidation queues behind the replies of all commands that have started, so it also covers a read under way;
+ * 3. a key whose changes would not be reported is invalidated with each read.
+ *
+ * Changes do not say who made them. For NOLOOP one report is skipped for each write of ours that is sure to cause one: if the one skipped
+ * was somebody else's, ours follows, and is passed on in its place.
+ */
+import { binaryBytes, binaryString } from "../../../core/bytes.ts";
+import { Failure, type Reply } from "../../../core/reply.ts";
+import type { Args, CommandCall } from "../../../data/contract.ts";
+import type { Command, Session } from "../session.ts";
+import { bulk, word } from "../values.ts";
+import { Pushes } from "../writer.ts";
+import type { Cache, TrackingTable } from "./table.ts";
+
+export interface TrackingSettings {
+  /** Of `bcast`, `optin`, `optout` and `noloop`. */
+  readonly flags: Set<string>;
+  /** A client's id; 0: none. */
+  redirect: number;
+  prefixes: string[];
+}
+
+interface Call {
+  readonly command: Command;
+  readonly args: Args;
+}
+
+interface Tracked extends Call {
+  /** The commands on data that it consists of. */
+  calls(): readonly CommandCall[];
+}
+
+const INVALIDATE = bulk("invalidate");
+const ON_CHANNEL = [bulk("message"), bulk("__redis__:invalidate")];
+const BROKEN = bulk("tracking-redir-broken");
+
+const SURE_WRITES = new Set(["setex", "psetex", "mset", "hset", "hmset", "incr", "decr", "incrby", "decrby"]);
+const UNSURE_OPTIONS = new Set(["NX", "XX", "EXAT", "PXAT"]);
+/** Keys whose reports are still to be skipped. */
+const MOST_OWN_WRITES = 10_000;
+
+const isSureWrite = ({ command: { name }, args }: Call): boolean =>
+  name === "set" ? !args.slice(2).some((arg) => UNSURE_OPTIONS.has(word(arg))) : SURE_WRITES.has(name);
+
+const keysOf = ({ spec, args }: CommandCall): string[] => [
+  ...new Set(spec.keys(args).map((at) => binaryString(args[at]!))),
+];
+
+export class Tracker implements Cache {
+  settings: TrackingSettings;
+  /** CLIENT CACHING has made an exception for the next command or transaction. */
+  isException = false;
+  isRedirectBroken = false;
+  readonly #session: Session;
+  readonly #table: TrackingTable;
+  readonly #cached = new WeakSet<Tracked>();
+  readonly #ownWrites = new Map<string, number>();
+
+  constructor(session: Session, settings: TrackingSettings) {
+    this.settings = settings;
+    this.#session = session;
+    this.#table = session.server.shared.tracking;
+    this.#table.join(this, this.#isBroadcast);
+  }
+
+  get #isBroadcast(): boolean {
+    return this.settings.flags.has("bcast");
+  }
+
+  change(settings: TrackingSettings): void {
+    this.settings = settings;
+    this.isRedirectBroken = false;
+  }
+
+  stop(): void {
+    this.#table.leave(this);
+    this.#session.tracker = null;
+  }
+
+  nextCommand(): void {
+    const { queued, lastCommand } = this.#session;
+    if (queued < 0 && !lastCommand.startsWith("client|")) this.isException = false;
+  }
+
+  submitted(operation: Tracked): void {
+    const { flags } = this.settings;
+    if (!flags.has(this.isException ? "optout" : "optin")) this.#cached.add(operation);
+  }
+
+  starting(operation: Tracked): void {
+    const { command, args } = operation;
+    const isCached = this.#cached.has(operation);
+    if (isCached && command.kind === "ordered" && command.key !== undefined)
+      this.#reading([binaryString(args[command.key]!)], true);
+    for (const call of operation.calls()) {
+      const { access, script, doc } = call.spec;
+      if (access === "write" && script === undefined) this.#writing(keysOf(call), isSureWrite(operation));
+      // Locks and queues, which Redis lacks, also change with time alone.
+      else if (isCached) this.#reading(keysOf(call), doc?.[1] !== null);
+    }
+  }
+
+  answered(operation: Tracked, reply: Reply): void {
+    const { command, args } = operation;
+    // Invalidations overtake a read that blocks, so its reply must not stay cached.
+    if (
+      command.kind === "data" &&
+      command.spec.access === "read" &&
+      command.spec.blocking?.(args, () => "") &&
+      this.#cached.has(operation)
+    )
+      this.#reading(keysOf({ spec: command.spec, args }), false);
+    if (reply instanceof Failure && this.settings.flags.has("noloop") && isSureWrite(operation))
+      this.invalidate(this.#ofInterest(operation.calls().flatMap(keysOf)));
+  }
+
+  broadcast(keys: readonly string[]): readonly string[] {
+    const { access, server } = this.#session;
+    const mayRead = (key: string): boolean =>
+      access?.in(server.node.keyspaceOfKey(binaryBytes(key)) ?? "", "read") === true;
+    return keys.filter(
+      (key) => this.settings.prefixes.some((prefix) => key.startsWith(prefix)) && mayRead(key),
+    );
+  }
+
+  skips(key: string): boolean {
+    const count = this.#ownWrites.get(key) ?? 0;
+    if (count > 1) this.#ownWrites.set(key, count - 1);
+    else this.#ownWrites.delete(key);
+    return count > 0;
+  }
+
+  invalidate(keys: readonly string[] | null): void {
+    if (keys === null) {
+      this.#ownWrites.clear();
+      this.#send([null]);
+    } else if (keys.length > 0) {
+      for (const key of keys) this.#ownWrites.delete(key);
+      this.#send(this.#isBroadcast ? [keys.map(binaryBytes)] : keys.map((key) => [binaryBytes(key)]));
+    }
+  }
+
+  #ofInterest(keys: readonly string[]): readonly string[] {
+    return this.#isBroadcast ? this.broadcast(keys) : keys.filter((key) => this.#table.has(this, key));
+  }
+
+  #reading(keys: readonly string[], isReported: boolean): void {
+    const uncovered: string[] = [];
+    for (const key of keys) {
+      if (!isReported || !this.#table.covers(binaryBytes(key))) uncovered.push(key);
+      else if (!this.#isBroadcast) this.#table.remember(this, key);
+    }
+    this.invalidate(this.#isBroadcast ? this.broadcast(uncovered) : uncovered);
+  }
+
+  #writing(keys: readonly string[], isSure: boolean): void {
+    if (isSure && this.settings.flags.has("noloop") && this.#ownWrites.size < MOST_OWN_WRITES) {
+      for (const key of this.#ofInterest(keys))
+        if (this.#table.covers(binaryBytes(key)))
+          this.#ownWrites.set(key, (this.#ownWrites.get(key) ?? 0) + 1);
+    } else {
+      // The replica here may learn of the write after its reply, and a client expects to read what it wrote.
+      this.invalidate(keys.filter((key) => this.#table.forget(this, key)));
+    }
+  }
+
+  #send(payloads: readonly Reply[]): void {
+    const session = this.#session;
+    const { redirect } = this.settings;
+    const target = redirect === 0 ? session : session.server.clients.get(redirect);
+    if (target === undefined) {
+      this.isRedirectBroken = true;
+      if (session.version === 3) session.pushAfterReads(new Pushes([[BROKEN, redirect]]), session);
+    } else if (target.version === 3 || (redirect !== 0 && target.subscriber.count > 0)) {
+      const head = target.version === 3 ? [INVALIDATE] : ON_CHANNEL;
+      session.pushAfterReads(new Pushes(payloads.map((payload) => [...head, payload])), target);
+    }
+  }
+}
