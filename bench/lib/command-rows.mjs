@@ -73,6 +73,11 @@ export const ROWS = [
     prepare: backlog,
     command: (nth) => (nth % 2 === 0 ? ["RPUSH", "list", VALUE] : pop),
   })),
+  {
+    title: "XADD with MAXLEN ~",
+    writes: true,
+    command: () => ["XADD", "stream", "MAXLEN", "~", 10_000, "*", "field", VALUE],
+  },
   ...sortedSetRows(3),
   ...sortedSetRows(6),
 ];

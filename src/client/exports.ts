@@ -80,6 +80,20 @@ export type {
   ScoreRange,
   SortedSetOperations,
 } from "./sorted-sets/operations.ts";
+export { stream, type StreamOf } from "./streams/declare.ts";
+export type { FollowOptions, StreamKeyspace, StreamStart, StreamTake } from "./streams/keyspace.ts";
+export type {
+  AppendOptions,
+  Claimed,
+  GroupMember,
+  Retention,
+  StreamClaim,
+  StreamEntry,
+  StreamOperations,
+  StreamQuery,
+  StreamRange,
+} from "./streams/operations.ts";
+export type { PendingEntry, StreamGroup } from "../data/streams/replies.ts";
 export type { Fence } from "./transactions/fence.ts";
 export type { TransactionOptions } from "./transactions/transact.ts";
 export type * from "./transport.ts";

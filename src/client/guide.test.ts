@@ -22,6 +22,7 @@ import {
   register,
   set,
   sortedSet,
+  stream,
   text,
 } from "./index.ts";
 
@@ -328,6 +329,23 @@ describe("the guide", () => {
       const place = await db.boards.rank("chess", "ada", { reverse: true }); // 1
       await db.boards.trim("chess", 100, { reverse: true }); // the best hundred stay
       expect([top[0], place]).toEqual([{ member: "bob", score: 1512 }, 1]);
+    });
+  });
+
+  test("streams", async () => {
+    await told(async (connect) => {
+      const db = await connect("kvorum://localhost:7410", {
+        keyspaces: { events: stream<{ order: number }>() },
+        ensure: true,
+      });
+      await db.events.append("orders", { order: 1 }, { keep: 100_000 });
+      for await (const { value } of db.events.follow("orders")) {
+        if (value.order === 1) break; // otherwise it waits for more
+      }
+      await db.events.createGroup("orders", "billing");
+      const taken = await db.events.take("orders", { group: "billing", consumer: "a", wait: 5000 });
+      for (const { id } of taken) await db.events.ack("orders", "billing", id);
+      expect(taken).toMatchObject([{ value: { order: 1 } }]);
     });
   });
 

@@ -40,7 +40,7 @@ const GIVEN: Readonly<Record<number, string>> = {
   // Streams
   368: "xadd .xadd-trim xtrim xdel xsetid xlen xrange xrevrange xread xreadgroup .xread .xreadgroup",
   380: "xack xpending xclaim xautoclaim xinfo xgroup .xgroup-create .xgroup-setid .xgroup-destroy",
-  389: ".xgroup-createconsumer .xgroup-delconsumer",
+  389: ".xgroup-createconsumer .xgroup-delconsumer .xgroup-ensure",
 
   // Transactions
   400: ".versioned .export .import .part",

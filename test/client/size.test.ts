@@ -9,7 +9,7 @@ const { PAGES, clientSize } = (await import(
   new URL("../../scripts/client-size.mjs", import.meta.url).href
 )) as Sizes;
 
-const BUDGET_BYTES = 129_000;
+const BUDGET_BYTES = 134_000;
 
 test("the client of a web page is small, and needs nothing of Node.js", async () => {
   const { minified, imports } = await clientSize(PAGES["everything"]!);

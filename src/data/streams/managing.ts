@@ -49,6 +49,13 @@ function create(streams: Streams, args: Args): Reply {
   return OK;
 }
 
+/** `key group id`: creates the stream and the group unless they exist. */
+function ensure(streams: Streams, args: Args): Reply {
+  if (Group.find(streams.open(args[0]!), args[1]!)) return 0;
+  create(streams, [binaryBytes("create"), ...args, binaryBytes("mkstream")]);
+  return 1;
+}
+
 function move(streams: Streams, args: Args): Reply {
   const { entriesRead } = parseOptions(args, false);
   const group = openGroup(streams, args);
@@ -119,6 +126,7 @@ export const managingCommands: readonly CommandSpec[] = [
     doc: ["stream", "5.0.0", "Manages consumer groups"],
     keyFlags: ["RW update"],
   }),
+  streamWrite({ id: 391, name: ".xgroup-ensure", arity: 4, forClients: true, run: ensure }),
   // Each is also a command of its own, with its notification and with the key first, as the typed client sends it.
   ...Object.entries(SUBCOMMANDS).map(([word, { id, arity, run }]) =>
     streamWrite({

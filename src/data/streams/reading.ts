@@ -128,7 +128,7 @@ function waitForEntries(command: "xread" | "xreadgroup", args: Args): Blocking |
     timeout: request.timeout,
     attempt: { name, args: attemptArgs(request) },
     line: request.member && `${command} ${binaryString(request.member[0])}`,
-    // A consumer has to learn that entries may be pending which it has not seen.
+    // Repeated blindly, a delivery would leave entries pending that the consumer has not seen.
     repeatable: request.member === null,
     notYet: (reply) => (reply instanceof NestedMap ? null : { retryAfter: null }),
     next: (ids) => ({ name, args: attemptArgs({ ...request, ids: ids as Args, again: true }) }),
@@ -166,6 +166,6 @@ export const readingCommands: readonly CommandSpec[] = [
     frees: true,
     blocking: (args) => waitForEntries("xreadgroup", args),
   }),
-  streamRead({ ...reader(378, ".xread", -4), forClients: true }),
+  streamRead(reader(378, ".xread", -4)),
   streamWrite({ ...reader(379, ".xreadgroup", -7), frees: true }),
 ];

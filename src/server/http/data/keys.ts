@@ -13,6 +13,7 @@ const TYPES = {
   set: "set",
   list: "list",
   "sorted-set": "zset",
+  stream: "stream",
   lock: "lock",
   queue: "queue",
 } as const;
@@ -45,7 +46,7 @@ const list = route(
     query: {
       ...LISTING,
       type: z
-        .enum(["value", "map", "list", "set", "sorted-set", "lock", "queue"])
+        .enum(["value", "map", "list", "set", "sorted-set", "stream", "lock", "queue"])
         .optional()
         .meta({ description: "Only keys of this type." }),
     },

@@ -11,6 +11,7 @@ import { enqueueOperation } from "./queues/jobs.ts";
 import { ackOperation } from "./queues/workers.ts";
 import { listOperations } from "./lists.ts";
 import { sortedSetOperations } from "./sorted-sets.ts";
+import { streamOperations } from "./streams.ts";
 
 const members = z.array(bytes).min(1);
 const ADDED = {
@@ -71,6 +72,7 @@ const KINDS: Readonly<Record<string, OperationKind>> = {
   }),
   ...listOperations,
   ...sortedSetOperations,
+  ...streamOperations,
   enqueue: enqueueOperation,
   ack: ackOperation,
 };

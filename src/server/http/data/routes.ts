@@ -13,6 +13,7 @@ import type { DataRoute } from "./route.ts";
 import { setRoutes } from "./sets.ts";
 import { listRoutes } from "./lists.ts";
 import { sortedSetRoutes } from "./sorted-sets.ts";
+import { streamRoutes } from "./streams.ts";
 
 export const DATA_ROUTES: readonly DataRoute[] = [
   ...keyRoutes,
@@ -22,6 +23,7 @@ export const DATA_ROUTES: readonly DataRoute[] = [
   ...listRoutes,
   ...sortedSetRoutes,
   ...mapRoutes,
+  ...streamRoutes,
   ...lockRoutes,
   ...jobRoutes,
   ...workerRoutes,

@@ -172,8 +172,11 @@ function describe(entry: Entry): Reply {
 
 const categoryOf = ({ group }: CommandManual): string => group.replace("-", "");
 
-const dataFlags = (spec: CommandSpec): readonly string[] =>
-  spec.access === "read" ? ["readonly"] : ["write"];
+const dataFlags = (spec: CommandSpec): readonly string[] => [
+  spec.access === "read" ? "readonly" : "write",
+  // As of XREAD: cluster-aware clients then ask COMMAND GETKEYS.
+  ...(spec.apart !== undefined && keyRange(spec) === NO_KEYS ? ["movablekeys"] : []),
+];
 
 function rangeOf(command: Command): KeyRange {
   if (command.kind === "data") return keyRange(command.spec);

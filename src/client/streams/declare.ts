@@ -1,0 +1,33 @@
+import type { OfAck } from "../calls/options.ts";
+import type {
+  AckedOptions,
+  CheckedOptions,
+  EncodedOptions,
+  Opened,
+  OrderedOptions,
+  TypedOptions,
+} from "../schema/keyspaces.ts";
+import type { InputOf, OutputOf, StandardSchema } from "../schema/standard-schema.ts";
+import { type ValueOptions, valuesOf } from "../schema/values.ts";
+import { StreamKeyspace } from "./keyspace.ts";
+
+export type StreamOf<In, Out = In, Choices = unknown> = Opened<StreamKeyspace<In, Out, Choices>>;
+
+/** For each key a log of values, which readers follow alone or share in groups. */
+export function stream<S extends StandardSchema>(
+  options: CheckedOptions<S, AckedOptions>,
+): StreamOf<InputOf<S>, OutputOf<S>, OfAck>;
+export function stream<T>(options: TypedOptions<T, AckedOptions>): StreamOf<NoInfer<T>, NoInfer<T>, OfAck>;
+export function stream<S extends StandardSchema>(
+  options: CheckedOptions<S>,
+): StreamOf<InputOf<S>, OutputOf<S>>;
+export function stream<T>(options: EncodedOptions<T>): StreamOf<T>;
+export function stream<T>(options?: TypedOptions<T>): StreamOf<NoInfer<T>>;
+export function stream<In, Out>(given: OrderedOptions & ValueOptions<In, Out> = {}): Opened<object> {
+  const { schema: _schema, codec: _codec, ...options } = given;
+  return {
+    kind: "opened",
+    options,
+    open: (caller, names) => new StreamKeyspace(caller, names, valuesOf(given)),
+  };
+}

@@ -1,0 +1,199 @@
+/** A keyspace with a stream for each key. */
+import { KvorumError } from "../../core/errors.ts";
+import type { Millis } from "../../core/machine.ts";
+import { groupsOf, onlyStream, type PendingEntry, type StreamGroup } from "../../data/streams/replies.ts";
+import type { Caller } from "../calls/caller.ts";
+import { word } from "../calls/operation.ts";
+import type { Bounds, ReadOptions, WriteOptions } from "../calls/options.ts";
+import { KEY_READS, KEY_WRITES, Keyspace, notAString, wholeMillis } from "../keyspaces/keyspace.ts";
+import type { Names } from "../keyspaces/names.ts";
+import { decodeText } from "../schema/codec.ts";
+import type { Values } from "../schema/values.ts";
+import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
+import { waitFor } from "../watch/waiting.ts";
+import type { Watch, WatchOptions } from "../watch/watch.ts";
+import {
+  type AppendOptions,
+  type Claimed,
+  DEFAULT_LIMIT,
+  type GroupMember,
+  type Retention,
+  type StreamClaim,
+  type StreamEntry,
+  StreamOperations,
+  type StreamQuery,
+  type StreamRange,
+  words,
+} from "./operations.ts";
+
+/** What transactions have of it. */
+const READS = [...KEY_READS, "size", "range", "pending"] as const;
+const WRITES = [...KEY_WRITES, "append", "remove", "trim", "ack", "clear"] as const;
+
+export interface StreamStart {
+  /** An id, or `"now"` for new entries only. Default: from the oldest entry on. */
+  readonly after?: string;
+}
+
+export interface FollowOptions extends StreamStart, Bounds {
+  /** Entries that are fetched at a time. Default 100. */
+  readonly pageSize?: number;
+}
+
+export interface StreamTake extends GroupMember, Bounds {
+  /** How long to wait for an entry; may be `Infinity`. `timeout` bounds each attempt. Default 0. */
+  readonly wait?: Millis;
+}
+
+const found = <T>(entries: T[]) => (entries.length > 0 ? { value: entries } : { retryAfter: null });
+
+function atATime(count = DEFAULT_LIMIT): number {
+  if (Number.isSafeInteger(count) && count > 0) return count;
+  throw new KvorumError("bad-request", `${count} is not a number of entries: give a whole number above 0.`);
+}
+
+export class StreamKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
+  StreamOperations<In, Out>,
+  Choices
+> {
+  constructor(caller: Caller, names: Names, values: Values<In, Out>) {
+    super(caller, new StreamOperations(names, values), "stream");
+  }
+
+  [WITHIN](
+    scope: TransactionScope,
+  ): Scoped<StreamOperations<In, Out>, (typeof READS)[number], (typeof WRITES)[number]> {
+    return scoped(this.operations, scope, READS, WRITES);
+  }
+
+  /** The id of the new entry. */
+  append(key: string, value: In, options?: AppendOptions & WriteOptions & Choices): Promise<string> {
+    return this.writing((at) => at.append(key, value, options), options);
+  }
+
+  /** How many were there. A stream without entries stays, with its last id and its groups. */
+  remove(key: string, ids: string | readonly string[], options?: WriteOptions & Choices): Promise<number> {
+    return this.writing((at) => at.remove(key, ids), options);
+  }
+
+  /** Keeps the `keep` newest entries, or removes those `before` an id. How many were removed. */
+  trim(key: string, options: Retention & WriteOptions & Choices): Promise<number> {
+    return this.writing((at) => at.trim(key, options), options);
+  }
+
+  /** Removes the stream with its groups. Whether it was there. */
+  clear(key: string, options?: WriteOptions & Choices): Promise<boolean> {
+    return this.writing((at) => at.clear(key), options);
+  }
+
+  size(key: string, options?: ReadOptions): Promise<number> {
+    return this.reading((at) => at.size(key), options);
+  }
+
+  /** Entries in order, as they are at one moment: at most a million, and 64 MiB. */
+  range(key: string, options?: StreamQuery & ReadOptions): Promise<StreamEntry<Out>[]> {
+    return this.reading((at) => at.range(key, options), options);
+  }
+
+  /**
+   * Every entry once and in order, unless it is removed before its turn; then waits for more, through failovers. Throws `aborted` for the
+   * signal or a closed client.
+   */
+  async *follow(
+    key: string,
+    { after = "0", pageSize, ...bounds }: FollowOptions = {},
+  ): AsyncGenerator<StreamEntry<Out>, void, undefined> {
+    const options = { ...bounds, consistency: "linearizable", limit: atATime(pageSize) } as const;
+    const waiting = { key: this.operations.names.inside(key), signal: bounds.signal };
+    let last = after;
+    if (after === "now")
+      last = (await this.range(key, { ...options, reverse: true, limit: 1 }))[0]?.id ?? "0";
+    for (;;) {
+      const query = { ...options, after: last };
+      const entries = await waitFor<StreamEntry<Out>[]>(
+        this.caller.driver,
+        { ...waiting, line: `after ${last}` },
+        () => this.range(key, query).then(found),
+      );
+      last = entries!.at(-1)!.id;
+      yield* entries!;
+    }
+  }
+
+  /** Creates the stream too, if need be. False: the group exists, and stays as it is. */
+  createGroup(key: string, group: string, options?: StreamStart & WriteOptions & Choices): Promise<boolean> {
+    return this.writing((at) => at.createGroup(key, group, options?.after), options);
+  }
+
+  /** Whether it was there. The stream must exist. */
+  removeGroup(key: string, group: string, options?: WriteOptions & Choices): Promise<boolean> {
+    return this.writing((at) => at.removeGroup(key, group), options);
+  }
+
+  /** How many entries were pending for it: nobody can claim them afterwards. */
+  removeConsumer(key: string, options: GroupMember & WriteOptions & Choices): Promise<number> {
+    return this.writing((at) => at.removeConsumer(key, options), options);
+  }
+
+  /** Entries that nobody in the group has had. They are pending until `ack`, and may be so after an error that is not definite. */
+  async take(key: string, options: StreamTake & Choices): Promise<StreamEntry<Out>[]> {
+    const { group, consumer, limit, signal, wait = 0 } = options;
+    const inside = this.operations.names.inside(key);
+    const args = [...words("group", group, consumer, "count", atATime(limit), "streams"), inside, word(">")];
+    const once = (): Promise<StreamEntry<Out>[]> =>
+      this.caller
+        .write(this.#target(inside), { kind: "command", name: "xreadgroup", args }, "conditional", options)
+        .then((reply) => this.operations.decoded(onlyStream(reply)));
+    if (wait === 0) return once();
+    const waiting = {
+      key: inside,
+      line: `group ${group}`,
+      timeout: wait === Infinity ? wait : wholeMillis(wait),
+      signal,
+    };
+    const result = await waitFor<StreamEntry<Out>[] | KvorumError>(this.caller.driver, waiting, () =>
+      once().then(found, (error: unknown) => {
+        // Another attempt would hide that entries may be pending.
+        if (error instanceof KvorumError && !error.definite) return { value: error };
+        throw error;
+      }),
+    );
+    if (result instanceof KvorumError) throw result;
+    return result ?? [];
+  }
+
+  /** How many of them were pending. */
+  ack(
+    key: string,
+    group: string,
+    ids: string | readonly string[],
+    options?: WriteOptions & Choices,
+  ): Promise<number> {
+    return this.writing((at) => at.ack(key, group, ids), options);
+  }
+
+  /** Takes over what has been pending for long. One call looks at ten times `limit` entries: go on while there is a cursor. */
+  claim(key: string, options: StreamClaim & WriteOptions & Choices): Promise<Claimed<Out>> {
+    return this.writing((at) => at.claim(key, options), options);
+  }
+
+  pending(key: string, group: string, options?: StreamRange & ReadOptions): Promise<PendingEntry[]> {
+    return this.reading((at) => at.pending(key, group, options), options);
+  }
+
+  /** The stream must exist. */
+  async groups(key: string, options?: ReadOptions): Promise<StreamGroup[]> {
+    const inside = this.operations.names.inside(key);
+    const command = { kind: "command", name: "xinfo", args: [word("groups"), inside] } as const;
+    return groupsOf(await this.caller.read(this.#target(inside), command, options), decodeText);
+  }
+
+  /** The keys whose entries, groups or consumers change; not deliveries and acknowledgements. */
+  watch(options?: WatchOptions): Watch<never> {
+    return this.watching(notAString, options);
+  }
+
+  #target(key: Uint8Array) {
+    return { kind: "keys", keyspace: this.name, keys: [key] } as const;
+  }
+}

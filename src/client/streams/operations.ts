@@ -1,0 +1,174 @@
+/** The commands behind a keyspace of streams. A value is the field `value` of its entry. */
+import { binaryString } from "../../core/bytes.ts";
+import type { Millis } from "../../core/machine.ts";
+import type { Reply } from "../../core/reply.ts";
+import {
+  claimsOf,
+  entriesOf,
+  type PendingEntry,
+  pendingOf,
+  type RawEntry,
+} from "../../data/streams/replies.ts";
+import { type Args, checkedCount, type Operation, word } from "../calls/operation.ts";
+import { isOne, numberOf, textOf } from "../calls/replies.ts";
+import { InvalidValueError } from "../errors.ts";
+import { KeyOperations } from "../keyspaces/keyspace.ts";
+import type { Names } from "../keyspaces/names.ts";
+import { decodeText, encodeText } from "../schema/codec.ts";
+import type { Values } from "../schema/values.ts";
+
+const FIELD = "value";
+export const DEFAULT_LIMIT = 100;
+
+export interface StreamEntry<T> {
+  /** `milliseconds-sequence`; it grows from entry to entry. */
+  readonly id: string;
+  /** Throws `InvalidValueError` if another client wrote what cannot be decoded: such an entry does not hold up the others. */
+  readonly value: T;
+}
+
+export interface AppendOptions {
+  /** Above all earlier ones. Default: from the shard's time. */
+  readonly id?: string;
+  /** Only so many of the newest entries stay. */
+  readonly keep?: number;
+}
+
+export interface StreamRange {
+  /** Ids, both excluded. */
+  readonly after?: string;
+  readonly before?: string;
+  readonly limit?: number;
+}
+
+export interface StreamQuery extends StreamRange {
+  readonly reverse?: boolean;
+}
+
+export interface GroupMember {
+  readonly group: string;
+  readonly consumer: string;
+  /** The most entries at a time. Default 100. */
+  readonly limit?: number;
+}
+
+export interface StreamClaim extends GroupMember {
+  /** Only entries that have been pending for so long. */
+  readonly idle: Millis;
+  /** From the previous call. */
+  readonly cursor?: string | null;
+}
+
+export interface Claimed<T> {
+  readonly entries: StreamEntry<T>[];
+  /** Null: all pending entries have been looked at. */
+  readonly cursor: string | null;
+}
+
+export type Retention =
+  | { readonly keep: number; readonly before?: never }
+  | { readonly before: string; readonly keep?: never };
+
+export const words = (...all: readonly (string | number | readonly string[])[]): Args =>
+  all.flat().map((each) => encodeText(String(each)));
+
+const boundsOf = ({ after, before }: StreamRange): string[] => [
+  after === undefined ? "-" : `(${after}`,
+  before === undefined ? "+" : `(${before}`,
+];
+
+const limitOf = ({ limit = Number.MAX_SAFE_INTEGER }: StreamRange): number => checkedCount(limit);
+
+export class StreamOperations<In, Out = In> extends KeyOperations {
+  readonly #values: Values<In, Out>;
+
+  constructor(names: Names, values: Values<In, Out>) {
+    super(names);
+    this.#values = values;
+  }
+
+  append(key: string, value: In, { id = "*", keep }: AppendOptions = {}): Operation<string> {
+    const trimming = keep === undefined ? [] : words("maxlen", checkedCount(keep));
+    const args = (bytes: Uint8Array): Args => [...trimming, encodeText(id), word(FIELD), bytes];
+    const encoded = this.#values.encode(value);
+    return this.write("xadd", key, encoded instanceof Promise ? encoded.then(args) : args(encoded), textOf);
+  }
+
+  remove(key: string, ids: string | readonly string[]): Operation<number> {
+    // No entry has the id 0: it makes an empty list valid.
+    return this.write("xdel", key, words(ids, 0), numberOf);
+  }
+
+  trim(key: string, { keep, before }: Retention): Operation<number> {
+    return this.write(
+      "xtrim",
+      key,
+      before === undefined ? words("maxlen", checkedCount(keep)) : words("minid", before),
+      numberOf,
+    );
+  }
+
+  size(key: string): Operation<number> {
+    return this.read("xlen", key, [], numberOf);
+  }
+
+  range(key: string, query: StreamQuery = {}): Operation<StreamEntry<Out>[]> {
+    const bounds = boundsOf(query);
+    const args = words(query.reverse ? bounds.toReversed() : bounds, "count", limitOf(query));
+    return this.read(
+      query.reverse ? "xrevrange" : "xrange",
+      key,
+      args,
+      query.limit === 0 ? () => [] : this.decoded,
+    );
+  }
+
+  createGroup(key: string, group: string, after = "0"): Operation<boolean> {
+    return this.write(".xgroup-ensure", key, words(group, after === "now" ? "$" : after), isOne);
+  }
+
+  removeGroup(key: string, group: string): Operation<boolean> {
+    return this.write(".xgroup-destroy", key, words(group), isOne);
+  }
+
+  removeConsumer(key: string, { group, consumer }: GroupMember): Operation<number> {
+    return this.write(".xgroup-delconsumer", key, words(group, consumer), numberOf);
+  }
+
+  ack(key: string, group: string, ids: string | readonly string[]): Operation<number> {
+    return this.write("xack", key, words(group, ids, 0), numberOf);
+  }
+
+  claim(
+    key: string,
+    { group, consumer, idle, cursor, limit = DEFAULT_LIMIT }: StreamClaim,
+  ): Operation<Claimed<Out>> {
+    const args = words(group, consumer, Math.ceil(idle), cursor ?? "-", "count", limit);
+    return this.write("xautoclaim", key, args, (reply) => claimsOf(reply, this.decoded));
+  }
+
+  pending(key: string, group: string, range: StreamRange = {}): Operation<PendingEntry[]> {
+    return this.read("xpending", key, words(group, boundsOf(range), limitOf(range)), (reply) =>
+      pendingOf(reply, decodeText),
+    );
+  }
+
+  readonly decoded = (reply: Reply): StreamEntry<Out>[] =>
+    entriesOf(reply).map((entry) => this.#entry(entry));
+
+  #entry({ id, fields }: RawEntry): StreamEntry<Out> {
+    try {
+      const field = fields.find(([name]) => binaryString(name) === FIELD);
+      if (field === undefined)
+        throw new InvalidValueError([{ path: [], message: `The entry ${id} has no field "${FIELD}".` }]);
+      return { id, value: this.#values.decode(field[1]) };
+    } catch (error) {
+      return {
+        id,
+        get value(): never {
+          throw error;
+        },
+      };
+    }
+  }
+}

@@ -1,0 +1,263 @@
+/** Logs of entries, read alone or shared by the consumers of a group. */
+import { z } from "zod";
+import { binaryString } from "../../../core/bytes.ts";
+import type { Reply } from "../../../core/reply.ts";
+import { claimsOf, entriesOf, groupsOf, onlyStream, pendingOf } from "../../../data/streams/replies.ts";
+import { block, commandCall, malformed, read } from "./calls.ts";
+import {
+  bytes,
+  bytesOut,
+  cursorOut,
+  jsonDuration,
+  jsonOf,
+  PAGING,
+  READING,
+  wait,
+  WRITING,
+} from "./inputs.ts";
+import { operationKind, type OperationKind, operationRoutes, REMOVED } from "./operation-kind.ts";
+import { type DataRoute, route } from "./route.ts";
+
+const GROUP = "Streams";
+
+const id = z.string().regex(/^\d{1,20}(-\d{1,20})?$/, "expected an id such as 1700000000000-0");
+const excluded = id.meta({ description: "An id, which is excluded." });
+const ids = z.array(id).min(1);
+const start = z
+  .union([id, z.literal("now")], 'expected an id such as 1700000000000-0, or "now"')
+  .default("0")
+  .meta({ description: "An id, which is excluded, or `now` for new entries only." });
+const startArg = (after: string): string => (after === "now" ? "$" : after);
+const keep = z.int().min(0).meta({ description: "Only so many of the newest entries stay." });
+const MEMBER = { group: bytes, consumer: bytes, limit: z.int().min(1).max(1000).default(100) };
+
+const entries = z.array(
+  z.strictObject({ id: z.string(), fields: z.array(z.strictObject({ field: bytesOut, value: bytesOut })) }),
+);
+const entriesOut = (reply: Reply): z.infer<typeof entries> =>
+  entriesOf(reply).map((entry) => ({
+    id: entry.id,
+    fields: entry.fields.map(([field, value]) => ({ field: jsonOf(field), value: jsonOf(value) })),
+  }));
+const ENTRIES = {
+  200: { description: "None if there are none, and none came in time.", schema: z.strictObject({ entries }) },
+};
+
+export const streamOperations = {
+  appendEntry: operationKind({
+    takes: {
+      fields: z.array(z.strictObject({ field: bytes, value: bytes })).min(1),
+      id: id.optional(),
+      keep: keep.optional(),
+    },
+    call: (key, given) =>
+      commandCall(
+        "xadd",
+        key,
+        given.keep === undefined ? [] : ["maxlen", given.keep],
+        given.id ?? "*",
+        given.fields.flatMap(({ field, value }) => [field, value]),
+      ),
+    gives: z.strictObject({ id: z.string() }),
+    result: (reply) => ({ id: binaryString(reply as Uint8Array) }),
+  }),
+  removeEntries: operationKind({
+    takes: { ids },
+    call: (key, given) => commandCall("xdel", key, given.ids),
+    ...REMOVED,
+  }),
+  trimEntries: operationKind({
+    takes: { keep: keep.optional(), before: id.optional() },
+    call(key, given) {
+      if ((given.keep === undefined) === (given.before === undefined))
+        throw malformed("the body", "expected either keep or before");
+      return commandCall(
+        "xtrim",
+        key,
+        given.before === undefined ? ["maxlen", given.keep!] : ["minid", given.before],
+      );
+    },
+    ...REMOVED,
+  }),
+  ackEntries: operationKind({
+    takes: { group: bytes, ids },
+    call: (key, given) => commandCall("xack", key, given.group, given.ids),
+    gives: z.strictObject({ acknowledged: z.int() }),
+    result: (reply) => ({ acknowledged: Number(reply) }),
+  }),
+} satisfies Record<string, OperationKind>;
+
+const change = operationRoutes(GROUP, "/streams", {
+  ...streamOperations,
+  createStreamGroup: operationKind({
+    takes: { group: bytes, after: start },
+    call: (key, { group, after }) => commandCall(".xgroup-ensure", key, group, startArg(after)),
+    gives: z.strictObject({ created: z.boolean() }),
+    result: (reply) => ({ created: reply === 1 }),
+  }),
+  removeStreamGroup: operationKind({
+    takes: { group: bytes },
+    call: (key, { group }) => commandCall("xgroup", "destroy", key, group),
+    ...REMOVED,
+  }),
+  claimEntries: operationKind({
+    takes: { ...MEMBER, idle: z.union([z.literal(0), jsonDuration]), cursor: id.nullish() },
+    call: (key, { group, consumer, idle, cursor, limit }) =>
+      commandCall("xautoclaim", key, group, consumer, idle, cursor ?? "-", "count", limit),
+    gives: z.strictObject({ entries, cursor: cursorOut }),
+    result: (reply) => claimsOf(reply, entriesOut),
+  }),
+});
+
+const READ = { method: "GET", group: GROUP, body: "none" } as const;
+
+const list = route(
+  {
+    ...READ,
+    path: "/streams/{key}",
+    id: "listEntries",
+    summary: "Read the entries after an id, or wait for some",
+    query: {
+      ...READING,
+      after: start,
+      before: excluded.optional(),
+      order: z
+        .enum(["asc", "desc"])
+        .default("asc")
+        .meta({ description: "`desc` begins with the newest entry." }),
+      limit: PAGING.limit,
+      wait: wait.optional(),
+    },
+    answers: ENTRIES,
+  },
+  async (request) => {
+    const { key, query } = request;
+    const { after, before, order, limit } = query;
+    if (query.wait !== undefined) {
+      if (before !== undefined || order === "desc")
+        throw malformed("wait", "it goes with neither before nor order=desc");
+      const call = commandCall("xread", "count", limit, "block", query.wait, "streams", key, startArg(after));
+      return { body: { entries: entriesOut(onlyStream(await block(request, call))) } };
+    }
+    if (after === "now") throw malformed("after", "now needs wait");
+    const bounds = [`(${after}`, before === undefined ? "+" : `(${before}`];
+    const call =
+      order === "asc"
+        ? commandCall("xrange", key, bounds, "count", limit)
+        : commandCall("xrevrange", key, bounds.toReversed(), "count", limit);
+    return { body: { entries: entriesOut(await read(request, call)) } };
+  },
+);
+
+const count = route(
+  {
+    ...READ,
+    path: "/streams/{key}/count",
+    id: "countEntries",
+    summary: "Count entries",
+    query: READING,
+    answers: {
+      200: { description: "0 if the key does not exist.", schema: z.strictObject({ count: z.int() }) },
+    },
+  },
+  async (request) => ({ body: { count: await read(request, commandCall("xlen", request.key)) } }),
+);
+
+const groupOut = z.strictObject({
+  name: bytesOut,
+  consumers: z.int(),
+  pending: z.int(),
+  lastDelivered: z.string(),
+  lag: z.int().nullable(),
+});
+
+const groups = route(
+  {
+    ...READ,
+    path: "/streams/{key}/groups",
+    id: "listStreamGroups",
+    summary: "List the groups, and how far they have read",
+    query: READING,
+    answers: {
+      200: {
+        description: "`lag` counts what is still to be delivered; null if unknown.",
+        schema: z.strictObject({ groups: z.array(groupOut) }),
+      },
+    },
+  },
+  async (request) => ({
+    body: { groups: groupsOf(await read(request, commandCall("xinfo", "groups", request.key)), jsonOf) },
+  }),
+);
+
+const pendingOut = z.strictObject({ id: z.string(), consumer: bytesOut, idle: z.int(), deliveries: z.int() });
+
+const pending = route(
+  {
+    ...READ,
+    path: "/streams/{key}/groups/{group}/pending",
+    id: "listPendingEntries",
+    summary: "List what a group has not acknowledged",
+    query: { ...READING, after: excluded.default("0"), limit: PAGING.limit },
+    answers: {
+      200: {
+        description: "`idle` is in milliseconds.",
+        schema: z.strictObject({ pending: z.array(pendingOut) }),
+      },
+    },
+  },
+  async (request) => {
+    const { after, limit } = request.query;
+    const call = commandCall("xpending", request.key, request.element("group"), `(${after}`, "+", limit);
+    return { body: { pending: pendingOf(await read(request, call), jsonOf) } };
+  },
+);
+
+const take = route(
+  {
+    method: "POST",
+    path: "/streams/{key}/take",
+    id: "takeEntries",
+    group: GROUP,
+    summary: "Deliver new entries to a consumer of a group",
+    query: { ...WRITING, wait: wait.optional() },
+    headers: ["idempotency-key"],
+    body: z.strictObject(MEMBER),
+    answers: ENTRIES,
+  },
+  async (request) => {
+    const { group, consumer, limit } = request.body;
+    const waiting = request.query.wait === undefined ? [] : ["block", request.query.wait];
+    const call = commandCall("xreadgroup", ["group", group, consumer, "count", limit], waiting, [
+      "streams",
+      request.key,
+      ">",
+    ]);
+    return { body: { entries: entriesOut(onlyStream(await block(request, call))) } };
+  },
+);
+
+export const streamRoutes: readonly DataRoute[] = [
+  list,
+  count,
+  groups,
+  pending,
+  change("append", "appendEntry", "Append an entry", "Its id."),
+  change("remove", "removeEntries", "Remove entries by their ids", "How many existed."),
+  change("trim", "trimEntries", "Remove the oldest entries", "How many were removed."),
+  change(
+    "create-group",
+    "createStreamGroup",
+    "Create a group, and the stream if need be",
+    "False if the group exists.",
+  ),
+  change("remove-group", "removeStreamGroup", "Remove a group", "1 if it existed."),
+  take,
+  change("ack", "ackEntries", "Acknowledge entries", "How many were pending."),
+  change(
+    "claim",
+    "claimEntries",
+    "Take over entries that have been pending for long",
+    "Go on while there is a cursor.",
+  ),
+];
