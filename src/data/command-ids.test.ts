@@ -60,7 +60,7 @@ const GIVEN: Readonly<Record<number, string>> = {
   // Scripts
   520: "eval evalsha fcall eval_ro evalsha_ro fcall_ro .script .script-load .script-copy .script-source",
   530: ".script-exists .script-flush .function-load .function-delete .function-find .function-list",
-  536: ".function-stats .function-sources",
+  536: ".function-stats .function-dump",
 };
 
 test("every command keeps the number that it was given", () => {

@@ -94,6 +94,24 @@ describe.skipIf(!redisIsInstalled()).each(["2", "3"])("scripts in RESP%s", (vers
     return check(changes.flatMap((change) => [change, ...uses]));
   });
 
+  test.each([0, 1])("both restore the libraries that server %i has dumped", async (server) => {
+    const load = (name: string): Command => [
+      "FUNCTION",
+      "LOAD",
+      `#!lua name=${name}\nredis.register_function('${name}', function() return '${name.repeat(200)}' end)`,
+    ];
+    await check([["FUNCTION", "FLUSH"], load("a")]);
+    const dump = (await both[server]!.call("FUNCTION", "DUMP")) as string;
+    await check([["FUNCTION", "FLUSH"], load("b"), ["FUNCTION", "RESTORE", `x${dump}`]]);
+    for (const policy of [[], ["append"], ["replace"], ["x"], ["x", "y"], ["flush"]])
+      await check([
+        ["FUNCTION", "restore", dump, ...policy],
+        ["FCALL", "a", "0"],
+        ["FCALL", "b", "0"],
+      ]);
+    expect(await both[1]!.call("FCALL", "a", 0)).toHaveLength(200);
+  });
+
   test("any commands do in a script what they do there in Redis", async () => {
     // In RESP3 a hash becomes a Lua table, which has no order.
     const isComparable = ([name]: Command): boolean =>

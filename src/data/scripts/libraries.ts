@@ -13,9 +13,9 @@ import { sha1 } from "./sha1.ts";
 
 const SPACE = "u";
 
-const MOST_FUNCTIONS = 2000;
-const MOST_BYTES = 4 * 1024 * 1024;
-const TOO_MANY = new Failure(
+export const MOST_FUNCTIONS = 2000;
+export const MOST_BYTES = 4 * 1024 * 1024;
+export const TOO_MANY = new Failure(
   `ERR All libraries together may have ${MOST_FUNCTIONS} functions and ${MOST_BYTES} bytes`,
 );
 

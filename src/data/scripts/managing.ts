@@ -8,6 +8,7 @@ import { type CommandFacts, noKeys, readCommand, writeCommand } from "../define.
 import { quotedAtEnd } from "../failures.ts";
 import { compileGlob } from "../glob.ts";
 import { mapped } from "../work.ts";
+import { dumpOf } from "./dump.ts";
 import { allLibraries, keepOnly, librarySource, libraryWith, loadLibraries } from "./libraries.ts";
 import { SCRIPTS_VERSION } from "./limits.ts";
 import { refuseLongSource, scripts } from "./programs.ts";
@@ -101,8 +102,8 @@ export const managingCommands: readonly CommandSpec[] = [
     },
   }),
   readCommand({
-    ...facts(537, ".function-sources", 1),
-    run: (records) => allLibraries(records).map(({ sha }) => librarySource(records, sha)!),
+    ...facts(537, ".function-dump", 1),
+    run: (records) => dumpOf(allLibraries(records).map(({ sha }) => librarySource(records, sha)!)),
   }),
 ];
 

@@ -2,6 +2,7 @@
 import { promisesOf } from "../../../core/replications.ts";
 import { Failure, OK, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/contract.ts";
+import { sourcesIn } from "../../../data/scripts/dump.ts";
 import { HOME_KEY } from "../../../data/scripts/scope.ts";
 import { onEach } from "../../../node/requests/on-each.ts";
 import { NO_SHARDS } from "../cluster/view.ts";
@@ -80,6 +81,21 @@ const OF_FUNCTION: Readonly<Record<string, AskingShards>> = {
     everywhere: "read",
     run: atHome(".function-list"),
   },
+  dump: {
+    arity: 2,
+    help: ["DUMP", "Answers all libraries as one payload."],
+    everywhere: "read",
+    run: atHome(".function-dump"),
+  },
+  restore: {
+    arity: -3,
+    help: [
+      "RESTORE <payload> [FLUSH|APPEND|REPLACE]",
+      "Loads the libraries of a dump, also of one from Redis.",
+    ],
+    everywhere: "admin",
+    run: restoreLibraries,
+  },
   stats: { arity: 2, help: ["STATS", "Counts libraries and functions."], run: atHome(".function-stats") },
 };
 
@@ -153,8 +169,23 @@ function loadLibrary(session: Session, args: Args, done: Done): void {
 
 function loadAll(session: Session, policy: string, sources: Args, done: Done): void {
   atHome(".function-load")(session, [bulk(policy), ...sources], (names) =>
-    done(names instanceof Failure ? names : OK),
+    // Redis quotes the name only for FUNCTION LOAD.
+    done(
+      names instanceof Failure
+        ? new Failure(names.message.replace(/^(ERR Library )'(\w+)'/, "$1$2"), names.code)
+        : OK,
+    ),
   );
+}
+
+function restoreLibraries(session: Session, args: Args, done: Done): void {
+  const policy = args.length === 1 ? "APPEND" : word(args[1]);
+  const sources = sourcesIn(args[0]!);
+  if (args.length > 2) done(tooManyArguments("restore"));
+  else if (!["FLUSH", "APPEND", "REPLACE"].includes(policy))
+    done(new Failure("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE."));
+  else if (sources instanceof Failure) done(sources);
+  else loadAll(session, policy, sources, done);
 }
 
 function flushLibraries(session: Session, args: Args, done: Done): void {
