@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { ERRORS, type ErrorCode } from "../core/errors.ts";
 import { Failure, NULL_ARRAY, OK, QUEUED, SetReply, type Reply } from "../core/reply.ts";
-import { failureReply } from "../node/requests/failures.ts";
+import { failureReply } from "../data/failures.ts";
 import { commandCall, type PlannedOperation } from "../sim/workloads/workload.ts";
 import { carryOut, outcomeOf, outcomeOfExec } from "./carry-out.ts";
 import { meaningOf } from "./failures.ts";

@@ -1,7 +1,7 @@
 /** What an error reply says about the operation, when all there is of it is a line of text. */
 import { ERRORS, type ErrorCode } from "../core/errors.ts";
 import type { Failure } from "../core/reply.ts";
-import { failureReply } from "../node/requests/failures.ts";
+import { failureReply } from "../data/failures.ts";
 
 export interface FailureMeaning {
   /** It did not happen and never will. In doubt false. */

@@ -21,7 +21,7 @@ import type {
   PublishOutcome,
 } from "../api.ts";
 import { type ChannelCommand, type ChannelMembership, NO_CHANNEL_MEMBERS } from "../catalog/channels.ts";
-import { failureReply } from "../requests/failures.ts";
+import { failureReply } from "../../data/failures.ts";
 import { encodeChannelFrame } from "../requests/frames.ts";
 import { Census } from "./census.ts";
 import { ChannelGroup } from "./group.ts";

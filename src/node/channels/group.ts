@@ -18,7 +18,7 @@ import {
   encodeBroadcastMessage,
   type View,
 } from "../../protocols/broadcast/index.ts";
-import { failureReply } from "../requests/failures.ts";
+import { failureReply } from "../../data/failures.ts";
 import { type Guarantee, optionsOf } from "./guarantees.ts";
 
 export interface GroupHost {

@@ -12,7 +12,7 @@ import type { NodeId } from "../../core/ids.ts";
 import type { Failure } from "../../core/reply.ts";
 import { callsOf, type Operation } from "../../data/batch.ts";
 import { type Catalog, type CatalogNode, committedVersion } from "../catalog/state.ts";
-import { failureReply } from "../requests/failures.ts";
+import { failureReply } from "../../data/failures.ts";
 
 /** What a node speaks at the moment; 0: it cannot be reached. */
 type VersionOf = (node: NodeId) => number;

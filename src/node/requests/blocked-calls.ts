@@ -9,7 +9,7 @@ import type { CommandCall } from "../../data/contract.ts";
 import { waiterNames } from "../../data/pops/turns.ts";
 import type { BlockOptions, KvorumNode } from "../api.ts";
 import { refuseMalformed } from "./commands.ts";
-import { failureReply } from "./failures.ts";
+import { failureReply } from "../../data/failures.ts";
 import { isDefinite, OwnSessions, type SessionHost } from "./own-sessions.ts";
 
 type Host = SessionHost & Pick<KvorumNode, "watch">;

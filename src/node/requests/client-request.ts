@@ -7,7 +7,7 @@ import type { Failure } from "../../core/reply.ts";
 import { callsOf, type NumberedCall } from "../../data/batch.ts";
 import type { CommandCall } from "../../data/contract.ts";
 import type { CallOptions, KvorumNode, ReplyCallback } from "../api.ts";
-import { failureReply } from "./failures.ts";
+import { failureReply } from "../../data/failures.ts";
 import type { ForwardedRequest } from "./frames.ts";
 import { isAllOrNothing } from "../../data/transactions/perform.ts";
 

@@ -11,7 +11,7 @@ import { envelopeProblem } from "../../data/delivery.ts";
 import { refusalOf } from "../../data/merging/index.ts";
 import { type CallOptions } from "../api.ts";
 import type { CatalogKeyspace } from "../catalog/state.ts";
-import { failureReply } from "./failures.ts";
+import { failureReply } from "../../data/failures.ts";
 import type { RoutingTable } from "./routing-table.ts";
 import { MAX_OPERATION_BYTES } from "../../core/sizes.ts";
 import type { Ack } from "../../core/machine.ts";

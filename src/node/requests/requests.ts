@@ -26,7 +26,7 @@ import {
   splitByShard,
 } from "./commands.ts";
 import { Deadlines } from "./deadlines.ts";
-import { failureReply } from "./failures.ts";
+import { failureReply } from "../../data/failures.ts";
 import { internalCall } from "../../data/internal-call.ts";
 import type { Replica } from "../../replication/replica.ts";
 import { Request, type RequestSpec } from "../../replication/request.ts";

@@ -9,7 +9,7 @@ import type { Failure } from "../../core/reply.ts";
 import type { Logger } from "../../core/world.ts";
 import type { AdminResult, KvorumNode } from "../../node/api.ts";
 import { nextToAsk } from "../../node/requests/client-request.ts";
-import { failureReply } from "../../node/requests/failures.ts";
+import { failureReply } from "../../data/failures.ts";
 import type { ForwardedRequest } from "../../node/requests/frames.ts";
 import {
   type ClientMessage,

@@ -2,7 +2,7 @@
 import { binaryBytes } from "../../../core/bytes.ts";
 import type { Failure } from "../../../core/reply.ts";
 import type { Args } from "../../../data/contract.ts";
-import { failureReply } from "../../../node/requests/failures.ts";
+import { failureReply } from "../../../data/failures.ts";
 import type { Command, Session } from "../session.ts";
 import type { Transaction, Watches } from "../transaction.ts";
 

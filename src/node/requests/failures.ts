@@ -1,1 +1,0 @@
-export { failureReply } from "../../data/failures.ts";
