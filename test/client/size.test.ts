@@ -9,10 +9,11 @@ const { PAGES, clientSize } = (await import(
   new URL("../../scripts/client-size.mjs", import.meta.url).href
 )) as Sizes;
 
-const BUDGET_BYTES = 134_000;
-
-test("the client of a web page is small, and needs nothing of Node.js", async () => {
-  const { minified, imports } = await clientSize(PAGES["everything"]!);
+test.each([
+  ["registers and counters", 88_000],
+  ["everything", 134_000],
+])("the client of a web page with %s is small, and needs nothing of Node.js", async (page, budgetBytes) => {
+  const { minified, imports } = await clientSize(PAGES[page]!);
   expect(imports).toEqual([]);
-  expect(minified).toBeLessThan(BUDGET_BYTES);
+  expect(minified).toBeLessThan(budgetBytes);
 });

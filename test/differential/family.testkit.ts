@@ -90,7 +90,12 @@ export function compareFamily(
     beforeAll(async () => {
       directory = await mkdtemp(join(tmpdir(), "kvorum-family-"));
       redis = await startRedis();
-      kvorum = await createNode({ dataDir: join(directory, "n1"), respPort: 0, defaultShards: 4, limits: { requestTimeout: 120_000 } });
+      kvorum = await createNode({
+        dataDir: join(directory, "n1"),
+        respPort: 0,
+        defaultShards: 4,
+        limits: { requestTimeout: 120_000 },
+      });
       await kvorum.ready();
     });
 

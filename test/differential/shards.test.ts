@@ -28,7 +28,12 @@ describe.skipIf(!redisIsInstalled())("over several shards as in Redis", () => {
   beforeAll(async () => {
     directory = await mkdtemp(join(tmpdir(), "kvorum-shards-"));
     redis = await startRedis();
-    kvorum = await createNode({ dataDir: join(directory, "n1"), respPort: 0, defaultShards: SHARDS, limits: { requestTimeout: 120_000 } });
+    kvorum = await createNode({
+      dataDir: join(directory, "n1"),
+      respPort: 0,
+      defaultShards: SHARDS,
+      limits: { requestTimeout: 120_000 },
+    });
     await kvorum.ready();
   });
 
