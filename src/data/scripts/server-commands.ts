@@ -70,7 +70,7 @@ export const SERVER_COMMANDS: ReadonlyMap<string, ServerCommand> = new Map(
 export const NOT_FOR_SCRIPTS: ReadonlySet<string> = new Set(
   `blpop brpop blmove brpoplpush bzpopmin bzpopmax
   acl asking auth client cluster command config debug discard exec flushall flushdb function hello info kvorum latency memory multi psubscribe
-  pubsub punsubscribe quit readonly readwrite reset role script slowlog subscribe unsubscribe unwatch wait watch`.split(
+  pubsub punsubscribe quit readonly readwrite reset role script slowlog spublish ssubscribe subscribe sunsubscribe unsubscribe unwatch wait watch`.split(
     /\s+/,
   ),
 );

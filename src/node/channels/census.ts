@@ -10,7 +10,7 @@
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Clock, TimerHandle } from "../../core/world.ts";
-import { compileGlob } from "../../data/glob.ts";
+import { compileChannelPattern } from "./shard-channels.ts";
 import type { NodeListeners } from "../api.ts";
 import type { Subscriptions } from "./subscriptions.ts";
 
@@ -47,7 +47,11 @@ class Told {
   set(isPattern: boolean, name: string, count: number): void {
     if (count === 0) (isPattern ? this.patterns : this.channels).delete(name);
     else if (!isPattern) this.channels.set(name, count);
-    else this.patterns.set(name, { matches: this.patterns.get(name)?.matches ?? compileGlob(name), count });
+    else
+      this.patterns.set(name, {
+        matches: this.patterns.get(name)?.matches ?? compileChannelPattern(name),
+        count,
+      });
   }
 
   receivers(channel: string): number {

@@ -1,6 +1,6 @@
 /** Who at this node listens to which channels. */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
-import { compileGlob } from "../../data/glob.ts";
+import { compileChannelPattern } from "./shard-channels.ts";
 import type { ChannelListener } from "../api.ts";
 
 interface Pattern {
@@ -53,7 +53,7 @@ export class Subscriptions {
       known.listeners.add(listener);
       return;
     }
-    const matches = compileGlob(name);
+    const matches = compileChannelPattern(name);
     this.#patterns.set(name, { bytes: pattern.slice(), matches, listeners: new Set([listener]) });
   }
 

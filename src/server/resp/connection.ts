@@ -54,7 +54,7 @@ import { notForSubscribers, Subscriber } from "./subscriber.ts";
 import { subcommandOf } from "./session/subcommands.ts";
 import { Answer, LaterSlot, Marker, type Slot } from "./slots.ts";
 import type { Tracker } from "./tracking/tracker.ts";
-import { EXECABORT, Transaction, Watches } from "./transaction.ts";
+import { EXECABORT, type QueuedCommand, Transaction, Watches } from "./transaction.ts";
 import { Window } from "./window.ts";
 import type { AttachedPeer } from "../wire/attached-client.ts";
 import {
@@ -708,6 +708,7 @@ export class Connection implements OperationClient {
       case "transaction":
         return false;
       case "ordered":
+        if (command.afterCommit) return this.#enqueue(transaction, command, args, bytes);
         this.#refuse(
           new Failure(`ERR ${command.name.toUpperCase()} cannot be part of a transaction in Kvorum`),
         );
@@ -733,12 +734,7 @@ export class Connection implements OperationClient {
     }
   }
 
-  #enqueue(
-    transaction: Transaction,
-    command: DataCommand | ImmediateCommand,
-    args: Args,
-    bytes: number,
-  ): true {
+  #enqueue(transaction: Transaction, command: QueuedCommand, args: Args, bytes: number): true {
     const limit = this.server.options.maxCommandBytes;
     if (transaction.bytes + bytes > limit) {
       this.#refuse(new Failure(`ERR the transaction is over the limit of ${limit} bytes`));

@@ -309,8 +309,8 @@ export class ExecOperation extends Running {
 
   protected execute(): void {
     const { connection } = this;
-    const { node, probe } = connection.server;
-    this.#transaction.run(node, this.#options, this.version, this.#watches, probe, (reply) => {
+    const { probe } = connection.server;
+    this.#transaction.run(connection, this.#options, this.version, this.#watches, probe, (reply) => {
       if (Array.isArray(reply)) this.#transaction.count(connection.server.shared.monitoring, reply);
       connection.answer(this, reply);
     });

@@ -170,16 +170,46 @@ describe("PUBSUB", () => {
   });
 });
 
+test("a transaction publishes in order, and only if it commits", async () => {
+  await other.call("SUBSCRIBE", "a");
+  const aborted = await client.pipeline(
+    ["WATCH", "k"],
+    ["SET", "k", "1"],
+    ["MULTI"],
+    ["PUBLISH", "a", "no"],
+    ["EXEC"],
+  );
+  expect(Array.isArray(aborted.at(-1))).toBe(false);
+  const replies = await client.pipeline(
+    ["MULTI"],
+    ["PUBLISH", "a", "1"],
+    ["INCR", "k"],
+    ["PUBLISH", "a", "2"],
+    ["EXEC"],
+    ["MULTI"],
+    ["PUBLISH", "a", "3"],
+    ["EXEC"],
+  );
+  expect([replies[4], replies[7]]).toEqual([[1, 2, 1], [1]]);
+  expect(await other.readMany(3)).toEqual(["1", "2", "3"].map((text) => ["message", "a", text]));
+});
+
+test("shard channels are apart from channels and patterns, and end with the connection", async () => {
+  await client.call("PSUBSCRIBE", "*");
+  expect(await client.call("SSUBSCRIBE", "a")).toEqual(["ssubscribe", "a", 1]);
+  expect(await other.call("SPUBLISH", "a", "x")).toBe(1);
+  expect(await client.read()).toEqual(["smessage", "a", "x"]);
+  expect(await other.call("PUBSUB", "SHARDNUMSUB", "a")).toEqual(["a", 1]);
+  expect(await client.call("SUNSUBSCRIBE")).toEqual(["sunsubscribe", "a", 0]);
+  await client.call("SSUBSCRIBE", "b");
+  expect(await other.pipeline(["PUBSUB", "CHANNELS"], ["PUBSUB", "SHARDCHANNELS", "b"])).toEqual([[], ["b"]]);
+  await client.close();
+  await expect.poll(() => other.call("PUBSUB", "SHARDCHANNELS")).toEqual([]);
+});
+
 describe("refusals", () => {
-  test("neither SUBSCRIBE nor PUBLISH within a transaction", async () => {
-    const [, publish, , , subscribe] = await client.pipeline(
-      ["MULTI"],
-      ["PUBLISH", "a", "x"],
-      ["DISCARD"],
-      ["MULTI"],
-      ["SUBSCRIBE", "a"],
-    );
-    expect(publish).toBe("-ERR PUBLISH cannot be part of a transaction in Kvorum");
+  test("no SUBSCRIBE within a transaction", async () => {
+    const [, subscribe] = await client.pipeline(["MULTI"], ["SUBSCRIBE", "a"]);
     expect(subscribe).toMatch(/^-ERR/);
   });
 

@@ -131,7 +131,7 @@ export interface ImmediateCommand extends SessionCommandBase {
 
 /**
  * Takes its place in the order of the session's commands: as a read of its key where it has one, otherwise after all before
- * it and before all after it. Not within MULTI.
+ * it and before all after it.
  */
 export interface OrderedCommand extends SessionCommandBase {
   readonly kind: "ordered";
@@ -143,6 +143,8 @@ export interface OrderedCommand extends SessionCommandBase {
   keysRead?(args: Args): readonly number[];
   /** A role that it needs in every keyspace there is. */
   readonly everywhere?: Role;
+  /** It may be part of MULTI, and then runs once the transaction has committed. */
+  readonly afterCommit?: true;
   run(session: Session, args: Args, done: (reply: Reply) => void): void;
 }
 

@@ -2,6 +2,7 @@
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { ChannelListener, Channels } from "../../node/api.ts";
+import { shardChannel, shardChannelName } from "../../node/channels/shard-channels.ts";
 import type { Command } from "./session.ts";
 import { bulk } from "./values.ts";
 import { Pushes } from "./writer.ts";
@@ -14,6 +15,7 @@ interface Ear {
 
 const MESSAGE = bulk("message");
 const PATTERN_MESSAGE = bulk("pmessage");
+const SHARD_MESSAGE = bulk("smessage");
 
 /** Names that are dealt with in one turn of the event loop: nobody waits long for a client with many. */
 const NAMES_PER_TURN = 1000;
@@ -31,6 +33,7 @@ export class Subscriber implements ChannelListener {
   readonly #ear: Ear;
   readonly #named: Kind;
   readonly #patterned: Kind;
+  readonly #sharded: Kind;
   #closed = false;
 
   constructor(channels: Channels, ear: Ear) {
@@ -49,6 +52,18 @@ export class Subscriber implements ChannelListener {
       begin: (pattern) => channels.subscribePattern(pattern, this),
       end: (pattern) => channels.unsubscribePattern(pattern, this),
     };
+    const shardListener: ChannelListener = {
+      onMessage: (channel, message) =>
+        ear.push(new Pushes([[SHARD_MESSAGE, shardChannelName(channel), message]])),
+      onInterrupted: (guarantee) => this.onInterrupted(guarantee),
+    };
+    this.#sharded = {
+      names: new Set(),
+      began: bulk("ssubscribe"),
+      ended: bulk("sunsubscribe"),
+      begin: (name) => channels.subscribe(shardChannel(name), shardListener),
+      end: (name) => channels.unsubscribe(shardChannel(name), shardListener),
+    };
   }
 
   /** The client is gone. */
@@ -58,7 +73,7 @@ export class Subscriber implements ChannelListener {
 
   /** Channels and patterns. */
   get count(): number {
-    return this.#named.names.size + this.#patterned.names.size;
+    return this.#named.names.size + this.#patterned.names.size + this.#sharded.names.size;
   }
 
   get channelCount(): number {
@@ -67,6 +82,10 @@ export class Subscriber implements ChannelListener {
 
   get patternCount(): number {
     return this.#patterned.names.size;
+  }
+
+  get shardedCount(): number {
+    return this.#sharded.names.size;
   }
 
   /** In this turn, unless there are many; not called back once the client is gone. */
@@ -78,6 +97,10 @@ export class Subscriber implements ChannelListener {
     this.#begin(this.#patterned, patterns, done);
   }
 
+  subscribeSharded(names: readonly Uint8Array[], done: (confirmed: Pushes) => void): void {
+    this.#begin(this.#sharded, names, done);
+  }
+
   /** None: all of them. */
   unsubscribe(names: readonly Uint8Array[], done: (confirmed: Pushes) => void): void {
     this.#end(this.#named, names, done);
@@ -87,8 +110,12 @@ export class Subscriber implements ChannelListener {
     this.#end(this.#patterned, patterns, done);
   }
 
+  unsubscribeSharded(names: readonly Uint8Array[], done: (confirmed: Pushes) => void): void {
+    this.#end(this.#sharded, names, done);
+  }
+
   clear(): void {
-    for (const { names, end } of [this.#named, this.#patterned]) {
+    for (const { names, end } of [this.#named, this.#patterned, this.#sharded]) {
       const left = [...names];
       names.clear();
       inTurns(
@@ -122,20 +149,25 @@ export class Subscriber implements ChannelListener {
         kind.names.add(key);
         kind.begin(name);
       }
-      return [kind.began, name, this.count];
+      return [kind.began, name, this.#countWith(kind)];
     });
   }
 
   #end(kind: Kind, names: readonly Uint8Array[], done: (confirmed: Pushes) => void): void {
     const wanted = names.length > 0 ? names : [...kind.names].map(binaryBytes);
     if (wanted.length === 0) {
-      done(new Pushes([[kind.ended, null, this.count]]));
+      done(new Pushes([[kind.ended, null, this.#countWith(kind)]]));
       return;
     }
     this.#confirm(wanted, done, (name) => {
       if (kind.names.delete(binaryString(name))) kind.end(name);
-      return [kind.ended, name, this.count];
+      return [kind.ended, name, this.#countWith(kind)];
     });
+  }
+
+  /** Redis counts shard channels apart from the others. */
+  #countWith(kind: Kind): number {
+    return kind === this.#sharded ? this.shardedCount : this.channelCount + this.patternCount;
   }
 
   #confirm(

@@ -2,10 +2,16 @@
 import { binaryString } from "../../core/bytes.ts";
 import { Failure, flattened, NULL_ARRAY, type Reply } from "../../core/reply.ts";
 import type { Args, CommandCall, WatchedKey } from "../../data/contract.ts";
-import type { CallOptions, KvorumNode } from "../../node/api.ts";
+import type { CallOptions } from "../../node/api.ts";
 import type { Access } from "./order.ts";
 import type { Monitoring } from "./monitoring/monitoring.ts";
-import { type DataCommand, fullName, type ImmediateCommand, type Session } from "./session.ts";
+import {
+  type DataCommand,
+  fullName,
+  type ImmediateCommand,
+  type OrderedCommand,
+  type Session,
+} from "./session.ts";
 import { forScripts, transactionOptions } from "./session/call-options.ts";
 import { type RespVersion } from "./writer.ts";
 
@@ -25,8 +31,10 @@ const NO_KEY = new Failure("ERR a command without a key cannot be part of a tran
 /** Not so when the arguments are too malformed to tell a key: what to answer is known without the node then. */
 const namesKey = (command: DataCommand, args: Args): boolean => command.spec.keys(args).length > 0;
 
+export type QueuedCommand = DataCommand | ImmediateCommand | OrderedCommand;
+
 interface Queued {
-  readonly command: DataCommand | ImmediateCommand;
+  readonly command: QueuedCommand;
   readonly args: Args;
   /** What it answers, where that is known without the node. */
   answer: Reply | undefined;
@@ -42,7 +50,7 @@ export class Transaction {
     return this.#queued.length;
   }
 
-  queue(command: DataCommand | ImmediateCommand, args: Args, bytes: number): void {
+  queue(command: QueuedCommand, args: Args, bytes: number): void {
     this.#queued.push({ command, args, answer: undefined });
     this.bytes += bytes;
   }
@@ -54,6 +62,7 @@ export class Transaction {
   settle(session: Session): void {
     for (const each of this.#queued) {
       const { command, args } = each;
+      if (command.kind === "ordered") continue;
       if (command.kind !== "data") each.answer = command.run(session, args);
       else if (command.spec.script !== undefined) each.answer = command.spec.validate?.(args) ?? undefined;
       else if (!namesKey(command, args)) each.answer = command.spec.validate?.(args) ?? NO_KEY;
@@ -61,7 +70,7 @@ export class Transaction {
   }
 
   /** What `check` says of the first command that it does not let pass. */
-  refusal(check: (command: DataCommand | ImmediateCommand, args: Args) => Failure | null): Failure | null {
+  refusal(check: (command: QueuedCommand, args: Args) => Failure | null): Failure | null {
     for (const { command, args } of this.#queued) {
       const refusal = check(command, args);
       if (refusal !== null) return refusal;
@@ -83,6 +92,7 @@ export class Transaction {
     let reads = watches.names.size > 0;
     let writes = watches.names.size > 0;
     for (const { command } of this.#queued) {
+      if (command.kind === "ordered") return "barrier";
       if (command.kind !== "data") continue;
       if (command.spec.script !== undefined) return "barrier";
       if (command.spec.access === "read") reads = true;
@@ -107,7 +117,7 @@ export class Transaction {
 
   /** `probe` reads a key's version; it stands in where only watches have to be checked. */
   run(
-    node: KvorumNode,
+    session: Session,
     options: CallOptions,
     version: RespVersion,
     watches: Watches,
@@ -125,12 +135,27 @@ export class Transaction {
     const watched = watches.keys[0];
     if (calls.length === 0 && watched !== undefined) calls.push({ spec: probe.spec, args: [watched.key] });
     if (calls.length === 0) {
-      done(this.#merge([], version));
+      this.#afterCommit(session, () => done(this.#merge([], version)));
       return;
     }
-    node.transaction(calls, watches.keys, options, (reply) => {
-      done(Array.isArray(reply) ? this.#merge(reply as readonly Reply[], version) : (reply ?? NULL_ARRAY));
+    session.server.node.transaction(calls, watches.keys, options, (reply) => {
+      if (Array.isArray(reply)) this.#afterCommit(session, () => done(this.#merge(reply, version)));
+      else done(reply ?? NULL_ARRAY);
     });
+  }
+
+  /** Publishes last, so that whoever hears a message can read what the transaction wrote. */
+  #afterCommit(session: Session, done: () => void): void {
+    let unanswered = 1;
+    for (const each of this.#queued) {
+      if (each.command.kind !== "ordered") continue;
+      unanswered++;
+      each.command.run(session, each.args, (reply) => {
+        each.answer = reply;
+        if (--unanswered === 0) done();
+      });
+    }
+    if (--unanswered === 0) done();
   }
 
   /** For statistics: the commands were called, and took no time of their own. */

@@ -190,7 +190,7 @@ function describe(client: Session, now: number): string {
     ["db", 0],
     ["sub", client.subscriber.channelCount],
     ["psub", client.subscriber.patternCount],
-    ["ssub", 0],
+    ["ssub", client.subscriber.shardedCount],
     ["multi", client.queued],
     ["watch", client.watching],
     ["qbuf", client.inputBytes],

@@ -4,6 +4,7 @@ import { Failure, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/contract.ts";
 import { compileGlob } from "../../../data/glob.ts";
 import type { NodeListeners } from "../../../node/api.ts";
+import { isShardChannel, shardChannel, shardChannelName } from "../../../node/channels/shard-channels.ts";
 import { clusterView } from "../cluster/view.ts";
 import type { Output } from "../writer.ts";
 import type { OrderedCommand, Session, SessionCommand } from "../session.ts";
@@ -18,17 +19,28 @@ const PUBSUB_FACTS = {
   summary: "Counts channels and subscribers",
 } as const;
 
+const PUBLISH: OrderedCommand = {
+  ...facts,
+  kind: "ordered",
+  name: "publish",
+  arity: 3,
+  flags: ["pubsub", "loading", "stale", "fast"],
+  summary: "Sends a message to a channel's subscribers at all nodes",
+  everywhere: "write",
+  afterCommit: true,
+  run: ({ server }: Session, [channel, message]: Args, done: (reply: Reply) => void): void =>
+    server.node.channels.publish(channel!, message!, done),
+};
+
 export const PUBSUB_COMMANDS: readonly SessionCommand[] = [
+  PUBLISH,
   {
-    ...facts,
-    kind: "ordered",
-    name: "publish",
-    arity: 3,
-    flags: ["pubsub", "loading", "stale", "fast"],
-    summary: "Sends a message to a channel's subscribers at all nodes",
-    everywhere: "write",
-    run: ({ server }: Session, [channel, message]: Args, done: (reply: Reply) => void): void =>
-      server.node.channels.publish(channel!, message!, done),
+    ...PUBLISH,
+    name: "spublish",
+    since: "7.0.0",
+    summary: "Sends a message to a shard channel's subscribers at all nodes",
+    run: (session: Session, [channel, message]: Args, done: (reply: Reply) => void): void =>
+      PUBLISH.run(session, [shardChannel(channel!), message!], done),
   },
   {
     ...facts,
@@ -63,12 +75,33 @@ export const PUBSUB_COMMANDS: readonly SessionCommand[] = [
     summary: "Takes back a PSUBSCRIBE",
     run: (session, args, done) => session.subscriber.unsubscribePatterns(args, done),
   },
+  {
+    ...facts,
+    kind: "subscription",
+    name: "ssubscribe",
+    since: "7.0.0",
+    arity: -2,
+    summary: "Joins shard channels",
+    run: (session, args, done) =>
+      listen(session, args, done, () => session.subscriber.subscribeSharded(args, done)),
+  },
+  {
+    ...facts,
+    kind: "subscription",
+    name: "sunsubscribe",
+    since: "7.0.0",
+    arity: -1,
+    summary: "Takes back an SSUBSCRIBE",
+    run: (session, args, done) => session.subscriber.unsubscribeSharded(args, done),
+  },
   container(PUBSUB_FACTS, {
     channels: later(-2, ["CHANNELS [<pattern>]", "Return the channels with subscribers at any node."]),
     numsub: later(-2, [
       "NUMSUB [<channel> ...]",
       "Return the number of subscribers of each channel at all nodes, without patterns.",
     ]),
+    shardchannels: later(-2, ["SHARDCHANNELS [<pattern>]", "CHANNELS for shard channels."]),
+    shardnumsub: later(-2, ["SHARDNUMSUB [<channel> ...]", "NUMSUB for shard channels."]),
     numpat: later(2, ["NUMPAT", "Return the number of patterns with subscribers at any node."]),
   }),
 ];
@@ -93,20 +126,28 @@ function listen(session: Session, names: Args, done: (reply: Output) => void, be
 
 /** They ask the other nodes. Names of channels are for those who may listen. */
 export const PUBSUB_LATER: readonly OrderedCommand[] = [
-  told("channels", -1, (nodes, [pattern]) => {
-    const matches = pattern === undefined ? () => true : compileGlob(binaryString(pattern));
-    const names = new Set<string>();
-    for (const { channels } of nodes) for (const name of channels) if (matches(name)) names.add(name);
-    return Array.from(names, binaryBytes);
-  }),
-  told("numsub", -1, (nodes, channels) =>
-    channels.flatMap((channel): Reply[] => {
-      const name = binaryString(channel);
-      return [channel, nodes.reduce((sum, { listenersOf }) => sum + listenersOf(name), 0)];
-    }),
-  ),
+  told("channels", -1, activeChannels),
+  told("shardchannels", -1, (nodes, args) => activeChannels(nodes, args, true)),
+  told("numsub", -1, subscriberCounts),
+  told("shardnumsub", -1, (nodes, args) => subscriberCounts(nodes, args, true)),
   told("numpat", 1, (nodes) => new Set(nodes.flatMap(({ patterns }) => [...patterns])).size),
 ];
+
+function activeChannels(nodes: readonly NodeListeners[], [pattern]: Args, sharded = false): Reply {
+  const matches = pattern === undefined ? () => true : compileGlob(binaryString(pattern));
+  return [...new Set(nodes.flatMap(({ channels }) => [...channels]))]
+    .filter((channel) => isShardChannel(channel) === sharded)
+    .map((channel) => (sharded ? binaryString(shardChannelName(binaryBytes(channel))) : channel))
+    .filter((name) => matches(name))
+    .map((name) => binaryBytes(name));
+}
+
+function subscriberCounts(nodes: readonly NodeListeners[], channels: Args, sharded = false): Reply {
+  return channels.flatMap((channel): Reply[] => {
+    const name = binaryString(sharded ? shardChannel(channel) : channel);
+    return [channel, nodes.reduce((sum, { listenersOf }) => sum + listenersOf(name), 0)];
+  });
+}
 
 function told(
   subcommand: string,
