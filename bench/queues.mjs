@@ -1,8 +1,9 @@
 /**
  * Queues beside BullMQ on one Redis with `appendfsync always`, in one run. Producer and worker are this process, with a connection each; jobs
  * have 100 bytes, handlers do nothing, and a job counts when its acknowledgement is confirmed. Needs a build, `redis-server`, and npm once.
+ * `bullmq3` is BullMQ on three nodes of Kvorum, connected to the first.
  *
- *   node bench/queues.mjs [--only bullmq,1,3,depth] [--seconds 2] [--depth 1000000] [--port 24100] [--profile FOLDER]
+ *   node bench/queues.mjs [--only bullmq,bullmq3,1,3,depth] [--seconds 2] [--depth 1000000] [--port 24100] [--profile FOLDER]
  */
 import { parseArgs } from "node:util";
 import { sleep } from "./lib/cluster.mjs";
@@ -11,7 +12,7 @@ import { table } from "./lib/table.mjs";
 
 const { values: options } = parseArgs({
   options: {
-    only: { type: "string", default: "bullmq,1,3,depth" },
+    only: { type: "string", default: "bullmq,bullmq3,1,3,depth" },
     seconds: { type: "string", default: "2" },
     depth: { type: "string", default: "1000000" },
     port: { type: "string", default: "24100" },
@@ -140,9 +141,10 @@ async function atDepth(depth) {
 const parts = options.only.split(",");
 const columns = [];
 for (const part of parts.filter((name) => name !== "depth")) {
-  if (!/^(bullmq|[1-9])$/.test(part))
-    throw new Error(`--only takes bullmq, depth and numbers of nodes, not "${part}".`);
-  const store = await (part === "bullmq" ? startBullmq(PORT) : startKvorum(Number(part), PORT, NODE_FLAGS));
+  if (!/^(bullmq[1-9]?|[1-9])$/.test(part))
+    throw new Error(`--only takes bullmq, bullmq1 to bullmq9, depth and numbers of nodes, not "${part}".`);
+  const start = part.startsWith("bullmq") ? startBullmq : startKvorum;
+  const store = await start(Number(part.replace("bullmq", "")), PORT, NODE_FLAGS);
   console.error(`Measuring ${store.title} …`);
   columns.push(await compare(store));
   await store.stop();

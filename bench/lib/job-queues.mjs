@@ -1,24 +1,33 @@
 /** Kvorum and BullMQ behind one face, for `bench/queues.mjs`. Both remember completed jobs for five minutes, as Kvorum does by default. */
 import { execFileSync } from "node:child_process";
-import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { connect, counter, queue } from "../../dist/client/index.js";
+import { ensureInstalled, ROOT } from "../../scripts/ensure.mjs";
 import { Cluster, sleep } from "./cluster.mjs";
 import { Processes } from "./processes.mjs";
 
-const BULLMQ = "6.9.0";
 const HOST = "127.0.0.1";
 
 function fail(error) {
   throw error;
 }
 
-export async function startKvorum(nodes, port, nodeFlags) {
+async function startNodes(nodes, port, nodeFlags) {
   const cluster = new Cluster({ nodes, port, nodeFlags });
   await cluster.start();
   const url = `kvorum://${cluster.ports.map((at) => `${HOST}:${at}`).join(",")}`;
+  return {
+    title: `Kvorum, ${nodes} node${nodes === 1 ? "" : "s"}`,
+    url,
+    port: cluster.ports[0],
+    cpu: () => cluster.cpuOfAll().all,
+    stop: () => cluster.stop(),
+  };
+}
+
+export async function startKvorum(nodes, port, nodeFlags) {
+  const { title, url, cpu, stop } = await startNodes(nodes, port, nodeFlags);
   const options = {
     keyspaces: { jobs: queue(), effects: counter({ shards: 4 }) },
     ensure: true,
@@ -26,9 +35,9 @@ export async function startKvorum(nodes, port, nodeFlags) {
   };
   const [producer, worker] = [await connect(url, options), await connect(url, options)];
   return {
-    title: `Kvorum, ${nodes} node${nodes === 1 ? "" : "s"}`,
+    title,
     commits: true,
-    cpu: () => cluster.cpuOfAll().all,
+    cpu,
     open(name) {
       const jobs = producer.jobs.named(name);
       return {
@@ -50,28 +59,12 @@ export async function startKvorum(nodes, port, nodeFlags) {
     async stop() {
       producer.close();
       worker.close();
-      await cluster.stop();
+      await stop();
     },
   };
 }
 
-/** No dependency of the project: installed at the first use. It finds the project's ioredis. */
-function loadBullmq() {
-  const folder = fileURLToPath(new URL(`../../node_modules/.cache/bullmq-${BULLMQ}`, import.meta.url));
-  if (!existsSync(join(folder, "node_modules/bullmq")))
-    execFileSync("npm", [
-      "install",
-      "--prefix",
-      folder,
-      "--ignore-scripts",
-      "--no-audit",
-      `bullmq@${BULLMQ}`,
-    ]);
-  return createRequire(join(folder, "package.json"))("bullmq");
-}
-
-export async function startBullmq(port) {
-  const { Queue, Worker } = loadBullmq();
+async function startRedis(port) {
   const version = /v=(\S+)/.exec(execFileSync("redis-server", ["--version"], { encoding: "utf8" }))[1];
   const redis = new Processes();
   const durable = ["--save", "", "--appendonly", "yes", "--appendfsync", "always"];
@@ -80,12 +73,22 @@ export async function startBullmq(port) {
     if (tries === 200) throw new Error(`Redis does not start: ${redis.output()}`);
     await sleep(50);
   }
-  const connection = { host: HOST, port };
+  return { title: `Redis ${version}`, port, cpu: () => redis.cpu(), stop: () => redis.stop() };
+}
+
+/** On `nodes` nodes of Kvorum, or with 0 on Redis. */
+export async function startBullmq(nodes, port, nodeFlags) {
+  const root = join(ROOT, "test/ecosystem");
+  ensureInstalled({ root, say: console.error });
+  const require = createRequire(join(root, "package.json"));
+  const { Queue, Worker } = require("bullmq");
+  const server = await (nodes === 0 ? startRedis(port) : startNodes(nodes, port, nodeFlags));
+  const connection = { host: HOST, port: server.port };
   const queues = [];
   return {
-    title: `BullMQ ${BULLMQ}, Redis ${version}`,
+    title: `BullMQ ${require("bullmq/package.json").version} on ${server.title}`,
     commits: false,
-    cpu: () => redis.cpu(),
+    cpu: server.cpu,
     open(name) {
       const jobs = new Queue(name, { connection });
       queues.push(jobs);
@@ -105,7 +108,7 @@ export async function startBullmq(port) {
     },
     async stop() {
       await Promise.all(queues.map((jobs) => jobs.close()));
-      await redis.stop();
+      await server.stop();
     },
   };
 }

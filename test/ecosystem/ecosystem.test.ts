@@ -1,0 +1,78 @@
+/**
+ * Packages from npm, unchanged, on Redis and on three nodes of Kvorum. Each has a file in `uses/`, and a row in docs/PACKAGES.md
+ * that must say what happened here. UPDATE_PACKAGES=1 writes the rows instead; their remarks are kept.
+ */
+import { execFile, fork } from "node:child_process";
+import { on } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { redisIsInstalled } from "../differential/redis.testkit.ts";
+import { extent } from "../extent.ts";
+import { PATIENCE_MS } from "../patience.ts";
+import { kvorumStore, redisStore, type Store } from "./stores.testkit.ts";
+
+const here = (path: string): string => join(import.meta.dirname, path);
+const PAGE = here("../../docs/PACKAGES.md");
+const page = (): string => readFileSync(PAGE, "utf8");
+const ALL = [...page().matchAll(/^\| `(.+?)` \|/gm)].map(([, name]) => name!);
+
+let kvorum: Store;
+let redis: Store | undefined;
+
+beforeAll(async () => {
+  await promisify(execFile)(process.execPath, [here("install.mjs")]);
+  kvorum = await kvorumStore();
+  if (redisIsInstalled()) redis = await redisStore();
+});
+
+afterAll(() => Promise.all([kvorum?.close(), redis?.close()]));
+
+type Message = { readonly kill: true } | { readonly passed: readonly string[] };
+
+/** Answers the names of the uses if all have passed, and otherwise throws with the output. */
+async function run(
+  name: string,
+  part: "uses" | "failover",
+  store: Store,
+  retries = 2,
+): Promise<readonly string[]> {
+  const file = name.replace("@", "").replace("/", "-");
+  const ports = (await store.prepare()).map(String);
+  const child = fork(here("run.mjs"), [file, part, ...ports], {
+    execArgv: [],
+    silent: true,
+    timeout: PATIENCE_MS,
+  });
+  let output = "";
+  for (const stream of [child.stdout!, child.stderr!])
+    stream.on("data", (text: Buffer) => (output = `${output}${text.toString()}`.slice(-3000)));
+  let passed: readonly string[] | undefined;
+  for await (const [message] of on(child, "message", { close: ["close"] }) as AsyncIterable<[Message]>) {
+    if ("passed" in message) passed = message.passed;
+    else {
+      await store.killLeader();
+      if (child.connected) child.send("killed");
+    }
+  }
+  if (passed !== undefined) return passed;
+  // An unplanned election may fail any command. It never excuses a lost job (a hang) or a broken promise in a failover.
+  const excusable = part === "uses" || !(child.killed || output.includes("AssertionError"));
+  if (retries > 0 && excusable && (await store.wasDisturbed())) return run(name, part, store, retries - 1);
+  throw new Error(
+    `${name} ${child.killed ? "hangs" : "fails"} on ${store === kvorum ? "Kvorum" : "Redis"}:\n${output}`,
+  );
+}
+
+test.each(extent({ gate: ["ioredis", "bullmq"], soak: ALL }))("npm package %s", async (name) => {
+  if (redis !== undefined) await run(name, "uses", redis);
+  const works = await run(name, "uses", kvorum);
+  const holds = await run(name, "failover", kvorum);
+  const manifest = readFileSync(here(`node_modules/${name}/package.json`), "utf8");
+  const { version } = JSON.parse(manifest) as { readonly version: string };
+  const results = `| \`${name}\` | ${version} | ${works.join(", ")} | ${holds.join(", ") || "not tried"} |`;
+  const row = new RegExp(`^\\| \`${name}\` \\|(?:[^|]*\\|){3}`, "m");
+  if (process.env["UPDATE_PACKAGES"] !== undefined) writeFileSync(PAGE, page().replace(row, results));
+  expect(row.exec(page())?.[0]).toBe(results);
+});

@@ -1,0 +1,109 @@
+/** Kvorum and Redis as a package sees them: two addresses that stay good when a node dies. */
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
+import { pipeline } from "node:stream";
+import { TestClient } from "../../src/server/resp/client.testkit.ts";
+import { TestCluster, type TestNode, until } from "../cluster/cluster.testkit.ts";
+import { startRedis } from "../differential/redis.testkit.ts";
+import { PATIENCE_MS } from "../patience.ts";
+
+export interface Store {
+  /** Empties the store, and answers two ports: the first leads to the leader, the second to a follower. */
+  prepare(): Promise<readonly number[]>;
+  killLeader(): Promise<void>;
+  /** Whether there was an election since `prepare` that no kill called for, as on a machine that stalls. */
+  wasDisturbed(): Promise<boolean>;
+  close(): Promise<void>;
+}
+
+interface Balancer {
+  readonly port: number;
+  close(): void;
+}
+
+async function startBalancer(target: () => number): Promise<Balancer> {
+  const server = createServer({ noDelay: true }, (client) => {
+    const node = connect({ host: "127.0.0.1", port: target(), noDelay: true });
+    // An error closes both sockets, which is how the client learns of it.
+    pipeline(client, node, client, () => undefined);
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return {
+    port: (server.address() as AddressInfo).port,
+    close: () => void server.close(),
+  };
+}
+
+async function empty(port: number): Promise<void> {
+  const client = await TestClient.connect(`127.0.0.1:${port}`);
+  await until(async () => /^\+?OK$/.test(String(await client.call("FLUSHALL"))), "an empty store");
+  await client.close();
+}
+
+export async function redisStore(): Promise<Store> {
+  const redis = await startRedis();
+  const port = Number(redis.address.split(":")[1]);
+  const balancer = await startBalancer(() => port);
+  return {
+    prepare: () => empty(port).then(() => [balancer.port, port]),
+    killLeader: () => Promise.reject(new Error("A single Redis has no failover.")),
+    wasDisturbed: () => Promise.resolve(false),
+    close() {
+      balancer.close();
+      return redis.close();
+    },
+  };
+}
+
+export async function kvorumStore(): Promise<Store> {
+  const cluster = await TestCluster.create(3);
+  // One shard, as users have it by default, and timeouts for a busy machine.
+  for (const node of cluster.nodes)
+    node.args = [
+      ...node.args,
+      "--default-shards=1",
+      `--limits-request-timeout=${PATIENCE_MS}ms`,
+      "--raft-election-timeout-min=1s",
+      "--raft-election-timeout-max=2s",
+    ];
+  let plannedTerm = 0;
+  let leaderFirst: readonly TestNode[] = [];
+  const balancers = await Promise.all(
+    [0, 1].map((i) => startBalancer(() => leaderFirst[leaderFirst[i]!.isRunning ? i : 2]!.ports.resp)),
+  );
+  return {
+    async prepare() {
+      for (const node of cluster.nodes) if (!node.isRunning) node.start();
+      await cluster.untilReady();
+      const { leader, term } = await leadership(cluster);
+      plannedTerm = term;
+      leaderFirst = [leader, ...cluster.nodes.filter((node) => node !== leader)];
+      await empty(leader.ports.resp);
+      return balancers.map(({ port }) => port);
+    },
+    async killLeader() {
+      plannedTerm++;
+      await (await leadership(cluster)).leader.signal("SIGKILL");
+    },
+    wasDisturbed: async () => (await leadership(cluster)).term > plannedTerm,
+    close() {
+      for (const balancer of balancers) balancer.close();
+      return cluster.end();
+    },
+  };
+}
+
+/** Waits until all running nodes are in one term, and one of them leads. */
+async function leadership({ nodes }: TestCluster): Promise<{ leader: TestNode; term: number }> {
+  const running = nodes.filter((node) => node.isRunning);
+  let leader: TestNode | undefined;
+  let term = 0;
+  await until(async () => {
+    const states = await Promise.all(running.map((node) => node.status()));
+    const replicas = states.map((state) => state?.replicas.find(({ keyspace }) => keyspace === "default"));
+    leader = running.find((_, i) => replicas[i]?.role === "leader");
+    term = replicas[0]?.term ?? 0;
+    return leader !== undefined && replicas.every((replica) => replica?.term === term);
+  }, "a leader");
+  return { leader: leader!, term };
+}
