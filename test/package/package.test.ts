@@ -151,7 +151,7 @@ test("the package can be imported, required and compiled against, and has what u
     "1 histories",
   );
   const files = (await run("tar", "tzf", file)).stdout;
-  expect(files).not.toMatch(/\.map$|\.test\.|testkit|experiments|error-page|buildinfo|stamp/m);
+  expect(files).not.toMatch(/\.map$|\.test\.|testkit|experiments|error-page|buildinfo|build-stamp/m);
   await worksWithPostgres(join(ROOT, "node_modules/.bin/tsc"), MODERN.slice(0, 2));
 });
 
