@@ -45,6 +45,7 @@ function group() {
           replies: Array.from({ length: (command[24] ?? 0) | (command[23] << 8) }, () => OK),
         }),
       }),
+      prepared: new Map(),
       meta: () => new Uint8Array(0),
       restore() {},
       close() {},
