@@ -1,8 +1,8 @@
 /** Seeded histories of keyspaces with a primary, under the same faults as those of `simulate.test.ts`. */
 import { describe, expect, test } from "vitest";
 import { extent, seeds } from "../../test/extent.ts";
-import { describeReplay } from "./replay.ts";
 import { type SimulationOptions, simulate } from "./simulate.ts";
+import { check } from "./simulate.testkit.ts";
 import { workloadsFor } from "./workloads/workloads.ts";
 
 const options = (seed: number, changes: Partial<SimulationOptions>): SimulationOptions => ({
@@ -16,13 +16,6 @@ const options = (seed: number, changes: Partial<SimulationOptions>): SimulationO
   shards: 2,
   ...changes,
 });
-
-function check(given: SimulationOptions): void {
-  const result = simulate(given);
-  const told = result.ok ? "" : [...result.problems, describeReplay(given)].join("\n");
-  expect(told).toBe("");
-  expect(result.acknowledged).toBeGreaterThan(20);
-}
 
 describe.each(workloadsFor(false).filter((workload) => workload !== "idle"))(
   "the workload %s",

@@ -3,8 +3,8 @@ import { describe, expect, test } from "vitest";
 import { extent, seeds } from "../../test/extent.ts";
 import { FAULT_NAMES, type FaultName } from "./faults/table.ts";
 import { MIX_NAMES } from "./mixes.ts";
-import { describeReplay } from "./replay.ts";
 import { type SimulationOptions, simulate } from "./simulate.ts";
+import { check } from "./simulate.testkit.ts";
 import { workloadsFor } from "./workloads/workloads.ts";
 
 const options = (seed: number, changes: Partial<SimulationOptions> = {}): SimulationOptions => ({
@@ -18,13 +18,6 @@ const options = (seed: number, changes: Partial<SimulationOptions> = {}): Simula
   shards: 2,
   ...changes,
 });
-
-function check(given: SimulationOptions, fewest = 20): void {
-  const result = simulate(given);
-  const told = result.ok ? "" : [...result.problems, describeReplay(given)].join("\n");
-  expect(told).toBe("");
-  expect(result.acknowledged).toBeGreaterThan(fewest);
-}
 
 describe.each(MIX_NAMES)("registers in the mix %s", (mix) => {
   test.each(seeds(extent({ gate: 1, soak: 20 })))("seed %i", (seed) => check(options(seed, { mix })));
