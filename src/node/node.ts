@@ -331,6 +331,11 @@ export class Node implements KvorumNode {
     try {
       running.start();
     } catch (error) {
+      // Replicas read the catalog and their open transactions as they are opened.
+      if (error instanceof DiskError) {
+        this.#trouble.failed(error);
+        return;
+      }
       if (!(error instanceof InvariantError || error instanceof CodecError)) throw error;
       // Whole records that do not fit together: the node must not go on from them, and must say so.
       this.#trouble.failed(

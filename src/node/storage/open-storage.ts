@@ -10,6 +10,7 @@ import type { NodeLimits } from "../options.ts";
 import { RecoveredLog } from "../../replication/recovered-log.ts";
 import { checkLeft, checkTogether } from "../../replication/storage-check.ts";
 import { fitToVolume, type StorageSizes } from "./volume.ts";
+import type { Catalog } from "../catalog/state.ts";
 
 export interface OpenStorage {
   readonly log: WriteAheadLog;
@@ -74,9 +75,11 @@ export function openStorage(host: StorageHost, done: (storage: OpenStorage) => v
         return;
       }
       const applied = (group: GroupId): LogIndex => state.storedIndex(group);
+      const held = heldBy(instance, state);
       const misfit =
-        (hasServed ? checkLeft(recovered, applied) : null) ??
-        checkTogether(recovered, applied, heldBy(instance, state));
+        held instanceof DiskError
+          ? held
+          : ((hasServed ? checkLeft(recovered, applied) : null) ?? checkTogether(recovered, applied, held));
       if (misfit === null) done({ log, state, recovered, sizes });
       else closing(store, log, misfit);
     });
@@ -110,8 +113,14 @@ export function openStorage(host: StorageHost, done: (storage: OpenStorage) => v
 }
 
 /** The shards that have a replica in the directory of that identity, by the catalog that its store has: it may be an old one. */
-function heldBy(instance: string, state: StateStore): GroupId[] {
-  const { catalog } = new CatalogApplier(state.openGroup(SYSTEM_GROUP), () => undefined);
+function heldBy(instance: string, state: StateStore): GroupId[] | DiskError {
+  let catalog: Catalog;
+  try {
+    ({ catalog } = new CatalogApplier(state.openGroup(SYSTEM_GROUP), () => undefined));
+  } catch (error) {
+    if (error instanceof DiskError) return error;
+    throw error;
+  }
   const self = catalog.nodes.find((node) => node.instance === instance)?.id;
   return self === undefined
     ? []
