@@ -122,17 +122,12 @@ export function simulate(options: SimulationOptions): SimulationResult {
     ? turnKnobs(random.fork("knobs"), mix.world ?? {})
     : { turned: [], options: mix.world ?? {} };
   const workload: Workload = WORKLOADS[options.workload].make(`${KEYSPACE}:`);
-  const { sendQueueBytes = 0 } = workload;
-  const { tcp }: Partial<ClusterOptions> = world;
-  const roomier = (tcp?.maxQueueBytes ?? Infinity) < sendQueueBytes && {
-    tcp: { ...tcp, maxQueueBytes: sendQueueBytes },
-  };
   const upgraded = workload.conflicts !== undefined && { peerVersion: PEER_VERSION };
   // Nobody uses the default keyspace: one shard of it costs least.
   const clusterOptions = {
     defaultShards: 1,
     ...world,
-    ...roomier,
+
     ...upgraded,
     ...options.cluster,
     seed,

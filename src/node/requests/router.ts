@@ -14,10 +14,10 @@ import {
   type ForwardedRequest,
   type ForwardedResponse,
   RequestFrameBuilder,
-  ResponseFrameBuilder,
 } from "./frames.ts";
 import type { Replica } from "../../replication/replica.ts";
 import { Request, type RequestSpec, type RetryPolicy } from "../../replication/request.ts";
+import { Answers } from "./answers.ts";
 import { Questions } from "./questions.ts";
 import { SeenRequests } from "./seen-requests.ts";
 import { MAX_GATHERED_BYTES, MAX_OPERATION_BYTES } from "../../core/sizes.ts";
@@ -86,7 +86,7 @@ export class Router {
   readonly #host: RouterHost;
   readonly #forwards: Questions<Forward>;
   readonly #outgoing = new Map<NodeId, Outgoing>();
-  readonly #answers = new Map<NodeId, ResponseFrameBuilder>();
+  readonly #answers: Answers;
   readonly #seen = new SeenRequests();
   /** Who leads a group of which this node has no replica, as the last refusal said or the last write showed. */
   readonly #hints = new Map<GroupId, NodeId>();
@@ -104,6 +104,7 @@ export class Router {
 
   constructor(host: RouterHost) {
     this.#host = host;
+    this.#answers = new Answers(host);
     this.#forwards = new Questions<Forward>(host.clock, host.epoch, (forward) => {
       this.#leaveLane(forward);
       // What was sent there may have been done: writes are indefinite now, reads are simply asked again.
@@ -295,9 +296,7 @@ export class Router {
     for (const [peer, outgoing] of this.#outgoing) {
       if (outgoing.ids.length > 0) this.#flushTo(peer, outgoing);
     }
-    for (const [peer, answers] of this.#answers) {
-      if (answers.length > 0) this.#host.send(peer, answers.finish());
-    }
+    this.#answers.flush();
   }
 
   #flushTo(peer: NodeId, outgoing: Outgoing): void {
@@ -395,7 +394,7 @@ export class Router {
         origin: from,
       };
       const request = new Request(wanted, null, (reply, failure, seen) => {
-        this.#answer(from, epoch, {
+        this.#answers.add(from, epoch, {
           id,
           outcome:
             failure === null
@@ -406,18 +405,6 @@ export class Router {
       this.#host.watch(request, timeout);
       this.submit(request);
     }
-  }
-
-  #answer(to: NodeId, epoch: number, response: ForwardedResponse): void {
-    let builder = this.#answers.get(to);
-    if (builder === undefined || builder.epoch !== epoch) {
-      // What is gathered for a former life of the peer interests nobody any more.
-      builder = new ResponseFrameBuilder(epoch);
-      this.#answers.set(to, builder);
-    }
-    builder.add(response);
-    if (builder.length > MAX_GATHERED_BYTES) this.#host.send(to, builder.finish());
-    else this.#host.scheduleFlush();
   }
 
   onPeerDown(peer: NodeId): void {

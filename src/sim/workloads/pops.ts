@@ -87,7 +87,6 @@ export const pops =
         return byEitherClient(dice, { f: "push", key, value, calls: [call], output: () => null }, key);
       },
       actor: (stage) => waiter(stage, `b${pop}`, awaited),
-      sendQueueBytes: 1024 * 1024,
       lastRead: (key) => ({
         f: "read",
         key,

@@ -45,7 +45,6 @@ export const queues: MakeWorkload = (prefix) => {
     model: null,
     keys: all.map(({ key }) => key),
     pause: 15,
-    sendQueueBytes: MOST_OPEN * 512,
     plan(dice, unique) {
       const business = pick(dice, all);
       const operation = business.plan(dice, unique);

@@ -96,8 +96,6 @@ export interface Workload {
   readonly comparesReplicas?: boolean;
   /** The size of the largest values. Default: small ones. */
   readonly valueBytes?: number;
-  /** No knob makes the queues between nodes shorter: an answer that does not fit is dropped, also that of a last read. */
-  readonly sendQueueBytes?: number;
   /** Milliseconds that must pass, without operations, before the last reads. */
   readonly settle?: number;
 }

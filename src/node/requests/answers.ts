@@ -1,0 +1,76 @@
+/**
+ * Responses on their way back to the nodes that asked: one frame per peer and turn. The asker learns nothing of a frame that the transport
+ * refuses, because its queue is full or only the other direction is connected yet, so such frames are offered again.
+ */
+import type { NodeId } from "../../core/ids.ts";
+import type { Millis } from "../../core/machine.ts";
+import { MAX_GATHERED_BYTES } from "../../core/sizes.ts";
+import type { Clock } from "../../core/world.ts";
+import { type ForwardedResponse, ResponseFrameBuilder } from "./frames.ts";
+
+const RETRY_MS = 10;
+/** Beyond these, refused frames are dropped, and their requests run into their deadlines. */
+const MOST_HELD_MS = 5000;
+const MOST_HELD_BYTES = 64 * 1024 * 1024;
+
+interface AnswersHost {
+  readonly clock: Clock;
+  send(to: NodeId, frame: Uint8Array): boolean;
+  scheduleFlush(): void;
+}
+
+interface Held {
+  readonly frame: Uint8Array;
+  readonly since: Millis;
+}
+
+export class Answers {
+  readonly #host: AnswersHost;
+  readonly #gathered = new Map<NodeId, ResponseFrameBuilder>();
+  readonly #held = new Map<NodeId, Held[]>();
+  #heldBytes = 0;
+  #retries = false;
+
+  constructor(host: AnswersHost) {
+    this.#host = host;
+  }
+
+  add(to: NodeId, epoch: number, response: ForwardedResponse): void {
+    let builder = this.#gathered.get(to);
+    if (builder === undefined || builder.epoch !== epoch) {
+      // What is gathered for a former life of the peer interests nobody any more.
+      builder = new ResponseFrameBuilder(epoch);
+      this.#gathered.set(to, builder);
+    }
+    builder.add(response);
+    if (builder.length > MAX_GATHERED_BYTES) this.#send(to, builder.finish());
+    this.#host.scheduleFlush();
+  }
+
+  flush(): void {
+    for (const [peer, held] of this.#held) this.#offerAgain(peer, held);
+    for (const [peer, builder] of this.#gathered) if (builder.length > 0) this.#send(peer, builder.finish());
+    if (this.#held.size === 0 || this.#retries) return;
+    this.#retries = true;
+    this.#host.clock.setTimer(RETRY_MS, () => {
+      this.#retries = false;
+      this.#host.scheduleFlush();
+    });
+  }
+
+  #send(to: NodeId, frame: Uint8Array): void {
+    if (!this.#held.has(to) && this.#host.send(to, frame)) return;
+    if (this.#heldBytes > MOST_HELD_BYTES) return;
+    const held = this.#held.get(to) ?? [];
+    held.push({ frame, since: this.#host.clock.now() });
+    this.#held.set(to, held);
+    this.#heldBytes += frame.length;
+  }
+
+  #offerAgain(to: NodeId, held: Held[]): void {
+    const oldest = this.#host.clock.now() - MOST_HELD_MS;
+    while (held.length > 0 && (held[0]!.since < oldest || this.#host.send(to, held[0]!.frame)))
+      this.#heldBytes -= held.shift()!.frame.length;
+    if (held.length === 0) this.#held.delete(to);
+  }
+}
