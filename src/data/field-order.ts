@@ -58,20 +58,35 @@ export function withFields(header: Header, added: readonly string[], removed: re
   return changed;
 }
 
+/** Scratch for `inOrder`: an open-addressed table from a name's hash to its place, counted from 1. A Map takes five times as long. */
+const places = new Uint8Array(4 * MOST_ORDERED_FIELDS);
+const slotOf = (hash: number): number => hash & (places.length - 1);
+
 /** `entries`: all fields of the hash, in byte order. */
 export function inOrder(header: Header, entries: Entries): Entries {
   const order = orderOf(header);
   if (order.length === 0) return entries;
-  const places = new Map<number, number[]>();
+  places.fill(0);
   order.forEach((hash, place) => {
-    const others = places.get(hash);
-    if (others === undefined) places.set(hash, [place]);
-    else others.push(place);
+    let slot = slotOf(hash);
+    while (places[slot] !== 0) slot = slotOf(slot + 1);
+    places[slot] = place + 1;
   });
-  return entries
-    .map((entry) => ({ entry, place: places.get(nameHash(entry.id))?.shift() ?? -1 }))
-    .sort((a, b) => a.place - b.place)
-    .map(({ entry }) => entry);
+  const result: Entries[number][] = [];
+  const placed = order.map((): Entries[number] | null => null);
+  for (const entry of entries) {
+    const hash = nameHash(entry.id);
+    let slot = slotOf(hash);
+    let place = places[slot]! - 1;
+    while (place >= 0 && (order[place] !== hash || placed[place] !== null)) {
+      slot = slotOf(slot + 1);
+      place = places[slot]! - 1;
+    }
+    if (place < 0) result.push(entry);
+    else placed[place] = entry;
+  }
+  for (const entry of placed) if (entry !== null) result.push(entry);
+  return result;
 }
 
 /** What replicas have in common: those that took part in an upgrade at different times may know the order of different fields. */

@@ -54,7 +54,10 @@ export function* inPieces<T>(
 
 export function* mapped<T, U>(items: readonly T[], map: (item: T) => U): Generator<void, U[], unknown> {
   const results: U[] = [];
-  yield* inPieces(items, (item) => void results.push(map(item)));
+  for (let at = 0; at < items.length; at++) {
+    if (at > 0 && at % PIECE === 0) yield;
+    results.push(map(items[at]!));
+  }
   return results;
 }
 

@@ -257,7 +257,7 @@ export class Reads {
           }
         }
         const run = this.#applier.read(request.operation, now);
-        const step = forOneTurn(this.#host.clock, run);
+        const step = forOneTurn(this.#host.clock, this.#records, run);
         if (step.type === "early") {
           this.#waiting.push({ ...waiting, now, logTime: step.time, reads: [request] });
           continue;
@@ -313,7 +313,7 @@ export class Reads {
     const goOn = (step: RunStep | EarlyStep): void => {
       if (step.type === "load" || step.type === "pause") {
         this.#runs.prepareNext(step, (loaded) =>
-          this.#host.guard(() => goOn(forOneTurn(this.#host.clock, run, loaded))),
+          this.#host.guard(() => goOn(forOneTurn(this.#host.clock, this.#records, run, loaded))),
         );
         return;
       }

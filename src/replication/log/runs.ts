@@ -27,7 +27,7 @@ export class Runs {
 
   /** `done` is called in this turn unless there is much to do, or records have to be loaded on the way. */
   finish(run: Run, done: (replies: readonly Reply[]) => void, loaded?: readonly LoadedRange[]): void {
-    const step = forOneTurn(this.#host.clock, run, loaded);
+    const step = forOneTurn(this.#host.clock, this.#records, run, loaded);
     if (step.type === "done") {
       done(step.replies);
       return;

@@ -570,7 +570,7 @@ export class MergingReplica implements Hosted {
     done: (step: Done) => void,
     loaded?: readonly LoadedRange[],
   ): void {
-    const step = forOneTurn(this.#host.clock, run, loaded);
+    const step = forOneTurn(this.#host.clock, this.#records, run, loaded);
     if (isDone(step)) {
       this.#suspended = false;
       done(step);
@@ -608,7 +608,7 @@ export class MergingReplica implements Hosted {
     done: (step: Done) => void,
     loaded?: readonly LoadedRange[],
   ): void {
-    const step = forOneTurn(this.#host.clock, run, loaded);
+    const step = forOneTurn(this.#host.clock, this.#records, run, loaded);
     if (isDone(step)) {
       done(step);
       return;

@@ -6,6 +6,7 @@
  * A record that changes leaves the cache, so nothing here ever hides a newer value.
  */
 import { recordCost, SPACE_OVERHEAD } from "./layer.ts";
+import { SpaceCache } from "./space-cache.ts";
 
 interface CachedSpace {
   readonly records: Map<string, Uint8Array>;
@@ -55,12 +56,14 @@ export class RecordCache {
 }
 
 export class CachePart {
+  readonly spaces: SpaceCache;
   readonly #cache: RecordCache;
   #young: Half = new Map();
   #old: Half = new Map();
 
   constructor(cache: RecordCache) {
     this.#cache = cache;
+    this.spaces = new SpaceCache(cache);
   }
 
   get(space: string, id: string): Uint8Array | undefined {
@@ -95,16 +98,19 @@ export class CachePart {
   }
 
   drop(space: string): void {
+    this.spaces.drop(space);
     this.#cache.youngBytes -= dropFrom(this.#young, space);
     this.#cache.oldBytes -= dropFrom(this.#old, space);
   }
 
   clear(): void {
+    this.spaces.clear();
     for (const space of [...this.#young.keys(), ...this.#old.keys()]) this.drop(space);
   }
 
   /** For the cache: the old half goes, the young one becomes old. */
   age(): void {
+    this.spaces.age();
     this.#old = this.#young;
     this.#young = new Map();
   }

@@ -16,6 +16,8 @@ import type { RecordIndex } from "./record-index.ts";
 /** The same at every node: what is applied depends on it. */
 const WHOLE_BYTES = 64 * 1024 * 1024;
 
+const isWholeSpace = ({ whole, from }: RangeRequest): boolean => whole === true && from === "";
+
 /** What the records need from the node's state store. */
 export interface RecordsHost {
   readonly store: Store;
@@ -159,6 +161,17 @@ export class ShardRecords implements RecordWriter {
     this.#host.entryDone(state);
   }
 
+  /** What `load` would answer, if all of it is in memory. */
+  cached(requests: readonly RangeRequest[]): readonly LoadedRange[] | undefined {
+    const loaded: LoadedRange[] = [];
+    for (const request of requests) {
+      const entries = isWholeSpace(request) ? this.#state.cache.spaces.get(request.space) : undefined;
+      if (entries === undefined || entries.length > request.limit) return undefined;
+      loaded.push({ entries, more: false });
+    }
+    return loaded;
+  }
+
   /**
    * Reads ranges of spaces, all as of this moment, whatever is written or flushed before the answer. Never calls back
    * before it returns. A range ends at its limit or once its ids and values exceed `loadBytes`; whether more follows is
@@ -192,14 +205,17 @@ export class ShardRecords implements RecordWriter {
     let left = present.length;
     let failure: DiskError | null = null;
     for (const i of present) {
+      const request = requests[i]!;
+      const keep = isWholeSpace(request) ? state.cache.spaces.expect(request.space) : undefined;
       loadRange(
         { store, clock },
         snapshot,
         state.prefix,
         layers,
-        requests[i]!,
-        limitBytes(requests[i]!),
+        request,
+        limitBytes(request),
         (error, range) => {
+          keep?.(range);
           failure ??= error;
           if (range !== undefined) loaded[i] = range;
           if (--left > 0) return;
@@ -222,6 +238,7 @@ export class ShardRecords implements RecordWriter {
     invariant(state.dropped.size === 0 || !state.dropped.has(space), "a dropped space is not used again");
     this.#host.flusher.overlayBytes += state.overlay.set(space, id, value);
     state.cache.remove(space, id);
+    state.cache.spaces.onWrite(space, id, value);
   }
 
   #read(key: Uint8Array): Uint8Array | undefined {

@@ -1,0 +1,124 @@
+/**
+ * One group's small spaces that were loaded as a whole: the next HGETALL or SMEMBERS needs no iterator of the store, which costs
+ * ten times the rest of the command. They follow writes, and share the bound and the two halves of the record cache.
+ */
+import type { LoadedRange } from "../../core/records.ts";
+import { recordCost, SPACE_OVERHEAD } from "./layer.ts";
+
+type Entries = LoadedRange["entries"];
+
+const MOST_ENTRIES = 1000;
+const MOST_BYTES = 1024 * 1024;
+/** Each write copies the list, which pays only while somebody reads it. */
+const MOST_UNREAD_WRITES = 32;
+
+/** The node's bound, as `RecordCache` keeps it. */
+interface Budget {
+  youngBytes: number;
+  oldBytes: number;
+  admits(cost: number): boolean;
+  makeRoom(bytes: number): void;
+}
+
+interface Cached {
+  /** Never changed: readers keep it. */
+  readonly entries: Entries;
+  readonly bytes: number;
+  unreadWrites: number;
+}
+
+export class SpaceCache {
+  readonly #budget: Budget;
+  #young = new Map<string, Cached>();
+  #old = new Map<string, Cached>();
+  /** A load of each space that no write has overtaken. */
+  readonly #loads = new Map<string, object>();
+
+  constructor(budget: Budget) {
+    this.#budget = budget;
+  }
+
+  get(space: string): Entries | undefined {
+    let cached = this.#young.get(space);
+    if (cached === undefined) {
+      cached = this.#take(space);
+      if (cached === undefined) return undefined;
+      this.#put(space, cached);
+    }
+    cached.unreadWrites = 0;
+    return cached.entries;
+  }
+
+  /** The space is being loaded from its start. The function takes the result; undefined if the load has failed. */
+  expect(space: string): (range: LoadedRange | undefined) => void {
+    const arrive = (range: LoadedRange | undefined): void => {
+      if (this.#loads.get(space) !== arrive) return;
+      this.drop(space);
+      if (range === undefined || range.more || range.entries.length > MOST_ENTRIES) return;
+      const bytes = range.entries.reduce((sum, { id, value }) => sum + recordCost(id, value), SPACE_OVERHEAD);
+      if (bytes > MOST_BYTES) return;
+      const entries = range.entries.map(({ id, value }) => ({ id, value: unshared(value) }));
+      this.#put(space, { entries, bytes, unreadWrites: 0 });
+    };
+    if (!this.#loads.has(space)) this.#loads.set(space, arrive);
+    return arrive;
+  }
+
+  onWrite(space: string, id: string, value: Uint8Array | null): void {
+    if (this.#young.size + this.#old.size + this.#loads.size === 0) return;
+    this.#loads.delete(space);
+    const cached = this.#take(space);
+    if (cached === undefined || cached.unreadWrites === MOST_UNREAD_WRITES) return;
+    const at = placeOf(cached.entries, id);
+    const old = cached.entries[at]?.id === id ? cached.entries[at] : undefined;
+    const bytes = cached.bytes + (value ? recordCost(id, value) : 0) - (old ? recordCost(id, old.value) : 0);
+    if (bytes > MOST_BYTES) return;
+    const added = value === null ? [] : [{ id, value: unshared(value) }];
+    const entries = cached.entries.toSpliced(at, old ? 1 : 0, ...added);
+    if (entries.length <= MOST_ENTRIES)
+      this.#put(space, { entries, bytes, unreadWrites: cached.unreadWrites + 1 });
+  }
+
+  drop(space: string): void {
+    this.#loads.delete(space);
+    this.#take(space);
+  }
+
+  clear(): void {
+    this.#loads.clear();
+    for (const space of [...this.#young.keys(), ...this.#old.keys()]) this.#take(space);
+  }
+
+  age(): void {
+    this.#old = this.#young;
+    this.#young = new Map();
+  }
+
+  #put(space: string, cached: Cached): void {
+    if (!this.#budget.admits(cached.bytes)) return;
+    this.#budget.makeRoom(cached.bytes);
+    this.#young.set(space, cached);
+    this.#budget.youngBytes += cached.bytes;
+  }
+
+  #take(space: string): Cached | undefined {
+    const cached = this.#young.get(space) ?? this.#old.get(space);
+    if (cached === undefined) return undefined;
+    if (this.#young.delete(space)) this.#budget.youngBytes -= cached.bytes;
+    if (this.#old.delete(space)) this.#budget.oldBytes -= cached.bytes;
+    return cached;
+  }
+}
+
+/** A view would keep its whole slab alive. */
+const unshared = (value: Uint8Array): Uint8Array => (value.length === 0 ? value : new Uint8Array(value));
+
+function placeOf(entries: Entries, id: string): number {
+  let low = 0;
+  for (let high = entries.length; low < high;) {
+    const middle = (low + high) >>> 1;
+    if (entries[middle]!.id < id) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
