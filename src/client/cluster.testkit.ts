@@ -3,7 +3,7 @@
  * table, and a network and leaders that fail as they are told to. Replication is left out: a shard has one state, and the
  * nodes only decide who may touch it.
  */
-import { promisesOf } from "../core/replications.ts";
+import { isMerging, promisesOf } from "../core/replications.ts";
 import { binaryString } from "../core/bytes.ts";
 import type { ErrorCode } from "../core/errors.ts";
 import { groupId, nodeId, type GroupId, type NodeId } from "../core/ids.ts";
@@ -176,8 +176,7 @@ export class FakeCluster {
     if (replicas > NODES.length)
       return { ok: false, code: "contradiction", message: `${replicas} replicas need ${replicas} nodes.` };
     const groups = Array.from({ length: shards }, () => groupId(++this.#lastGroup));
-    const { replication = "raft", conflicts = promisesOf(replication).ordered ? null : "latest" } =
-      definition;
+    const { replication = "raft", conflicts = isMerging(replication) ? "latest" : null } = definition;
     for (const each of groups) {
       const leader = promisesOf(replication).leader ? NODES[each % NODES.length]! : null;
       this.#shards.set(each, new FakeShard(each, leader));

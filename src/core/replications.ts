@@ -7,12 +7,14 @@ import type { Ack } from "./machine.ts";
 /** How a read may be served: it sees everything acknowledged before it began; what its client has seen at least; whatever there is. */
 export type Consistency = "linearizable" | "sequential" | "stale";
 
+/** A protocol is of exactly one kind: `ordered`, `merges` or `perKey`. */
 interface Promises {
-  /**
-   * All replicas apply the same writes in one order, so that transactions, conditions, exactly-once writes and watching work. Otherwise
-   * they **merge**: every replica takes writes on its own, and what they hold is joined.
-   */
+  /** All replicas of a shard apply the same writes in one order, so that transactions, scripts, locks and watching work. */
   readonly ordered: boolean;
+  /** Every replica takes writes on its own, and what they hold is joined: nothing is conditional, linearizable or exactly-once. */
+  readonly merges?: true;
+  /** Replicas agree on each key by itself: one key is linearizable, has versions and exactly-once writes, and nothing spans keys. */
+  readonly perKey?: true;
   /** Of each shard one replica decides, and the others and all nodes know which. Otherwise any replica can be asked. */
   readonly leader: boolean;
   /** What a read may ask for; the first one is what it gets otherwise. */
@@ -25,7 +27,7 @@ interface Promises {
   readonly since?: number;
 }
 
-const MERGING = { ordered: false, leader: false, consistency: ["stale"] } as const;
+const MERGING = { ordered: false, merges: true, leader: false, consistency: ["stale"] } as const;
 
 const PROMISES = {
   raft: { ordered: true, leader: true, consistency: ["linearizable", "sequential", "stale"] },
@@ -62,6 +64,8 @@ export const isReplication = (name: string): name is Replication => Object.hasOw
 /** A newer node may have a protocol that is unknown here: nothing is counted on. */
 export const promisesOf = (replication: Replication): Promises =>
   isReplication(replication) ? PROMISES[replication] : MERGING;
+
+export const isMerging = (replication: Replication): boolean => promisesOf(replication).merges === true;
 
 /** What concurrent SETs of one key become where replicas merge: the latest, all of them until a later SET has seen them, the highest or the lowest. `timestamps` is `latest` for the members of sets too. See docs/CONFLICTS.md. */
 export const CONFLICTS = ["latest", "siblings", "max", "min", "timestamps"] as const;

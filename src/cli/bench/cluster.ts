@@ -1,5 +1,5 @@
 /** The cluster that is loaded: its nodes, and what the keyspace is. */
-import { type Replication, promisesOf } from "../../core/replications.ts";
+import { type Replication, isMerging } from "../../core/replications.ts";
 import type { NodeVersion } from "../../bench/summary.ts";
 import type { BenchSettings } from "../../bench/settings.ts";
 import { Failure } from "../../core/reply.ts";
@@ -38,7 +38,7 @@ export async function clusterAt(
       `${near === null ? "" : `Did you mean ${near}? `}Create it with \`kvorum keyspace create ${settings.keyspace}\`.`,
     );
   }
-  if (settings.consistency !== null && !promisesOf(keyspace.replication).ordered)
+  if (settings.consistency !== null && isMerging(keyspace.replication))
     throw usage(
       `"${keyspace.name}" is replicated by ${keyspace.replication}, whose reads have no other consistency to choose`,
       "Leave --consistency out.",

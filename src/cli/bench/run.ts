@@ -1,5 +1,5 @@
 /** One run from the first connection to the last deleted key. */
-import { promisesOf } from "../../core/replications.ts";
+import { isMerging } from "../../core/replications.ts";
 import { performance } from "node:perf_hooks";
 import { arrivalsOf } from "../../bench/arrivals.ts";
 import { chanceFor } from "../../bench/chance.ts";
@@ -169,7 +169,7 @@ export class BenchRun {
     if (protocol === "typed") return typedLane(this.#settings, this.#cluster);
     const { addresses, replication } = this.#cluster;
     const chosen =
-      consistency === null || (replication !== null && !promisesOf(replication).ordered) ? null : consistency;
+      consistency === null || (replication !== null && isMerging(replication)) ? null : consistency;
     const lane = new RespLane({
       address: addresses[at % addresses.length]!,
       encode: encoderFor(this.#settings),

@@ -1,5 +1,5 @@
 /** From a call with its options to a promise: the only place where the client has promises and the driver callbacks. */
-import { ACKS, promisesOf } from "../../core/replications.ts";
+import { ACKS, isMerging, promisesOf } from "../../core/replications.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { NullArray, type Reply } from "../../core/reply.ts";
 import { envelopeProblem, type IdempotencyEnvelope } from "../../data/delivery.ts";
@@ -176,7 +176,7 @@ export class Caller {
 
   #mergingKeyspace(target: Target): KeyspaceInfo | null {
     const found = this.#keyspace(target);
-    return found !== undefined && !promisesOf(found.replication).ordered ? found : null;
+    return found !== undefined && isMerging(found.replication) ? found : null;
   }
 
   #repetition(kind: WriteKind, asked: Delivery | undefined): Repetition | null {

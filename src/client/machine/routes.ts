@@ -1,5 +1,5 @@
 /** Which shard a call goes to, and which node should be asked. */
-import { promisesOf } from "../../core/replications.ts";
+import { isMerging } from "../../core/replications.ts";
 import { binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { type GroupId, groupId, type NodeId } from "../../core/ids.ts";
@@ -27,7 +27,7 @@ export class Routes {
     );
     this.#merging = new Set(
       topology.keyspaces
-        .filter(({ replication }) => !promisesOf(replication).ordered)
+        .filter(({ replication }) => isMerging(replication))
         .flatMap(({ shardList }) => shardList.map(({ group }) => group)),
     );
   }

@@ -8,6 +8,7 @@ import {
   CONFLICTS,
   REPLICATIONS,
   isReplication,
+  isMerging,
   promisesOf,
 } from "../../core/replications.ts";
 import type { ErrorCode } from "../../core/errors.ts";
@@ -132,7 +133,7 @@ function quorumSpec(
 }
 
 function conflictsOf(wanted: Conflicts | null, replication: Replication): Conflicts | Refusal | null {
-  if (promisesOf(replication).ordered) {
+  if (!isMerging(replication)) {
     if (wanted === null) return null;
     return contradiction(
       `conflicts cannot be chosen with ${replication}, which puts all writes in one order and so has none: leave it out, or choose replication gossip or quorum.`,

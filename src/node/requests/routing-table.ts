@@ -1,5 +1,5 @@
 /** Which keyspace and group a key belongs to, derived from the catalog once per change. */
-import { promisesOf } from "../../core/replications.ts";
+import { isMerging } from "../../core/replications.ts";
 import { binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { hashSlot, shardOfSlot } from "../../placement/hash-slot.ts";
@@ -45,7 +45,7 @@ export class RoutingTable {
   /** The group's keyspace merges: it has no leader, and every replica takes writes. */
   merges(id: GroupId): boolean {
     const keyspace = this.keyspaceOfGroup(id);
-    return keyspace !== undefined && !promisesOf(keyspace.replication).ordered;
+    return keyspace !== undefined && isMerging(keyspace.replication);
   }
 
   /** The same, of a keyspace that its keys name: no other one can take them over. */

@@ -1,5 +1,5 @@
 /** Values under keys: bytes, stored and answered as they are. */
-import { promisesOf } from "../../../core/replications.ts";
+import { isMerging } from "../../../core/replications.ts";
 import { z } from "zod";
 import { invariant } from "../../../core/assert.ts";
 import type { Reply } from "../../../core/reply.ts";
@@ -105,7 +105,7 @@ const put = route(
     if (precondition.kind === "absent") options.push("nx");
     if (precondition.kind === "exists") options.push("xx");
     const set = commandCall("set", key, value, ...options);
-    if (precondition.kind === "none" && !promisesOf(incoming.keyspace.replication).ordered) {
+    if (precondition.kind === "none" && isMerging(incoming.keyspace.replication)) {
       // The version would be that of what other replicas have written meanwhile, too.
       await write(request, set);
       return { status: 204, headers: expiresIn(query.ttl) };
