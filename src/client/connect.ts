@@ -18,6 +18,7 @@ import type { RegisterKeyspace } from "./keyspaces/register.ts";
 import { SiblingRegisterKeyspace } from "./keyspaces/sibling-register.ts";
 import { SetKeyspace } from "./keyspaces/set.ts";
 import type { ClientStatus, MachineOptions } from "./machine/machine.ts";
+import { type ReachOptions, reachProblem } from "./machine/reach.ts";
 import { opened } from "./opening.ts";
 import type { QueueOf } from "./queues/declare.ts";
 import type { QueueKeyspace } from "./queues/keyspace.ts";
@@ -82,15 +83,16 @@ type MergingKeyspaceOf<D> =
             ? MergingMapKeyspace<In, Out>
             : never;
 
-export type ClientOptions<K extends Keyspaces> = CallDefaults & {
-  readonly keyspaces: K & Reserved;
-  /** Creates the keyspaces that the cluster does not have. Default: false, and a definite `unknown-keyspace` lists them. */
-  readonly ensure?: boolean;
-  /** Milliseconds until the opening is given up. Default 10 000. */
-  readonly openTimeout?: Millis;
-  /** Bounds and patience of the client's machine. */
-  readonly machine?: Partial<MachineOptions>;
-};
+export type ClientOptions<K extends Keyspaces> = CallDefaults &
+  ReachOptions & {
+    readonly keyspaces: K & Reserved;
+    /** Creates the keyspaces that the cluster does not have. Default: false, and a definite `unknown-keyspace` lists them. */
+    readonly ensure?: boolean;
+    /** Milliseconds until the opening is given up. Default 10 000. */
+    readonly openTimeout?: Millis;
+    /** Bounds and patience of the client's machine. */
+    readonly machine?: Partial<Omit<MachineOptions, keyof ReachOptions>>;
+  };
 
 interface Controls {
   /** Settles every open call with what is known, gives up its locks and ephemeral keys, and lets go of the transport. */
@@ -133,10 +135,24 @@ export async function openClient<const K extends Keyspaces>(
   options: ClientOptions<K>,
 ): Promise<Database<K>> {
   const { keyspaces, ensure = false, openTimeout: timeout = DEFAULT_OPEN_TIMEOUT_MS } = options;
-  const driver = new ClientDriver(transport, runtime, options.machine);
+  const problem = reachProblem(options);
+  if (problem !== null) {
+    transport.close();
+    throw new KvorumError("bad-request", problem);
+  }
+  const { mesh, subsetSize, clientIndex, zone } = options;
+  const driver = new ClientDriver(transport, runtime, {
+    ...options.machine,
+    mesh,
+    subsetSize,
+    clientIndex,
+    zone,
+  });
   try {
     refuseNames(Object.keys(keyspaces));
     await opened(transport, driver, { declared: keyspaces, ensure, timeout });
+    if (mesh === "proxy" && driver.nodes.length === 0)
+      throw new KvorumError("contradiction", "The cluster has no proxies: start nodes with --mesh proxy.");
   } catch (error) {
     driver.close();
     throw error;

@@ -61,6 +61,7 @@ export class ClientDriver {
         for (const listener of this.#refusalListeners) listener(error);
       },
       onDown: (node) => this.#step({ type: "down", node }),
+      subset: () => this.#machine.subset,
     });
   }
 
@@ -103,6 +104,11 @@ export class ClientDriver {
     return this.#machine.groupOfKey(key);
   }
 
+  /** Those that the client may connect to at present. */
+  get nodes(): readonly NodeId[] {
+    return this.#machine.subset ?? this.#topology?.nodes ?? [];
+  }
+
   leaderOf(group: GroupId): NodeId | null {
     return this.#machine.leaderOf(group);
   }
@@ -139,7 +145,7 @@ export class ClientDriver {
   /** For listeners of `onClose`: a last write to the command's key, which is tried once, to give back what a lease holds. */
   farewell(command: ClientCommand, key = command.args[0]!): void {
     const group = this.groupOfKey(key);
-    const node = group === null ? undefined : (this.leaderOf(group) ?? this.#topology?.nodes[0]);
+    const node = group === null ? undefined : (this.leaderOf(group) ?? this.nodes[0]);
     if (group === null || node === undefined) return;
     this.#farewells++;
     const request = {

@@ -6,6 +6,7 @@ import type { Consistency } from "../core/replications.ts";
 import type { KvorumError } from "../core/errors.ts";
 import type { GroupId, NodeId } from "../core/ids.ts";
 import type { Ack, Millis } from "../core/machine.ts";
+import type { Site } from "../core/mesh.ts";
 import type { Reply } from "../core/reply.ts";
 import type { CommandName } from "../data/command-ids.ts";
 import type { Seen } from "../core/seen.ts";
@@ -66,6 +67,9 @@ export type KeyspaceDefinition = KeyspaceDeclaration;
 export interface Topology {
   readonly nodes: readonly NodeId[];
   readonly keyspaces: readonly KeyspaceInfo[];
+  readonly sites?: ReadonlyMap<NodeId, Site>;
+  /** Of the node that told. */
+  readonly zone?: string | undefined;
 }
 
 /**
@@ -82,6 +86,8 @@ export interface TransportListener {
   onRefused(error: KvorumError): void;
   /** The connection to this node is gone. Its open requests get their answers separately. */
   onDown(node: NodeId): void;
+  /** The nodes that the client keeps to at present; null: all. Idle connections to others can be closed. */
+  subset?(): readonly NodeId[] | null;
 }
 
 export interface ClientTransport {

@@ -23,6 +23,8 @@ interface Promises {
   readonly acks?: true;
   /** The system group decides which replicas take part, and in which order (views.ts); otherwise they do so themselves. */
   readonly views?: true;
+  /** Every replica answers linearizable reads, as a rule without asking another. */
+  readonly localReads?: true;
   /** Nodes that speak an older version of the protocol between nodes do not know it. */
   readonly since?: number;
 }
@@ -40,6 +42,7 @@ const PROMISES = {
     since: 3,
   },
   chain: {
+    localReads: true,
     ordered: true,
     leader: true,
     consistency: ["linearizable", "sequential", "stale"],

@@ -1,4 +1,5 @@
 /** What a node offers to its doors (RESP, HTTP, the command line) and to the simulator's clients. */
+import type { Site } from "../core/mesh.ts";
 import type { ErrorCode } from "../core/errors.ts";
 import type { GroupId, NodeId } from "../core/ids.ts";
 import type { Ack, Millis, PlainData } from "../core/machine.ts";
@@ -99,7 +100,7 @@ export interface KeyspaceInfo extends KeyspaceSpec {
   readonly shardList: readonly ShardInfo[];
 }
 
-export interface NodeInfo {
+export interface NodeInfo extends Site {
   readonly id: NodeId;
   readonly name: string;
   readonly resp: string;
@@ -107,7 +108,7 @@ export interface NodeInfo {
   readonly peer: string;
   /** Where cluster-aware Redis clients connect; absent: it has no port for them. */
   readonly cluster?: string;
-  /** Whether the node that says so has a connection to it. */
+  /** Whether the node that says so reaches it, by a connection or over other nodes. */
   readonly up: boolean;
   /** What the node that says so holds of it by peer-to-peer membership; null: that is switched off, or says nothing yet. */
   readonly membership: MemberState | null;

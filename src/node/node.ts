@@ -57,6 +57,7 @@ import type { Router } from "./requests/router.ts";
 import { RoutingTable } from "./requests/routing-table.ts";
 import { ShardApplier } from "./shard-applier.ts";
 import { holdingsFor } from "./cluster/spare.ts";
+import { announcement } from "./cluster/announcement.ts";
 import { BlockedCalls } from "./requests/blocked-calls.ts";
 import { Scripts } from "./requests/scripts.ts";
 import { Watches } from "./requests/watches.ts";
@@ -429,15 +430,9 @@ export class Node implements KvorumNode {
   #announceAddresses(running: Running): void {
     const { node } = running.identity;
     const known = this.#table.catalog.nodes.find((candidate) => candidate.id === node);
-    const { peerVersion: _running, ...places } = this.#options.addresses;
-    const { peerVersion } = this.#identity;
-    const addresses = peerVersion === undefined ? places : { ...places, peerVersion };
     if (known === undefined || this.#closing || running !== this.#running) return;
-    const { peer, resp, http, cluster, zone } = known;
-    const now = { peer: addresses.peer, resp: addresses.resp, http: addresses.http };
-    const announced = { ...now, cluster: addresses.cluster, zone: addresses.zone };
-    const isThere = JSON.stringify({ peer, resp, http, cluster, zone }) === JSON.stringify(announced);
-    if (isThere && committedVersion(known) >= committedVersion(this.#identity)) return;
+    const addresses = announcement(known, this.#options.addresses, this.#identity);
+    if (addresses === null) return;
     running.administration.change({ type: "node-update", node, addresses }, (result) => {
       if (!result.ok) this.#world.clock.setTimer(1000, () => this.#announceAddresses(running));
     });

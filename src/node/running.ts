@@ -199,7 +199,9 @@ export class Running {
       epoch: this.#epoch,
       replica: (group) => this.replicas.get(group),
       merges: (group) => table().merges(group),
-      standIn: (group) => this.replicas.standIn(group),
+      standIn: (group) =>
+        this.#host.options.addresses.mesh === "proxy" ? null : this.replicas.standIn(group),
+      nearby: (request) => table().nearby(this.identity.node, request),
       holders: (group) => table().group(group)?.replicas ?? [],
       isUp: (node) => transport.isUp(node),
       canLog: () => !this.persister.full,

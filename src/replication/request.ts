@@ -71,6 +71,8 @@ export class Request {
   /** A merging replica lacks what the session has seen: another one is asked, if there is one. */
   behind = false;
   elsewhere = false;
+  /** It was sent to a replica in this node's zone, which gets one attempt. */
+  triedNearby = false;
   /** An earlier attempt may have been done. Only an operation in an envelope is sent again after that. */
   doubtful = false;
   /** Grows with every request of this process. */

@@ -6,6 +6,7 @@
  */
 import { isIP } from "node:net";
 import { z } from "zod";
+import { MESHES } from "../core/mesh.ts";
 import type { Address } from "../core/world.ts";
 import {
   DEFAULT_INTEGRITY,
@@ -260,10 +261,19 @@ const schema = z.strictObject({
   }),
   zone: identifier.nullable().default(null).register(info, {
     description:
-      "Failure domain of the node, such as a rack or a data centre. The replicas of a shard are placed in different zones where possible.",
+      "Failure domain of the node, such as a rack or a data centre. The replicas of a shard are placed in different zones where possible, and clients read from their own.",
     expects: "1 to 63 letters, digits, dots, dashes or underscores, starting with a letter or digit",
     placeholder: "zone",
   }),
+  mesh: z
+    .enum(MESHES)
+    .default("full")
+    .register(info, {
+      description:
+        "How the node connects. full: to every node. subset: to few, and to the others hop by hop. proxy: it holds no data and passes requests on. See docs/MESH.md.",
+      expects: `one of ${MESHES.join(", ")}`,
+      placeholder: "mesh",
+    }),
   processes: count(
     1,
     1,

@@ -184,6 +184,7 @@ function nodeOptions(
       http: ports.http === null ? "" : formatAddress({ host, port: ports.http }),
       ...(ports.cluster === null ? {} : { cluster: formatAddress({ host, port: ports.cluster }) }),
       ...(options.zone === null ? {} : { zone: options.zone }),
+      ...(options.mesh === "full" ? {} : { mesh: options.mesh }),
       peerVersion: PEER_VERSION,
     },
     initial: alone

@@ -1,4 +1,6 @@
 /** Many simulations, one seed after the other: what each seed stands for, and what a run of one tells. */
+import type { Mesh } from "../core/mesh.ts";
+import { NODES_OF_MESH } from "./meshes.ts";
 import type { Ack } from "../core/machine.ts";
 import { type QuorumSpec, type Replication, promisesOf } from "../core/replications.ts";
 import type { Strike } from "./faults/schedule.ts";
@@ -20,6 +22,7 @@ export interface Chosen {
   readonly quorum?: Partial<QuorumSpec>;
   readonly ack?: Ack;
   readonly callAck?: Ack;
+  readonly mesh?: Mesh;
   readonly shards?: number;
   readonly keep?: readonly number[];
   readonly faults?: readonly FaultName[];
@@ -38,7 +41,7 @@ export function optionsOfSeed(seed: number, chosen: Chosen): SimulationOptions {
     replication: "raft" as const,
     shards: random.pick([1, 2, 8]),
   };
-  return { seed, ...drawn, ...chosen };
+  return { seed, ...drawn, ...(chosen.mesh && { nodes: NODES_OF_MESH[chosen.mesh] }), ...chosen };
 }
 
 /** One machine loses its power at the n-th such moment, and comes back a little later. */

@@ -4,6 +4,8 @@ import { type QuorumSpec, type Replication, promisesOf } from "../core/replicati
 import { invariant } from "../core/assert.ts";
 import { binaryBytes } from "../core/bytes.ts";
 import type { GroupId } from "../core/ids.ts";
+import type { Mesh } from "../core/mesh.ts";
+import { meshLayout } from "./meshes.ts";
 import { Clients } from "./clients.ts";
 import { BoundedChecker } from "./checkers/bounded.ts";
 import { checkLiveness } from "./checkers/liveness.ts";
@@ -52,6 +54,8 @@ export interface SimulationOptions {
   /** Likewise: what each write of a client asks for. */
   readonly callAck?: Ack;
   readonly shards: number;
+  /** Also puts nodes and typed clients into zones. */
+  readonly mesh?: Mesh;
   /** On top of what the mix says. */
   readonly cluster?: Partial<Omit<ClusterOptions, "seed" | "nodes">>;
 }
@@ -129,6 +133,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
     ...world,
 
     ...upgraded,
+    ...(options.mesh && meshLayout(options.mesh)),
     ...options.cluster,
     seed,
     nodes,

@@ -1,5 +1,7 @@
 /** A cluster in virtual time: `src/node` unchanged on simulated machines. Everything follows from the seed. */
 import type { RaftTimings } from "../replication/replica.ts";
+import type { ReachOptions } from "../client/machine/reach.ts";
+import type { Site } from "../core/mesh.ts";
 import type { Address, Logger } from "../core/world.ts";
 import type { IntegrityOptions, MembershipOptions, NodeLimits, PlacementOptions } from "../node/options.ts";
 import type { DiskFaults } from "./world/disk-faults.ts";
@@ -19,6 +21,9 @@ export interface ClusterOptions {
   readonly nodes: number;
   /** What all hosts commit to. Default: they take no part in upgrades. */
   readonly peerVersion?: number;
+  readonly siteOf?: (host: string) => Site;
+  /** Draws how a typed client connects. */
+  readonly reachOf?: (random: SimulatedRandom) => ReachOptions;
   readonly network?: Partial<NetworkFaults>;
   readonly disk?: Partial<DiskFaults>;
   readonly limits?: Partial<NodeLimits>;
@@ -88,6 +93,10 @@ export class SimulatedCluster {
     host.crash();
     this.hosts.splice(this.hosts.indexOf(host), 1);
     this.retired.push(host);
+  }
+
+  drawReach(random: SimulatedRandom): ReachOptions {
+    return this.#options.reachOf?.(random) ?? {};
   }
 
   host(name: string): SimulatedHost {
@@ -165,6 +174,7 @@ export class SimulatedCluster {
       },
     );
     host.peerVersion = this.#options.peerVersion ?? null;
+    host.site = this.#options.siteOf?.(name) ?? {};
     this.hosts.push(host);
     return host;
   }

@@ -22,6 +22,7 @@ import { NO_DISK_FAULTS, type DiskFaults } from "./world/disk-faults.ts";
 import { SimulatedDisk } from "./world/simulated-disk.ts";
 import { SimulatedStoreDisk } from "./world/simulated-store.ts";
 import type { SimulatedNetwork } from "./world/simulated-network.ts";
+import type { Site } from "../core/mesh.ts";
 import { countNetwork } from "./counted-network.ts";
 import { gateDisk } from "./gated-disk.ts";
 import type { Scheduler } from "./scheduler.ts";
@@ -99,6 +100,8 @@ export class SimulatedHost {
   loopLag = 0;
   /** The version that it says it runs from its next start on; null: it says none, as versions before 4. */
   peerVersion: number | null = null;
+  /** Its zone and mesh from its next start on. */
+  site: Site = {};
   /** Why the last start came to nothing. */
   refusal: string | null = null;
 
@@ -289,6 +292,7 @@ export class SimulatedHost {
       peer: address,
       resp: `${this.name}:${RESP_PORT + this.#moves * STRIDE}`,
       http: `${this.name}:${HTTP_PORT + this.#moves * STRIDE}`,
+      ...this.site,
       ...(this.peerVersion === null ? {} : { peerVersion: this.peerVersion }),
     };
     return {

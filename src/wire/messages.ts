@@ -12,6 +12,7 @@ import { ERRORS, type ErrorCode } from "../core/errors.ts";
 import { type GroupId, groupId, type NodeId, nodeId } from "../core/ids.ts";
 import { decodeSeen, encodeSeen, type Seen } from "../core/seen.ts";
 import { decodeReply, encodeReply } from "../core/reply-codec.ts";
+import type { Site } from "../core/mesh.ts";
 import type { Reply } from "../core/reply.ts";
 import type { AdminResult, KeyspaceInfo, WatchEvent } from "../node/api.ts";
 import type { NumberedCall } from "../data/batch.ts";
@@ -23,7 +24,7 @@ import { decodeEvents, encodeEvents } from "./watch-events.ts";
 export const WIRE_VERSION = 1;
 
 /** A node, and where its RESP port is: attached connections begin there. */
-export interface TopologyNode {
+export interface TopologyNode extends Site {
   readonly id: NodeId;
   readonly name: string;
   readonly resp: string;

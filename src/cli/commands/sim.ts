@@ -1,4 +1,5 @@
 /** `kvorum sim`: simulated clusters under faults, seed after seed, until something is wrong or the time is over. */
+import { MESHES } from "../../core/mesh.ts";
 import { ACKS, REPLICATIONS, isReplication } from "../../core/replications.ts";
 import { availableParallelism } from "node:os";
 import type { Command } from "commander";
@@ -39,6 +40,7 @@ interface SimFlags {
   readonly replication: string;
   readonly ack?: string;
   readonly callAck?: string;
+  readonly mesh?: string;
   readonly r?: string;
   readonly w?: string;
   readonly strict?: true;
@@ -87,6 +89,7 @@ export function defineSim(sim: Command, context: CliContext): void {
     .option("--call-ack <who>", "with primary: what each write of a client asks for itself")
     .option("--strict", "with quorum: no stand-ins for replicas that cannot be reached")
     .option("--shards <count>", "of that keyspace (default: drawn from the seed)")
+    .option("--mesh <mesh>", "full, subset or proxy: how nodes and typed clients connect, in three zones")
     .option("--jobs <count>", "simulations side by side (default: one for each core)")
     .option("--no-shrink", "do not look for a shorter reproduction of a failure")
     .option("--json", "print one JSON object for each seed")
@@ -110,7 +113,7 @@ function chosenFrom(flags: SimFlags): Chosen {
     throw usage(`There is no workload "${workload}".`, `There are: ${WORKLOAD_NAMES.join(", ")}.`);
   if (mix !== undefined && !isMixName(mix))
     throw usage(`There is no mix "${mix}".`, `There are: ${MIX_NAMES.join(", ")}.`);
-  const nodes = numberOf("--nodes", flags.nodes, { least: 1, most: 9, whole: true });
+  const nodes = numberOf("--nodes", flags.nodes, { least: 1, most: 32, whole: true });
   const clients = numberOf("--clients", flags.clients, { least: 1, most: 100, whole: true });
   const seconds = numberOf("--seconds", flags.seconds, { least: 0.1, most: 3600, whole: false });
   const shards = numberOf("--shards", flags.shards, { least: 1, most: 64, whole: true });
@@ -126,6 +129,9 @@ function chosenFrom(flags: SimFlags): Chosen {
   const crash = crashOf(flags.crashAt);
   const ack = oneOf("--ack", ACKS, flags.ack);
   const callAck = oneOf("--call-ack", ACKS, flags.callAck);
+  const mesh = oneOf("--mesh", MESHES, flags.mesh);
+  if (mesh === "proxy" && nodes !== undefined && nodes < 4)
+    throw usage("--mesh proxy needs at least 4 nodes.", "Every fourth node is a proxy.");
   if (!isReplication(flags.replication))
     throw usage(`There is no replication "${flags.replication}".`, `There are: ${REPLICATIONS.join(", ")}.`);
   return {
@@ -133,6 +139,7 @@ function chosenFrom(flags: SimFlags): Chosen {
     ...(ack === undefined ? {} : { ack }),
     ...(callAck === undefined ? {} : { callAck }),
     ...(r === undefined && w === undefined && flags.strict === undefined ? {} : { quorum }),
+    ...(mesh === undefined ? {} : { mesh }),
     ...(shards === undefined ? {} : { shards }),
     ...(workload === undefined ? {} : { workload }),
     ...(mix === undefined ? {} : { mix }),

@@ -76,6 +76,8 @@ export class Call implements Sleeper, Queued<Call> {
   currentNode: NodeId | null = null;
   /** The node that left the last attempt unanswered, or has the first of two hedged ones: the next goes elsewhere. */
   avoid: NodeId | null = null;
+  /** The nodes that its attempts keep to; null: all. */
+  subset: readonly NodeId[] | null = null;
   hedged = false;
   /** Attempts that came to nothing since the call was made; the pauses grow with it. */
   failures = 0;

@@ -23,10 +23,11 @@ import { type Backoff, pauseAfter } from "./backoff.ts";
 import { Call, type CallSpec } from "./call.ts";
 import { Lane } from "./lane.ts";
 import { atAbort, atDeadline, judge, type Outcome } from "./outcome.ts";
+import { probeOf, Reach, type ReachOptions } from "./reach.ts";
 import { chooseNode, Outages, Routes } from "./routes.ts";
 import { Session } from "./session.ts";
 
-export interface MachineOptions {
+export interface MachineOptions extends ReachOptions {
   /** Open calls of the whole client; beyond it, `overloaded`. */
   readonly maxCalls: number;
   /** Calls in flight to one shard; others wait. */
@@ -67,6 +68,7 @@ export type Input =
 export type Effect =
   | {
       readonly type: "send";
+      /** Of a probe, which belongs to no call: minus its node. */
       readonly attempt: number;
       readonly node: NodeId;
       readonly request: ClientRequest;
@@ -90,6 +92,7 @@ export class ClientMachine {
   readonly #unrouted = new Set<Call>();
   readonly #alarms = new Alarms<Call>();
   readonly #outages: Outages;
+  readonly #reach: Reach;
   #routes: Routes | null = null;
   #now: Millis = 0;
   #wakeAt: Millis | null = null;
@@ -104,6 +107,7 @@ export class ClientMachine {
     this.#random = random;
     this.#options = options;
     this.#outages = new Outages(options.outage);
+    this.#reach = new Reach(options, random, options.outage);
   }
 
   /** `now` never goes back. */
@@ -126,16 +130,25 @@ export class ClientMachine {
     return this.#routes?.groupOfKey(key) ?? null;
   }
 
-  /** As the last answers have it. */
+  /** The nodes that the client keeps to at present; null: all. */
+  get subset(): readonly NodeId[] | null {
+    return this.#reach.subset;
+  }
+
+  /** As the last answers have it; null also where it is outside of the subset. */
   leaderOf(group: GroupId): NodeId | null {
-    return this.#lanes.get(group)?.leader ?? null;
+    const leader = this.#lanes.get(group)?.leader ?? null;
+    return leader === null || this.subset?.includes(leader) === false ? null : leader;
   }
 
   status(): ClientStatus {
     const lanes = [...this.#lanes.values()];
     const sum = (part: (lane: Lane) => number): number =>
       lanes.reduce((total, lane) => total + part(lane), 0);
+    const { zone, subset } = this.#reach;
     return {
+      ...(typeof zone === "string" && { zone }),
+      ...(subset !== null && { subset }),
       calls: this.#calls.size,
       unrouted: this.#unrouted.size,
       waiting: sum(({ waiting }) => waiting),
@@ -267,7 +280,7 @@ export class ClientMachine {
       this.#setAlarm(call, this.#now);
       return;
     }
-    const node = chooseNode(call, lane, this.#routes!, this.#outages, this.#now, this.#random());
+    const node = chooseNode(call, lane, this.#routes!, this.#outages, this.#reach, this.#now, this.#random());
     if (node === null) {
       this.#again(call, new KvorumError("unreachable"));
       return;
@@ -277,24 +290,22 @@ export class ClientMachine {
     call.current = attempt;
     call.currentNode = node;
     this.#attempts.set(attempt, { call, node });
-    this.#effects.push({
-      type: "send",
-      attempt,
-      node,
-      request: {
-        group: lane.group,
-        operation: spec.operation,
-        write: spec.write,
-        consistency:
-          spec.consistency === "sequential" && lane.unseenUpTo > 0 ? "linearizable" : spec.consistency,
-        maxStaleness: spec.maxStaleness,
-        quorum: spec.quorum,
-        ack: spec.ack,
-        timeout: spec.deadline - this.#now,
-        envelope: call.envelope(),
-        atLeast: this.#seenBefore(lane, spec),
-      },
-    });
+    const request: ClientRequest = {
+      group: lane.group,
+      operation: spec.operation,
+      write: spec.write,
+      consistency:
+        spec.consistency === "sequential" && lane.unseenUpTo > 0 ? "linearizable" : spec.consistency,
+      maxStaleness: spec.maxStaleness,
+      quorum: spec.quorum,
+      ack: spec.ack,
+      timeout: spec.deadline - this.#now,
+      envelope: call.envelope(),
+      atLeast: this.#seenBefore(lane, spec),
+    };
+    this.#effects.push({ type: "send", attempt, node, request });
+    for (const shunned of this.#reach.dueProbes(lane, this.#now))
+      this.#effects.push({ type: "send", attempt: -shunned, node: shunned, request: probeOf(call, request) });
     this.#setAlarm(call, this.#patience(call));
   }
 
@@ -323,6 +334,7 @@ export class ClientMachine {
   // Answers
 
   #onReply({ attempt, reply, leader, seen }: Extract<Input, { type: "reply" }>): void {
+    if (attempt < 0) this.#reach.onReply(-attempt as NodeId, reply, this.#now);
     const sent = this.#attempts.get(attempt);
     // The call has been settled, or this is a second answer.
     if (sent === undefined) return;
@@ -363,6 +375,7 @@ export class ClientMachine {
     const code = reply instanceof Failure ? reply.code : null;
     if (code === "unreachable" || code === "unknown" || code === "closing") this.#suspect(node);
     else this.#outages.end(node);
+    this.#reach.onReply(node, reply, this.#now);
     if (leader !== null) lane.leader = leader;
     else if (code === "not-leader" || code === "no-leader") {
       if (lane.leader === node) lane.leader = null;
@@ -373,6 +386,7 @@ export class ClientMachine {
   /** The node does not answer: others are asked first for a while. */
   #suspect(node: NodeId): void {
     this.#outages.note(node, this.#now);
+    this.#reach.shun(node, this.#now);
     for (const lane of this.#lanes.values()) {
       if (lane.leader === node) lane.leader = null;
       if (lane.reader === node) lane.reader = null;
@@ -443,6 +457,8 @@ export class ClientMachine {
     for (let call = this.#alarms.takeDue(this.#now); call; call = this.#alarms.takeDue(this.#now)) {
       if (this.#now >= call.spec.deadline) {
         const { repetition } = call.spec;
+        // Calls with short deadlines, and those that are sent only once, never get as far as another attempt.
+        if (call.attempts.has(call.current)) this.#reach.shun(call.currentNode!, this.#now);
         this.#settle(call, atDeadline(repetition, call.unresolved, call.lastError, call.waitsFor));
       } else if (call.state === "pausing") this.#resume(call);
       else if (call.spec.repetition === "read" && call.spec.hedgeAfter !== null && !call.hedged) {
@@ -452,6 +468,7 @@ export class ClientMachine {
       } else {
         // Only the call turns away from the node: others may still get their answers there.
         call.avoid = call.currentNode;
+        this.#reach.shun(call.currentNode!, this.#now);
         if (call.lane!.reader === call.avoid) call.lane!.reader = null;
         this.#refresh();
         this.#again(call, new KvorumError("timeout"));
@@ -506,6 +523,7 @@ export class ClientMachine {
 
   #onTopology(topology: Topology): void {
     this.#routes = new Routes(topology);
+    this.#reach.follow(topology);
     for (const lane of this.#lanes.values()) this.#place(lane);
     const unrouted = [...this.#unrouted];
     this.#unrouted.clear();
@@ -529,6 +547,10 @@ export class ClientMachine {
 }
 
 export interface ClientStatus {
+  /** As given, or as told by the first node. */
+  readonly zone?: string;
+  /** The ids of the nodes that new calls go to, unless the mesh is full. */
+  readonly subset?: readonly NodeId[];
   readonly calls: number;
   readonly unrouted: number;
   readonly waiting: number;

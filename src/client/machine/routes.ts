@@ -1,5 +1,5 @@
 /** Which shard a call goes to, and which node should be asked. */
-import { isMerging } from "../../core/replications.ts";
+import { isMerging, promisesOf } from "../../core/replications.ts";
 import { binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { type GroupId, groupId, type NodeId } from "../../core/ids.ts";
@@ -9,6 +9,7 @@ import { hashSlot, shardOfSlot } from "../../placement/hash-slot.ts";
 import type { Topology } from "../transport.ts";
 import type { Call, PlacedKey, Target } from "./call.ts";
 import type { Lane } from "./lane.ts";
+import type { Reach } from "./reach.ts";
 
 const COLON = 0x3a;
 const DEFAULT_KEYSPACE = "default";
@@ -17,6 +18,7 @@ export class Routes {
   readonly #keyspaces: ReadonlyMap<string, KeyspaceInfo>;
   readonly #shards: ReadonlyMap<GroupId, ShardInfo>;
   readonly #merging: ReadonlySet<GroupId>;
+  readonly #readingLocally: ReadonlySet<GroupId>;
   readonly nodes: readonly NodeId[];
 
   constructor(topology: Topology) {
@@ -25,11 +27,12 @@ export class Routes {
     this.#shards = new Map(
       topology.keyspaces.flatMap(({ shardList }) => shardList).map((shard) => [shard.group, shard]),
     );
-    this.#merging = new Set(
-      topology.keyspaces
-        .filter(({ replication }) => isMerging(replication))
-        .flatMap(({ shardList }) => shardList.map(({ group }) => group)),
-    );
+    const groupsOf = (which: (keyspace: KeyspaceInfo) => boolean): ReadonlySet<GroupId> =>
+      new Set(
+        topology.keyspaces.filter(which).flatMap(({ shardList }) => shardList.map(({ group }) => group)),
+      );
+    this.#merging = groupsOf(({ replication }) => isMerging(replication));
+    this.#readingLocally = groupsOf(({ replication }) => promisesOf(replication).localReads === true);
   }
 
   shard(group: GroupId): ShardInfo | undefined {
@@ -39,6 +42,11 @@ export class Routes {
   /** Its replicas merge: it has no leader, and any of them takes writes. */
   merges(group: GroupId): boolean {
     return this.#merging.has(group);
+  }
+
+  /** Any of its replicas answers linearizable reads by itself. */
+  readsLocally(group: GroupId): boolean {
+    return this.#readingLocally.has(group);
   }
 
   /** As the nodes do it (`RoutingTable`): the name before the first `:` where there is such a keyspace, else the default one. */
@@ -133,7 +141,7 @@ export class Outages {
 }
 
 /**
- * The leader for writes and linearizable reads, if one is known and answers; the lane's reader for other reads, and for everything
+ * A node of the client's subset or zone, where it has one. Otherwise the leader for writes and linearizable reads, if one is known and answers; the lane's reader for other reads, and for everything
  * in a shard that merges; else another replica, else any node: all of them can forward. Null without any node at all.
  */
 export function chooseNode(
@@ -141,6 +149,7 @@ export function chooseNode(
   lane: Lane,
   routes: Routes,
   outages: Outages,
+  reach: Reach,
   now: Millis,
   random: number,
 ): NodeId | null {
@@ -148,6 +157,8 @@ export function chooseNode(
     node !== null && node !== call.avoid && outages.isUp(node, now);
   const anyReplica =
     routes.merges(lane.group) || (!call.spec.write && call.spec.consistency !== "linearizable");
+  const close = reach.choose(call, lane, anyReplica || (!call.spec.write && routes.readsLocally(lane.group)));
+  if (close !== undefined) return close;
   const preferred = anyReplica ? lane.reader : lane.leader;
   if (isUsable(preferred)) return preferred;
   const replicas = lane.replicas.filter(isUsable);

@@ -88,6 +88,11 @@ export class Link {
     return this.#phase === "attached";
   }
 
+  /** No answer and no event is awaited. */
+  get idle(): boolean {
+    return this.#pending.size + this.#pendingAdmin.size + this.#watches.size === 0;
+  }
+
   /** Only while it is attached. `id` of the request is replaced. */
   request(request: ClientRequest<NumberedCall>, done: ReplyListener): void {
     const id = ++this.#lastId;
@@ -158,8 +163,7 @@ export class Link {
   /** A machine that lost its power says nothing, for ever. */
   #watch(): void {
     if (performance.now() - this.#lastHeard < this.#options.silence) return;
-    const expected = this.#pending.size + this.#pendingAdmin.size + this.#watches.size;
-    if (expected === 0 && !this.#asked) {
+    if (this.idle && !this.#asked) {
       clearInterval(this.#watchdog!);
       this.#watchdog = null;
     } else if (this.#asked) {

@@ -8,6 +8,7 @@ import { Failure } from "../../core/reply.ts";
 import type { AdminResult, WatchHandle, WatchListener, WatchOptions } from "../../node/api.ts";
 import { COMMAND_IDS, type CommandName } from "../../data/command-ids.ts";
 import { toForwarded } from "../operations.ts";
+import { topologyFrom } from "../topology.ts";
 import type { WireTopology } from "../../wire/messages.ts";
 import type {
   ClientRequest,
@@ -46,6 +47,8 @@ interface Place {
 /** Between two rounds while the nodes refuse the client: its password is no longer right, and the next attempt will not change that. */
 const LONGEST_RETRY_MS = 60_000;
 
+const TRIM_INTERVAL_MS = 1_000;
+
 export class SocketTransport implements ClientTransport {
   readonly #options: SocketOptions;
   readonly #places = new Map<NodeId, Place>();
@@ -54,6 +57,7 @@ export class SocketTransport implements ClientTransport {
   readonly #unnamed = new Set<Link>();
   #asking = false;
   #round: ReturnType<typeof setTimeout> | null = null;
+  #trimming: ReturnType<typeof setInterval> | undefined;
   /** Since a node has last let the client in. */
   #refusals = 0;
   #closed = false;
@@ -149,14 +153,35 @@ export class SocketTransport implements ClientTransport {
   close(): void {
     this.#closed = true;
     if (this.#round !== null) clearTimeout(this.#round);
+    clearInterval(this.#trimming);
     for (const link of this.#unnamed) link.close();
     for (const { link } of this.#places.values()) link?.close();
+  }
+
+  #subset(): readonly NodeId[] | null {
+    return this.#options.seedsOnly === true ? null : (this.#listener!.subset?.() ?? null);
+  }
+
+  /** Closes idle connections outside of the subset: to seeds, and to nodes that stood in. One stays, to ask for the topology. */
+  #trim(): void {
+    const subset = this.#subset()!;
+    let open = [...this.#places.values()].filter(({ link }) => link?.attached === true).length;
+    for (const [node, place] of this.#places) {
+      const { link } = place;
+      if (open === 1 || link?.attached !== true || !link.idle || subset.includes(node)) continue;
+      open--;
+      place.link = null;
+      this.#asking = false;
+      link.close();
+    }
   }
 
   // Who is there
 
   #askSeeds(): void {
-    const known = [...this.#places.values()].flatMap(({ address }) => (address === null ? [] : [address]));
+    const known = (this.#subset() ?? [...this.#places.keys()]).flatMap(
+      (node) => this.#places.get(node)?.address ?? [],
+    );
     const all = new Map([...this.#options.seeds, ...known].map((a) => [`${a.host}:${a.port}`, a]));
     for (const address of all.values()) this.#open(address, null);
   }
@@ -225,7 +250,8 @@ export class SocketTransport implements ClientTransport {
     for (const { start } of waiting) start(link);
   }
 
-  #onTopology({ nodes, keyspaces }: WireTopology): void {
+  #onTopology(topology: WireTopology): void {
+    const { nodes } = topology;
     this.#asking = false;
     this.#refusals = 0;
     if (this.#closed) return;
@@ -236,7 +262,9 @@ export class SocketTransport implements ClientTransport {
       place.address = null;
       if (place.link === null) this.#places.delete(id);
     }
-    this.#listener!.onTopology({ nodes: nodes.map(({ id }) => id), keyspaces });
+    this.#listener!.onTopology(topologyFrom(topology));
+    if (this.#subset() !== null && !this.#closed)
+      this.#trimming ??= setInterval(() => this.#trim(), TRIM_INTERVAL_MS);
   }
 
   #onClosed(node: NodeId | null, link: Link, error: LinkError): void {

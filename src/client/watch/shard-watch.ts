@@ -120,13 +120,13 @@ export class ShardWatch {
   #choose(): NodeId | null {
     const leader = this.#shard.atLeader === true ? this.#driver.leaderOf(this.#shard.group) : null;
     if (leader !== null && leader !== this.#avoid) return leader;
-    const { topology, random } = this.#driver;
+    const { topology, random, nodes } = this.#driver;
     const current = topology?.keyspaces
       .flatMap(({ shardList }) => shardList)
       .find(({ group }) => group === this.#shard.group);
     const others = (nodes: readonly NodeId[]): NodeId[] => nodes.filter((node) => node !== this.#avoid);
-    const nodes = topology?.nodes ?? [];
-    const choices = [others(current?.replicas ?? []), others(nodes), nodes].find(({ length }) => length > 0);
+    const replicas = current?.replicas.filter((node) => nodes.includes(node)) ?? [];
+    const choices = [others(replicas), others(nodes), nodes].find(({ length }) => length > 0);
     return choices?.[Math.floor(random.next() * choices.length)] ?? null;
   }
 

@@ -21,6 +21,8 @@ import {
   committedVersion,
   DEFAULT_KEYSPACE,
   type NodeAddresses,
+  storingNodes,
+  withoutProxies,
 } from "./state.ts";
 import { changeView, firstView, type ViewCommand, viewAnew } from "./views.ts";
 import { deleteUser, setUser, type UserDelete, type UserSet } from "./users.ts";
@@ -144,7 +146,7 @@ function foundCluster(catalog: Catalog, nodes: readonly CatalogNode[]): CatalogC
     {
       nodes,
       nextNode: Math.max(0, ...nodes.map((node) => node.id)) + 1,
-      systemVoters: systemVoters(nodes, []),
+      systemVoters: systemVoters(withoutProxies({ ...catalog, nodes }), []),
     },
     `founded with ${nodes.map((node) => node.name).join(", ")}`,
   );
@@ -177,7 +179,7 @@ function joinNode(catalog: Catalog, name: string, instance: string, addresses: N
         nextNode: id + 1,
         nodes,
         groups: rehashed({ ...catalog, nodes }, catalog.groups),
-        systemVoters: systemVoters(nodes, catalog.systemVoters),
+        systemVoters: systemVoters(withoutProxies({ ...catalog, nodes }), catalog.systemVoters),
       },
       `${name} joins as node ${id}`,
       { node: id },
@@ -219,7 +221,7 @@ function removeNode(catalog: Catalog, name: string): CatalogChange {
     return refuse(catalog, "bad-request", `There is no node named "${name}" (kvorum node list).`);
   }
   if (leaving.leaving) return accept(catalog, {}, `${name} is leaving already`);
-  const staying = catalog.nodes.filter((node) => node.id !== leaving.id && !node.leaving);
+  const staying = storingNodes(catalog).filter((node) => node.id !== leaving.id);
   if (staying.length === 0) {
     return refuse(catalog, "contradiction", `"${name}" is the last node: removing it would delete the data.`);
   }
@@ -269,7 +271,7 @@ export function createKeyspace(catalog: Catalog, wanted: KeyspaceDeclaration): C
   if (catalog.keyspaces.some((keyspace) => keyspace.name === wanted.name)) {
     return refuse(catalog, "exists", `The keyspace "${wanted.name}" exists already.`);
   }
-  const nodes = catalog.nodes.filter((node) => !node.leaving);
+  const nodes = storingNodes(catalog);
   const spec = keyspaceSpec(wanted, nodes.length);
   if ("code" in spec) return refuse(catalog, spec.code, spec.message);
   // A leader of an older version logs this unchecked and then refuses it: so must every replica of the catalog.

@@ -8,7 +8,13 @@ import { type Load, placeShard, substitute } from "../../placement/spread.ts";
 import { chooseVoters } from "../../placement/voters.ts";
 import { chooseReplicas } from "../../placement/zones.ts";
 import type { Placement } from "../api.ts";
-import { type Catalog, type CatalogGroup, type CatalogNode, MAX_SYSTEM_VOTERS } from "./state.ts";
+import {
+  type Catalog,
+  type CatalogGroup,
+  type CatalogNode,
+  MAX_SYSTEM_VOTERS,
+  storingNodes,
+} from "./state.ts";
 
 /** Points of each node on the ring: their shares differ by about a tenth (docs/experiments/rings.md). */
 const POINTS = 128;
@@ -72,7 +78,7 @@ export function rehashed(
   { keyspaces, nodes }: Pick<Catalog, "keyspaces" | "nodes">,
   groups: readonly CatalogGroup[],
 ): readonly CatalogGroup[] {
-  const staying = nodes.filter(({ leaving }) => !leaving);
+  const staying = storingNodes({ nodes, groups });
   const wanted = new Map<GroupId, readonly NodeId[]>();
   for (const { placement, replicas, groups: ids } of keyspaces) {
     if (placement === "spread") continue;
@@ -91,7 +97,7 @@ export function respread(
   { nodes, groups }: Pick<Catalog, "nodes" | "groups">,
   keyspace: string,
 ): readonly CatalogGroup[] {
-  const staying = nodes.filter(({ leaving }) => !leaving);
+  const staying = storingNodes({ nodes, groups });
   const zones = zonesOf(staying);
   const own = groups.filter((group) => group.keyspace === keyspace);
   const others = groups.filter((group) => group.keyspace !== keyspace);

@@ -1,5 +1,6 @@
 /** The catalog: who the nodes are, which keyspaces there are, and which nodes should hold each shard. The state of the system group. */
 import type { GroupId, NodeId } from "../../core/ids.ts";
+import { MESH_SINCE, type Site } from "../../core/mesh.ts";
 import type { Address } from "../../core/world.ts";
 import type { KeyspaceSpec } from "../api.ts";
 import { type ChannelMembership, NO_CHANNEL_MEMBERS } from "./channels.ts";
@@ -7,14 +8,12 @@ import type { CatalogUser } from "./users.ts";
 import type { GroupView } from "./views.ts";
 
 /** How to reach a node. The RESP and HTTP doors are told to clients (empty: that door is closed), `peer` is for nodes. */
-export interface NodeAddresses {
+export interface NodeAddresses extends Site {
   readonly peer: Address;
   readonly resp: string;
   readonly http: string;
   /** The door for cluster-aware Redis clients; absent: that one is closed. */
   readonly cluster?: string;
-  /** Where it stands: replicas of one shard go to different zones, where there are several. */
-  readonly zone?: string;
   /**
    * The version of the nodes' protocol to which it has committed (`cluster/upgrade.ts`). It stands among the addresses because older
    * versions copy these into their catalog as they are. A node that is started without one, as simulated ones are, takes all for its equals.
@@ -73,8 +72,24 @@ export const committedVersion = ({ peerVersion = 1 }: Pick<NodeAddresses, "peerV
   peerVersion;
 
 /** What every member understands, now and from now on. */
-export const clusterVersion = ({ nodes }: Catalog): number =>
+export const clusterVersion = ({ nodes }: Pick<Catalog, "nodes">): number =>
   nodes.length === 0 ? 1 : Math.min(...nodes.map(committedVersion));
+
+/**
+ * Without those that only pass requests on. A node that becomes a proxy while it has replicas is not one of those, so that a mistaken
+ * option never costs a copy. Older versions know no proxies, and all replicas of the catalog have to place alike.
+ */
+export function withoutProxies({ nodes, groups }: Pick<Catalog, "nodes" | "groups">): readonly CatalogNode[] {
+  if (clusterVersion({ nodes }) < MESH_SINCE) return nodes;
+  const others = nodes.filter(
+    ({ id, mesh }) => mesh !== "proxy" || groups.some(({ replicas }) => replicas.includes(id)),
+  );
+  return others.length > 0 ? others : nodes;
+}
+
+/** The nodes that replicas may be placed on. */
+export const storingNodes = (catalog: Pick<Catalog, "nodes" | "groups">): readonly CatalogNode[] =>
+  withoutProxies(catalog).filter(({ leaving }) => !leaving);
 
 /** At most this many nodes vote in the system group: more would slow its commits without surviving more that matters. */
 export const MAX_SYSTEM_VOTERS = 5;

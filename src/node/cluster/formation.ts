@@ -585,6 +585,7 @@ function isAddresses(value: unknown): value is NodeAddresses {
     Number.isInteger(candidate.peer?.port) &&
     (candidate.cluster === undefined || typeof candidate.cluster === "string") &&
     (candidate.peerVersion === undefined || Number.isInteger(candidate.peerVersion)) &&
+    (candidate.mesh === undefined || typeof candidate.mesh === "string") &&
     (candidate.zone === undefined || typeof candidate.zone === "string")
   );
 }

@@ -1,5 +1,6 @@
 /** What a node tells about itself and its cluster. */
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
+import { siteOf } from "../../core/mesh.ts";
 import type { KeyspaceInfo, MemberState, NodeInfo, NodeStatus, Obstacle, ReplicaStatus } from "../api.ts";
 import type { Catalog, CatalogGroup, CatalogNode } from "../catalog/state.ts";
 import type { Identity } from "../cluster/formation.ts";
@@ -29,13 +30,14 @@ interface MemberParts {
 }
 
 export const describeNodes = ({ members, isUp, membershipOf }: MemberParts): readonly NodeInfo[] =>
-  members.map(({ id, name, resp, http, peer, cluster }) => ({
+  members.map(({ id, name, resp, http, peer, cluster, ...rest }) => ({
     id,
     name,
     resp,
     http,
     peer: `${peer.host}:${peer.port}`,
     ...(cluster === undefined ? {} : { cluster }),
+    ...siteOf(rest),
     up: isUp(id),
     membership: membershipOf(id),
   }));

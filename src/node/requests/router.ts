@@ -34,6 +34,8 @@ export interface RouterHost {
   standIn(group: GroupId): Replica | null;
   /** Nodes that should hold the group, for those who do not. */
   holders(group: GroupId): readonly NodeId[];
+  /** Those of them in this node's zone, if any replica can answer the request. */
+  nearby(request: Request): readonly NodeId[];
   isUp(node: NodeId): boolean;
   /** False: the disk is full, and followers here do not keep up. */
   canLog(): boolean;
@@ -153,6 +155,7 @@ export class Router {
       return;
     }
     const replica = this.#host.replica(group);
+    if (replica === undefined && this.#sendNearby(request)) return;
     const unknown = this.#host.merges(group) ? "holder" : "leader";
     switch (replica?.placeOf(request, this.#host.canLog()) ?? unknown) {
       case "here":
@@ -180,6 +183,15 @@ export class Router {
       }
     }
     replica.take(request);
+  }
+
+  #sendNearby(request: Request): boolean {
+    if (request.forwarded || request.triedNearby) return false;
+    const nearby = this.#host.nearby(request).filter((node) => this.#host.isUp(node));
+    if (nearby.length === 0) return false;
+    request.triedNearby = true;
+    this.#forward(request, nearby[(this.#host.self + request.group) % nearby.length]!);
+    return true;
   }
 
   #sendToHolder(request: Request): void {

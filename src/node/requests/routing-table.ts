@@ -1,8 +1,9 @@
 /** Which keyspace and group a key belongs to, derived from the catalog once per change. */
-import { isMerging } from "../../core/replications.ts";
+import { isMerging, promisesOf } from "../../core/replications.ts";
 import { binaryString } from "../../core/bytes.ts";
-import type { GroupId } from "../../core/ids.ts";
+import type { GroupId, NodeId } from "../../core/ids.ts";
 import { hashSlot, shardOfSlot } from "../../placement/hash-slot.ts";
+import type { Request } from "../../replication/request.ts";
 import {
   type Catalog,
   type CatalogGroup,
@@ -19,6 +20,7 @@ export class RoutingTable {
   readonly clusterVersion: number;
   readonly #keyspaces: ReadonlyMap<string, CatalogKeyspace>;
   readonly #groups: ReadonlyMap<GroupId, CatalogGroup>;
+  readonly #zones: ReadonlyMap<NodeId, string | undefined>;
   readonly #default: CatalogKeyspace | undefined;
 
   constructor(catalog: Catalog) {
@@ -26,6 +28,7 @@ export class RoutingTable {
     this.clusterVersion = clusterVersion(catalog);
     this.#keyspaces = new Map(catalog.keyspaces.map((keyspace) => [keyspace.name, keyspace]));
     this.#groups = new Map(catalog.groups.map((group) => [group.id, group]));
+    this.#zones = new Map(catalog.nodes.map(({ id, zone }) => [id, zone]));
     this.#default = this.#keyspaces.get(DEFAULT_KEYSPACE);
   }
 
@@ -51,6 +54,19 @@ export class RoutingTable {
   /** The same, of a keyspace that its keys name: no other one can take them over. */
   mergesByName(id: GroupId): boolean {
     return this.merges(id) && this.#groups.get(id)?.keyspace !== DEFAULT_KEYSPACE;
+  }
+
+  /** The other holders in the zone of `self`, if the request needs no leader. */
+  nearby(self: NodeId, { group, write, consistency, leaderOnly }: Request): readonly NodeId[] {
+    const zone = this.#zones.get(self);
+    const keyspace = zone === undefined || leaderOnly ? undefined : this.keyspaceOfGroup(group);
+    if (keyspace === undefined) return [];
+    const { merges = false, localReads = false } = promisesOf(keyspace.replication);
+    if (!merges && (write || (consistency === "linearizable" && !localReads))) return [];
+    const { replicas, settled } = this.group(group)!;
+    return replicas.filter(
+      (node) => node !== self && this.#zones.get(node) === zone && settled.includes(node),
+    );
   }
 
   /** The keyspace whose name stands before the first `:` where there is such a keyspace, else the default one. */

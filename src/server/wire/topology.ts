@@ -1,4 +1,5 @@
 /** What a typed client is told about the cluster: where its nodes are, and which shard of which keyspace lives where; of the keyspaces, those that it sees. */
+import { siteOf } from "../../core/mesh.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import type { WireTopology } from "../../wire/messages.ts";
 import type { Access } from "../security/access.ts";
@@ -8,7 +9,7 @@ export function topologyOf(node: KvorumNode, access: Access): WireTopology {
   const { id, nodes } = node.status();
   return {
     self: id,
-    nodes: nodes.map(({ id, name, resp }) => ({ id, name, resp })),
+    nodes: nodes.map(({ id, name, resp, ...rest }) => ({ id, name, resp, ...siteOf(rest) })),
     keyspaces: visibleKeyspaces(node.keyspaces(), access),
   };
 }

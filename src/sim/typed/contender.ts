@@ -102,7 +102,10 @@ export class Contender implements Actor {
     this.#clock = new ClientClock(cluster.scheduler, { rate: 1 + random.pick([-DRIFT, 0, DRIFT]) });
     this.#transport = new SimulatedClientTransport(cluster, random.fork("network"), faults, this.#clock);
     const runtime = { clock: this.#clock, random: random.fork("machine") };
-    this.#driver = new ClientDriver(this.#transport, runtime, { attemptTimeout: random.between(50, 500) });
+    this.#driver = new ClientDriver(this.#transport, runtime, {
+      attemptTimeout: random.between(50, 500),
+      ...cluster.drawReach(random),
+    });
   }
 
   /** Soon the process stands still or is cut off for up to twice its lease, is killed, or closes its client. */

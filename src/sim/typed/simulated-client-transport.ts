@@ -7,6 +7,7 @@ import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { toForwarded } from "../../client/operations.ts";
+import { topologyFrom } from "../../client/topology.ts";
 import { commandNamed } from "../../data/commands.ts";
 import type {
   ClientRequest,
@@ -173,13 +174,13 @@ export class SimulatedClientTransport implements ClientTransport {
       if (!this.#isReachable(name)) return;
       clock.deliver(() => {
         if (!node.ready) return;
-        const { nodes } = node.status();
+        const { id: self, nodes } = node.status();
         const keyspaces = node.keyspaces();
         this.#later(this.#delay(), () => {
           if (this.#closed) return;
           this.#asking = false;
           for (const { id, name } of nodes) this.#names.set(id, name);
-          this.#listener!.onTopology({ nodes: nodes.map(({ id }) => id), keyspaces });
+          this.#listener!.onTopology(topologyFrom({ self, nodes, keyspaces }));
         });
       });
     });

@@ -99,6 +99,7 @@ export class TypedClient {
         attemptTimeout: random.between(30, 1_500),
         maxInFlight: random.pick([1, 2, 512]),
         outage: random.between(50, 1_500),
+        ...this.#cluster.drawReach(random),
       },
     );
   }

@@ -1,0 +1,148 @@
+/**
+ * The nodes that a client keeps to (its subset) or prefers (its zone): docs/MESH.md.
+ *
+ * A node that fails a call is *shunned* until it answers again. Probes find that out, so that no call has to wait for a zone that is down.
+ */
+import type { ErrorCode } from "../../core/errors.ts";
+import type { NodeId } from "../../core/ids.ts";
+import type { Millis } from "../../core/machine.ts";
+import { type Mesh, MESHES } from "../../core/mesh.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
+import { subsetOrder } from "../../placement/subsets.ts";
+import type { ClientRequest, Topology } from "../transport.ts";
+import type { Call } from "./call.ts";
+import type { Lane } from "./lane.ts";
+
+export interface ReachOptions {
+  /** `full` (default): connects to whichever node has the key. `subset`: to a few nodes, which pass requests on. `proxy`: to a few proxy nodes. */
+  readonly mesh?: Mesh | undefined;
+  /** How many those few are. Default 3. */
+  readonly subsetSize?: number | undefined;
+  /** Decides the subset. Clients with consecutive indexes, such as the ordinals of pods, load the nodes evenly. Default: a random one. */
+  readonly clientIndex?: number | undefined;
+  /** What any replica can answer goes to one in this zone. Default: the zone of the node that answers first; null: none. */
+  readonly zone?: string | null | undefined;
+}
+
+const INDEXES = 2 ** 32;
+const NONE: readonly NodeId[] = [];
+
+/** The node is down, or cut off from the others. */
+const SHUNNED_FOR: readonly (ErrorCode | null)[] = [
+  "unreachable",
+  "unknown",
+  "timeout",
+  "closing",
+  "no-leader",
+  "behind",
+];
+
+/** What is wrong with the options, or null. */
+export function reachProblem({
+  mesh = "full",
+  subsetSize = 1,
+  clientIndex = 0,
+  zone,
+}: ReachOptions): string | null {
+  if (!MESHES.includes(mesh)) return `mesh is one of ${MESHES.join(", ")}, not "${mesh}".`;
+  if (!Number.isInteger(subsetSize) || subsetSize < 1) return "subsetSize is a whole number from 1.";
+  if (!Number.isInteger(clientIndex) || clientIndex < 0 || clientIndex >= INDEXES)
+    return "clientIndex is a whole number from 0 to 2^32 - 1.";
+  return typeof (zone ?? "") === "string" ? null : "zone is a string or null.";
+}
+
+export class Reach {
+  /** Undefined until a node has told. */
+  zone: string | null | undefined;
+  readonly #options: ReachOptions;
+  readonly #random: () => number;
+  readonly #probeInterval: Millis;
+  #index: number | undefined;
+  #near: ReadonlySet<NodeId> = new Set();
+  /** The client's own, then those to fall back on. Null in a full mesh. */
+  #subsets: (readonly NodeId[])[] | null = null;
+  /** With the time of the next probe. */
+  readonly #shunned = new Map<NodeId, Millis>();
+
+  constructor(options: ReachOptions, random: () => number, probeInterval: Millis) {
+    this.#options = options;
+    this.#random = random;
+    this.#probeInterval = probeInterval;
+    this.#index = options.clientIndex;
+    this.zone = options.zone;
+  }
+
+  follow({ nodes, sites, zone: told }: Topology): void {
+    const { mesh = "full", subsetSize = 3, zone: given } = this.#options;
+    if (this.zone === undefined) this.zone = told;
+    const zone = this.zone?.toLowerCase() ?? null;
+    this.#near = new Set(nodes.filter((node) => sites?.get(node)?.zone?.toLowerCase() === zone));
+    for (const node of this.#shunned.keys()) if (!nodes.includes(node)) this.#shunned.delete(node);
+    if (mesh === "full" && this.#near.size === 0) return;
+    const index = (this.#index ??= Math.floor(this.#random() * INDEXES));
+    if (mesh === "full") return;
+    const servers = nodes.filter((node) => (sites?.get(node)?.mesh === "proxy") === (mesh === "proxy"));
+    // Not by a zone that was only told: all clients with the same address would crowd into it.
+    const isFirst = (node: NodeId): boolean => given !== undefined && this.#near.has(node);
+    const order = [servers.filter(isFirst), servers.filter((node) => !isFirst(node))].flatMap((part) =>
+      subsetOrder(part, index),
+    );
+    this.#subsets = [];
+    for (let at = 0; at < order.length; at += subsetSize)
+      this.#subsets.push(order.slice(at, at + subsetSize));
+  }
+
+  /** Where new calls go; null: anywhere. */
+  get subset(): readonly NodeId[] | null {
+    if (this.#subsets === null) return null;
+    return this.#subsets.find((nodes) => nodes.some((node) => !this.#shunned.has(node))) ?? NONE;
+  }
+
+  shun(node: NodeId, now: Millis): void {
+    if (this.#shunned.has(node) || (this.#subsets === null && !this.#near.has(node))) return;
+    this.#shunned.set(node, now + this.#probeInterval);
+    // With nobody left, all get another chance.
+    if (this.subset === NONE) this.#shunned.clear();
+  }
+
+  onReply(node: NodeId, reply: Reply, now: Millis): void {
+    if (reply instanceof Failure && SHUNNED_FOR.includes(reply.code)) this.shun(node, now);
+    else this.#shunned.delete(node);
+  }
+
+  /** The shunned nodes that calls of this lane would prefer, each once per interval. */
+  dueProbes(lane: Lane, now: Millis): readonly NodeId[] {
+    if (this.#shunned.size === 0) return NONE;
+    const due = (this.#subsets?.[0] ?? lane.replicas).filter(
+      (node) => (this.#shunned.get(node) ?? Infinity) <= now,
+    );
+    for (const node of due) this.#shunned.set(node, now + this.#probeInterval);
+    return due;
+  }
+
+  /** `anyReplica`: the call needs no leader. Undefined: no preference. Null: there is no node to go to. */
+  choose(call: Call, lane: Lane, anyReplica: boolean): NodeId | null | undefined {
+    if (this.#subsets === null && !(anyReplica && this.#near.size > 0)) return undefined;
+    const isGood = (node: NodeId): boolean => node !== call.avoid && !this.#shunned.has(node);
+    const isNear = (node: NodeId): boolean => this.#near.has(node);
+    // The same node for each call, so that reads do not jump between states.
+    const pick = (nodes: readonly NodeId[]): NodeId | undefined =>
+      nodes[(this.#index! + lane.group + call.failures) % nodes.length];
+    if (this.#subsets === null) return pick(lane.replicas.filter((node) => isNear(node) && isGood(node)));
+    // A call that got no answer may be what took its node down: it never moves on to another subset.
+    if (!call.unresolved || call.settle.kind === "session") call.subset = this.subset;
+    const subset = call.subset!;
+    const good = subset.filter(isGood);
+    if (good.length === 0) return pick(subset) ?? null;
+    if (!anyReplica && lane.leader !== null && good.includes(lane.leader)) return lane.leader;
+    const close = anyReplica && good.some(isNear) ? good.filter(isNear) : good;
+    return pick(close.filter((node) => lane.replicas.includes(node))) ?? pick(close);
+  }
+}
+
+/** A cheap read that a node answers only if it could serve the call's request. A refusal for its key is a sign of life too. */
+export function probeOf({ spec: { target } }: Call, request: ClientRequest): ClientRequest {
+  const key = target.kind === "keys" ? target.keys[0]! : new Uint8Array(0);
+  const operation = { kind: "command", name: "exists", args: [key] } as const;
+  return { ...request, operation, write: false, envelope: null, ack: null };
+}

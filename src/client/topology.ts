@@ -1,0 +1,12 @@
+import type { WireTopology } from "../wire/messages.ts";
+import type { Topology } from "./transport.ts";
+
+/** What a node has told, as the machine wants it. */
+export function topologyFrom({ self, nodes, keyspaces }: WireTopology): Topology {
+  return {
+    nodes: nodes.map(({ id }) => id),
+    keyspaces,
+    sites: new Map(nodes.map((node) => [node.id, node])),
+    zone: nodes.find(({ id }) => id === self)?.zone,
+  };
+}

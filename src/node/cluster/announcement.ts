@@ -1,0 +1,21 @@
+import { committedVersion, type NodeAddresses } from "../catalog/state.ts";
+
+const placesOf = ({ peer, resp, http, cluster, zone, mesh }: NodeAddresses): string =>
+  JSON.stringify({ peer, resp, http, cluster, zone, mesh });
+
+/** What a node has to tell the catalog about itself; null: nothing is new. Its version is the one it has committed to, not the one it runs. */
+export function announcement(
+  known: NodeAddresses,
+  { peerVersion: _running, ...places }: NodeAddresses,
+  committed: Pick<NodeAddresses, "peerVersion">,
+): NodeAddresses | null {
+  const { peerVersion } = committed;
+  const addresses: NodeAddresses = {
+    // Spelled out, as the catalog keeps a mesh that an update leaves out.
+    ...(known.mesh === undefined ? {} : { mesh: "full" }),
+    ...places,
+    ...(peerVersion === undefined ? {} : { peerVersion }),
+  };
+  const isThere = placesOf(known) === placesOf(addresses);
+  return isThere && committedVersion(known) >= committedVersion(committed) ? null : addresses;
+}
