@@ -2,7 +2,7 @@
  * Processor time for each command, summed over three nodes, beside three Redis with `appendfsync always` and `WAIT 1` after each
  * pipeline of writes. Four connections keep 64 commands each under way. The rows are in `lib/command-rows.mjs`. Needs a build and `redis-server`.
  *
- *   node bench/commands.mjs [--only REGEX] [--seconds 1] [--nodes 3] [--no-redis] [--port 24300] [--profile FOLDER]
+ *   node bench/commands.mjs [--only REGEX] [--seconds 2] [--nodes 3] [--no-redis] [--port 24300] [--profile FOLDER]
  */
 import { parseArgs } from "node:util";
 import { Redis } from "ioredis";
@@ -15,7 +15,7 @@ import { table, times } from "./lib/table.mjs";
 const { values: options } = parseArgs({
   options: {
     only: { type: "string", default: "" },
-    seconds: { type: "string", default: "1" },
+    seconds: { type: "string", default: "2" },
     nodes: { type: "string", default: "3" },
     "no-redis": { type: "boolean", default: false },
     port: { type: "string", default: "24300" },
@@ -27,6 +27,8 @@ const NODES = Number(options.nodes);
 const DURATION_MS = 1000 * Number(options.seconds);
 const CONNECTIONS = 4;
 const DEPTH = 64;
+/** Commands after which V8 has compiled their path. */
+const WARM_UP = 50_000;
 /** Kvorum writes to its store up to two seconds later, and that belongs to a write's cost. */
 const FLUSH_MS = 2100;
 
@@ -66,11 +68,11 @@ async function startRedis() {
 }
 
 /** Answers how many commands were done. */
-async function drive({ clients, waits }, { command, writes }, duration) {
+async function drive({ clients, waits }, { command, writes }, duration, atLeast = 0) {
   const end = performance.now() + duration;
   let sent = 0;
   const loop = async (client) => {
-    while (performance.now() < end) {
+    while (performance.now() < end || sent < atLeast) {
       const pipeline = client.pipeline();
       for (let i = 0; i < DEPTH; i++) pipeline.call(...command(sent++));
       if (writes && waits) pipeline.wait(1, 0);
@@ -100,7 +102,7 @@ async function measure(store, rows) {
     const prepares = !prepared.has(row.prepare);
     if (prepares) for (const words of row.prepare()) await store.clients[0].call(...words);
     prepared.add(row.prepare);
-    await drive(store, row, store.flushes ? DURATION_MS : 0);
+    await drive(store, row, 0, store.flushes ? WARM_UP : 0);
     if (prepares || row.writes) await settle(store);
     const before = store.cpu();
     const count = await drive(store, row, DURATION_MS);

@@ -17,7 +17,7 @@ const SMALLEST = 256;
 const LARGEST_KEPT = 1 << 16;
 
 /** V8 keeps arrays of up to so many bytes in its own heap, which makes them ten times cheaper than a view of a buffer. */
-const ON_HEAP_BYTES = 64;
+export const ON_HEAP_BYTES = 64;
 
 const COPIED_ONE_BY_ONE = 24;
 

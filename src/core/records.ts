@@ -37,8 +37,15 @@ export interface RangeRequest {
   readonly valueless?: boolean;
 }
 
+export interface LoadedRecord {
+  readonly id: string;
+  readonly value: Uint8Array;
+  /** Of records that stay in memory: making it anew for each reply would be most of a read's cost. */
+  readonly idBytes?: Uint8Array;
+}
+
 export interface LoadedRange {
-  readonly entries: readonly { readonly id: string; readonly value: Uint8Array }[];
+  readonly entries: readonly LoadedRecord[];
   /** The space goes on beyond the last entry. */
   readonly more: boolean;
 }

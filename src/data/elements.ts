@@ -2,7 +2,8 @@
  * Collections as a whole: what has to be loaded to read one, and how far that goes. Reading a whole collection is bounded;
  * beyond the bound a client pages through it with SSCAN or HSCAN.
  */
-import type { LoadedRange, RangeRequest, RecordReader } from "../core/records.ts";
+import { binaryBytes } from "../core/bytes.ts";
+import type { LoadedRange, LoadedRecord, RangeRequest, RecordReader } from "../core/records.ts";
 import { Failure } from "../core/reply.ts";
 import { COLLECTION_TOO_LARGE, WRONG_TYPE } from "./failures.ts";
 import { elementCount, elementSpace, headerType, SET, type CollectionType, type Header } from "./header.ts";
@@ -52,6 +53,9 @@ export function loadWhole(
 }
 
 type Entries = LoadedRange["entries"];
+
+/** The member or field, for a reply. */
+export const nameOf = ({ id, idBytes }: LoadedRecord): Uint8Array => idBytes ?? binaryBytes(id);
 
 const NO_ENTRIES: Entries = [];
 

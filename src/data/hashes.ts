@@ -1,5 +1,5 @@
 /** Hashes: every field is a record of its own. */
-import { binaryBytes, binaryString } from "../core/bytes.ts";
+import { binaryString } from "../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../core/records.ts";
 import { Failure, MapReply, OK, type Reply } from "../core/reply.ts";
 import { keyArg } from "./arguments.ts";
@@ -8,7 +8,7 @@ import { inOrder, withFields } from "./field-order.ts";
 import { firstKey, readCommand, writeCommand, type CommandFacts } from "./define.ts";
 import { CANNOT_MERGE } from "./cannot-merge.ts";
 import { removes } from "./key-events.ts";
-import { findCollection, loadWhole, wholeEntries } from "./elements.ts";
+import { findCollection, loadWhole, nameOf, wholeEntries } from "./elements.ts";
 import { VALUE_TOO_LARGE, WRONG_TYPE, wrongArity } from "./failures.ts";
 import { copyOf, elementCount, elementSpace, HASH, headerType, type Header } from "./header.ts";
 import { elementSpaceToWrite, findKeyToWrite, storeCollection } from "./keys.ts";
@@ -66,16 +66,16 @@ function* setFields(
   for (let i = 1; i < args.length; i++) if (args[i]!.length > context.maxValueBytes) return VALUE_TOO_LARGE;
 
   const space = elementSpaceToWrite(context, hash);
-  const added: string[] = [];
+  const added = new Set<string>();
   yield* inPieces(args, (arg, i) => {
     if (i % 2 === 0) return;
     const field = binaryString(arg);
-    if (records.get(space, field) === undefined) added.push(field);
+    if (hash === undefined || records.get(space, field) === undefined) added.add(field);
     records.put(space, field, copyOf(args[i + 1]!));
   });
-  const count = (hash === undefined ? 0 : elementCount(hash)) + added.length;
-  storeCollection(records, context, key, hash, HASH, count, (header) => withFields(header, added, []));
-  return added.length;
+  const count = (hash === undefined ? 0 : elementCount(hash)) + added.size;
+  storeCollection(records, context, key, hash, HASH, count, (header) => withFields(header, [...added], []));
+  return added.size;
 }
 
 export function hset(records: RecordWriter, args: Args, context: ShardContext): Work {
@@ -168,7 +168,7 @@ function validateFields(name: "hset" | "hmset"): (args: Args) => Failure | null 
 }
 
 function* fieldsAndValues(entries: Entries): Work {
-  return new MapReply(yield* mapped(entries, ({ id, value }): [Reply, Reply] => [binaryBytes(id), value]));
+  return new MapReply(yield* mapped(entries, (entry): [Reply, Reply] => [nameOf(entry), entry.value]));
 }
 
 export const hashCommands: readonly CommandSpec[] = [
@@ -269,7 +269,7 @@ export const hashCommands: readonly CommandSpec[] = [
     run: hlen,
   }),
   wholeHash(fieldsAndValues, { id: 133, name: "hgetall", doc: ["hash", "2.0.0", "Reads a whole hash"] }),
-  wholeHash((entries) => mapped(entries, ({ id }) => binaryBytes(id)), {
+  wholeHash((entries) => mapped(entries, nameOf), {
     id: 138,
     name: "hkeys",
     doc: ["hash", "2.0.0", "Lists the fields without their values"],

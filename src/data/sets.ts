@@ -1,5 +1,5 @@
 /** Sets: every member is a record of its own. */
-import { binaryBytes, binaryString } from "../core/bytes.ts";
+import { binaryString } from "../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../core/records.ts";
 import { Failure, SetReply, type Reply } from "../core/reply.ts";
 import { keyArg } from "./arguments.ts";
@@ -7,7 +7,7 @@ import type { Args, CommandSpec } from "./contract.ts";
 import { firstKey, firstTwoKeys, readCommand, writeCommand } from "./define.ts";
 import { CANNOT_MERGE } from "./cannot-merge.ts";
 import { removes } from "./key-events.ts";
-import { findCollection, loadWhole, wholeEntries } from "./elements.ts";
+import { findCollection, loadWhole, nameOf, wholeEntries } from "./elements.ts";
 import { VALUE_TOO_LARGE, WRONG_TYPE } from "./failures.ts";
 import { elementCount, elementSpace, headerType, SET, type Header } from "./header.ts";
 import { elementSpaceToWrite, EMPTY, findKeyToWrite, storeCollection } from "./keys.ts";
@@ -100,7 +100,7 @@ function scard(records: RecordReader, args: Args, context: ShardContext): Reply 
 function* smembers(records: RecordReader, args: Args, context: ShardContext): Work {
   const entries = wholeEntries(records, context, keyArg(args, 0), SET);
   if (entries instanceof Failure) return entries;
-  return new SetReply(yield* mapped(entries, ({ id }) => binaryBytes(id)));
+  return new SetReply(yield* mapped(entries, nameOf));
 }
 
 /** A missing source comes before any wrong type, as in Redis. */

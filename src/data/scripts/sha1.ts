@@ -1,26 +1,35 @@
 /** SHA-1 (FIPS 180-4), by which clients name scripts. Data types cannot use `node:crypto`. */
 
 const schedule = new Int32Array(80);
+const INITIAL = Int32Array.of(0x67452301, 0xefcdab89, 0x98badcfe, 0x10325476, 0xc3d2e1f0);
+const state = new Int32Array(5);
+const digits = Array.from({ length: 40 }, () => 0);
 
 const rotated = (word: number, by: number): number => (word << by) | (word >>> (32 - by));
 
 /** 40 lower-case hexadecimal digits. For less than 512 MiB. */
 export function sha1(bytes: Uint8Array): string {
   const { length } = bytes;
-  const state = [0x67452301, 0xefcdab89 | 0, 0x98badcfe | 0, 0x10325476, 0xc3d2e1f0 | 0];
+  state.set(INITIAL);
   for (let from = 0; from < length + 9; from += 64) {
     schedule.fill(0, 0, 16);
     const end = Math.min(64, length + 1 - from);
     for (let i = 0; i < end; i++)
       schedule[i >> 2]! |= (from + i < length ? bytes[from + i]! : 0x80) << (24 - 8 * (i & 3));
     if (from + 64 >= length + 9) schedule[15] = length * 8;
-    compress(state);
+    compress();
   }
-  return state.map((word) => (word >>> 0).toString(16).padStart(8, "0")).join("");
+  for (let i = 0; i < 40; i++)
+    digits[i] = "0123456789abcdef".charCodeAt((state[i >> 3]! >>> (28 - 4 * (i & 7))) & 15);
+  return String.fromCharCode(...digits);
 }
 
-function compress(state: number[]): void {
-  let [a, b, c, d, e] = state as [number, number, number, number, number];
+function compress(): void {
+  let a = state[0]!;
+  let b = state[1]!;
+  let c = state[2]!;
+  let d = state[3]!;
+  let e = state[4]!;
   for (let t = 0; t < 80; t++) {
     if (t >= 16)
       schedule[t] = rotated(schedule[t - 3]! ^ schedule[t - 8]! ^ schedule[t - 14]! ^ schedule[t - 16]!, 1);
@@ -36,5 +45,9 @@ function compress(state: number[]): void {
     b = a;
     a = next;
   }
-  [a, b, c, d, e].forEach((word, i) => (state[i] = (state[i]! + word) | 0));
+  state[0]! += a;
+  state[1]! += b;
+  state[2]! += c;
+  state[3]! += d;
+  state[4]! += e;
 }

@@ -1,5 +1,5 @@
 /** A consumer group: how far it has read, its consumers, and the entries that they have not acknowledged (RECORDS.md). */
-import { ByteReader, ByteWriter } from "../../core/bytes.ts";
+import { ByteReader, ByteWriter, ON_HEAP_BYTES } from "../../core/bytes.ts";
 import { numberedId } from "../draft.ts";
 import { EMPTY } from "../keys.ts";
 import type { Tree } from "../tree/tree.ts";
@@ -72,7 +72,7 @@ export class Group {
   }
 
   store(): void {
-    const writer = new ByteWriter();
+    const writer = new ByteWriter(ON_HEAP_BYTES);
     writer.varint(this.#number);
     writer.raw(encodeId(this.lastId));
     if (this.entriesRead !== null) writer.varint(this.entriesRead);
@@ -115,7 +115,7 @@ export class Group {
   see(name: Uint8Array, time = this.stream.command.context.time): Consumer {
     const known = this.findConsumer(name);
     if (known === undefined) this.stream.cause = CAUSE.createConsumer;
-    const writer = new ByteWriter();
+    const writer = new ByteWriter(ON_HEAP_BYTES);
     writer.varint(known?.number ?? this.#numberFor(name));
     writer.varint(time);
     const record = writer.finish();
@@ -149,7 +149,7 @@ export class Group {
   deliver(id: Id, to: Consumer, time: number, count: number): void {
     this.#disown(id);
     const key = encodeId(id);
-    const writer = new ByteWriter();
+    const writer = new ByteWriter(ON_HEAP_BYTES);
     writer.bytes(to.name);
     writer.varint(time);
     writer.varint(count);

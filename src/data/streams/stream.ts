@@ -1,5 +1,5 @@
 /** A stream as one command sees it (RECORDS.md). Changes reach the shard with `Streams.save`. */
-import { binaryString, ByteReader, ByteWriter } from "../../core/bytes.ts";
+import { binaryString, ByteReader, ByteWriter, ON_HEAP_BYTES } from "../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Args } from "../contract.ts";
@@ -127,7 +127,7 @@ export class Stream {
 
   /** The first change of a new stream. */
   storeSummary(): void {
-    const writer = new ByteWriter();
+    const writer = new ByteWriter(ON_HEAP_BYTES);
     writer.raw(encodeId(this.lastId));
     writer.raw(encodeId(this.maxDeletedId));
     writer.varint(this.entriesAdded);
@@ -144,7 +144,7 @@ export class Stream {
   }
 
   append(id: Id, fields: Args): void {
-    const writer = new ByteWriter();
+    const writer = new ByteWriter(ON_HEAP_BYTES);
     for (const word of fields) writer.bytes(word);
     if (writer.length > this.command.context.maxValueBytes) refuse("ERR Elements are too large to be stored");
     this.lastId = id;

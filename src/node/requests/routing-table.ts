@@ -87,6 +87,7 @@ export class RoutingTable {
   }
 
   groupOfKey(keyspace: CatalogKeyspace, key: Uint8Array): GroupId {
+    if (keyspace.shards === 1) return keyspace.groups[0]!;
     return keyspace.groups[shardOfSlot(hashSlot(key), keyspace.shards)]!;
   }
 }

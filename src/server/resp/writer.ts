@@ -171,11 +171,12 @@ export class ReplyWriter {
 
   #elements(reply: Elements, version: RespVersion, from: number, to: number): void {
     if (reply instanceof MapReply) {
+      const nests = version === 2 && reply instanceof NestedMap;
       for (let at = from; at < to; at++) {
-        const [key, value] = reply.pairs[at]!;
-        if (version === 2 && reply instanceof NestedMap) this.#header(STAR, 2);
-        this.write(key, version);
-        this.write(value, version);
+        const pair = reply.pairs[at]!;
+        if (nests) this.#header(STAR, 2);
+        this.write(pair[0], version);
+        this.write(pair[1], version);
       }
       return;
     }
@@ -190,7 +191,27 @@ export class ReplyWriter {
     else this.#constant(bytesOf(`:${BigInt(Math.trunc(value))}\r\n`));
   }
 
+  /** Most bulks are short: their length has two digits at most. */
   #bulk(bytes: Uint8Array): void {
+    const { length } = bytes;
+    if (length >= 100) return this.#longBulk(bytes);
+    this.#reserve(length + 7);
+    const slab = this.#slab;
+    let at = this.#at;
+    slab[at++] = DOLLAR;
+    if (length >= 10) slab[at++] = ZERO + Math.trunc(length / 10);
+    slab[at++] = ZERO + (length % 10);
+    slab[at++] = CR;
+    slab[at++] = LF;
+    // A call of `set` costs as much as copying a dozen bytes.
+    if (length > 12) slab.set(bytes, at);
+    else for (let i = 0; i < length; i++) slab[at + i] = bytes[i]!;
+    slab[at + length] = CR;
+    slab[at + length + 1] = LF;
+    this.#at = at + length + 2;
+  }
+
+  #longBulk(bytes: Uint8Array): void {
     this.#header(DOLLAR, bytes.length);
     if (bytes.length >= LARGE_BULK_BYTES) {
       this.#closePiece();
@@ -288,7 +309,7 @@ export function replyBytes(reply: Output): number {
   else if (Array.isArray(reply)) for (const element of reply as readonly Reply[]) sum += replyBytes(element);
   else if (reply instanceof SetReply) for (const member of reply.members) sum += replyBytes(member);
   else if (reply instanceof MapReply) {
-    for (const [key, value] of reply.pairs) sum += replyBytes(key) + replyBytes(value);
+    for (const pair of reply.pairs) sum += replyBytes(pair[0]) + replyBytes(pair[1]);
   }
   return sum;
 }

@@ -91,6 +91,9 @@ export class ShardRecords implements RecordWriter {
     }
     const cached = state.cache.get(space, id);
     if (cached !== undefined) return cached;
+    const { index } = this.#host;
+    const knowsAll = state.allIndexed && index.lossless && index.covers(space);
+    if (knowsAll && index.find(state.indexed(space, index), id) === UNKNOWN) return undefined;
     const stored = this.#read(this.#key.make(state.prefix, space, id));
     if (stored !== undefined) state.cache.add(space, id, stored);
     return stored;

@@ -6,7 +6,7 @@ import type { LoadedRange, RangeRequest } from "../../core/records.ts";
 import { TestNode } from "./state.testkit.ts";
 import { bytes, text } from "./world.testkit.ts";
 
-const CACHE_BYTES = 6000;
+const CACHE_BYTES = 14_000;
 const whole = (space: string, limit = 100): RangeRequest => ({ space, from: "", limit, whole: true });
 const plain = ({ entries }: LoadedRange) => entries.map(({ id, value }) => [id, text(value)]);
 

@@ -2,11 +2,14 @@
  * One group's small spaces that were loaded as a whole: the next HGETALL or SMEMBERS needs no iterator of the store, which costs
  * ten times the rest of the command. They follow writes, and share the bound and the two halves of the record cache.
  */
-import type { LoadedRange } from "../../core/records.ts";
-import { recordCost, SPACE_OVERHEAD } from "./layer.ts";
+import { binaryBytes } from "../../core/bytes.ts";
+import type { LoadedRange, LoadedRecord } from "../../core/records.ts";
+import { SPACE_OVERHEAD } from "./layer.ts";
 
 type Entries = LoadedRange["entries"];
 
+/** An object, a string and two typed arrays. */
+const ENTRY_OVERHEAD = 400;
 const MOST_ENTRIES = 1000;
 const MOST_BYTES = 1024 * 1024;
 /** Each write copies the list, which pays only while somebody reads it. */
@@ -55,9 +58,9 @@ export class SpaceCache {
       if (this.#loads.get(space) !== arrive) return;
       this.drop(space);
       if (range === undefined || range.more || range.entries.length > MOST_ENTRIES) return;
-      const bytes = range.entries.reduce((sum, { id, value }) => sum + recordCost(id, value), SPACE_OVERHEAD);
+      const bytes = range.entries.reduce((sum, { id, value }) => sum + costOf(id, value), SPACE_OVERHEAD);
       if (bytes > MOST_BYTES) return;
-      const entries = range.entries.map(({ id, value }) => ({ id, value: unshared(value) }));
+      const entries = range.entries.map(({ id, value }) => toKeep(id, value));
       this.#put(space, { entries, bytes, unreadWrites: 0 });
     };
     if (!this.#loads.has(space)) this.#loads.set(space, arrive);
@@ -71,9 +74,9 @@ export class SpaceCache {
     if (cached === undefined || cached.unreadWrites === MOST_UNREAD_WRITES) return;
     const at = placeOf(cached.entries, id);
     const old = cached.entries[at]?.id === id ? cached.entries[at] : undefined;
-    const bytes = cached.bytes + (value ? recordCost(id, value) : 0) - (old ? recordCost(id, old.value) : 0);
+    const bytes = cached.bytes + (value ? costOf(id, value) : 0) - (old ? costOf(id, old.value) : 0);
     if (bytes > MOST_BYTES) return;
-    const added = value === null ? [] : [{ id, value: unshared(value) }];
+    const added = value === null ? [] : [toKeep(id, value)];
     const entries = cached.entries.toSpliced(at, old ? 1 : 0, ...added);
     if (entries.length <= MOST_ENTRIES)
       this.#put(space, { entries, bytes, unreadWrites: cached.unreadWrites + 1 });
@@ -110,8 +113,14 @@ export class SpaceCache {
   }
 }
 
-/** A view would keep its whole slab alive. */
-const unshared = (value: Uint8Array): Uint8Array => (value.length === 0 ? value : new Uint8Array(value));
+/** The value is copied, because a view would keep its whole slab alive. */
+const toKeep = (id: string, value: Uint8Array): LoadedRecord => ({
+  id,
+  value: value.length === 0 ? value : new Uint8Array(value),
+  idBytes: binaryBytes(id),
+});
+
+const costOf = (id: string, value: Uint8Array): number => ENTRY_OVERHEAD + 2 * id.length + value.length;
 
 function placeOf(entries: Entries, id: string): number {
   let low = 0;
