@@ -565,7 +565,16 @@ export class Connection implements OperationClient {
   /** The client has sent its last command, and may still wait for replies. */
   #onEnd(): void {
     this.#ending = true;
-    this.blocked.stop();
+    this.blocked.onClientLeft();
+    this.#scheduleFlush();
+  }
+
+  cutOffAt(operation: Running): void {
+    if (this.#closed) return;
+    this.#parser.stop();
+    this.#order.stop();
+    this.#held = null;
+    this.#slots.length = this.#slots.indexOf(operation);
     this.#scheduleFlush();
   }
 

@@ -56,6 +56,14 @@ test("a wait ends with its connection, and when the server closes", async () => 
   expect(await reply).toMatch(/^-CLOSING/);
 });
 
+test("a client that hangs up while it waits gets the earlier replies, and no error", async () => {
+  bob.write(`PING\r\n${WAIT.join(" ")}\r\nSET after 1\r\n`);
+  await expect.poll(waiting).toBe(1);
+  bob.socket.end();
+  expect(await bob.closed).toEqual(["+PONG"]);
+  expect(await ann.call("GET", "after")).toBeNull();
+});
+
 test("a kept lock is renewed until its connection closes, and then handed over", async () => {
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   expect(await ann.call("LOCK.KEEP", "l", token + 1, HOUR)).toMatch(/^-FENCED/);

@@ -29,6 +29,8 @@ export interface OperationClient extends Session {
   launch(operation: Running): void;
   /** The reply of an operation; later ones of the same operation are ignored. */
   answer(operation: Running, reply: Reply): void;
+  /** Neither this operation nor any behind it is answered, and none of these starts. */
+  cutOffAt(operation: Running): void;
 }
 
 interface OperationServer extends ServerContext {
@@ -155,10 +157,13 @@ export class ScriptOperation extends Running {
   }
 }
 
+const isCancellation = (reply: Reply): boolean => reply instanceof Failure && reply.code === "closing";
+
 /** The command for which a connection waits; there is at most one, as it holds up all others. */
 export class Blocked {
   #cancel: (() => void) | null = null;
   #stopped = false;
+  #clientLeft = false;
   #unblockedWith: Reply | undefined;
 
   get waits(): boolean {
@@ -183,7 +188,17 @@ export class Blocked {
     const instead = this.#unblockedWith;
     this.#cancel = null;
     this.#unblockedWith = undefined;
-    return instead !== undefined && reply instanceof Failure && reply.code === "closing" ? instead : reply;
+    return instead !== undefined && isCancellation(reply) ? instead : reply;
+  }
+
+  /** The wait has ended without a result because the client left. Redis says nothing then, and BullMQ would log what is said. */
+  isAbandoned(reply: Reply): boolean {
+    return this.#clientLeft && isCancellation(reply);
+  }
+
+  onClientLeft(): void {
+    this.#clientLeft = true;
+    this.stop();
   }
 
   /** The connection is ending: nothing waits from now on. */
@@ -215,7 +230,9 @@ export class BlockingOperation extends Running {
     const cancel = connection.server.node.block({ spec: this.#spec, args }, options, (reply) => {
       // Waiting is not slowness, as in Redis' SLOWLOG.
       this.startedAt = performance.now();
-      connection.answer(this, connection.blocked.end(reply));
+      const told = connection.blocked.end(reply);
+      if (connection.blocked.isAbandoned(told)) connection.cutOffAt(this);
+      else connection.answer(this, told);
     });
     if (!this.answered) connection.blocked.set(cancel);
   }
