@@ -266,6 +266,12 @@ export const ERRORS = {
     sentence: "Some commands of the batch were refused; the others were done.",
     hint: "Check the results one by one.",
   },
+  tampered: {
+    definite: true,
+    status: 409,
+    sentence: "A ledger does not fit its hashes, or a head that was trusted.",
+    hint: "Keep your heads and receipts, and run `kvorum ledger verify`.",
+  },
 } as const satisfies Record<string, ErrorRow>;
 
 export type ErrorCode = keyof typeof ERRORS;

@@ -61,6 +61,9 @@ const GIVEN: Readonly<Record<number, string>> = {
   520: "eval evalsha fcall eval_ro evalsha_ro fcall_ro .script .script-load .script-copy .script-source",
   530: ".script-exists .script-flush .function-load .function-delete .function-find .function-list",
   536: ".function-stats .function-dump",
+
+  // Ledgers
+  544: "ledger.append ledger.get ledger.range ledger.head ledger.prove ledger.verify ledger.drop .ledgers",
 };
 
 test("every command keeps the number that it was given", () => {

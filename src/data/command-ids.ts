@@ -91,6 +91,11 @@ const READS = {
   "queue.children": 466,
   "queue.schedules": 469,
   ".siblings": 512,
+  "ledger.get": 545,
+  "ledger.range": 546,
+  "ledger.head": 547,
+  "ledger.prove": 548,
+  "ledger.verify": 549,
 };
 
 const WRITES = {
@@ -219,6 +224,8 @@ const WRITES = {
   "queue.schedule": 467,
   "queue.unschedule": 468,
   ".resolve": 513,
+  "ledger.append": 544,
+  "ledger.drop": 550,
 };
 
 export type ReadName = keyof typeof READS;

@@ -15,6 +15,7 @@ import { hashCommands } from "./hashes.ts";
 import { hyperLogLogCommands } from "./hyperloglog/commands.ts";
 import { keyspaceCommands } from "./keyspace.ts";
 import { lcsCommands } from "./lcs.ts";
+import { ledgerCommands } from "./ledger/commands.ts";
 import { lockCommands } from "./locks/commands.ts";
 import { endCommands } from "./lists/ends.ts";
 import { positionCommands } from "./lists/positions.ts";
@@ -68,6 +69,7 @@ const all: readonly CommandSpec[] = [
   ...geoCommands,
   ...streamCommands,
   ...queueCommands,
+  ...ledgerCommands,
   versionedCommand(findCommand),
   partCommand(findCommand),
   ...transferCommands,

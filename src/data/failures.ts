@@ -14,6 +14,9 @@ export const NO_SUCH_KEY = new Failure("ERR no such key");
 export const LOCK_STAYS = new Failure(
   "WRONGTYPE A lock cannot be renamed or copied: its fencing tokens belong to its key",
 );
+export const LEDGER_STAYS = new Failure(
+  "WRONGTYPE A ledger is append-only: it is not replaced, renamed, expired or deleted, except by LEDGER.DROP",
+);
 export const VALUE_TOO_LARGE = new Failure("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
 export const COLLECTION_TOO_LARGE = new Failure(
   "ERR the collection is too large to be read at once; use SSCAN or HSCAN",

@@ -7,7 +7,15 @@ import { OK, type Reply } from "../core/reply.ts";
 import type { Args, CommandSpec } from "./contract.ts";
 import { noKeys, readCommand, writeCommand } from "./define.ts";
 import { NOTHING_TO_LOAD } from "./elements.ts";
-import { elementSpace, expireAt, isCollection, keySpaceOf, queueSpaceOf, splitExpiryId } from "./header.ts";
+import {
+  elementSpace,
+  expireAt,
+  INDEXED_TYPES,
+  indexSpaceOf,
+  isCollection,
+  keySpaceOf,
+  splitExpiryId,
+} from "./header.ts";
 import { removeKey } from "./keys.ts";
 import { expireRemembered, rangesOfRemembered } from "./remembered.ts";
 import type { Garbage, ShardContext, ShardState } from "./shard-state.ts";
@@ -112,7 +120,7 @@ function flush(records: RecordWriter, _args: Args, context: ShardContext): Reply
     records.drop(shard.keySpace);
   }
   records.drop(shard.expirySpace);
-  if (shard.collections > 0) records.drop(queueSpaceOf(shard.epoch));
+  if (shard.collections > 0) for (const type of INDEXED_TYPES) records.drop(indexSpaceOf(type, shard.epoch));
   shard.epoch++;
   shard.noteRemovalOfAll();
   shard.history.noteFlush();

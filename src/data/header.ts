@@ -13,6 +13,7 @@ export const SORTED_SET = 5;
 export const STREAM = 6;
 export const LOCK = 7;
 export const QUEUE = 9;
+export const LEDGER = 10;
 /** Whatever has a space of its own. */
 export type CollectionType =
   | typeof HASH
@@ -21,7 +22,8 @@ export type CollectionType =
   | typeof SORTED_SET
   | typeof STREAM
   | typeof LOCK
-  | typeof QUEUE;
+  | typeof QUEUE
+  | typeof LEDGER;
 export type KeyType = typeof STRING | CollectionType;
 
 const TYPE_MASK = 0x0f;
@@ -43,6 +45,7 @@ const TYPE_NAMES: Readonly<Record<number, string>> = {
   [STREAM]: "stream",
   [LOCK]: "lock",
   [QUEUE]: "queue",
+  [LEDGER]: "ledger",
 };
 
 /** A header record, as the store keeps it. Never changed in place. */
@@ -64,6 +67,10 @@ export function typeName(header: Header): string {
 
 export function isCollection(header: Header): boolean {
   return headerType(header) !== STRING;
+}
+
+export function isLedger(header: Header | undefined): boolean {
+  return header !== undefined && headerType(header) === LEDGER;
 }
 
 export function headerVersion(header: Header): number {
@@ -159,9 +166,18 @@ export function isKeySpace(space: string): boolean {
   return space.length === 5 && space.startsWith("k");
 }
 
-/** The keys of an epoch that are queues. */
-export function queueSpaceOf(epoch: number): string {
-  return `q${u32(epoch)}`;
+/** Types whose keys can be listed without a scan. */
+export const INDEXED_TYPES = [QUEUE, LEDGER] as const;
+export type IndexedType = (typeof INDEXED_TYPES)[number];
+
+export function indexedTypeOf(header: Header | undefined): IndexedType | null {
+  const type = header === undefined ? STRING : headerType(header);
+  return type === QUEUE || type === LEDGER ? type : null;
+}
+
+/** The keys of an epoch that have this type. */
+export function indexSpaceOf(type: IndexedType, epoch: number): string {
+  return (type === QUEUE ? "q" : "g") + u32(epoch);
 }
 
 export function expirySpaceOf(epoch: number): string {
@@ -199,7 +215,7 @@ export function u64(value: number): string {
 }
 
 /** An integer below 2^53. */
-function readU64(bytes: Uint8Array, at: number): number {
+export function readU64(bytes: Uint8Array, at: number): number {
   return readU32(bytes, at) * TWO_32 + readU32(bytes, at + 4);
 }
 
@@ -207,7 +223,7 @@ export function readU32(bytes: Uint8Array, at: number): number {
   return ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0;
 }
 
-function writeU64(bytes: Uint8Array, at: number, value: number): void {
+export function writeU64(bytes: Uint8Array, at: number, value: number): void {
   writeU32(bytes, at, Math.floor(value / TWO_32));
   writeU32(bytes, at + 4, value % TWO_32);
 }

@@ -10,13 +10,13 @@ import {
   expiryId,
   headerType,
   headerVersion,
+  indexedTypeOf,
+  indexSpaceOf,
   isCollection,
   isPlainString,
   newCollectionHeader,
   newElementSpace,
   newHeader,
-  QUEUE,
-  queueSpaceOf,
   STRING,
   withCount,
   type CollectionType,
@@ -87,7 +87,7 @@ export function forgetKey(records: RecordWriter, context: ShardContext, key: str
   const expiry = expireAt(header);
   if (expiry !== 0) records.delete(shard.expirySpace, expiryId(expiry, key));
   if (isCollection(header)) shard.collections--;
-  if (isQueue(header)) records.delete(queueSpaceOf(shard.epoch), key);
+  reindex(records, shard.epoch, key, header, undefined);
   shard.keys--;
   shard.noteRemoval(key);
   shard.history.noteRemoval(key, context.isDue(expiry) ? "expire" : "delete");
@@ -134,10 +134,7 @@ export function storeKeyQuietly(
     if (!isCollection(header) || elementSpace(header) !== elementSpace(old)) records.drop(elementSpace(old));
   }
   if (isCollection(header)) shard.collections++;
-  if (isQueue(header) !== isQueue(old)) {
-    if (isQueue(header)) records.put(queueSpaceOf(shard.epoch), key, EMPTY);
-    else records.delete(queueSpaceOf(shard.epoch), key);
-  }
+  reindex(records, shard.epoch, key, old, header);
   records.put(shard.keySpace, key, header);
 }
 
@@ -206,8 +203,18 @@ export function storeCollection(
   }
 }
 
-function isQueue(header: Header | undefined): boolean {
-  return header !== undefined && headerType(header) === QUEUE;
+function reindex(
+  records: RecordWriter,
+  epoch: number,
+  key: string,
+  old: Header | undefined,
+  header: Header | undefined,
+): void {
+  const from = indexedTypeOf(old);
+  const to = indexedTypeOf(header);
+  if (from === to) return;
+  if (from !== null) records.delete(indexSpaceOf(from, epoch), key);
+  if (to !== null) records.put(indexSpaceOf(to, epoch), key, EMPTY);
 }
 
 export function isString(header: Header): boolean {

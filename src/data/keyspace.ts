@@ -7,8 +7,8 @@ import type { Args, CommandSpec } from "./contract.ts";
 import { allKeys, firstKey, firstTwoKeys, readCommand, writeCommand } from "./define.ts";
 import { CANNOT_MERGE } from "./cannot-merge.ts";
 import { renames } from "./key-events.ts";
-import { LOCK_STAYS, NO_SUCH_KEY } from "./failures.ts";
-import { expireAt, headerType, LOCK, typeName, withExpiry } from "./header.ts";
+import { LEDGER_STAYS, LOCK_STAYS, NO_SUCH_KEY } from "./failures.ts";
+import { expireAt, headerType, isLedger, LOCK, typeName, withExpiry } from "./header.ts";
 import { findKey, findKeyToReplace, findKeyToWrite, forgetKey, removeKey, storeKey } from "./keys.ts";
 import type { ShardContext } from "./shard-state.ts";
 import { inPieces, type Work } from "./work.ts";
@@ -60,6 +60,7 @@ function move(records: RecordWriter, args: Args, context: ShardContext, replace:
   const header = findKeyToWrite(records, context, from);
   if (header === undefined) return NO_SUCH_KEY;
   if (headerType(header) === LOCK) return LOCK_STAYS;
+  if (isLedger(header)) return LEDGER_STAYS;
   if (from === to) return false;
   const old = findKeyToWrite(records, context, to);
   if (old !== undefined && !replace) return false;

@@ -11,10 +11,10 @@ import {
   expiryId,
   expirySpaceOf,
   headerType,
+  INDEXED_TYPES,
+  indexSpaceOf,
   isCollection,
   keySpaceOf,
-  QUEUE,
-  queueSpaceOf,
   u64,
 } from "./header.ts";
 import { decodeShardState } from "./shard-state.ts";
@@ -24,12 +24,14 @@ export function checkRecords({ records, machine }: Shard): void {
   const headers = [...(records.spaces.get(state.keySpace) ?? [])];
   const collections = headers.filter(([, header]) => isCollection(header));
 
-  // R1: the indexes hold exactly the keys that expire, and those that are queues.
+  // R1: the indexes hold exactly the keys that expire, and those that are queues or ledgers.
   const expiring = headers.filter(([, header]) => expireAt(header) !== 0);
   const index = [...(records.spaces.get(state.expirySpace)?.keys() ?? [])];
   expect(index.sort()).toEqual(expiring.map(([key, header]) => expiryId(expireAt(header), key)).sort());
-  const queues = headers.filter(([, header]) => headerType(header) === QUEUE).map(([key]) => key);
-  expect(new Set(records.spaces.get(queueSpaceOf(state.epoch))?.keys())).toEqual(new Set(queues));
+  for (const type of INDEXED_TYPES) {
+    const listed = headers.filter(([, header]) => headerType(header) === type).map(([key]) => key);
+    expect(new Set(records.spaces.get(indexSpaceOf(type, state.epoch))?.keys())).toEqual(new Set(listed));
+  }
 
   // R2: collections count their elements and are never empty.
   for (const [key, header] of collections) {
@@ -87,7 +89,7 @@ export function checkRecords({ records, machine }: Shard): void {
     ...replySpaces,
     state.keySpace,
     expirySpaceOf(state.epoch),
-    queueSpaceOf(state.epoch),
+    ...INDEXED_TYPES.map((type) => indexSpaceOf(type, state.epoch)),
     ...garbage,
     ...elementSpaces,
   ];

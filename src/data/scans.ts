@@ -9,7 +9,18 @@ import { countArg, failureOrNull, keyArg } from "./arguments.ts";
 import type { Args, CommandSpec } from "./contract.ts";
 import { firstKey, noKeys, readCommand, type CommandFacts } from "./define.ts";
 import { findCollection, NOTHING_TO_LOAD } from "./elements.ts";
-import { elementSpace, expireAt, HASH, queueSpaceOf, SET, typeName, type CollectionType } from "./header.ts";
+import {
+  elementSpace,
+  expireAt,
+  HASH,
+  type IndexedType,
+  indexSpaceOf,
+  LEDGER,
+  QUEUE,
+  SET,
+  typeName,
+  type CollectionType,
+} from "./header.ts";
 import { compileGlob } from "./glob.ts";
 import { findKey } from "./keys.ts";
 import { chooseOne, sampleOf, sampleRanges } from "./sampling.ts";
@@ -94,27 +105,27 @@ function elementScan(type: CollectionType, facts: CommandFacts): CommandSpec {
   });
 }
 
-/** `.queues from count`: the keys that are queues, at a cost that other keys do not add to. */
-const queueScan = readCommand({
-  id: 495,
-  name: ".queues",
-  arity: 3,
-  keys: noKeys,
-  peerVersion: 4,
-  validate: (args) => failureOrNull(stepSize(args[1]!)),
-  ranges(_records, args, { shard }) {
-    const limit = stepSize(args[1]!);
-    if (limit instanceof Failure || shard.collections === 0) return NOTHING_TO_LOAD;
-    return [{ space: queueSpaceOf(shard.epoch), from: keyArg(args, 0), limit }];
-  },
-  run: (records, args, context) =>
-    failureOrNull(stepSize(args[1]!)) ??
-    stepReply(context.loaded[0], (entries) =>
-      entries
-        .filter(({ id }) => findKey(records, context, id) !== undefined)
-        .map(({ id }) => binaryBytes(id)),
-    ),
-});
+/** `.queues from count` and `.ledgers from count`: the keys of one type, at a cost that other keys do not add to. */
+const indexScan = (type: IndexedType, facts: CommandFacts): CommandSpec =>
+  readCommand({
+    ...facts,
+    arity: 3,
+    keys: noKeys,
+    peerVersion: 4,
+    validate: (args) => failureOrNull(stepSize(args[1]!)),
+    ranges(_records, args, { shard }) {
+      const limit = stepSize(args[1]!);
+      if (limit instanceof Failure || shard.collections === 0) return NOTHING_TO_LOAD;
+      return [{ space: indexSpaceOf(type, shard.epoch), from: keyArg(args, 0), limit }];
+    },
+    run: (records, args, context) =>
+      failureOrNull(stepSize(args[1]!)) ??
+      stepReply(context.loaded[0], (entries) =>
+        entries
+          .filter(({ id }) => findKey(records, context, id) !== undefined)
+          .map(({ id }) => binaryBytes(id)),
+      ),
+  });
 
 function rangesOfRandomKey(
   _records: RecordReader,
@@ -144,7 +155,8 @@ export const scanCommands: readonly CommandSpec[] = [
     ranges: rangesOfScan,
     run: scan,
   }),
-  queueScan,
+  indexScan(QUEUE, { id: 495, name: ".queues" }),
+  indexScan(LEDGER, { id: 551, name: ".ledgers" }),
   elementScan(HASH, { id: 23, name: ".hscan" }),
   elementScan(SET, { id: 24, name: ".sscan" }),
   readCommand({

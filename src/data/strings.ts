@@ -8,8 +8,8 @@ import { allKeys, everyOtherKey, firstKey, readCommand, writeCommand, type Comma
 import { because, CANNOT_MERGE } from "./cannot-merge.ts";
 import { setsString } from "./key-events.ts";
 import { EXPIRY_UNITS, positiveExpireMoment, type ExpiryUnit } from "./expiry-time.ts";
-import { VALUE_TOO_LARGE, WRONG_TYPE, wrongArity } from "./failures.ts";
-import { bodyOffset, expireAt, stringValue, withExpiry, type Header } from "./header.ts";
+import { LEDGER_STAYS, VALUE_TOO_LARGE, WRONG_TYPE, wrongArity } from "./failures.ts";
+import { bodyOffset, expireAt, type Header, isLedger, stringValue, withExpiry } from "./header.ts";
 import {
   findKey,
   findKeyToReplace,
@@ -19,6 +19,7 @@ import {
   storeKey,
   storeString,
 } from "./keys.ts";
+import { CHECKS_ITSELF } from "./ledger/append-only.ts";
 import type { ShardContext } from "./shard-state.ts";
 import { inPieces, mapped, type Work } from "./work.ts";
 import { parseStringOptions } from "./string-options.ts";
@@ -52,7 +53,9 @@ function set(records: RecordWriter, args: Args, context: ShardContext): Reply {
   if (value.length > context.maxValueBytes) return VALUE_TOO_LARGE;
   if (args.length > 2) return setWithOptions(records, args, context);
   const key = keyArg(args, 0);
-  storeString(records, context, key, findKeyToReplace(records, context, key), value, 0);
+  const old = findKeyToReplace(records, context, key);
+  if (isLedger(old)) return LEDGER_STAYS;
+  storeString(records, context, key, old, value, 0);
   return OK;
 }
 
@@ -69,6 +72,7 @@ function setWithOptions(records: RecordWriter, args: Args, context: ShardContext
   const previous = options.get ? valueReply(old) : null;
   if (previous instanceof Failure) return previous;
   if (condition === (old === undefined ? "xx" : "nx")) return options.get ? previous : null;
+  if (isLedger(old)) return LEDGER_STAYS;
 
   const kept = expiry === "keep" && old !== undefined ? expireAt(old) : moment;
   storeString(records, context, key, old, args[1]!, kept, moment !== 0);
@@ -129,13 +133,16 @@ function setExpiring(unit: ExpiryUnit, facts: CommandFacts): CommandSpec {
     keyFlags: ["OW update"],
     event: setsString,
     validate: (args) => validateDuration(args[1]!, unit, name),
+    noLedgers: CHECKS_ITSELF,
     run(records, args, context) {
       const moment = positiveExpireMoment(args[1]!, unit, context.time, name);
       if (moment instanceof Failure) return moment;
       const value = args[2]!;
       if (value.length > context.maxValueBytes) return VALUE_TOO_LARGE;
       const key = keyArg(args, 0);
-      storeString(records, context, key, findKeyToReplace(records, context, key), value, moment, true);
+      const old = findKeyToReplace(records, context, key);
+      if (isLedger(old)) return LEDGER_STAYS;
+      storeString(records, context, key, old, value, moment, true);
       return OK;
     },
   });
@@ -261,6 +268,7 @@ export const stringCommands: readonly CommandSpec[] = [
     event: setsString,
     cannotMerge: whySetCannotMerge,
     validate: validateSet,
+    noLedgers: CHECKS_ITSELF,
     run: set,
   }),
   writeCommand({

@@ -13,7 +13,7 @@ import { isWork, type Work } from "../work.ts";
 import { settle, settleUnfinished } from "./due.ts";
 import { MOST_AT_ONCE } from "./limits.ts";
 import { Queue } from "./queue.ts";
-import { failureOf, refuse, Words } from "./words.ts";
+import { failureOf, orFailure, parsed, refuse, type Words } from "./words.ts";
 
 /** Of each kind, by every write. Commands for many jobs settle as many more, so that settling keeps pace with them. */
 const ALWAYS_SETTLED = 16;
@@ -24,21 +24,6 @@ interface Definition<Request, Result> extends CommandFacts {
   readonly parse: (words: Words) => Request;
   readonly waits?: (request: Request, key: Uint8Array) => Blocking | null;
   readonly run: (queue: Queue, request: Request) => Result;
-}
-
-function parsed<Request>(parse: (words: Words) => Request, args: Args): Request {
-  const words = new Words(args);
-  const request = parse(words);
-  words.end();
-  return request;
-}
-
-function orFailure<T>(run: () => T): T | Failure {
-  try {
-    return run();
-  } catch (error) {
-    return failureOf(error);
-  }
 }
 
 function common<Request>({ summary, parse, waits, ...facts }: Definition<Request, unknown>) {

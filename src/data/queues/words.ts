@@ -1,4 +1,4 @@
-/** Reads the arguments of a queue's command from left to right. */
+/** Reads the arguments of a command from left to right. */
 import { binaryString } from "../../core/bytes.ts";
 import { Failure } from "../../core/reply.ts";
 import { optionName } from "../arguments.ts";
@@ -123,3 +123,18 @@ export class Words {
 }
 
 export const readIds = (words: Words): string[] => words.rest(() => words.text("an id"));
+
+export function parsed<Request>(parse: (words: Words) => Request, args: Args): Request {
+  const words = new Words(args);
+  const request = parse(words);
+  words.end();
+  return request;
+}
+
+export function orFailure<T>(run: () => T): T | Failure {
+  try {
+    return run();
+  } catch (error) {
+    return failureOf(error);
+  }
+}

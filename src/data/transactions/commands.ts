@@ -175,6 +175,7 @@ export const transferCommands: readonly CommandSpec[] = [
     arity: 3,
     keys: firstKey,
     peerVersion: 4,
+    keyFlags: ["OW update"],
     run: importKey,
   }),
 ];
