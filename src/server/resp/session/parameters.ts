@@ -149,6 +149,7 @@ const HARMLESS: Readonly<Record<string, string>> = {
   activerehashing: "yes",
   "auto-aof-rewrite-min-size": "67108864",
   "auto-aof-rewrite-percentage": "100",
+  "busy-reply-threshold": "5000",
   "dynamic-hz": "yes",
   "hash-max-listpack-entries": "512",
   "hash-max-listpack-value": "64",
@@ -167,15 +168,20 @@ const HARMLESS: Readonly<Record<string, string>> = {
   "lfu-log-factor": "10",
   "list-compress-depth": "0",
   "list-max-listpack-size": "-2",
+  "list-max-ziplist-size": "-2",
+  "lua-time-limit": "5000",
   "maxmemory-samples": "5",
   "rdb-save-incremental-fsync": "yes",
   rdbcompression: "yes",
+  "sanitize-dump-payload": "yes",
   "set-max-intset-entries": "512",
   "stop-writes-on-bgsave-error": "yes",
   "stream-node-max-bytes": "4096",
   "stream-node-max-entries": "100",
   "zset-max-listpack-entries": "128",
   "zset-max-listpack-value": "64",
+  "zset-max-ziplist-entries": "128",
+  "zset-max-ziplist-value": "64",
 };
 
 const harmless = (name: string, value: string): Parameter => ({
