@@ -103,6 +103,7 @@ class FakeShard {
   write(operation: ClientOperation, time: number): Reply {
     this.index++;
     const run = this.#machine.start({
+      upgraded: true,
       time,
       seed: 1,
       maxValueBytes: 1 << 20,

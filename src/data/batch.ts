@@ -2,7 +2,7 @@
  * The payload of a log entry: what many clients asked a shard for in one turn.
  *
  * ```
- * format u8 = 1 | time f64 (ms) | seed u32 | maxValueBytes f64 | count u32 | operation × count
+ * format u8 = 1, or 2 if upgraded | time f64 (ms) | seed u32 | maxValueBytes f64 | count u32 | operation × count
  * operation    = id varint (16 and above) | arguments                            a command
  *              | 0 | watched | calls                                             a transaction
  *              | 1 | envelope | operation           not more than once (delivery.ts); the operation has no envelope of its own
@@ -21,6 +21,7 @@ import { admitsArguments } from "./arguments.ts";
 import { decodeStep, encodeStep, type Step } from "./transactions/steps.ts";
 
 const FORMAT = 1;
+const UPGRADED_FORMAT = 2;
 const TRANSACTION = 0;
 const ENVELOPE = 1;
 const STEP = 4;
@@ -40,6 +41,8 @@ export interface BatchHeader {
   /** An integer below 2^32. */
   readonly seed: number;
   readonly maxValueBytes: number;
+  /** All nodes have committed to version 4 of their protocol. Until then, commands must write the very records that older nodes write. */
+  readonly upgraded?: boolean;
 }
 
 /** All of a command that is written: who only sends one need not know what it does. */
@@ -105,9 +108,10 @@ export class BatchBuilder {
     this.#count++;
   }
 
-  finish({ time, seed, maxValueBytes }: BatchHeader): Uint8Array {
+  finish({ time, seed, maxValueBytes, upgraded }: BatchHeader): Uint8Array {
     const bytes = this.#writer.finish();
     const view = new DataView(bytes.buffer, bytes.byteOffset, HEADER_BYTES);
+    if (upgraded === true) view.setUint8(0, UPGRADED_FORMAT);
     view.setFloat64(TIME_OFFSET, time);
     view.setUint32(SEED_OFFSET, seed);
     view.setFloat64(LIMIT_OFFSET, maxValueBytes);
@@ -157,16 +161,19 @@ export function writeCall(writer: ByteWriter, { spec, args }: NumberedCall): voi
 export function decodeBatch(bytes: Uint8Array, known: readonly Operation[] | null = null): Batch {
   const reader = new ByteReader(bytes);
   const format = reader.u8();
-  if (format !== FORMAT) throw new CodecError(`batch has format ${format}, this version knows ${FORMAT}`);
+  const upgraded = format === UPGRADED_FORMAT;
+  if (format !== FORMAT && !upgraded)
+    throw new CodecError(`batch has format ${format}, this version knows up to ${UPGRADED_FORMAT}`);
   const time = wholeNumber(reader);
   const seed = reader.u32();
   const maxValueBytes = wholeNumber(reader);
   const count = reader.u32();
-  if (known !== null && known.length === count) return { time, seed, maxValueBytes, operations: known };
+  if (known !== null && known.length === count)
+    return { time, seed, maxValueBytes, upgraded, operations: known };
   const operations: Operation[] = [];
   for (let left = count; left > 0; left--) operations.push(decodeOperation(reader));
   reader.end();
-  return { time, seed, maxValueBytes, operations };
+  return { time, seed, maxValueBytes, upgraded, operations };
 }
 
 function wholeNumber(reader: ByteReader): number {
@@ -177,6 +184,21 @@ function wholeNumber(reader: ByteReader): number {
 
 /** The inverse of `encodeOperation`, with views; throws `CodecError`. */
 export function decodeOperation(reader: ByteReader): Operation {
+  const operation = decodeUncheckedOperation(reader);
+  const wrong = callOfWrongArity(operation);
+  if (wrong !== undefined) throw new CodecError(`${wrong.spec.name} with ${wrong.args.length} arguments`);
+  return operation;
+}
+
+const hasWrongArity = ({ spec, args }: CommandCall): boolean => !admitsArguments(spec.arity, args.length);
+
+export function callOfWrongArity(operation: Operation): CommandCall | undefined {
+  if (operation.kind === "transaction") return operation.calls.find(hasWrongArity);
+  return hasWrongArity(operation) ? operation : undefined;
+}
+
+/** For requests of clients, which get an answer if a command has too few or too many arguments. */
+export function decodeUncheckedOperation(reader: ByteReader): Operation {
   const id = reader.varint();
   if (id !== ENVELOPE) return decodeBare(reader, id);
   const envelope = decodeEnvelope(reader);
@@ -208,7 +230,6 @@ export function readCall(reader: ByteReader, id: number): CommandCall {
   const spec = commandById(id);
   if (spec === undefined) throw new CodecError(`command ${id} is not known here; a newer version wrote it`);
   const count = reader.varint();
-  if (!admitsArguments(spec.arity, count)) throw new CodecError(`${spec.name} with ${count} arguments`);
   const args: Uint8Array[] = [];
   for (let i = 0; i < count; i++) args.push(reader.bytes());
   return { spec, args };

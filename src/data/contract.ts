@@ -85,6 +85,8 @@ export interface CommandTraits {
   readonly blocking: ((args: Args, newWaiter: () => string) => Blocking | null) | undefined;
   /** It calls a script: the node orders `.script` in its place. */
   readonly script: ScriptNaming | undefined;
+  /** Whether it reads keys that these arguments do not name. Then it too is ordered as `.script`, which claims the whole shard. */
+  readonly undeclaredKeys: ((args: Args) => boolean) | undefined;
   /** Of `.script`, in place of `run`. It may touch any key of its shard, and takes a command number for each command that it calls. */
   readonly task: ScriptTask | undefined;
   /** The typed client may send it. Default: true for public commands. */

@@ -114,6 +114,7 @@ export class Shard {
   /** The proposer's clock. */
   time = 1_700_000_000_000;
   seed = 1;
+  upgraded = true;
   maxValueBytes = 1 << 20;
   /** What commands announced. */
   readonly expiries: number[] = [];
@@ -208,7 +209,12 @@ export class Shard {
 
   #commit(): readonly Reply[] {
     return this.apply(
-      this.#builder.finish({ time: this.time, seed: this.seed++, maxValueBytes: this.maxValueBytes }),
+      this.#builder.finish({
+        time: this.time,
+        seed: this.seed++,
+        maxValueBytes: this.maxValueBytes,
+        upgraded: this.upgraded,
+      }),
     );
   }
 }

@@ -62,6 +62,7 @@ function complete(access: "read" | "write", given: ReadDefinition | WriteDefinit
     blocking: given.blocking,
     resolve: given.resolve,
     script: given.script,
+    undeclaredKeys: given.undeclaredKeys,
     task: given.task,
     subcommands: given.subcommands,
     syntax: given.syntax ?? "",

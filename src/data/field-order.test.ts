@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
 import { Shard } from "./data.testkit.ts";
-import { MOST_ORDERED_FIELDS, withoutOrder } from "./field-order.ts";
-import { keySpaceOf } from "./header.ts";
+import { MOST_ORDERED_FIELDS } from "./field-order.ts";
 
 const fields = (shard: Shard, key: string): unknown => shard.run("hkeys", key);
 
@@ -30,12 +29,14 @@ test("a large hash keeps no order, also not when it is small again", () => {
   expect(fields(shard, "h")).toEqual(["f000", "f001", "f002", "a"]);
 });
 
-test("fields that an earlier version stored come first, in byte order", () => {
+test("fields from before the end of an upgrade come first, in byte order, as on replicas that were upgraded later", () => {
   const shard = new Shard();
-  shard.run("hset", "h", "c", 1, "a", 2, "b", 3);
-  const keys = shard.records.spaces.get(keySpaceOf(0))!;
-  keys.set("h", withoutOrder(keySpaceOf(0), keys.get("h")!));
+  shard.upgraded = false;
+  shard.run("hset", "h", "c", 1, "a", 2);
+  shard.run("hincrby", "h", "b", 3);
+  expect(shard.log.map(([format]) => format)).toEqual([1, 1]);
   expect(fields(shard, "h")).toEqual(["a", "b", "c"]);
+  shard.upgraded = true;
   shard.run("hset", "h", "1", 1, "0", 2);
   expect(fields(shard, "h")).toEqual(["a", "b", "c", "1", "0"]);
 });

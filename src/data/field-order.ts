@@ -2,20 +2,11 @@
  * Small hashes answer their fields in the order in which they came, as in Redis. The header keeps it behind the number of fields: four bytes
  * for each, a hash of its name, which is a string of all that was ever added and not removed since. Larger hashes keep nothing, and answer in byte order.
  *
- * Of fields that an earlier version stored the order is not known: they come first, in byte order. Two names with the same four bytes may
- * change places.
+ * Scripts see the order, so it must be the same on all replicas. It is therefore not kept for fields that were added before all nodes were
+ * upgraded: those come first, in byte order. Two names with the same four bytes may change places.
  */
 import type { LoadedRange } from "../core/records.ts";
-import {
-  bodyOffset,
-  elementCount,
-  type Header,
-  HASH,
-  headerType,
-  isKeySpace,
-  readU32,
-  writeU32,
-} from "./header.ts";
+import { bodyOffset, elementCount, type Header, readU32, writeU32 } from "./header.ts";
 
 type Entries = LoadedRange["entries"];
 
@@ -88,7 +79,3 @@ export function inOrder(header: Header, entries: Entries): Entries {
   for (const entry of placed) if (entry !== null) result.push(entry);
   return result;
 }
-
-/** What replicas have in common: those that took part in an upgrade at different times may know the order of different fields. */
-export const withoutOrder = (space: string, value: Uint8Array): Uint8Array =>
-  isKeySpace(space) && headerType(value) === HASH ? value.subarray(0, orderOffset(value)) : value;

@@ -49,7 +49,9 @@ export function storeField(
   const added = hash === undefined || records.get(space, field) === undefined ? [field] : [];
   records.put(space, field, value);
   const count = (hash === undefined ? 0 : elementCount(hash)) + added.length;
-  storeCollection(records, context, key, hash, HASH, count, (header) => withFields(header, added, []));
+  storeCollection(records, context, key, hash, HASH, count, (header) =>
+    withFields(header, context.upgraded ? added : [], []),
+  );
 }
 
 /** How many fields are new, or why nothing was stored. */
@@ -74,7 +76,9 @@ function* setFields(
     records.put(space, field, copyOf(args[i + 1]!));
   });
   const count = (hash === undefined ? 0 : elementCount(hash)) + added.size;
-  storeCollection(records, context, key, hash, HASH, count, (header) => withFields(header, [...added], []));
+  storeCollection(records, context, key, hash, HASH, count, (header) =>
+    withFields(header, context.upgraded ? [...added] : [], []),
+  );
   return added.size;
 }
 

@@ -3,6 +3,7 @@ import type { LoadedRange } from "../core/records.ts";
 import type { BatchHeader } from "./batch.ts";
 import { SeededRandom } from "./random.ts";
 import type { ShardContext, ShardState } from "./shard-state.ts";
+import type { Scope } from "./scripts/scope.ts";
 
 /** What ranges loaded, for commands that asked for nothing. */
 const NOTHING_LOADED: readonly LoadedRange[] = [];
@@ -20,6 +21,8 @@ export class OperationContext implements ShardContext {
   early = 0;
   version = 0;
   maxValueBytes = 0;
+  upgraded = true;
+  scope: Scope | null = null;
   loaded: readonly LoadedRange[] = NOTHING_LOADED;
   readonly #random = new SeededRandom();
   #seed = 0;
@@ -33,13 +36,16 @@ export class OperationContext implements ShardContext {
   }
 
   /** For the command at this position of the batch. */
-  begin({ seed, maxValueBytes }: BatchHeader, position: number): void {
+  begin({ seed, maxValueBytes, upgraded }: BatchHeader, position: number): void {
+    this.upgraded = upgraded === true;
     this.maxValueBytes = maxValueBytes;
     this.#open(this.shard.logTime, seed, position);
   }
 
   /** For a command of a transaction, whose time and number were fixed when it was first tried. */
   beginUnder({ time, seed, maxValueBytes }: BatchHeader, version: number): void {
+    // Older nodes know neither such transactions nor scripts.
+    this.upgraded = true;
     this.maxValueBytes = maxValueBytes;
     this.#open(time, seed, version);
     this.time = time;

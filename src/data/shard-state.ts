@@ -9,6 +9,7 @@ import { History, type HistoryLimits } from "./history.ts";
 import { Timeline } from "./timeline.ts";
 import type { RecordReader } from "../core/records.ts";
 import { OpenTransactions } from "./transactions/open.ts";
+import type { Scope } from "./scripts/scope.ts";
 
 /** Format 1 had no removals, format 2 no sessions and idempotency keys. Format 3 has no transactions, and is written while there are none: older nodes read it. */
 const META_FORMAT = 4;
@@ -116,6 +117,10 @@ function classOf(key: string): number {
 /** What a command of this folder gets: the contract's context and the shard it runs in. */
 export interface ShardContext extends CommandContext {
   readonly shard: ShardState;
+  /** As in `BatchHeader`. */
+  readonly upgraded: boolean;
+  /** The keys that it may read without declaring them. Null unless the operation claims its whole shard. */
+  readonly scope: Scope | null;
   /**
    * The log time, or in a read the caller's later clock, because the log time stands still while nothing is written.
    */

@@ -1,13 +1,12 @@
-/** SORT and SORT_RO. Patterns with `*` are refused, as in Redis Cluster: they name keys that may lie in any shard. */
+/** SORT and SORT_RO. */
 import { binaryString } from "../core/bytes.ts";
 import type { RangeRequest, RecordReader, RecordWriter } from "../core/records.ts";
 import { Failure } from "../core/reply.ts";
-import { MAX_VALUE_BYTES } from "../core/sizes.ts";
 import { failureOrNull, keyArg, offsetArg, optionName } from "./arguments.ts";
 import type { Args, CommandSpec } from "./contract.ts";
 import { firstKey, readCommand, writeCommand } from "./define.ts";
-import { loadWhole, MOST_ELEMENTS } from "./elements.ts";
-import { COUNT_TOO_LARGE, SYNTAX_ERROR, untilNul, WRONG_TYPE } from "./failures.ts";
+import { loadWhole } from "./elements.ts";
+import { SYNTAX_ERROR, untilNul, WRONG_TYPE } from "./failures.ts";
 import { headerType, LIST, SET, SORTED_SET } from "./header.ts";
 import { EMPTY, findKey } from "./keys.ts";
 import type { ShardContext } from "./shard-state.ts";
@@ -15,13 +14,10 @@ import { parseDouble } from "./sorted-sets/scores.ts";
 import { answering, type Plan, type Words } from "./transactions/plans.ts";
 import { compareBytes } from "./tree/page.ts";
 import { replaceValue, stringsOf, wholeValue } from "./whole-values.ts";
-import { inPieces, mapped, sorted, type Work } from "./work.ts";
+import { mapped, sorted, type Work } from "./work.ts";
+import { type Cell, lookUp, parsePattern, type Pattern } from "./sort-patterns.ts";
 
 const NOT_NUMBERS = new Failure("ERR One or more scores can't be converted into double");
-const denied = (option: string): Failure =>
-  new Failure(
-    `ERR ${option.toUpperCase()} option of SORT denied: a pattern with * names keys that may lie in other shards; read them with MGET or in a script`,
-  );
 
 interface Sorting {
   descending: boolean;
@@ -29,13 +25,14 @@ interface Sorting {
   unsorted: boolean;
   from: number;
   to: number;
-  /** For each GET: whether it is `#`, the element. Any other finds nothing. */
-  readonly columns: boolean[];
+  by: Pattern;
+  /** One for each GET. */
+  readonly columns: Pattern[];
   /** Positions of the keys behind STORE; the last counts. */
   readonly targets: number[];
 }
 
-type Cells = readonly (Uint8Array | null)[];
+type Cells = readonly Cell[];
 
 function parse(args: Args, mayStore: boolean): Sorting | Failure {
   const sorting: Sorting = {
@@ -44,6 +41,7 @@ function parse(args: Args, mayStore: boolean): Sorting | Failure {
     unsorted: false,
     from: 0,
     to: Infinity,
+    by: "element",
     columns: [],
     targets: [],
   };
@@ -74,11 +72,12 @@ function takeLimit(sorting: Sorting, first: Uint8Array, second: Uint8Array | und
   return null;
 }
 
-function takePattern(sorting: Sorting, option: string, pattern: string): Failure | null {
+function takePattern(sorting: Sorting, option: string, text: string): Failure | null {
   if (option !== "by" && option !== "get") return SYNTAX_ERROR;
-  if (pattern.includes("*")) return denied(option);
-  if (option === "by") sorting.unsorted = true;
-  else sorting.columns.push(pattern === "#");
+  const pattern = parsePattern(text);
+  if (option === "get") sorting.columns.push(pattern);
+  else if (typeof pattern === "string") sorting.unsorted = true;
+  else sorting.by = pattern;
   return null;
 }
 
@@ -89,14 +88,24 @@ function weightOf(element: Uint8Array): number {
   return parseDouble(element.subarray(/^[ \t-\r]*/.exec(text)![0].length, text.length)) ?? NaN;
 }
 
-function* ascending(elements: Args, alpha: boolean): Work<Args | Failure> {
-  const items = yield* mapped(elements, (element) => ({ element, weight: alpha ? 0 : weightOf(element) }));
-  if (items.some(({ weight }) => Number.isNaN(weight))) return NOT_NUMBERS;
-  const ordered = yield* sorted(
-    items,
-    (a, b) => a.weight - b.weight || compareBytes(a.element, 0, a.element.length, b.element),
-  );
-  return ordered.map(({ element }) => element);
+const byBytes = (a: Cell, b: Cell): number =>
+  a === null || b === null ? Number(a !== null) - Number(b !== null) : compareBytes(a, 0, a.length, b);
+
+function* arrange(
+  records: RecordReader,
+  context: ShardContext,
+  elements: Args,
+  { unsorted, descending, alpha, by }: Sorting,
+): Work<Args | Failure> {
+  if (unsorted) return descending ? elements.toReversed() : elements;
+  const cells = by === "element" ? elements : yield* lookUp(records, context, elements, [by]);
+  if (cells instanceof Failure) return cells;
+  const weights = alpha ? [] : yield* mapped<Cell, number>(cells, (cell) => weightOf(cell ?? EMPTY));
+  if (weights.includes(NaN)) return NOT_NUMBERS;
+  const compare = (a: number, b: number): number =>
+    alpha ? byBytes(cells[a]!, cells[b]!) : weights[a]! - weights[b]! || byBytes(elements[a]!, elements[b]!);
+  const order = yield* sorted([...elements.keys()], descending ? (a, b) => compare(b, a) : compare);
+  return order.map((at) => elements[at]!);
 }
 
 function* select(
@@ -110,18 +119,16 @@ function* select(
   if (![LIST, SET, SORTED_SET].includes(headerType(header))) return WRONG_TYPE;
   const value = (yield* wholeValue(records, context, key, header))!;
   if (value instanceof Failure) return value;
-  const all = sorting.unsorted ? stringsOf(value) : yield* ascending(stringsOf(value), sorting.alpha);
+  const all = yield* arrange(records, context, stringsOf(value), sorting);
   if (all instanceof Failure) return all;
-  const rows = (sorting.descending ? [...all].reverse() : all).slice(sorting.from, sorting.to);
-  const columns = sorting.columns.length > 0 ? sorting.columns : [true];
-  const bytes = rows.reduce((sum, { length }) => sum + length, 0);
-  if (rows.length * columns.length > MOST_ELEMENTS || bytes * columns.length > MAX_VALUE_BYTES)
-    return COUNT_TOO_LARGE;
-  const cells: (Uint8Array | null)[] = [];
-  yield* inPieces(rows, (element) => {
-    for (const isElement of columns) cells.push(isElement ? element : null);
-  });
-  return cells;
+  const { from, to, columns } = sorting;
+  return yield* lookUp(records, context, all.slice(from, to), columns.length > 0 ? columns : ["element"]);
+}
+
+function undeclaredKeys(args: Args): boolean {
+  const sorting = parse(args, true);
+  if (sorting instanceof Failure) return false;
+  return [sorting.by, ...sorting.columns].some((pattern) => typeof pattern !== "string");
 }
 
 const asElements = (cells: Cells): Args => cells.map((cell) => cell ?? EMPTY);
@@ -157,7 +164,7 @@ function sortApart(args: Args): Plan {
   };
 }
 
-const SYNTAX = "key [BY pattern] [LIMIT offset count] [GET pattern] [ASC|DESC] [ALPHA]";
+const SYNTAX = "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC|DESC] [ALPHA]";
 
 const ranges = (records: RecordReader, args: Args, context: ShardContext): readonly RangeRequest[] =>
   loadWhole(records, context, keyArg(args, 0), SET);
@@ -179,6 +186,7 @@ export const sortCommands: readonly CommandSpec[] = [
     event: "l sortstore",
     validate: (args) => failureOrNull(parse(args, true)),
     apart: sortApart,
+    undeclaredKeys,
     ranges,
     run: sort,
   }),
@@ -189,6 +197,7 @@ export const sortCommands: readonly CommandSpec[] = [
     doc: ["generic", "7.0.0", "Sorts the elements of a list, set or sorted set"],
     arity: -2,
     keys: firstKey,
+    undeclaredKeys,
     peerVersion: 4,
     validate: (args) => failureOrNull(parse(args, false)),
     ranges,

@@ -9,9 +9,12 @@ type Subcommands = ReadonlyMap<string, SubcommandFacts>;
 
 export const HELP: SubcommandFacts = { arity: 2, summary: "Lists the subcommands" };
 
+export const helpHeading = (command: string): string =>
+  `${command.toUpperCase()} <subcommand> takes one of these:`;
+
 export const helpReply = (command: string, subcommands: Subcommands): Status[] =>
   [
-    `${command.toUpperCase()} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`,
+    helpHeading(command),
     ...[...subcommands].flatMap(([name, { summary, hasKey, syntax }]) => [
       `${name.toUpperCase()}${hasKey ? " <key>" : ""}${syntax ? ` ${syntax}` : ""}`,
       `    ${summary}.`,

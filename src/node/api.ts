@@ -446,6 +446,8 @@ export interface KvorumNode {
    * through failovers. `from` may come from any node.
    */
   watch(group: GroupId, options: WatchOptions, listener: WatchListener): WatchHandle;
+  /** Tells watchers now what they would hear at the end of the turn. Not to be called from a callback of the node. */
+  tellWatchers(): void;
   /** Every shard of every keyspace, in a stable order; the catalog's present state. */
   shards(): readonly ShardInfo[];
   /** Who leads the group, as far as this node knows. */

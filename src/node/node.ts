@@ -61,6 +61,7 @@ import { announcement } from "./cluster/announcement.ts";
 import { BlockedCalls } from "./requests/blocked-calls.ts";
 import { Scripts } from "./requests/scripts.ts";
 import { Watches } from "./requests/watches.ts";
+import { runsAsScript } from "../data/scripts/scope.ts";
 
 const SWEEP_REPLICAS_MS = 1000;
 const CURRENT_RETRY_MS = 100;
@@ -595,8 +596,11 @@ export class Node implements KvorumNode {
   // Requests -----------------------------------------------------------------------------------------------------
 
   execute(call: CommandCall, options: CallOptions, done: ReplyCallback): void {
-    if (call.spec.script === undefined) this.#requests.execute(call, options, done);
-    else this.#scripts.execute(call, options, done);
+    const { woken } = this.#blocked;
+    if (runsAsScript(call.spec, call.args)) this.#scripts.execute(call, options, done);
+    else if (woken.precede(call))
+      woken.after(call, this.#requests.execute.bind(this.#requests, call, options, done));
+    else this.#requests.execute(call, options, done);
   }
 
   executeOn(group: GroupId, call: CommandCall, options: CallOptions, done: ReplyCallback): void {
@@ -609,7 +613,7 @@ export class Node implements KvorumNode {
     options: CallOptions,
     done: ReplyCallback,
   ): void {
-    if (calls.every(({ spec }) => spec.script === undefined))
+    if (calls.every(({ spec, args }) => !runsAsScript(spec, args)))
       this.#requests.transaction(calls, watched, options, done);
     else this.#scripts.transaction(calls, watched, options, done);
   }
@@ -620,6 +624,10 @@ export class Node implements KvorumNode {
 
   watch(group: GroupId, options: WatchOptions, listener: WatchListener): WatchHandle {
     return this.#watches.watch(group, options, listener);
+  }
+
+  tellWatchers(): void {
+    this.#watches.deliverDue();
   }
 
   #refusesWatches(): { readonly error: ErrorCode; readonly detail: string } | null {

@@ -273,6 +273,7 @@ export class Running {
       onDiverged: (replica, entries, applied) => this.#onDiverged(replica, entries, applied),
       onForgotten: ({ group }, peer, index) => this.comparisons.tellForgotten(peer, group, index),
       proposalTime: () => this.#proposalTime(),
+      isUpgraded: () => table().clusterVersion >= 4,
       maxValueBytes: (group) =>
         table().keyspaceOfGroup(group)?.limits.maxValueBytes ?? Number.MAX_SAFE_INTEGER,
       createApplier: (group, records) => this.#createApplier(group, records),

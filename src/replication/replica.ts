@@ -64,6 +64,8 @@ export interface ReplicaHost {
   /** The proposer's clock, in whole milliseconds. */
   proposalTime(): number;
   maxValueBytes(group: GroupId): number;
+  /** For `BatchHeader.upgraded`. */
+  isUpgraded(): boolean;
 }
 
 /** What it takes besides to open one. */

@@ -15,7 +15,7 @@ import { decodeReply, encodeReply } from "../core/reply-codec.ts";
 import type { Site } from "../core/mesh.ts";
 import type { Reply } from "../core/reply.ts";
 import type { AdminResult, KeyspaceInfo, WatchEvent } from "../node/api.ts";
-import type { NumberedCall } from "../data/batch.ts";
+import { decodeUncheckedOperation, type NumberedCall } from "../data/batch.ts";
 import type { CommandCall } from "../data/contract.ts";
 import { decodeRequest, encodeRequest, type ForwardedRequest } from "../node/requests/frames.ts";
 import { decodeEvents, encodeEvents } from "./watch-events.ts";
@@ -138,7 +138,7 @@ export function decodeClientMessage(frame: Uint8Array): ClientMessage {
 function decodeClient(reader: ByteReader, kind: number): ClientMessage {
   switch (kind) {
     case CLIENT.request:
-      return { type: "request", request: decodeRequest(reader) };
+      return { type: "request", request: decodeRequest(reader, decodeUncheckedOperation) };
     case CLIENT.topology:
       return { type: "topology" };
     case CLIENT.admin:

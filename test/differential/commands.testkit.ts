@@ -408,6 +408,7 @@ export const CONVERSATION: readonly Command[] = [
   ["COMMAND", "GETKEYS", "GET", "a", "b"],
   ["COMMAND", "GETKEYS", "MSET", "a", "1", "b", "2"],
   ["COMMAND", "GETKEYS", "PING", "a"],
+  ["COMMAND", "GETKEYS", "EVAL", "return 1", "0"],
   ["COMMAND", "GETKEYS", "NOSUCH", "a"],
   ["COMMAND", "GETKEYS", "OBJECT", "ENCODING", "a"],
   ["COMMAND", "GETKEYS", "OBJECT", "NOSUCH", "a"],

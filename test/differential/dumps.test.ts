@@ -32,7 +32,7 @@ const BODIES = [
   `\x0e\x01${ZIPLIST}`,
 ];
 
-compareFamily("RESTORE", {
+const check = compareFamily("RESTORE", {
   sequences: 6,
   commands: command(
     "RESTORE",
@@ -57,6 +57,14 @@ compareFamily("RESTORE", {
     (ttl) => `restore a{t} ${ttl} ${sealed("\0\x01v")} replace${ttl === "1" ? " absttl" : ""}`,
   ),
 });
+
+test.skipIf(!redisIsInstalled())("a group in a dump of Redis 6 gets its count of entries read", () =>
+  check([
+    // No entries, the last id 5-0, and the group g at 5-0.
+    ["RESTORE", "k", "0", sealed("\x0f\0\0\x05\0\x01\x01g\x05\0\0\0")],
+    ["XINFO", "GROUPS", "k"],
+  ]),
+);
 
 const INTEGERS = [0n, 7n, 12n, 15n, 23n, 31n, 62n].flatMap((bits) => [1n << bits, -(1n << bits)].map(String));
 const TEXTS = [0, 63, 64, 125, 126, 4095, 4096, 16_377, 16_378, 16_384].map((length) =>

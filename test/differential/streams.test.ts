@@ -184,6 +184,7 @@ test.skipIf(!redisIsInstalled())("a stream of many pages is trimmed, delivered a
     ...lines(
       "XGROUP CREATE a g 0",
       "XREADGROUP GROUP g ann COUNT 2200 STREAMS a >",
+      "XTRIM a MAXLEN 2470",
       "XTRIM a MAXLEN ~ 2350",
       "XTRIM a MINID ~ 777 LIMIT 250",
       "XAUTOCLAIM a g bob 9999999 500 COUNT 3",

@@ -5,9 +5,11 @@ import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { createNode, type EmbeddedNode } from "../../embedded/create-node.ts";
 import { PATIENCE_MS } from "../../../test/patience.ts";
-import { counter, KvorumError, register } from "../index.ts";
+import { counter, KvorumError, register, set } from "../index.ts";
 import { parseTarget } from "./address.ts";
 import { connect } from "./connect.ts";
+import { Operation, word } from "../calls/operation.ts";
+import { numberOf } from "../calls/replies.ts";
 
 const SCHEMA = { keyspaces: { hits: counter({ shards: 2 }), notes: register<string>() }, ensure: true };
 
@@ -84,6 +86,19 @@ describe("connecting", () => {
   test("one node that answers is enough, whatever the others are", async () => {
     const db = await connect(`kvorum://127.0.0.1:1,${node.addresses.resp}`, SCHEMA);
     expect(await db.hits.increment("a")).toBe(1);
+    db.close();
+  });
+
+  test("a command with too few arguments is refused, with all of its batch", async () => {
+    const db = await connect(`kvorum://${node.addresses.resp}`, {
+      keyspaces: { tags: set<string>({ shards: 1 }) },
+      ensure: true,
+    });
+    const empty = new Operation("write", "sadd", word("tags:k"), [], numberOf);
+    const error = await errorOf(db.tags.batch((at) => [at.add("k", "a"), empty]));
+    expect(error).toMatchObject({ code: "bad-request", definite: true });
+    expect(error.message).toContain("wrong number of arguments for 'sadd'");
+    expect(await db.tags.size("k")).toBe(0);
     db.close();
   });
 

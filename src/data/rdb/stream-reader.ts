@@ -44,7 +44,15 @@ export class StreamReader {
     const groups: GroupValue[] = [];
     for (let left = reader.length(); left > 0; left--) groups.push(yield* this.#group());
     check(haveDistinctNames(groups), "a group occurs twice");
-    return { type: "stream", entries, lastId, maxDeletedId, entriesAdded, groups };
+    return {
+      type: "stream",
+      entries,
+      lastId,
+      maxDeletedId,
+      entriesAdded,
+      groups,
+      lacksCounters: this.#revision === 1,
+    };
   }
 
   /** Besides its fields, there is a step for an entry and for each node, so more steps than elements are allowed. */

@@ -16,6 +16,8 @@ export interface StreamValue {
   readonly lastId: bigint;
   readonly maxDeletedId: bigint;
   readonly entriesAdded: number;
+  /** From a Redis before 7.0, which did not count what groups have read. */
+  readonly lacksCounters?: boolean;
   readonly groups: readonly GroupValue[];
 }
 

@@ -5,12 +5,12 @@ import { Failure, type Reply } from "../../core/reply.ts";
 import { LuaLimit } from "../../lua/index.ts";
 import { failureOrNull } from "../arguments.ts";
 import { because } from "../cannot-merge.ts";
-import type { Args, CommandSpec, ScriptNaming } from "../contract.ts";
+import type { Args, CommandCall, CommandSpec, ScriptNaming } from "../contract.ts";
 import { firstKey, readCommand, writeCommand } from "../define.ts";
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from "../failures.ts";
 import { parseInteger } from "../numbers.ts";
 import type { ShardContext } from "../shard-state.ts";
-import { PAUSE, type Task } from "../work.ts";
+import { isWork, PAUSE, type Task } from "../work.ts";
 import { Dispatcher, type FindCommand } from "./dispatcher.ts";
 import { Workspace } from "./workspace.ts";
 import { Execution, type Invocation, NO_FUNCTION } from "./execution.ts";
@@ -18,9 +18,10 @@ import { librarySource, libraryWith } from "./libraries.ts";
 import { limitFailure, ScriptLimit, SCRIPTS_VERSION } from "./limits.ts";
 import { managingCommands } from "./managing.ts";
 import { libraries, refuseLongSource, scripts } from "./programs.ts";
-import { decodeScope } from "./scope.ts";
+import { decodeScope, type Scope } from "./scope.ts";
 import { sha1 } from "./sha1.ts";
 import { hasSource, sourceOf, storeSource } from "./sources.ts";
+import { OperationContext } from "../operation-context.ts";
 
 /** What `.script` answers once it has found the code. */
 export type Outcome = readonly [
@@ -111,8 +112,11 @@ function* runScript(
   find: FindCommand,
 ): Task<Outcome | Failure> {
   const form = find(binaryString(all[3]!));
-  if (form?.script === undefined) return SYNTAX_ERROR;
   const args = all.slice(4);
+  const scope = decodeScope(all[1]!);
+  if (form?.undeclaredKeys !== undefined)
+    return [yield* runInScope(records, { spec: form, args }, context, scope), false, [], []];
+  if (form?.script === undefined) return SYNTAX_ERROR;
   const count = keyCount(form.script, args);
   if (count instanceof Failure) return count;
   const name = form.script === "script" ? sha1(args[0]!) : binaryString(args[0]!);
@@ -127,8 +131,8 @@ function* runScript(
   // Compiling may have taken long.
   yield PAUSE;
 
-  const workspace = new Workspace(records, context);
-  const dispatcher = new Dispatcher(workspace, decodeScope(all[1]!), find);
+  const workspace = new Workspace(records, context, scope);
+  const dispatcher = new Dispatcher(workspace, scope, find);
   const execution = new Execution(
     {
       program,
@@ -147,6 +151,28 @@ function* runScript(
     if (!(error instanceof LuaLimit || error instanceof ScriptLimit)) throw error;
     workspace.discard();
     return [limitFailure(error.limit), isNew, [], execution.logged];
+  }
+}
+
+/** A single command has its own bounds, so those of scripts do not apply. */
+function* runInScope(
+  records: RecordWriter,
+  { spec, args }: CommandCall,
+  outer: ShardContext,
+  scope: Scope,
+): Task<Reply> {
+  const context = new OperationContext(outer.shard, (at) => outer.noteExpiry(at));
+  context.beginUnder({ time: outer.time, seed: 0, maxValueBytes: outer.maxValueBytes }, outer.version);
+  context.scope = scope;
+  const requests = spec.ranges?.(records, args, context) ?? [];
+  if (requests.length > 0) context.loaded = (yield { type: "load", requests })!;
+  context.shard.history.command = spec.id;
+  const result = spec.run(records, args, context);
+  if (!isWork(result)) return result;
+  for (;;) {
+    const { done, value } = result.next();
+    if (done === true) return value;
+    yield PAUSE;
   }
 }
 

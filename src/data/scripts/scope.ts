@@ -2,7 +2,7 @@
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { Failure } from "../../core/reply.ts";
 import { hashSlot, shardOfSlot } from "../../placement/hash-slot.ts";
-import type { CommandCall } from "../contract.ts";
+import type { Args, CommandCall, CommandSpec } from "../contract.ts";
 import { textOfKey } from "../failures.ts";
 
 export interface Scope {
@@ -19,8 +19,13 @@ export interface Scope {
 /** Leads to the first shard of the default keyspace, the *home*: it has all sources, and runs scripts without keys. */
 export const HOME_KEY = new Uint8Array(0);
 
-export const routingKeyOf = ({ spec, args }: CommandCall): Uint8Array =>
-  spec.keys(args).length === 0 ? HOME_KEY : args[2]!;
+export function routingKeyOf({ spec, args }: CommandCall): Uint8Array {
+  const first = spec.keys(args)[0];
+  return first === undefined ? HOME_KEY : args[first]!;
+}
+
+export const runsAsScript = (spec: CommandSpec, args: Args): boolean =>
+  spec.script !== undefined || spec.undeclaredKeys?.(args) === true;
 
 const COLON = 0x3a;
 

@@ -10,6 +10,7 @@ import { EMPTY } from "../keys.ts";
 import { parseInteger } from "../numbers.ts";
 import { parseScanOptions } from "../scan-options.ts";
 import type { Task } from "../work.ts";
+import { shardChannel } from "../shard-channels.ts";
 
 export interface Server {
   readonly records: RecordWriter;
@@ -62,7 +63,8 @@ export const SERVER_COMMANDS: ReadonlyMap<string, ServerCommand> = new Map(
     hscan: elementScan(".hscan"),
     sscan: elementScan(".sscan"),
     zscan: elementScan(".zscan"),
-    publish: { arity: 3, access: "publish", keys: noKeys, answer: publish } as const,
+    publish: publishing((name) => name),
+    spublish: publishing(shardChannel),
   }),
 );
 
@@ -70,7 +72,7 @@ export const SERVER_COMMANDS: ReadonlyMap<string, ServerCommand> = new Map(
 export const NOT_FOR_SCRIPTS: ReadonlySet<string> = new Set(
   `blpop brpop blmove brpoplpush bzpopmin bzpopmax
   acl asking auth client cluster command config debug discard exec flushall flushdb function hello info kvorum latency memory multi psubscribe
-  pubsub punsubscribe quit readonly readwrite reset role script slowlog spublish ssubscribe subscribe sunsubscribe unsubscribe unwatch wait watch`.split(
+  pubsub punsubscribe quit readonly readwrite reset role script slowlog ssubscribe subscribe sunsubscribe unsubscribe unwatch wait watch`.split(
     /\s+/,
   ),
 );
@@ -82,9 +84,16 @@ function select(_: Server, [index]: Args): Reply {
 }
 
 /** No replica knows who will listen. */
-function publish(server: Server, [channel, message]: Args): Reply {
-  server.publish(channel!, message!);
-  return 0;
+function publishing(channelOf: (name: Uint8Array) => Uint8Array): ServerCommand {
+  return {
+    arity: 3,
+    access: "publish",
+    keys: noKeys,
+    answer(server, [name, message]) {
+      server.publish(channelOf(name!), message!);
+      return 0;
+    },
+  };
 }
 
 /** Never the same twice in a shard, although a whole batch has one time: rate limiters use it as the member of a sorted set. */

@@ -11,6 +11,7 @@ import { TrialRecords } from "../transactions/trial-records.ts";
 import { isWork, PAUSE, PIECE, type Task } from "../work.ts";
 import { guessFields, noteFields } from "./field-names.ts";
 import { ACCESSES_PER_TURN, MOST_ACCESSES, ScriptLimit } from "./limits.ts";
+import type { Scope } from "./scope.ts";
 
 const ACCESSES_PER_LOAD = 200;
 const EMPTY_RANGE: LoadedRange = { entries: [], more: false };
@@ -51,13 +52,14 @@ export class Workspace implements RecordWriter {
   #nextPause = ACCESSES_PER_TURN;
 
   /** Must end in `commit` or `discard`. */
-  constructor(records: RecordWriter, context: ShardContext) {
+  constructor(records: RecordWriter, context: ShardContext, scope: Scope) {
     const { shard, time, maxValueBytes } = context;
     this.conditions = { time, maxValueBytes, seed: Math.floor(context.random() * 2 ** 31) };
     this.#records = records;
     this.#earlier = new EarlierRecords(records, shard.version);
     this.#trial = new TrialRecords(this.#earlier);
     this.#context = new OperationContext(shard, (at) => context.noteExpiry(at));
+    this.#context.scope = scope;
     this.#counts = { keys: shard.keys, collections: shard.collections };
     shard.history.holdBack();
   }

@@ -86,7 +86,7 @@ function parseAdd(args: Args): { options: Options; wanted: Wanted; fields: Args 
   return { options, wanted, fields };
 }
 
-function surplus({ entries }: Stream, { keep, roughly, limit }: Options): number {
+function surplus({ entries, entriesAdded }: Stream, { keep, roughly, limit }: Options): number {
   if (keep === null) return 0;
   const exact = "from" in keep ? countBefore(entries, keep.from) : Math.max(0, entries.size - keep.length);
   if (!roughly || exact === 0) return exact;
@@ -94,7 +94,8 @@ function surplus({ entries }: Stream, { keep, roughly, limit }: Options): number
   const count = Math.min(exact, most);
   if (count === entries.size) return count;
   const block = Math.min(BLOCK_ENTRIES, most, Math.ceil(BLOCK_BYTES / entries.at(0).value().length));
-  return count - (count % block);
+  // Blocks are counted from the first entry ever, as Redis fills its nodes.
+  return Math.max(0, count - ((entriesAdded - entries.size + count) % block));
 }
 
 function* add(streams: Streams, args: Args): Work {

@@ -47,7 +47,7 @@ export function* replaceByStream(
   for (const given of value.groups) {
     const group = new Group(stream, given.name);
     group.lastId = given.lastId;
-    group.entriesRead = given.entriesRead;
+    group.entriesRead = value.lacksCounters === true ? stream.addedUpTo(given.lastId) : given.entriesRead;
     group.store();
     for (const { name, seenAt, pending } of given.consumers) {
       const consumer = group.see(name, seenAt);

@@ -1,6 +1,6 @@
 /** Who at this node listens to which channels. */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
-import { compileChannelPattern } from "./shard-channels.ts";
+import { compileChannelPattern } from "../../data/shard-channels.ts";
 import type { ChannelListener } from "../api.ts";
 
 interface Pattern {

@@ -1,7 +1,6 @@
 /** What the replicas of an ordered shard have in common after the same entry of the log: their records, in 128 bits. */
 import { ByteWriter } from "../../core/bytes.ts";
 import { murmur128 } from "../../core/hash64.ts";
-import { withoutOrder } from "../../data/field-order.ts";
 
 const SEED = 0x6b76_6463;
 
@@ -17,7 +16,7 @@ export class RecordDigest {
   add(space: string, id: string, value: Uint8Array): void {
     this.#writer.binary(space);
     this.#writer.binary(id);
-    this.#writer.raw(withoutOrder(space, value));
+    this.#writer.raw(value);
     const hash = murmur128(this.#writer.finish(), SEED);
     for (const [at, word] of hash.entries()) this.#words[at] = this.#words[at]! ^ word;
     this.records++;

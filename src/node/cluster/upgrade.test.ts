@@ -81,3 +81,15 @@ test("a keyspace with a new policy for conflicts waits for the last node", () =>
   upgrade("n3");
   expect(story.admin("n1", { type: "keyspace-create", spec })).toMatchObject({ ok: true });
 });
+
+test("hashes keep the order of their fields only from the end of the upgrade, so that scripts see the same on all replicas", () => {
+  const { story, upgrade } = oldCluster();
+  for (const name of ["n1", "n2"]) upgrade(name);
+  story.do("n1", "hset h d 1 c 1");
+  upgrade("n3");
+  story.do("n1", "hset h b 1 a 1");
+  story.do("n1", "eval redis.call('set','{h}names',table.concat(redis.call('hkeys','h'))) 1 h");
+  story.pass(500);
+  for (const name of ["n1", "n2", "n3"])
+    expect(story.do(name, "get {h}names", { consistency: "stale" })).toBe("cdba");
+});

@@ -11,6 +11,7 @@ import type { BlockOptions, KvorumNode } from "../api.ts";
 import { refuseMalformed } from "./commands.ts";
 import { failureReply } from "../../data/failures.ts";
 import { isDefinite, OwnSessions, type SessionHost } from "./own-sessions.ts";
+import { WokenPops } from "./woken-pops.ts";
 
 type Host = SessionHost & Pick<KvorumNode, "watch">;
 
@@ -23,6 +24,7 @@ const NO_ENVELOPE = failureReply(
 );
 
 export class BlockedCalls {
+  readonly woken: WokenPops;
   readonly #node: Host;
   readonly #waits: KeyWaits;
   readonly #clock: Clock;
@@ -32,6 +34,7 @@ export class BlockedCalls {
 
   constructor(node: Host, clock: Clock, random: () => number) {
     this.#clock = clock;
+    this.woken = new WokenPops(clock);
     this.#sessions = new OwnSessions(node, clock);
     this.#newWaiter = waiterNames(random);
     this.#node = node;
@@ -111,7 +114,9 @@ export class BlockedCalls {
       timeout: blocking.timeout,
       ended,
       attempt: (tried) => {
+        const letReadsPass = attempts > 0 && !blocking.repeatable ? this.woken.begin(attempt) : null;
         const answered = (reply: Reply): void => {
+          letReadsPass?.();
           if (reply instanceof Failure) {
             if (failure === null || isDefinite(failure)) failure = reply;
             tried(passes(reply, blocking) ? SOON : null);

@@ -90,3 +90,13 @@ test("a keyspace that merges refuses the command by its name", () => {
   const story = new TransactionStory({ replication: "gossip" });
   expect(block(story, "n1", "blpop a:k 0").answers[0]).toMatch(/blpop.*positions in a list/i);
 });
+
+test("at the leader, a read after a push sees what the waiters there have made of it", () => {
+  const story = new Story({ defaultShards: 1 });
+  const { name } = story.leaderOf("l");
+  block(story, name, "blmove l m left left 0");
+  block(story, name, "blmove m n left left 0");
+  story.do(name, "rpush l x");
+  story.host(name).node!.tellWatchers();
+  expect(["l", "m", "n"].map((key) => story.do(name, `llen ${key}`))).toEqual([0, 0, 1]);
+});

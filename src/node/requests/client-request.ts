@@ -4,10 +4,10 @@
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Failure } from "../../core/reply.ts";
-import { callsOf, type NumberedCall } from "../../data/batch.ts";
+import { callOfWrongArity, callsOf, type NumberedCall } from "../../data/batch.ts";
 import type { CommandCall } from "../../data/contract.ts";
 import type { CallOptions, KvorumNode, ReplyCallback } from "../api.ts";
-import { failureReply } from "../../data/failures.ts";
+import { failureReply, wrongArity } from "../../data/failures.ts";
 import type { ForwardedRequest } from "./frames.ts";
 import { isAllOrNothing } from "../../data/transactions/perform.ts";
 
@@ -19,7 +19,7 @@ const LONGEST_TIMEOUT_MS = 600_000;
 /** Calls back exactly once, possibly before this returns. Whether the client may do so is its door's to ask before. */
 export function runClientRequest(node: KvorumNode, request: ClientRequest, done: ReplyCallback): void {
   const { group, operation, timeout, consistency, atLeast, maxStaleness, quorum, ack } = request;
-  const refusal = refuse(node, request);
+  const refusal = refuseArity(request) ?? refuse(node, request);
   if (refusal !== null) {
     done(refusal, null);
     return;
@@ -47,6 +47,12 @@ export function runClientRequest(node: KvorumNode, request: ClientRequest, done:
  */
 export const nextToAsk = (node: KvorumNode, group: GroupId): NodeId | null =>
   node.leaderOf(group) ?? node.redirect(group);
+
+/** Comes before all else: the keys of such a command cannot be told, and no replica could read it from its log. */
+export function refuseArity({ operation }: ClientRequest): Failure | null {
+  const wrong = callOfWrongArity(operation);
+  return wrong === undefined ? null : wrongArity(wrong.spec.name);
+}
 
 function refuse(node: KvorumNode, { group, operation, write }: ClientRequest): Failure | null {
   const calls = callsOf(operation);

@@ -260,7 +260,7 @@ export function deciderOf(
 
 export const SCRIPT_ACROSS_SHARDS = failureReply(
   "cross-shard",
-  "Keys in request don't hash to the same slot: a script, or a transaction with one, runs in one shard.",
+  "Keys in request don't hash to the same slot: a script or a SORT with patterns, or a transaction with one, runs in one shard.",
 );
 
 const MERGING_SHARDS = failureReply(

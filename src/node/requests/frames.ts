@@ -292,7 +292,7 @@ export function decodePeerFrame(bytes: Uint8Array): PeerFrame {
 }
 
 /** The inverse of `encodeRequest`; throws `CodecError`. */
-export function decodeRequest(reader: ByteReader): ForwardedRequest {
+export function decodeRequest(reader: ByteReader, readOperation = decodeOperation): ForwardedRequest {
   const id = reader.varint();
   const group = groupId(reader.varint());
   const timeout = reader.varint();
@@ -314,7 +314,7 @@ export function decodeRequest(reader: ByteReader): ForwardedRequest {
     quorum: quorum === 0 ? null : quorum,
     ack,
     timeout,
-    operation: decodeOperation(reader),
+    operation: readOperation(reader),
   };
 }
 

@@ -10,7 +10,7 @@ import type { CommandCall, WatchedKey } from "../../data/contract.ts";
 import { internalCall } from "../../data/internal-call.ts";
 import { EMPTY } from "../../data/keys.ts";
 import { NO_SCRIPT, type Outcome } from "../../data/scripts/commands.ts";
-import { encodeScope, HOME_KEY, routingKeyOf } from "../../data/scripts/scope.ts";
+import { encodeScope, HOME_KEY, routingKeyOf, runsAsScript } from "../../data/scripts/scope.ts";
 import type { CallOptions, Channels, ReplyCallback } from "../api.ts";
 import { DEFAULT_KEYSPACE } from "../catalog/state.ts";
 import { refuseContradiction, refuseMalformed, SCRIPT_ACROSS_SHARDS } from "./commands.ts";
@@ -68,7 +68,7 @@ export class Scripts {
     options: CallOptions,
     done: ReplyCallback,
   ): void {
-    const scripts = calls.filter(({ spec }) => spec.script !== undefined);
+    const scripts = calls.filter(({ spec, args }) => runsAsScript(spec, args));
     const groups = scripts.map((call) => this.#groupOf(call));
     const group = groups.find((each) => each instanceof Failure) ?? groups[0]!;
     if (group instanceof Failure) {
@@ -82,7 +82,9 @@ export class Scripts {
       onEach(
         [...calls.entries()],
         ([i, call], next) =>
-          call.spec.script === undefined ? next(replies[i]!) : this.#conclude(group, call, replies[i]!, next),
+          runsAsScript(call.spec, call.args)
+            ? this.#conclude(group, call, replies[i]!, next)
+            : next(replies[i]!),
         concluded,
       );
     const send = (found: readonly Reply[]): void => {
@@ -93,7 +95,7 @@ export class Scripts {
       }
       const libraries = new Map(distinct.map((call, i) => [codeOf(call), found[i] as Uint8Array]));
       const placed = calls.map((call) =>
-        call.spec.script === undefined ? call : this.#placed(call, libraries.get(codeOf(call))!, options),
+        runsAsScript(call.spec, call.args) ? this.#placed(call, libraries.get(codeOf(call))!, options) : call,
       );
       this.#host.requests.transaction(placed, watched, options, (reply, seen) => {
         if (Array.isArray(reply)) conclude(reply as readonly Reply[], (results) => done(results, seen));

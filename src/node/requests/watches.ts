@@ -116,7 +116,7 @@ export class Watches {
     this.#due.add(watcher);
     if (!this.#scheduled) {
       this.#scheduled = true;
-      this.#host.clock.defer(() => this.#deliverDue());
+      this.#host.clock.defer(() => this.deliverDue());
     }
     if (!this.#ticking) {
       this.#ticking = true;
@@ -124,8 +124,9 @@ export class Watches {
     }
   }
 
-  #deliverDue(): void {
+  deliverDue(): void {
     this.#scheduled = false;
+    if (this.#due.size === 0) return;
     const due = [...this.#due];
     this.#due.clear();
     for (const watcher of due) this.#deliver(watcher);

@@ -56,6 +56,7 @@ function alone(applied: (command: Uint8Array, known: readonly Operation[] | null
     onForgotten: () => undefined,
     proposalTime: () => 1e12,
     maxValueBytes: () => 1000,
+    isUpgraded: () => true,
   };
   const records = { appliedIndex: 0, installing: false, begin: () => undefined, applied: () => undefined };
   const replica = new OrderedReplica(

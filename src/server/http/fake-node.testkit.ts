@@ -123,6 +123,7 @@ export function fakeNode(changes: Partial<NodeStatus> = {}): FakeNode {
       answer(done);
       return () => undefined;
     },
+    tellWatchers: () => undefined,
     executeOn: (_group, { spec }, _options, done) =>
       spec.name === ".queues" ? done([null, []], null) : answer(done),
     transaction: (_calls, _watched, _options, done) => answer(done),

@@ -66,6 +66,7 @@ import {
   replyBytes,
 } from "./writer.ts";
 import { ScriptCalls } from "./script-calls.ts";
+import { runsAsScript } from "../../data/scripts/scope.ts";
 
 /** What a connection needs from its server beyond what commands may see. */
 export interface ConnectionHost extends ServerContext {
@@ -185,7 +186,7 @@ export class Connection implements OperationClient {
     this.local = `${socket.localAddress ?? "?"}:${socket.localPort ?? 0}`;
     this.#parser = new RequestParser(this.#limits(), this);
     this.subscriber = new Subscriber(server.node.channels, {
-      push: (message) => this.#hear(message),
+      push: (message) => this.hear(message),
       kill: (reason) => this.kill(reason),
     });
     this.keptLocks = new KeptLocks(server.node);
@@ -201,11 +202,19 @@ export class Connection implements OperationClient {
 
   /** Nothing is owed to the client, and it waits for nothing. */
   get idle(): boolean {
-    return this.#slots.length === this.#head && this.subscriber.count + this.keptLocks.count === 0;
+    return (
+      this.#slots.length === this.#head &&
+      this.subscriber.count + this.keptLocks.count === 0 &&
+      !this.server.shared.monitors.sessions.has(this)
+    );
   }
 
   get access(): Rights | null {
     return this.server.security.access(this.principal, this.address);
+  }
+
+  get isLeaving(): boolean {
+    return this.#ending;
   }
 
   get queued(): number {
@@ -225,6 +234,7 @@ export class Connection implements OperationClient {
   }
 
   reset(): void {
+    this.server.shared.monitors.sessions.delete(this);
     this.tracker?.stop();
     this.keptLocks.releaseAll();
     this.subscriber.clear();
@@ -325,13 +335,14 @@ export class Connection implements OperationClient {
       this.#refuse(moved);
       return;
     }
+    this.server.shared.monitors.show(command, args, this);
     if (command.kind === "data" && command.spec.resolve !== undefined)
       args = command.spec.resolve(args, Date.now());
     if (this.#transaction !== null && this.#queue(this.#transaction, command, args, bytes)) return;
     switch (command.kind) {
       case "data":
         if (command.name === "lock.release") this.keptLocks.forget(args);
-        if (command.spec.script !== undefined) this.#submit(new ScriptOperation(this, command, args, bytes));
+        if (runsAsScript(command.spec, args)) this.#submit(new ScriptOperation(this, command, args, bytes));
         else if ((command.spec.blocking?.(args, () => "") ?? null) === null)
           this.#submit(new DataOperation(this, command, args, bytes));
         else this.#submit((this.#lastBlocker = new BlockingOperation(this, command, args, bytes)));
@@ -581,6 +592,7 @@ export class Connection implements OperationClient {
   #onClose(): void {
     if (this.#closed) return;
     this.#closed = true;
+    this.server.shared.monitors.sessions.delete(this);
     this.subscriber.close();
     this.tracker?.stop();
     this.keptLocks.close();
@@ -669,8 +681,7 @@ export class Connection implements OperationClient {
     if (this.#slots.length - this.#head === 1) this.#scheduleFlush();
   }
 
-  /** What it listens to comes behind the replies that are owed. */
-  #hear(message: Pushes): void {
+  hear(message: Output): void {
     if (this.#closed) return;
     this.#push(message);
     this.#limitPushes();

@@ -67,7 +67,7 @@ function transact(shard: Shard, calls: readonly CommandCall[], watched: readonly
   const builder = new BatchBuilder();
   builder.add({ kind: "transaction", calls, watched });
   const { time, seed, maxValueBytes } = shard;
-  return shard.apply(builder.finish({ time, seed, maxValueBytes }))[0]!;
+  return shard.apply(builder.finish({ time, seed, maxValueBytes, upgraded: true }))[0]!;
 }
 
 /** Of every reply: this node has no log. */
@@ -191,6 +191,8 @@ export class FakeNode implements KvorumNode {
       });
     });
   }
+
+  tellWatchers(): void {}
 
   executeOn(group: GroupId, call: CommandCall, _options: CallOptions, done: ReplyCallback): void {
     this.calls++;

@@ -11,7 +11,7 @@ export class ScriptCalls {
 
   /** To be asked once for each call, in their order. */
   isDirect(node: KvorumNode, call: CommandCall): boolean {
-    if (call.spec.script === "script") return true;
+    if (call.spec.script === "script" || call.spec.script === undefined) return true;
     const group = node.groupOfKey(routingKeyOf(call));
     if (call.spec.script === "function") return group === node.groupOfKey(HOME_KEY);
     const id = `${group} ${binaryString(call.args[0]!.subarray(0, 40))}`;

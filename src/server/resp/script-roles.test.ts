@@ -54,6 +54,8 @@ test.each([
   [["EVAL_RO", "return redis.call('del', KEYS[1])", "1", "seen:k"], /read-only/],
   [["EVAL_RO", "return redis.call('get', 'secret')", "0"], /^-NOPERM/],
   [PUBLISH, /can't publish/],
+  [["EVAL", "return redis.call('spublish', 'c', 'm')", "1", "own:k"], /can't publish/],
+  [["MONITOR"], /^-NOPERM/],
   [["SCRIPT", "FLUSH"], /^-NOPERM/],
   [["FUNCTION", "LIST"], /^-NOPERM/],
   [["FUNCTION", "FLUSH"], /^-NOPERM/],
@@ -81,4 +83,10 @@ test("within MULTI too", async () => {
   expect((await ann.pipeline(["MULTI"], PUBLISH, ["EXEC"]))[2]).toEqual([
     expect.stringContaining("can't publish"),
   ]);
+});
+
+test("patterns of SORT do not leave the keyspace", async () => {
+  await ann.pipeline(["RPUSH", "own:ids", "1"], ["SET", "own:name1", "one"]);
+  expect(await ann.call("SORT", "own:ids", "GET", "own:name*")).toEqual(["one"]);
+  expect(await ann.call("SORT", "own:ids", "GET", "secret*")).toMatch(/^-ERR SORT cannot read .secret1/);
 });

@@ -300,6 +300,8 @@ class RespDoor implements RespServer, ConnectionHost {
   }
 
   #flush(): void {
+    // As in Redis, a write has woken its waiters and invalidated caches before the writer's next command is read.
+    this.node.tellWatchers();
     const connections = this.#toFlush;
     this.#toFlush = [];
     for (const connection of connections) connection.flush();

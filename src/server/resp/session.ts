@@ -35,6 +35,8 @@ export interface Session {
   /** Wall-clock milliseconds since 1970. */
   readonly connectedAt: number;
   readonly lastActiveAt: number;
+  /** It has sent QUIT, or closed its end. */
+  readonly isLeaving: boolean;
   readonly lastCommand: string;
   /** Commands queued by MULTI; -1 outside of a transaction. */
   readonly queued: number;
@@ -62,6 +64,8 @@ export interface Session {
   /** Null while CLIENT TRACKING is off. */
   tracker: Tracker | null;
 
+  /** Sends what it listens to, behind the replies that are owed. A client that falls too far behind is disconnected. */
+  hear(message: Output): void;
   /** Sends the message to `target` after the replies of all of this client's reads that have started. */
   pushAfterReads(message: Pushes, target: Session): void;
   /** Forgets everything the client has set up: login, transaction, watches, name, protocol, consistency, quorum, ack, redirects (RESET). */

@@ -5,10 +5,12 @@ import { Monitoring } from "./monitoring/monitoring.ts";
 import { Notifications } from "./notifications/notifications.ts";
 import { DEFAULT_OPTIONS, type RespOptions } from "./options.ts";
 import { TrackingTable } from "./tracking/table.ts";
+import { Monitors } from "./monitoring/monitors.ts";
 
 export class Shared {
   readonly options: RespOptions;
   readonly monitoring = new Monitoring();
+  readonly monitors = new Monitors();
   readonly notifications: Notifications;
   readonly tracking: TrackingTable;
   /** Settings of Redis that mean nothing here, as CONFIG SET left them. */

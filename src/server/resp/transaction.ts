@@ -14,6 +14,7 @@ import {
 } from "./session.ts";
 import { forScripts, transactionOptions } from "./session/call-options.ts";
 import { type RespVersion } from "./writer.ts";
+import { runsAsScript } from "../../data/scripts/scope.ts";
 
 export const EXECABORT = new Failure("EXECABORT Transaction discarded because of previous errors.");
 const WATCH_FAILED = new Failure("EXECABORT Transaction discarded because a WATCH before it had failed.");
@@ -91,10 +92,10 @@ export class Transaction {
   access(watches: Watches): Access {
     let reads = watches.names.size > 0;
     let writes = watches.names.size > 0;
-    for (const { command } of this.#queued) {
+    for (const { command, args } of this.#queued) {
       if (command.kind === "ordered") return "barrier";
       if (command.kind !== "data") continue;
-      if (command.spec.script !== undefined) return "barrier";
+      if (runsAsScript(command.spec, args)) return "barrier";
       if (command.spec.access === "read") reads = true;
       else writes = true;
     }

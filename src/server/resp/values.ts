@@ -4,6 +4,7 @@ import { Failure, Status, type Reply } from "../../core/reply.ts";
 import type { Args } from "../../data/contract.ts";
 import { printable, textOf, unknownSubcommand, wrongArity } from "./failures.ts";
 import type { ImmediateCommand, Session } from "./session.ts";
+import { HELP, helpHeading } from "../../data/subcommands.ts";
 
 /** A bulk string. */
 export const bulk = (text: string): Uint8Array => Buffer.from(text, "utf8");
@@ -60,7 +61,7 @@ export function container(
     multi: "queue",
     subcommands: new Map([
       ...[...all].map(([name, { arity, help }]) => [name, { arity, summary: help[1] }] as const),
-      ["help", { arity: 2, summary: "Lists the subcommands" }],
+      ["help", HELP],
     ]),
     admin: new Set([...all].flatMap(([name, { admin }]) => (admin === true ? [name] : []))),
     run(session, args) {
@@ -77,12 +78,12 @@ export function container(
 }
 
 function help(name: string, subcommands: ReadonlyMap<string, Subcommand>): Reply {
-  const lines = [`${name.toUpperCase()} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`];
+  const lines = [helpHeading(name)];
   for (const {
     help: [usage, effect],
   } of subcommands.values())
     lines.push(usage, ...effect.split("\n").map((line) => (line.startsWith(" ") ? line : `    ${line}`)));
-  lines.push("HELP", "    Prints this help.");
+  lines.push("HELP", `    ${HELP.summary}.`);
   return lines.map((line) => new Status(line));
 }
 

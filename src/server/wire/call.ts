@@ -1,6 +1,6 @@
 /** One request of the typed client, as far as its user's roles allow it. */
 import type { KvorumNode, ReplyCallback } from "../../node/api.ts";
-import { type ClientRequest, runClientRequest } from "../../node/requests/client-request.ts";
+import { type ClientRequest, refuseArity, runClientRequest } from "../../node/requests/client-request.ts";
 import { operationRefusal } from "../resp/authorise.ts";
 import type { Access } from "../security/access.ts";
 
@@ -11,7 +11,7 @@ export function runCall(
   request: ClientRequest,
   done: ReplyCallback,
 ): void {
-  const refusal = operationRefusal(request.operation, request.group, access, node);
+  const refusal = refuseArity(request) ?? operationRefusal(request.operation, request.group, access, node);
   if (refusal === null) runClientRequest(node, request, done);
   else done(refusal, null);
 }

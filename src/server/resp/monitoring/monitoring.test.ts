@@ -178,3 +178,15 @@ test("COMMAND tells of subcommands, and which keys a command uses how", async ()
     ["b", ["+OW", "+update"]],
   ]);
 });
+
+test("MONITOR shows the commands of others, escaped, bounded and without passwords, until RESET", async () => {
+  const monitor = await running.connect();
+  expect(await monitor.call("MONITOR")).toBe("+OK");
+  await client.pipeline(["set", "k", '"\r\n\x1b'], ["AUTH", "ann", "secret"], ["ECHO", "x".repeat(20_000)]);
+  expect(await monitor.read()).toMatch(/^\+\d+\.\d{6} \[0 \S+\] "set" "k" "\\"\\r\\n\\x1b"$/);
+  expect(await monitor.read()).toMatch(/\] "AUTH" "\(redacted\)"$/);
+  expect(await monitor.read()).toMatch(/\] "ECHO" "x{16384}" "\(truncated\)"$/);
+  expect(await monitor.call("RESET")).toBe("+RESET");
+  await client.call("GET", "k");
+  expect(await monitor.call("PING")).toBe("+PONG");
+});

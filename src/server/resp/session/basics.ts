@@ -112,8 +112,7 @@ export const BASIC_COMMANDS: readonly SessionCommand[] = [
     name: "role",
     arity: 1,
     since: "2.8.12",
-    summary:
-      "Return the role of the instance in the context of replication (every node takes reads and writes)",
+    summary: "Answers master, as every node takes reads and writes",
     multi: "queue",
     run(session): Reply {
       const applied = session.server.node
@@ -129,8 +128,7 @@ export const BASIC_COMMANDS: readonly SessionCommand[] = [
     name: "wait",
     arity: 3,
     since: "3.0.0",
-    summary:
-      "Wait for the replication of the writes of this connection: a majority has each before it is answered",
+    summary: "Answers at once: a majority has each write before it is acknowledged",
     run(session, args, done) {
       const timeout = integer(args[1]);
       if (integer(args[0]) === undefined) done(NOT_AN_INTEGER);

@@ -34,17 +34,17 @@ export const CLIENT = container(
   {
     id: {
       arity: 2,
-      help: ["ID", "Return the ID of the current connection."],
+      help: ["ID", "Answers the number that CLIENT KILL and UNBLOCK know this client by."],
       run: (session) => session.id,
     },
     getname: {
       arity: 2,
-      help: ["GETNAME", "Return the name of the current connection."],
+      help: ["GETNAME", "Answers what SETNAME was given."],
       run: (session) => (session.name === "" ? null : bulk(session.name)),
     },
     setname: {
       arity: 3,
-      help: ["SETNAME <name>", "Assign the name <name> to the current connection."],
+      help: ["SETNAME <name>", "Labels this client in CLIENT LIST and SLOWLOG."],
       run(session, args) {
         if (!isClientName(args[0]!)) return invalidClientName;
         session.name = textOf(args[0]!);
@@ -53,21 +53,18 @@ export const CLIENT = container(
     },
     setinfo: {
       arity: 4,
-      help: ["SETINFO <LIB-NAME|LIB-VER> <value>", "Tell which client library this is."],
+      help: ["SETINFO <LIB-NAME|LIB-VER> <value>", "Tells which client library this is."],
       run: setInfo,
     },
     info: {
       arity: 2,
-      help: ["INFO", "Return information about the current client connection."],
+      help: ["INFO", "Answers this client's line of CLIENT LIST."],
       run: (session) => bulk(`${describe(session, Date.now())}\n`),
     },
     list: {
       arity: -2,
       admin: true,
-      help: [
-        "LIST [TYPE <type> | ID <id> [<id> ...]]",
-        "Return information about the client connections of this node.",
-      ],
+      help: ["LIST [TYPE <type> | ID <id> [<id> ...]]", "Describes each client of this node in one line."],
       run: list,
     },
     kill: {
@@ -75,13 +72,13 @@ export const CLIENT = container(
       admin: true,
       help: [
         "KILL <ip:port> | <option> <value> ...",
-        "Disconnect clients by ID, ADDR, LADDR, TYPE, USER or SKIPME.",
+        "Disconnects clients by ID, ADDR, LADDR, TYPE, USER or SKIPME.",
       ],
       run: kill,
     },
     reply: {
       arity: 3,
-      help: ["REPLY <ON|OFF|SKIP>", "Control the replies sent to the current connection."],
+      help: ["REPLY <ON|OFF|SKIP>", "Turns replies on or off, or drops the next one."],
       run: replyMode,
     },
     "no-evict": {
@@ -97,7 +94,7 @@ export const CLIENT = container(
     unblock: {
       arity: -3,
       admin: true,
-      help: ["UNBLOCK <id> [TIMEOUT|ERROR]", "End the wait of a blocked client of this node."],
+      help: ["UNBLOCK <id> [TIMEOUT|ERROR]", "Ends the wait of a blocked client of this node."],
       run: unblock,
     },
     ...TRACKING_SUBCOMMANDS,

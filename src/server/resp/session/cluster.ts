@@ -21,15 +21,15 @@ const CLUSTER_FACTS = {
 } as const;
 
 export const CLUSTER = container(CLUSTER_FACTS, {
-  info: later(2, ["INFO", "Return information about the cluster."]),
+  info: later(2, ["INFO", "Counts nodes and slots, and says whether all slots are served."]),
   keyslot: {
     arity: 3,
-    help: ["KEYSLOT <key>", "Return the hash slot for <key>."],
+    help: ["KEYSLOT <key>", "Computes which of the 16,384 slots a key falls into."],
     run: ({ cluster }, args) => (cluster === null ? DISABLED : hashSlot(args[0]!)),
   },
   myid: {
     arity: 2,
-    help: ["MYID", "Return the node id."],
+    help: ["MYID", "Answers what CLUSTER NODES calls this node."],
     run(session) {
       const view = clusterView(session);
       if (view instanceof Failure) return view;
@@ -37,16 +37,16 @@ export const CLUSTER = container(CLUSTER_FACTS, {
       return self === undefined ? NO_SHARDS : bulk(nodeName(view.cluster, self));
     },
   },
-  nodes: later(2, ["NODES", "Return the nodes of the cluster, and their slots."]),
-  shards: later(2, ["SHARDS", "Return the nodes, and the slots that each of them leads."]),
-  slots: later(2, ["SLOTS", "Return slot ranges, each with the node that leads it."]),
+  nodes: later(2, ["NODES", "Answers the nodes of the cluster, and their slots."]),
+  shards: later(2, ["SHARDS", "Answers the nodes, and the slots that each of them leads."]),
+  slots: later(2, ["SLOTS", "Answers slot ranges, each with the node that leads it."]),
   countkeysinslot: later(3, [
     "COUNTKEYSINSLOT <slot>",
-    "Return the number of keys in <slot>, in this connection's keyspace. Looks at all keys of a shard.",
+    "Counts a slot's keys in this connection's keyspace. Looks at all keys of a shard.",
   ]),
   getkeysinslot: later(4, [
     "GETKEYSINSLOT <slot> <count>",
-    "Return at most <count> keys of <slot>, in this connection's keyspace. Looks at all keys of a shard.",
+    "Answers at most <count> keys of <slot>, in this connection's keyspace. Looks at all keys of a shard.",
   ]),
 });
 

@@ -12,18 +12,21 @@ export const COMMAND = container(
   {
     count: {
       arity: 2,
-      help: ["COUNT", "Return the number of commands of this server."],
+      help: ["COUNT", "Says how many commands Kvorum knows."],
       run: (session) => session.server.commands.all.length,
     },
     info: {
       arity: -2,
-      help: ["INFO [<command-name> ...]", "Return details about commands; about all when none is named."],
+      help: [
+        "INFO [<command-name> ...]",
+        "Gives arity, flags and key positions of these commands, or of all.",
+      ],
       run: ({ server: { commands } }, args) =>
         chosen(commands, args).map((entry) => (entry === undefined ? null : describe(entry))),
     },
     docs: {
       arity: -2,
-      help: ["DOCS [<command-name> ...]", "Return the documentation of commands; of all when none is named."],
+      help: ["DOCS [<command-name> ...]", "Gives summary and arguments of these commands, or of all."],
       run: ({ server: { commands } }, args) =>
         new MapReply(
           chosen(commands, args).flatMap((entry) =>
@@ -35,18 +38,18 @@ export const COMMAND = container(
       arity: -2,
       help: [
         "LIST [FILTERBY (MODULE <name>|ACLCAT <category>|PATTERN <pattern>)]",
-        "Return the names of commands.",
+        "Answers the names of commands.",
       ],
       run: ({ server: { commands } }, args) => list(commands, args),
     },
     getkeys: {
       arity: -4,
-      help: ["GETKEYS <full-command>", "Return the keys of a full command."],
+      help: ["GETKEYS <full-command>", "Picks out the arguments that are keys."],
       run: ({ server: { commands } }, args) => getKeys(commands, args, (key) => key),
     },
     getkeysandflags: {
       arity: -4,
-      help: ["GETKEYSANDFLAGS <full-command>", "Return the keys of a full command, and how it uses them."],
+      help: ["GETKEYSANDFLAGS <full-command>", "Like GETKEYS, and says how each key is used."],
       run: ({ server: { commands } }, args) =>
         getKeys(commands, args, (key, index, command) => [key, flagsReply(keyFlagsOf(command), index)]),
     },
@@ -131,11 +134,16 @@ interface KeyRange {
 
 const PLACEHOLDER = bulk("1");
 const NO_KEYS: KeyRange = { first: 0, last: 0, step: 0 };
+const FIRST_KEY: KeyRange = { first: 1, last: 1, step: 1 };
 const SECOND_KEY: KeyRange = { first: 2, last: 2, step: 1 };
 const ALL_KEYS: KeyRange = { first: 1, last: -1, step: 1 };
 
 /** Longer than any fixed part of a command. */
 const PROBE_ARGUMENTS = 6;
+
+/** No fixed range describes them, so cluster-aware clients ask COMMAND GETKEYS. */
+const hasMovableKeys = ({ syntax, undeclaredKeys }: CommandSpec): boolean =>
+  undeclaredKeys !== undefined || /\b(?:numkeys|STREAMS|STORE)\b/.test(syntax);
 
 /** Where the keys stand, found out by asking the command about calls of two lengths. Positions count the name as 0. */
 export function keyRange(spec: CommandSpec): KeyRange {
@@ -146,9 +154,12 @@ export function keyRange(spec: CommandSpec): KeyRange {
   const many = spec.arity > 0 ? few : keysOfCall(least + PROBE_ARGUMENTS);
   const [first, second] = many;
   if (first === undefined) return NO_KEYS;
+  if (hasMovableKeys(spec)) return first === 0 ? FIRST_KEY : NO_KEYS;
   const step = second === undefined ? 1 : second - first;
   const grows = few.length > 0 && many.length > few.length;
-  return { first: first + 1, last: grows ? -1 : many.at(-1)! + 1, step };
+  // Such as the timeout of BLPOP.
+  const behind = least + PROBE_ARGUMENTS - many.at(-1)! - step;
+  return { first: first + 1, last: grows ? -1 - Math.max(0, behind) : many.at(-1)! + 1, step };
 }
 
 /** One entry of COMMAND, in the shape of Redis 7: ten elements. */
@@ -174,8 +185,7 @@ const categoryOf = ({ group }: CommandManual): string => group.replace("-", "");
 
 const dataFlags = (spec: CommandSpec): readonly string[] => [
   spec.access === "read" ? "readonly" : "write",
-  // As of XREAD: cluster-aware clients then ask COMMAND GETKEYS.
-  ...(spec.apart !== undefined && keyRange(spec) === NO_KEYS ? ["movablekeys"] : []),
+  ...(hasMovableKeys(spec) ? ["movablekeys"] : []),
 ];
 
 function rangeOf(command: Command): KeyRange {
@@ -274,6 +284,7 @@ function getKeys(
     return new Failure("ERR Invalid number of arguments specified for command");
   }
   const keys = keysOf(command, rest);
-  if (keys.length === 0) return new Failure("ERR The command has no key arguments");
+  const isScript = command.kind === "data" && command.spec.script !== undefined;
+  if (keys.length === 0 && !isScript) return new Failure("ERR The command has no key arguments");
   return keys.map((position, index) => show(rest[position]!, index, command));
 }

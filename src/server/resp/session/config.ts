@@ -18,10 +18,7 @@ export const CONFIG = container(
   {
     get: {
       arity: -3,
-      help: [
-        "GET <pattern> [<pattern> ...]",
-        "Return parameters matching the glob-like <pattern>s and their values.",
-      ],
+      help: ["GET <pattern> [<pattern> ...]", "Reads settings by name; *, ? and [] are wildcards."],
       run(session, args) {
         const found = new Map<string, string>();
         for (const arg of args) {
@@ -43,14 +40,14 @@ export const CONFIG = container(
       admin: true,
       help: [
         "SET <directive> <value> [<directive> <value> ...]",
-        "Set configuration parameters of this node, until it stops.",
+        "Changes settings of this node, until it stops.",
       ],
       run: setParameters,
     },
     resetstat: {
       arity: 2,
       admin: true,
-      help: ["RESETSTAT", "Reset the statistics reported by INFO."],
+      help: ["RESETSTAT", "Starts this node's counters from zero."],
       run({ server: { stats, shared } }) {
         for (const counter of RESET) stats[counter] = 0;
         shared.monitoring.reset();

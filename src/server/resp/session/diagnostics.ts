@@ -19,22 +19,19 @@ export const DIAGNOSTIC_COMMANDS: readonly SessionCommand[] = [
       get: {
         arity: -2,
         admin: true,
-        help: [
-          "GET [<count>]",
-          "Return top <count> entries from the slowlog (default: 10, -1 mean all).\n    Entries are made of:\n    id, timestamp, time in microseconds, arguments array, client IP and port,\n    client name",
-        ],
+        help: ["GET [<count>]", "Lists the latest slow commands: 10 unless a count is given, all for -1."],
         run: slowCommands,
       },
       len: {
         arity: 2,
         admin: true,
-        help: ["LEN", "Return the length of the slowlog."],
+        help: ["LEN", "Counts the slow commands that are remembered."],
         run: ({ server }) => server.shared.monitoring.slowlog.length,
       },
       reset: {
         arity: 2,
         admin: true,
-        help: ["RESET", "Reset the slowlog."],
+        help: ["RESET", "Forgets the slow commands."],
         run({ server }) {
           server.shared.monitoring.slowlog.clear();
           return OK;
@@ -50,20 +47,20 @@ export const DIAGNOSTIC_COMMANDS: readonly SessionCommand[] = [
       summary: "Shows how long commands take",
     },
     {
-      latest: { arity: 2, help: ["LATEST", "Return an empty list."], run: () => [] },
+      latest: { arity: 2, help: ["LATEST", "Answers an empty list."], run: () => [] },
       histogram: {
         arity: -2,
         help: [
           "HISTOGRAM [<command> ...]",
-          "Return how long calls of commands took, in powers of two of microseconds.",
+          "Answers how long calls of commands took, in powers of two of microseconds.",
         ],
         run: ({ server }, args) => latencies(server.shared.monitoring, args.map(textOf)),
       },
-      history: { arity: 3, help: ["HISTORY <event>", "Return an empty list."], run: () => [] },
-      reset: { arity: -2, help: ["RESET [<event> ...]", "Return 0."], run: () => 0 },
+      history: { arity: 3, help: ["HISTORY <event>", "Answers an empty list."], run: () => [] },
+      reset: { arity: -2, help: ["RESET [<event> ...]", "Answers 0."], run: () => 0 },
       doctor: {
         arity: 2,
-        help: ["DOCTOR", "Tell where latencies are found."],
+        help: ["DOCTOR", "Tells where latencies are found."],
         run: () => bulk("Kvorum exports its latencies as metrics: GET /metrics on the node's HTTP port.\n"),
       },
     },
@@ -75,20 +72,20 @@ export const DIAGNOSTIC_COMMANDS: readonly SessionCommand[] = [
       since: "4.0.0",
       summary: "Answers that there are no modules",
     },
-    { list: { arity: 2, help: ["LIST", "Return an empty list."], run: () => [] } },
+    { list: { arity: 2, help: ["LIST", "Answers an empty list."], run: () => [] } },
   ),
   container(
     { name: "acl", group: "server", since: "6.0.0", summary: "Tells about users" },
     {
       whoami: {
         arity: 2,
-        help: ["WHOAMI", "Return the current connection's user name."],
+        help: ["WHOAMI", "Says who is logged in here."],
         run: (session) => bulk(userOf(session)),
       },
       users: {
         arity: 2,
         admin: true,
-        help: ["USERS", "List all the registered user names."],
+        help: ["USERS", "Names the cluster's users."],
         run({ server }) {
           const users = server.node.users().map(({ name }) => name);
           return bulks(users.length === 0 ? [DEFAULT_USER] : users);
@@ -116,7 +113,7 @@ export const DIAGNOSTIC_COMMANDS: readonly SessionCommand[] = [
     arity: 1,
     since: "1.0.0",
     summary:
-      "Return the UNIX time of the last durable write: every acknowledged write is durable, so that is now",
+      "Answers the UNIX time of the last durable write: every acknowledged write is durable, so that is now",
     multi: "queue",
     run: () => Math.floor(Date.now() / 1000),
   },
@@ -130,6 +127,32 @@ export const DIAGNOSTIC_COMMANDS: readonly SessionCommand[] = [
     summary: "Accepted; every acknowledged write is durable already",
     multi: "queue",
     run: () => new Status("Background saving started"),
+  },
+  {
+    kind: "immediate",
+    group: "server",
+    flags: ["noscript"],
+    name: "save",
+    arity: 1,
+    since: "1.0.0",
+    summary: "Accepted; every acknowledged write is durable already",
+    multi: "refuse",
+    run: () => OK,
+  },
+  {
+    kind: "immediate",
+    group: "server",
+    flags: ["admin", "noscript", "loading", "stale"],
+    name: "monitor",
+    arity: 1,
+    since: "1.0.0",
+    summary: "Shows what this node's other Redis clients send from now on",
+    multi: "refuse",
+    admin: true,
+    run(session) {
+      session.server.shared.monitors.sessions.add(session);
+      return OK;
+    },
   },
 ];
 

@@ -168,11 +168,15 @@ function persistenceSection(server: ServerContext): Fields {
   ];
 }
 
-function statsSection({ node, stats, commandsPerSecond }: ServerContext): Fields {
+function statsSection({ node, clients, shared, stats, commandsPerSecond }: ServerContext): Fields {
   const { channels, patterns } = node.channels.describe();
+  const prefixes = new Set([...clients.values()].flatMap(({ tracker }) => tracker?.settings.prefixes ?? []));
   return [
     ["total_connections_received", stats.totalConnections],
     ["total_commands_processed", stats.commands],
+    ["tracking_total_keys", shared.tracking.keys],
+    ["tracking_total_items", shared.tracking.items],
+    ["tracking_total_prefixes", prefixes.size],
     ["instantaneous_ops_per_sec", commandsPerSecond],
     ["total_net_input_bytes", stats.bytesIn],
     ["total_net_output_bytes", stats.bytesOut],

@@ -22,7 +22,7 @@ export const KEYSPACE_COMMANDS: readonly OrderedCommand[] = [
     arity: 1,
     group: "server",
     since: "1.0.0",
-    summary: "Return the number of keys in all keyspaces",
+    summary: "Counts the keys in all keyspaces",
     flags: ["readonly", "fast"],
     run(session, _args, done) {
       const portions = portionsOf(session);

@@ -20,7 +20,7 @@ export const KVORUM = container(
   {
     status: {
       arity: 2,
-      help: ["STATUS", "Return the status of this node and its cluster, as JSON."],
+      help: ["STATUS", "Answers the status of this node and its cluster, as JSON."],
       run: ({ server, access }) =>
         bulk(JSON.stringify(visibleStatus(server.node.status(), access ?? NO_ACCESS), null, 2)),
     },
@@ -28,7 +28,7 @@ export const KVORUM = container(
       arity: -2,
       help: [
         "CONSISTENCY [LINEARIZABLE|SEQUENTIAL|STALE]",
-        "Return or set the consistency of this connection's reads. It does not affect writes and transactions.",
+        "Answers or set the consistency of this connection's reads. It does not affect writes and transactions.",
       ],
       run(session, args) {
         if (args.length === 0) return bulk(session.consistency);
@@ -44,7 +44,7 @@ export const KVORUM = container(
       arity: -2,
       help: [
         "ACK [PRIMARY|MAJORITY|ALL|DEFAULT]",
-        "Return or set what this connection's writes wait for in keyspaces with a primary. DEFAULT: what the keyspace says.",
+        "Answers or set what this connection's writes wait for in keyspaces with a primary. DEFAULT: what the keyspace says.",
       ],
       run(session, args) {
         if (args.length === 0) return bulk(session.ack ?? "default");
@@ -60,7 +60,7 @@ export const KVORUM = container(
       arity: -2,
       help: [
         "QUORUM [DEFAULT | <r> <w>]",
-        "Return or set how many replicas this connection's reads and writes need in quorum keyspaces. DEFAULT: the keyspace's own values.",
+        "Answers or set how many replicas this connection's reads and writes need in quorum keyspaces. DEFAULT: the keyspace's own values.",
       ],
       run: (session, args) => chooseQuorum(session, args),
     },
@@ -68,7 +68,7 @@ export const KVORUM = container(
       arity: -2,
       help: [
         "CLUSTER [ON [<keyspace>] | OFF]",
-        "Return or set whether this connection gets MOVED redirects for keys of the keyspace, and may use CLUSTER, as in Redis Cluster. Default: the keyspace of the port, else 'default'.",
+        "Answers or set whether this connection gets MOVED redirects for keys of the keyspace, and may use CLUSTER, as in Redis Cluster. Default: the keyspace of the port, else 'default'.",
       ],
       run: (session, args) => chooseCluster(session, args),
     },
@@ -76,7 +76,7 @@ export const KVORUM = container(
       arity: -3,
       help: [
         "SIBLINGS <key> [<field>]",
-        "Return a token and the concurrent values of a key, latest first. For keyspaces created with conflicts: siblings.",
+        "Answers a token and the concurrent values of a key, latest first. For keyspaces created with conflicts: siblings.",
       ],
       run: misplaced,
     },
@@ -103,7 +103,7 @@ export const KVORUM = container(
       arity: 2,
       help: [
         "CHANNELS",
-        "Return the state of publish/subscribe at this node, including hold-back queues, as JSON.",
+        "Answers the state of publish/subscribe at this node, including hold-back queues, as JSON.",
       ],
       run: ({ server, access }) =>
         bulk(JSON.stringify(visibleChannels(server.node.channels.describe(), access ?? NO_ACCESS), null, 2)),
@@ -112,7 +112,7 @@ export const KVORUM = container(
       arity: 3,
       help: [
         "EXPLAIN <key>",
-        "Return a key's keyspace, shard, group, replicas and leader, and why that node leads.",
+        "Answers a key's keyspace, shard, group, replicas and leader, and why that node leads.",
       ],
       run: misplaced,
     },
@@ -166,7 +166,7 @@ export const EXPLAIN: OrderedCommand = {
   name: "kvorum|explain",
   group: "kvorum",
   since: "0.1.0",
-  summary: "Return where a key is stored, and why its leader leads",
+  summary: "Answers where a key is stored, and why its leader leads",
   arity: 2,
   flags: ["noscript", "loading", "stale"],
   run: (session, args, done) => explain(session, args[0]!, done),

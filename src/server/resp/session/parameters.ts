@@ -106,6 +106,7 @@ const KNOWN: Readonly<Record<string, Parameter>> = {
   ),
   "client-query-buffer-limit": option("maxCommandBytes", [MIB, MOST], 1, parseBytes),
   "cluster-enabled": fixed(({ cluster }) => (cluster === null ? "no" : "yes")),
+  daemonize: fixed("no"),
   databases: fixed("1"),
   "io-threads": fixed("1"),
   maxclients: option("maxConnections", [1, 4_294_967_295]),
@@ -124,8 +125,10 @@ const KNOWN: Readonly<Record<string, Parameter>> = {
   },
   port: fixed(({ server }) => String(server.port)),
   "proto-max-bulk-len": option("maxBulkBytes", [MIB, MOST], 1, parseBytes),
+  replicaof: fixed(""),
   requirepass: fixed("", USERS),
   save: fixed("", DURABLE),
+  slaveof: fixed(""),
   "slowlog-log-slower-than": number(
     [-1, MOST],
     ({ server }) => server.shared.monitoring.slowlog.threshold,
@@ -138,6 +141,11 @@ const KNOWN: Readonly<Record<string, Parameter>> = {
   ),
   "tcp-keepalive": option("keepAlive", [0, 2_147_483], 1000),
   timeout: option("idleTimeout", [0, 2_147_483], 1000),
+  "tracking-table-max-keys": number(
+    [0, MOST],
+    ({ server }) => server.shared.tracking.mostKeys,
+    ({ server }, value) => (server.shared.tracking.mostKeys = value),
+  ),
 };
 
 /** How Redis stores and frees things is not how Kvorum does: these change nothing that a client can see. With Redis' defaults. */
@@ -173,6 +181,7 @@ const HARMLESS: Readonly<Record<string, string>> = {
   "maxmemory-samples": "5",
   "rdb-save-incremental-fsync": "yes",
   rdbcompression: "yes",
+  "repl-backlog-size": "1048576",
   "sanitize-dump-payload": "yes",
   "set-max-intset-entries": "512",
   "stop-writes-on-bgsave-error": "yes",

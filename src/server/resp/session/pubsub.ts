@@ -4,7 +4,7 @@ import { Failure, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/contract.ts";
 import { compileGlob } from "../../../data/glob.ts";
 import type { NodeListeners } from "../../../node/api.ts";
-import { isShardChannel, shardChannel, shardChannelName } from "../../../node/channels/shard-channels.ts";
+import { isShardChannel, shardChannel, shardChannelName } from "../../../data/shard-channels.ts";
 import { clusterView } from "../cluster/view.ts";
 import type { Output } from "../writer.ts";
 import type { OrderedCommand, Session, SessionCommand } from "../session.ts";
@@ -95,14 +95,14 @@ export const PUBSUB_COMMANDS: readonly SessionCommand[] = [
     run: (session, args, done) => session.subscriber.unsubscribeSharded(args, done),
   },
   container(PUBSUB_FACTS, {
-    channels: later(-2, ["CHANNELS [<pattern>]", "Return the channels with subscribers at any node."]),
+    channels: later(-2, ["CHANNELS [<pattern>]", "Answers the channels with subscribers at any node."]),
     numsub: later(-2, [
       "NUMSUB [<channel> ...]",
-      "Return the number of subscribers of each channel at all nodes, without patterns.",
+      "Counts the subscribers of each channel at all nodes, without patterns.",
     ]),
     shardchannels: later(-2, ["SHARDCHANNELS [<pattern>]", "CHANNELS for shard channels."]),
     shardnumsub: later(-2, ["SHARDNUMSUB [<channel> ...]", "NUMSUB for shard channels."]),
-    numpat: later(2, ["NUMPAT", "Return the number of patterns with subscribers at any node."]),
+    numpat: later(2, ["NUMPAT", "Counts the patterns with subscribers at any node."]),
   }),
 ];
 

@@ -113,7 +113,7 @@ export const TRACKING_SUBCOMMANDS: Readonly<Record<string, Subcommand>> = {
     arity: -3,
     help: [
       "TRACKING <ON|OFF> [REDIRECT <id>] [BCAST] [PREFIX <prefix> ...] [OPTIN] [OPTOUT] [NOLOOP]",
-      "Be told when keys change that the client may have cached.",
+      "Reports when keys change that the client may have cached.",
     ],
     run: tracking,
   },
@@ -124,12 +124,12 @@ export const TRACKING_SUBCOMMANDS: Readonly<Record<string, Subcommand>> = {
   },
   getredir: {
     arity: 2,
-    help: ["GETREDIR", "Return who gets the invalidations: 0 for this client, -1 for nobody."],
+    help: ["GETREDIR", "Answers who gets the invalidations: 0 for this client, -1 for nobody."],
     run: redirectOf,
   },
   trackinginfo: {
     arity: 2,
-    help: ["TRACKINGINFO", "Return how this connection tracks keys."],
+    help: ["TRACKINGINFO", "Answers how this connection tracks keys."],
     run: (session) =>
       new MapReply([
         [bulk("flags"), new SetReply(bulks(session.tracker === null ? ["off"] : flagsOf(session.tracker)))],

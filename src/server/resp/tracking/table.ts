@@ -25,11 +25,31 @@ export class TrackingTable {
   /** Oldest first. */
   readonly #readers = new Map<string, Set<Cache>>();
   #bytes = 0;
+  #mostKeys = 1_000_000;
   #feed: Feed | null = null;
 
   constructor(node: KvorumNode, mostBytes = MOST_BYTES) {
     this.#node = node;
     this.#mostBytes = mostBytes;
+  }
+
+  /** 0: only their bytes are bounded. */
+  get mostKeys(): number {
+    return this.#mostKeys;
+  }
+
+  set mostKeys(most: number) {
+    this.#mostKeys = most;
+    this.#makeRoom();
+  }
+
+  get keys(): number {
+    return this.#readers.size;
+  }
+
+  /** Counts a key once for each of its readers. */
+  get items(): number {
+    return [...this.#keysOf.values()].reduce((sum, { size }) => sum + size, 0);
   }
 
   join(cache: Cache, isBroadcast: boolean): void {
@@ -61,7 +81,17 @@ export class TrackingTable {
     keys.add(key);
     this.#readers.set(key, (this.#readers.get(key) ?? new Set<Cache>()).add(cache));
     this.#bytes += weightOf(key);
-    if (this.#bytes > this.#mostBytes) this.#invalidate(this.#oldest(), () => false);
+    this.#makeRoom();
+  }
+
+  #makeRoom(): void {
+    if (this.#isOver(1)) this.#invalidate(this.#oldest(), () => false);
+  }
+
+  #isOver(share: number): boolean {
+    return (
+      this.#bytes > this.#mostBytes * share || this.keys > Math.ceil((this.#mostKeys || Infinity) * share)
+    );
   }
 
   has(cache: Cache, key: string): boolean {
@@ -95,7 +125,7 @@ export class TrackingTable {
   /** Many at a time: finding the front of a Map takes longer with each deletion. */
   *#oldest(): Iterable<string> {
     for (const key of this.#readers.keys()) {
-      if (this.#bytes <= this.#mostBytes * 0.99) return;
+      if (!this.#isOver(0.99)) return;
       yield key;
     }
   }

@@ -140,7 +140,10 @@ export class Tracker implements Cache {
       this.#send([null]);
     } else if (keys.length > 0) {
       for (const key of keys) this.#ownWrites.delete(key);
-      this.#send(this.#isBroadcast ? [keys.map(binaryBytes)] : keys.map((key) => [binaryBytes(key)]));
+      const messages = this.#isBroadcast
+        ? this.settings.prefixes.map((prefix) => keys.filter((key) => key.startsWith(prefix)))
+        : keys.map((key) => [key]);
+      this.#send(messages.filter(({ length }) => length > 0).map((names) => names.map(binaryBytes)));
     }
   }
 
@@ -172,7 +175,7 @@ export class Tracker implements Cache {
     const session = this.#session;
     const { redirect } = this.settings;
     const target = redirect === 0 ? session : session.server.clients.get(redirect);
-    if (target === undefined) {
+    if (target === undefined || (redirect !== 0 && target.isLeaving)) {
       this.isRedirectBroken = true;
       if (session.version === 3) session.pushAfterReads(new Pushes([[BROKEN, redirect]]), session);
     } else if (target.version === 3 || (redirect !== 0 && target.subscriber.count > 0)) {

@@ -1,6 +1,6 @@
 /** Redis keeps shard channels apart from the others. Here a mark does that: at the end of the name, as its start chooses the guarantee. */
-import { binaryBytes, binaryString } from "../../core/bytes.ts";
-import { compileGlob } from "../../data/glob.ts";
+import { binaryBytes, binaryString } from "../core/bytes.ts";
+import { compileGlob } from "./glob.ts";
 
 const MARK = "\0\xffshard";
 
