@@ -3,6 +3,7 @@ import { KvorumError } from "../core/errors.ts";
 import type { Millis } from "../core/machine.ts";
 import { Caller } from "./calls/caller.ts";
 import type { CallDefaults, OfAck } from "./calls/options.ts";
+import type { directories, Directory } from "./directory/directory.ts";
 import { ClientDriver, type ClientRuntime } from "./driver.ts";
 import { CounterKeyspace } from "./keyspaces/counter.ts";
 import { asBigint, asNumber } from "./keyspaces/integers.ts";
@@ -90,6 +91,8 @@ export type ClientOptions<K extends Keyspaces> = CallDefaults &
     readonly ensure?: boolean;
     /** Milliseconds until the opening is given up. Default 10 000. */
     readonly openTimeout?: Millis;
+    /** What `db.directory` needs in a web page: `directories` of `kvorum/client`. In Node.js `connect` has it anyway. */
+    readonly directories?: typeof directories;
     /** Bounds and patience of the client's machine. */
     readonly machine?: Partial<Omit<MachineOptions, keyof ReachOptions>>;
   };
@@ -117,11 +120,16 @@ interface Transactions<K extends Keyspaces> {
   transaction<R>(body: (tx: Transaction<K>) => R | Promise<R>, options?: TransactionOptions): Promise<R>;
 }
 
-/** A keyspace that is named `transaction` takes the place of that method. */
+interface Directories {
+  /** Says which server of a service owns which key. Needs no declaration: `name` is a key, in the default keyspace or as `keyspace:name`. */
+  directory(name: string): Directory;
+}
+
+/** A keyspace that is named `transaction` or `directory` takes the place of that method. */
 export type Database<K extends Keyspaces> = {
   readonly [Name in keyof K]: KeyspaceOf<K[Name], Transaction<K>>;
 } & Controls &
-  Omit<Transactions<K>, keyof K>;
+  Omit<Transactions<K> & Directories, keyof K>;
 
 const DEFAULT_OPEN_TIMEOUT_MS = 10_000;
 
@@ -166,9 +174,17 @@ export async function openClient<const K extends Keyspaces>(
     caller.handles.set(name, handleOf(caller, new Names(name), descriptor));
   return Object.freeze({
     ...transactions,
+    directory: options.directories?.(caller, driver.status().zone) ?? refuseDirectory,
     ...Object.fromEntries(caller.handles),
     ...controls,
   }) as Database<K>;
+}
+
+function refuseDirectory(): never {
+  throw new KvorumError(
+    "bad-request",
+    'Import directories from "kvorum/client", and pass it as the option of that name.',
+  );
 }
 
 function refuseNames(names: readonly string[]): void {

@@ -18,6 +18,20 @@ export {
   type Transaction,
 } from "./connect.ts";
 export { BatchError, CompactedError, InvalidValueError, type ValueIssue } from "./errors.ts";
+export { directories, type Directory, type ReportOptions, type RouteOptions } from "./directory/directory.ts";
+export { NotMineError } from "./directory/errors.ts";
+export type { ReleaseReason } from "./directory/holdings.ts";
+export type { HotKeys, ServingStatus } from "./directory/member.ts";
+export type { Ownership, ServeHandlers, ServeOptions } from "./directory/service.ts";
+export type { Serving } from "./directory/serving.ts";
+export type { DirectorySettings, ServerStatus } from "../data/directory/limits.ts";
+export type {
+  DirectoryInfo,
+  DirectoryServer,
+  Owner,
+  Placement,
+  ServerInfo,
+} from "../data/directory/replies.ts";
 export type { ClientRuntime } from "./driver.ts";
 export type { Operation } from "./calls/operation.ts";
 export type { BatchOptions, BatchResults } from "./keyspaces/batch.ts";

@@ -66,6 +66,24 @@ export const ERRORS = {
     sentence: "The lease that the request depends on has ended.",
     hint: "Stop the work that it protected: somebody else may have it now.",
   },
+  "not-mine": {
+    definite: true,
+    status: 421,
+    sentence: "The server does not own this key of the directory.",
+    hint: "Send the request to the owner that the error names, or look the key up again.",
+  },
+  "no-server": {
+    definite: true,
+    status: 503,
+    sentence: "No server of the directory can take the key.",
+    hint: "Start one, or resume one that was drained.",
+  },
+  "unknown-server": {
+    definite: true,
+    status: 404,
+    sentence: "The directory has no server of this name.",
+    hint: "`kvorum directory show` lists them; a server without a name goes by its URL.",
+  },
   "unknown-job": {
     definite: true,
     status: 404,

@@ -91,7 +91,7 @@ function meantBy(bytes: Uint8Array, at: number): string {
 }
 
 /** Where the first byte stands that begins no character (The Unicode Standard, table 3-7). */
-function invalidUtf8(bytes: Uint8Array): number | null {
+export function invalidUtf8(bytes: Uint8Array): number | null {
   for (let at = 0; at < bytes.length;) {
     const lead = bytes[at]!;
     const length =

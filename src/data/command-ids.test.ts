@@ -64,6 +64,11 @@ const GIVEN: Readonly<Record<number, string>> = {
 
   // Ledgers
   544: "ledger.append ledger.get ledger.range ledger.head ledger.prove ledger.verify ledger.drop .ledgers",
+
+  // Directories
+  560: "directory.join directory.renew directory.orders directory.release directory.leave directory.lookup",
+  566: "directory.owners directory.changes directory.report directory.move directory.share directory.drain",
+  572: "directory.resume directory.rebalance directory.configure directory.info directory.keys .directories",
 };
 
 test("every command keeps the number that it was given", () => {

@@ -96,6 +96,11 @@ const READS = {
   "ledger.head": 547,
   "ledger.prove": 548,
   "ledger.verify": 549,
+  "directory.orders": 562,
+  "directory.owners": 566,
+  "directory.changes": 567,
+  "directory.info": 575,
+  "directory.keys": 576,
 };
 
 const WRITES = {
@@ -226,6 +231,18 @@ const WRITES = {
   ".resolve": 513,
   "ledger.append": 544,
   "ledger.drop": 550,
+  "directory.join": 560,
+  "directory.renew": 561,
+  "directory.release": 563,
+  "directory.leave": 564,
+  "directory.lookup": 565,
+  "directory.report": 568,
+  "directory.move": 569,
+  "directory.share": 570,
+  "directory.drain": 571,
+  "directory.resume": 572,
+  "directory.rebalance": 573,
+  "directory.configure": 574,
 };
 
 export type ReadName = keyof typeof READS;

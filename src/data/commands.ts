@@ -6,6 +6,7 @@ import { bitCommands } from "./bits.ts";
 import type { CommandSpec } from "./contract.ts";
 import { copyCommands } from "./copy.ts";
 import { counterCommands } from "./counters.ts";
+import { directoryCommands } from "./directory/commands.ts";
 import { dumpCommands } from "./dumps.ts";
 import { expiringCommands } from "./expiring.ts";
 import { freeingCommands } from "./freeing.ts";
@@ -56,6 +57,7 @@ const all: readonly CommandSpec[] = [
   ...dumpCommands,
   ...objectCommands,
   ...lockCommands,
+  ...directoryCommands,
   ...hashCommands,
   ...hashCounterCommands,
   ...randomFieldCommands,

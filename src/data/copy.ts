@@ -6,13 +6,13 @@ import type { Args, CommandSpec } from "./contract.ts";
 import { firstTwoKeys, writeCommand } from "./define.ts";
 import { CANNOT_MERGE } from "./cannot-merge.ts";
 import { isCutShort, MOST_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "./elements.ts";
-import { COLLECTION_TOO_LARGE, LOCK_STAYS, NOT_AN_INTEGER, outsideRange, SYNTAX_ERROR } from "./failures.ts";
+import { COLLECTION_TOO_LARGE, fencesStay, NOT_AN_INTEGER, outsideRange, SYNTAX_ERROR } from "./failures.ts";
 import {
   elementCount,
   expireAt,
-  headerType,
+  givesFences,
   isCollection,
-  LOCK,
+  typeName,
   newElementSpace,
   withExpiry,
   withNewCollectionId,
@@ -69,7 +69,7 @@ function* copy(records: RecordWriter, args: Args, context: ShardContext): Work {
   if (options instanceof Failure) return options;
   const header = findKeyToWrite(records, context, keyArg(args, 0));
   if (header === undefined) return 0;
-  if (headerType(header) === LOCK) return LOCK_STAYS;
+  if (givesFences(header)) return fencesStay(typeName(header));
   const to = keyArg(args, 1);
   const old = findKeyToWrite(records, context, to);
   if (old !== undefined && !options.replace) return 0;

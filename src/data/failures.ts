@@ -11,9 +11,8 @@ export const NOT_POSITIVE = new Failure("ERR value is out of range, must be posi
 export const WOULD_OVERFLOW = new Failure("ERR increment or decrement would overflow");
 export const WOULD_BE_NAN = new Failure("ERR increment would produce NaN or Infinity");
 export const NO_SUCH_KEY = new Failure("ERR no such key");
-export const LOCK_STAYS = new Failure(
-  "WRONGTYPE A lock cannot be renamed or copied: its fencing tokens belong to its key",
-);
+export const fencesStay = (type: string): Failure =>
+  new Failure(`WRONGTYPE A ${type} cannot be renamed or copied: its fencing tokens belong to its key`);
 export const LEDGER_STAYS = new Failure(
   "WRONGTYPE A ledger is append-only: it is not replaced, renamed, expired or deleted, except by LEDGER.DROP",
 );

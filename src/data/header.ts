@@ -14,6 +14,7 @@ export const STREAM = 6;
 export const LOCK = 7;
 export const QUEUE = 9;
 export const LEDGER = 10;
+export const DIRECTORY = 11;
 /** Whatever has a space of its own. */
 export type CollectionType =
   | typeof HASH
@@ -21,6 +22,7 @@ export type CollectionType =
   | typeof LIST
   | typeof SORTED_SET
   | typeof STREAM
+  | typeof DIRECTORY
   | typeof LOCK
   | typeof QUEUE
   | typeof LEDGER;
@@ -43,6 +45,7 @@ const TYPE_NAMES: Readonly<Record<number, string>> = {
   [LIST]: "list",
   [SORTED_SET]: "zset",
   [STREAM]: "stream",
+  [DIRECTORY]: "directory",
   [LOCK]: "lock",
   [QUEUE]: "queue",
   [LEDGER]: "ledger",
@@ -58,6 +61,11 @@ export function headerType(header: Header): number {
 /** By the first byte of a header: a string without an expiry, so that nothing else belongs to the key. */
 export function isPlainString(firstByte: number): boolean {
   return firstByte === STRING;
+}
+
+/** Its key is a part of the fences that it gives out. */
+export function givesFences(header: Header): boolean {
+  return headerType(header) === LOCK || headerType(header) === DIRECTORY;
 }
 
 /** As TYPE answers. */
@@ -167,17 +175,23 @@ export function isKeySpace(space: string): boolean {
 }
 
 /** Types whose keys can be listed without a scan. */
-export const INDEXED_TYPES = [QUEUE, LEDGER] as const;
+export const INDEXED_TYPES = [QUEUE, LEDGER, DIRECTORY] as const;
 export type IndexedType = (typeof INDEXED_TYPES)[number];
+
+const INDEX_LETTERS: Readonly<Record<IndexedType, string>> = {
+  [QUEUE]: "q",
+  [LEDGER]: "g",
+  [DIRECTORY]: "y",
+};
 
 export function indexedTypeOf(header: Header | undefined): IndexedType | null {
   const type = header === undefined ? STRING : headerType(header);
-  return type === QUEUE || type === LEDGER ? type : null;
+  return type === QUEUE || type === LEDGER || type === DIRECTORY ? type : null;
 }
 
 /** The keys of an epoch that have this type. */
 export function indexSpaceOf(type: IndexedType, epoch: number): string {
-  return (type === QUEUE ? "q" : "g") + u32(epoch);
+  return INDEX_LETTERS[type] + u32(epoch);
 }
 
 export function expirySpaceOf(epoch: number): string {

@@ -10,6 +10,7 @@ import type { Args, CommandSpec } from "./contract.ts";
 import { firstKey, noKeys, readCommand, type CommandFacts } from "./define.ts";
 import { findCollection, NOTHING_TO_LOAD } from "./elements.ts";
 import {
+  DIRECTORY,
   elementSpace,
   expireAt,
   HASH,
@@ -105,7 +106,7 @@ function elementScan(type: CollectionType, facts: CommandFacts): CommandSpec {
   });
 }
 
-/** `.queues from count` and `.ledgers from count`: the keys of one type, at a cost that other keys do not add to. */
+/** `.queues from count` and the like: the keys of one type, at a cost that other keys do not add to. */
 const indexScan = (type: IndexedType, facts: CommandFacts): CommandSpec =>
   readCommand({
     ...facts,
@@ -157,6 +158,7 @@ export const scanCommands: readonly CommandSpec[] = [
   }),
   indexScan(QUEUE, { id: 495, name: ".queues" }),
   indexScan(LEDGER, { id: 551, name: ".ledgers" }),
+  indexScan(DIRECTORY, { id: 577, name: ".directories" }),
   elementScan(HASH, { id: 23, name: ".hscan" }),
   elementScan(SET, { id: 24, name: ".sscan" }),
   readCommand({

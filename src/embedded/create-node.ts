@@ -1,5 +1,6 @@
 /** A full node in this process: the code that `kvorum serve` runs, with a client that needs no socket. */
 import { type ClientOptions, type Database, type Keyspaces, openClient } from "../client/connect.ts";
+import { directories } from "../client/directory/directory.ts";
 import { KvorumError } from "../core/errors.ts";
 import type { Address, Logger } from "../core/world.ts";
 import type { NodeStatus } from "../node/api.ts";
@@ -36,7 +37,7 @@ export interface EmbeddedNode {
   close(): Promise<void>;
 }
 
-const SILENT: Logger = {
+export const SILENT: Logger = {
   debug: () => undefined,
   info: () => undefined,
   warn: () => undefined,
@@ -80,7 +81,10 @@ export async function createNode({
       }),
     connect: async (clientOptions) => {
       const runtime = { clock, random: createNodeRandom() };
-      const database = await openClient(new NodeTransport(node, clock), runtime, clientOptions);
+      const database = await openClient(new NodeTransport(node, clock), runtime, {
+        directories,
+        ...clientOptions,
+      });
       clients.add(database);
       return database;
     },

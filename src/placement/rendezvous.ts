@@ -4,7 +4,7 @@
  * key. A node that joins, leaves or changes its weight moves only keys to it or from it.
  */
 import { ByteWriter } from "../core/bytes.ts";
-import { hash64 } from "../core/hash64.ts";
+import { avalanche, hash64 } from "../core/hash64.ts";
 import type { NodeId } from "../core/ids.ts";
 import type { Weighted } from "./ring.ts";
 
@@ -32,4 +32,22 @@ export function rendezvousOrder(members: readonly Weighted[], key: Uint8Array, s
     })
     .sort((a, b) => b.score - a.score || a.node - b.node)
     .map(({ node }) => node);
+}
+
+/** The one with the highest score, where there are many: the key is hashed once, and mixed with each one's own 32-bit `seed`. */
+export function rendezvousWinner<Member extends { readonly seed: number; readonly weight: number }>(
+  members: readonly Member[],
+  key: Uint8Array,
+): Member | undefined {
+  const { high, low } = hash64(key);
+  let winner: Member | undefined;
+  let highest = 0;
+  for (const member of members) {
+    const uniform = ((avalanche(avalanche(high ^ member.seed) ^ low) >>> 0) + 0.5) / 2 ** 32;
+    const score = -member.weight / Math.log(uniform);
+    if (score <= highest) continue;
+    winner = member;
+    highest = score;
+  }
+  return winner;
 }

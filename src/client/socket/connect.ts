@@ -1,6 +1,7 @@
 /** From an address to a database: the client over sockets. */
 import { KvorumError } from "../../core/errors.ts";
 import type { ClientOptions, Database, Keyspaces } from "../connect.ts";
+import { directories } from "../directory/directory.ts";
 import { parseTarget } from "./address.ts";
 import { dialSocket } from "./attached-socket.ts";
 import type { SocketAddress } from "./channel.ts";
@@ -26,8 +27,9 @@ export type ConnectOptions<K extends Keyspaces> = ClientOptions<K> &
  */
 export async function connect<const K extends Keyspaces>(
   url: string,
-  options: ConnectOptions<K>,
+  given: ConnectOptions<K>,
 ): Promise<Database<K>> {
+  const options: ConnectOptions<K> = { directories, ...given };
   const target = parseTarget(url);
   const { route, tls } = options;
   if (target.web === true) {

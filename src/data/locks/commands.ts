@@ -5,9 +5,12 @@ import { Failure, OK, type Reply } from "../../core/reply.ts";
 import { failureOrNull, keyArg } from "../arguments.ts";
 import type { Blocking } from "../blocking.ts";
 import { because } from "../cannot-merge.ts";
-import type { Args, CommandSpec } from "../contract.ts";
+import type { Args, CommandSpec, ReadCommand } from "../contract.ts";
 import { type CommandFacts, firstKey, readCommand, writeCommand } from "../define.ts";
-import { EMPTY } from "../keys.ts";
+import { Directory } from "../directory/directory.ts";
+import { checkToken } from "../directory/views.ts";
+import { DIRECTORY, headerType } from "../header.ts";
+import { EMPTY, findKey } from "../keys.ts";
 import type { ShardContext } from "../shard-state.ts";
 import { type Claiming, parseClaim, parseInfo, parseOwner, parseRenewal, parseToken } from "./arguments.ts";
 import { MOST_WAITERS, placeLease } from "./limits.ts";
@@ -146,7 +149,7 @@ function described<Parsed, Records extends RecordReader>(
   };
 }
 
-const lockRead = <Parsed>(definition: LockDefinition<Parsed>): CommandSpec =>
+const lockRead = <Parsed>(definition: LockDefinition<Parsed>): ReadCommand =>
   readCommand(described(definition, (_lock, run) => run()));
 
 const lockWrite = <Parsed>(definition: LockDefinition<Parsed>): CommandSpec =>
@@ -161,6 +164,18 @@ const lockWrite = <Parsed>(definition: LockDefinition<Parsed>): CommandSpec =>
       return reply;
     }),
   });
+
+/** A fence is a key and a token, whoever gave it out. */
+const orOfDirectory = (check: ReadCommand): ReadCommand => ({
+  ...check,
+  run(records, args, context: ShardContext) {
+    const [key, token] = [keyArg(args, 0), parseToken(args)];
+    const header = findKey(records, context, key);
+    if (header === undefined || headerType(header) !== DIRECTORY || token instanceof Failure)
+      return check.run(records, args, context);
+    return checkToken(new Directory(records, context, key), token);
+  },
+});
 
 export const lockCommands: readonly CommandSpec[] = [
   lockWrite({
@@ -203,16 +218,22 @@ export const lockCommands: readonly CommandSpec[] = [
     parse: parseToken,
     run: (lock, token) => release(lock, lock.holder(token)),
   }),
-  lockRead({
-    id: 420,
-    name: "lock.check",
-    syntax: "key token",
-    doc: ["lock", null, "Fail, with the whole transaction, unless a token holds its lock"],
-    arity: 3,
-    guard: true,
-    parse: parseToken,
-    run: (lock, token) => (lock.holder(token) === undefined ? fenced(lock, token) : OK),
-  }),
+  orOfDirectory(
+    lockRead({
+      id: 420,
+      name: "lock.check",
+      syntax: "key token",
+      doc: [
+        "lock",
+        null,
+        "Fail, with the whole transaction, unless a token holds its lock or a key of its directory",
+      ],
+      arity: 3,
+      guard: true,
+      parse: parseToken,
+      run: (lock, token) => (lock.holder(token) === undefined ? fenced(lock, token) : OK),
+    }),
+  ),
   lockRead({
     id: 421,
     name: "lock.info",

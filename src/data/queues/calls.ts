@@ -102,10 +102,10 @@ export interface Ack {
   readonly result?: Uint8Array | undefined;
 }
 
-type Optional<T> = { readonly [Name in keyof T]?: T[Name] | undefined };
-type Word = string | number | Uint8Array;
+export type Optional<T> = { readonly [Name in keyof T]?: T[Name] | undefined };
+export type Word = string | number | Uint8Array;
 
-function bytesOf(word: Word): Uint8Array {
+export function bytesOf(word: Word): Uint8Array {
   if (word instanceof Uint8Array) return word;
   const text = String(word);
   if (/^[ -~]*$/.test(text)) return binaryBytes(text);
@@ -116,7 +116,7 @@ function bytesOf(word: Word): Uint8Array {
 }
 
 /** Appends those that are given: a flag by its name, the others with their values. */
-function withOptions(
+export function withOptions(
   words: Word[],
   options: Readonly<Record<string, Word | boolean | null | undefined>>,
 ): Word[] {
@@ -129,7 +129,8 @@ function withOptions(
 }
 
 /** Computed durations have fractions. */
-const whole = (ms: number | undefined): number | undefined => (typeof ms === "number" ? Math.ceil(ms) : ms);
+export const whole = (ms: number | undefined): number | undefined =>
+  typeof ms === "number" ? Math.ceil(ms) : ms;
 
 const withSettings = (
   words: Word[],

@@ -17,7 +17,7 @@ import {
   type Header,
   headerType,
   isCollection,
-  LOCK,
+  givesFences,
   QUEUE,
   stringValue,
   typeName,
@@ -94,7 +94,7 @@ export function partCommand(find: (name: string) => CommandSpec | undefined): Co
 
 /** Tokens of locks and jobs are command numbers, which mean nothing in another shard. */
 function refuseExport(collection: Header): Failure | null {
-  if (headerType(collection) === LOCK || headerType(collection) === QUEUE)
+  if (givesFences(collection) || headerType(collection) === QUEUE)
     return new Failure(`WRONGTYPE A ${typeName(collection)} cannot be brought to another shard`);
   return elementCount(collection) > MOST_ELEMENTS ? TOO_LARGE_TO_MOVE : null;
 }

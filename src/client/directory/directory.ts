@@ -1,0 +1,267 @@
+/** A directory as the application has it: docs/DIRECTORY.md. */
+import { KvorumError } from "../../core/errors.ts";
+import type { Millis } from "../../core/machine.ts";
+import { type DirectoryCall, directoryCalls } from "../../data/directory/calls.ts";
+import type { DirectorySettings } from "../../data/directory/limits.ts";
+import type {
+  DirectoryInfo,
+  DirectoryServer,
+  Owner,
+  Placement,
+  ServerInfo,
+} from "../../data/directory/replies.ts";
+import type { Caller } from "../calls/caller.ts";
+import type { Bounds } from "../calls/options.ts";
+import { isPassing, waitFor } from "../watch/waiting.ts";
+import { OwnerCache } from "./cache.ts";
+import { isUnreachable, NotMineError } from "./errors.ts";
+import { checkKey } from "./lookups.ts";
+import { Remote, RETRY_MS } from "./remote.ts";
+import { type ServeHandlers, type ServeOptions, uniqueName } from "./service.ts";
+import { Serving } from "./serving.ts";
+
+/** A name, or anything that has one: an owner, a `Serving`. */
+type ServerName = string | { readonly name: string };
+
+export interface ReportOptions {
+  /** Default: the client's. */
+  readonly zone?: string;
+  /** Default: a name that only this client has. */
+  readonly reporter?: string;
+  /** Takes this reporter's report back. */
+  readonly reached?: boolean;
+}
+
+export interface RouteOptions {
+  /** Milliseconds after which no further attempt begins. Default 15 000, which outlasts a dead owner's default lease. */
+  readonly timeout?: Millis;
+  /** The URL of a proxy, which is tried in place of an owner that cannot be reached. */
+  readonly via?: string;
+  /** Whether an error means that the owner was not reached, and the request may be sent again. Default: failures to connect. */
+  readonly unreachable?: (error: unknown) => boolean;
+}
+
+const ROUTE_TIMEOUT_MS = 15_000;
+/** Of moves, drains and rebalancings. */
+const WAIT_TIMEOUT_MS = 60_000;
+/** `route` reports a server no more often. */
+const REPORT_PERIOD_MS = 1000;
+
+const nameOf = (server: ServerName): string => (typeof server === "string" ? server : server.name);
+
+export class Directory {
+  readonly name: string;
+  readonly #remote: Remote;
+  readonly #cache: OwnerCache;
+  readonly #zone: string | undefined;
+  readonly #reporter = uniqueName();
+  /** The servers that `route` has reported within the last period. */
+  readonly #reportedAt = new Map<string, Millis>();
+
+  constructor({ driver, defaultTimeout }: Caller, name: string, zone: string | undefined) {
+    if (typeof name !== "string" || name === "")
+      throw new KvorumError("bad-request", "A directory needs a name.");
+    this.name = name;
+    this.#zone = zone;
+    this.#remote = new Remote(driver, name, defaultTimeout);
+    this.#cache = new OwnerCache(this.#remote);
+  }
+
+  /** Joins as a server. Its lease is renewed in the background; if that fails, it releases every key and joins again. */
+  serve<State = unknown>(
+    options: ServeOptions<State>,
+    handlers: ServeHandlers<State> = {},
+  ): Promise<Serving> {
+    return Serving.start(this.#remote, { zone: this.#zone ?? "", ...options }, handlers);
+  }
+
+  /**
+   * The key's owner, which it gets now if it has none; of several, any. From the cache unless it is new to this client or `fresh` is set.
+   * Rejects with `no-server` if none is up.
+   */
+  async lookup(key: string, options?: { readonly fresh?: boolean }): Promise<Owner> {
+    return (
+      (options?.fresh === true ? undefined : this.cached(key)) ?? this.#anyOf(await this.#cache.fetch(key))
+    );
+  }
+
+  /** The same from the cache alone. */
+  cached(key: string): Owner | undefined {
+    const owners = this.#cache.get(key);
+    return owners && this.#anyOf(owners);
+  }
+
+  /** As the directory has them now. Assigns none. */
+  async owners(key: string): Promise<readonly Owner[]> {
+    checkKey(key);
+    return (await this.#remote.ask(directoryCalls.owners([key]))).keys[0]!.owners;
+  }
+
+  /** After a `not-mine`: corrects the cache with the owner that the server named, or else drops the key from it. */
+  invalidate(key: string, owner: Owner | null = null): void {
+    this.#cache.correct(key, owner);
+  }
+
+  /**
+   * Sends a request to the key's owner. If `send` throws a `NotMineError`, it is called again with the right one. An owner that cannot be
+   * reached is reported, and tried until the key has another. Any other error is passed on, and so is the last one when time is up.
+   */
+  async route<R>(
+    key: string,
+    send: (owner: Owner) => R | Promise<R>,
+    options: RouteOptions = {},
+  ): Promise<R> {
+    const { timeout = ROUTE_TIMEOUT_MS, via, unreachable = isUnreachable } = options;
+    const { driver } = this.#remote;
+    const deadline = driver.clock.now() + timeout;
+    for (let attempt = 0; ; attempt++) {
+      let owner: Owner | undefined;
+      try {
+        owner = this.cached(key) ?? (await this.lookup(key));
+        try {
+          return await send(owner);
+        } catch (error) {
+          if (error instanceof NotMineError || !unreachable(error)) throw error;
+          this.#reportSparingly(owner.name);
+          if (via === undefined) throw error;
+          return await send({ ...owner, url: via });
+        }
+      } catch (error) {
+        if (error instanceof NotMineError) this.invalidate(key, error.owner);
+        else if (owner === undefined ? !mayFindOwner(error) : !unreachable(error)) throw error;
+        if (!(driver.clock.now() < deadline) || driver.closed) throw error;
+      }
+      if (attempt > 0)
+        await new Promise<void>((resolve) =>
+          driver.clock.setTimer(Math.min(RETRY_MS, 10 * attempt), resolve),
+        );
+    }
+  }
+
+  /** Calls back with the key's owners, and again whenever it has others, until the returned function is called. Keeps the key assigned. */
+  follow(key: string, listener: (owners: readonly Owner[]) => void): () => void {
+    return this.#cache.follow(key, listener);
+  }
+
+  /** Calls back with the servers, and again whenever one joins, leaves or changes its status, until the returned function is called. */
+  followServers(listener: (servers: readonly DirectoryServer[]) => void): () => void {
+    return this.#cache.followServers(listener);
+  }
+
+  /** Says that this client cannot reach the server. Answers how it stands then; null if it has left. */
+  async report(server: ServerName, options: ReportOptions = {}): Promise<ServerInfo | null> {
+    const { reporter = this.#reporter, zone = this.#zone, reached } = options;
+    return this.#remote.ask(directoryCalls.report(nameOf(server), reporter, { zone, reached }));
+  }
+
+  /** Moves a key with its state, by default to any other server. Answers its owner afterwards: another one if `to` went away meanwhile. */
+  async move(key: string, to?: ServerName, bounds: Bounds = {}): Promise<Owner> {
+    checkKey(key);
+    const call = directoryCalls.move(key, to === undefined ? undefined : nameOf(to));
+    return (await this.#reassign(call, bounds))[0]!;
+  }
+
+  /** Gives a key that is only read up to so many owners, each with its state; 1 makes it exclusive again. */
+  async share(key: string, owners: number, bounds: Bounds = {}): Promise<readonly Owner[]> {
+    checkKey(key);
+    return this.#reassign(directoryCalls.share(key, owners), bounds);
+  }
+
+  /** Resolves when the server has no keys left. It gets none until it is resumed or restarted. */
+  async drain(server: ServerName, bounds: Bounds = {}): Promise<void> {
+    const { lease } = await this.#remote.ask(directoryCalls.drain(nameOf(server)));
+    const isDone = ({ servers }: DirectoryInfo): boolean => {
+      const drained = servers.find((one) => one.lease === lease);
+      if (drained?.status === "up") throw new KvorumError("aborted", "The server was resumed.");
+      return drained === undefined || drained.keys === 0;
+    };
+    await this.#until(directoryCalls.info(), isDone, bounds);
+    await this.#cache.catchUp();
+  }
+
+  /** Lets a drained or shunned server take keys again. */
+  async resume(server: ServerName): Promise<void> {
+    await this.#remote.ask(directoryCalls.resume(nameOf(server)));
+  }
+
+  /** Evens out load by weight, moving at most `budget` keys (default: by the setting `churn`). Answers how many it planned, when they have moved. */
+  async rebalance({ budget, ...bounds }: Bounds & { readonly budget?: number } = {}): Promise<number> {
+    const atRest = (): Promise<void> =>
+      this.#until(directoryCalls.info(), ({ moving }) => moving === 0, bounds);
+    await atRest();
+    const moves = await this.#remote.ask(directoryCalls.rebalance(budget));
+    await atRest();
+    await this.#cache.catchUp();
+    return moves;
+  }
+
+  /** Changes those that are given, and answers all. */
+  async configure(settings: Partial<DirectorySettings>): Promise<DirectorySettings> {
+    return this.#remote.ask(directoryCalls.configure(settings));
+  }
+
+  info(): Promise<DirectoryInfo> {
+    return this.#remote.ask(directoryCalls.info());
+  }
+
+  async servers(): Promise<readonly ServerInfo[]> {
+    return (await this.info()).servers;
+  }
+
+  /** All keys, or those of one server. One that moves meanwhile may be missed or come twice. */
+  async *keys(of?: ServerName): AsyncGenerator<Placement, void, undefined> {
+    const server = of === undefined ? undefined : nameOf(of);
+    let after: string | undefined;
+    do {
+      const page = await this.#remote.ask(directoryCalls.keys({ server, after }));
+      yield* page.keys;
+      after = page.cursor ?? undefined;
+    } while (after !== undefined);
+  }
+
+  #anyOf(owners: readonly Owner[]): Owner {
+    return owners[owners.length === 1 ? 0 : Math.floor(this.#remote.driver.random.next() * owners.length)]!;
+  }
+
+  #reportSparingly(server: string): void {
+    const now = this.#remote.driver.clock.now();
+    for (const [name, at] of this.#reportedAt)
+      if (now - at >= REPORT_PERIOD_MS) this.#reportedAt.delete(name);
+    if (this.#reportedAt.has(server)) return;
+    this.#reportedAt.set(server, now);
+    // One that fails is made again with the next request that fails.
+    this.#remote.send(directoryCalls.report(server, this.#reporter, { zone: this.#zone }), () => undefined);
+  }
+
+  async #reassign(call: DirectoryCall<Placement>, bounds: Bounds): Promise<readonly Owner[]> {
+    const { key, owners, moving } = await this.#remote.ask(call);
+    const isNew = ({ token }: Owner): boolean => owners.every((old) => old.token !== token);
+    if (moving)
+      await this.#until(directoryCalls.owners([key]), ({ keys }) => keys[0]!.owners.every(isNew), bounds);
+    return this.#cache.fetch(key);
+  }
+
+  async #until<R>(
+    call: DirectoryCall<R>,
+    isDone: (reply: R) => boolean,
+    { timeout = WAIT_TIMEOUT_MS, signal }: Bounds,
+  ): Promise<void> {
+    const { driver, key } = this.#remote;
+    const done = await waitFor(driver, { key, line: uniqueName(), timeout, signal }, async () =>
+      isDone(await this.#remote.ask(call)) ? { value: true } : { retryAfter: 5 * RETRY_MS },
+    );
+    if (done === undefined) throw new KvorumError("timeout", `Keys are still moving after ${timeout} ms.`);
+  }
+}
+
+const mayFindOwner = (error: unknown): boolean =>
+  isPassing(error) || (error as KvorumError).code === "no-server";
+
+/** What `db.directory` is made of. A web page passes it to `connect`, so that pages without directories do not bundle them. */
+export function directories(caller: Caller, zone: string | undefined): (name: string) => Directory {
+  const opened = new Map<string, Directory>();
+  return (name) => {
+    if (!opened.has(name)) opened.set(name, new Directory(caller, name, zone));
+    return opened.get(name)!;
+  };
+}

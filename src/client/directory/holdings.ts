@@ -1,0 +1,185 @@
+/**
+ * The keys of one server, each on its way through the service's handlers.
+ *
+ * ```
+ *   queued ──▶ acquiring ──▶ held ──▶ finishing ──▶ releasing ──▶ over
+ *      │           └─ failed ───────────────────────────────────────▲
+ *      └─ recalled before it began: its state passes on untouched ──┘
+ * ```
+ *
+ * `queued` waits for the key's previous holding here to be over, `finishing` for the requests that are running. Once a holding has a reason
+ * to end, it is over within the time for a handover, whatever the handlers do.
+ */
+import { KvorumError } from "../../core/errors.ts";
+import type { Millis } from "../../core/machine.ts";
+import type { TimerHandle } from "../../core/world.ts";
+import type { Order } from "../../data/directory/replies.ts";
+import type { ClientRuntime } from "../driver.ts";
+import type { ServerLease } from "./server-lease.ts";
+
+/** Only after `moved` and `drained` does the state go to a next owner. After `lost` there may be one already. */
+export type ReleaseReason = "moved" | "drained" | "forgotten" | "lost" | "closed";
+
+export interface Holding {
+  readonly key: string;
+  readonly token: number;
+  readonly owners: number;
+  readonly lease: ServerLease;
+  readonly since: Millis;
+  phase: "queued" | "acquiring" | "held" | "finishing" | "releasing" | "over";
+  /** As it was handed over, until the service has taken it up. */
+  state: Uint8Array | undefined;
+  reason: ReleaseReason | null;
+  /** Its requests may act no longer. */
+  stopped: boolean;
+  running: number;
+  /** Connections and the like that keep it from being idle. */
+  pins: number;
+  usedAt: Millis;
+  timer: TimerHandle | null;
+  next: Holding | null;
+}
+
+export interface Service {
+  acquire(holding: Holding, done: (succeeded: boolean) => void): void;
+  /** Once after each `acquire` that succeeded. */
+  release(holding: Holding, done: (state: Uint8Array | undefined) => void): void;
+  onStopped(holding: Holding): void;
+  /** The key is held now, or has left. */
+  onSettled(key: string): void;
+  onError(error: KvorumError): void;
+}
+
+export class Holdings {
+  readonly #clock: ClientRuntime["clock"];
+  readonly #handover: Millis;
+  readonly #service: Service;
+  readonly #onOver: () => void;
+  /** The oldest of each key. */
+  readonly #byKey = new Map<string, Holding>();
+  /** Those that have no reason to end, by token. */
+  readonly staying = new Map<number, Holding>();
+  readonly ending = new Set<Holding>();
+
+  constructor(clock: ClientRuntime["clock"], handover: Millis, service: Service, onOver: () => void) {
+    this.#clock = clock;
+    this.#handover = handover;
+    this.#service = service;
+    this.#onOver = onOver;
+  }
+
+  find(key: string): Holding | undefined {
+    return this.#byKey.get(key);
+  }
+
+  add(lease: ServerLease, { key, token, owners, state }: Order): void {
+    const now = this.#clock.now();
+    const holding: Holding = {
+      key,
+      token,
+      owners,
+      lease,
+      since: now,
+      phase: "queued",
+      state: state ?? undefined,
+      reason: null,
+      stopped: false,
+      running: 0,
+      pins: 0,
+      usedAt: now,
+      timer: null,
+      next: null,
+    };
+    this.staying.set(token, holding);
+    const previous = this.#byKey.get(key);
+    if (previous === undefined) this.#acquire(holding);
+    else previous.next = holding;
+  }
+
+  /** No request begins from now on. Those that run get half of the time, so that one that hangs does not cost the state. */
+  end(holding: Holding, reason: ReleaseReason): void {
+    if (!this.staying.delete(holding.token)) return;
+    holding.reason = reason;
+    this.ending.add(holding);
+    if (holding.phase === "queued") return this.#finish(holding, holding.state);
+    holding.timer = this.#clock.setTimer(this.#handover / 2, () => {
+      holding.timer = this.#clock.setTimer(this.#handover / 2, () => this.#giveUp(holding));
+      if (holding.phase === "finishing") this.#release(holding);
+    });
+    if (holding.phase === "held") holding.phase = "finishing";
+    this.#releaseIfQuiet(holding);
+  }
+
+  /** The lease is over: nothing is waited for. */
+  endAll(reason: "lost" | "closed"): void {
+    for (const holding of [...this.ending, ...this.staying.values()]) {
+      holding.reason = reason;
+      this.#stop(holding);
+      this.end(holding, reason);
+      this.#releaseIfQuiet(holding);
+    }
+  }
+
+  endRequest(holding: Holding): void {
+    holding.running--;
+    this.#releaseIfQuiet(holding);
+  }
+
+  #acquire(holding: Holding): void {
+    this.#byKey.set(holding.key, holding);
+    holding.phase = "acquiring";
+    this.#service.acquire(holding, (succeeded) => {
+      if (holding.phase === "over") {
+        // It was given up on. The service still has to let go, unless the key has come back meanwhile.
+        if (succeeded && !this.#byKey.has(holding.key)) this.#service.release(holding, () => undefined);
+      } else if (succeeded) {
+        holding.state = undefined;
+        holding.phase = holding.reason === null ? "held" : "finishing";
+        this.#releaseIfQuiet(holding);
+        this.#service.onSettled(holding.key);
+      } else this.#finish(holding, holding.state, true);
+    });
+  }
+
+  #releaseIfQuiet(holding: Holding): void {
+    if (holding.phase === "finishing" && (holding.running === 0 || holding.stopped)) this.#release(holding);
+  }
+
+  #release(holding: Holding): void {
+    holding.phase = "releasing";
+    // After a pause this is what finds the lease over, and changes the reason.
+    holding.lease.isHeld();
+    this.#stop(holding);
+    this.#service.release(holding, (state) => this.#finish(holding, state));
+  }
+
+  #giveUp(holding: Holding): void {
+    const handler = holding.phase === "acquiring" ? "acquired" : "released";
+    const detail = `${handler}(${JSON.stringify(holding.key)}) did not end within the handover time of ${this.#handover} ms.`;
+    this.#service.onError(new KvorumError("timeout", detail));
+    this.#finish(holding, holding.state);
+    holding.reason = "lost";
+  }
+
+  #stop(holding: Holding): void {
+    if (holding.stopped) return;
+    holding.stopped = true;
+    this.#service.onStopped(holding);
+  }
+
+  #finish(holding: Holding, state: Uint8Array | undefined, failed = false): void {
+    if (holding.phase === "over") return;
+    const { key, token, lease, next } = holding;
+    holding.phase = "over";
+    holding.timer?.cancel();
+    this.staying.delete(token);
+    this.ending.delete(holding);
+    this.#stop(holding);
+    if (this.#byKey.get(key) === holding) this.#byKey.delete(key);
+    if (!lease.isHeld()) this.#service.onSettled(key);
+    else
+      lease.release(key, holding.reason === "forgotten" ? { token, forget: true } : { token, state, failed });
+    if (next?.lease.isHeld() === true && next.phase === "queued") this.#acquire(next);
+    this.#onOver();
+  }
+}

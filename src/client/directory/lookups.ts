@@ -1,0 +1,91 @@
+/** Asks the directory for owners: all keys of one turn together, by a read, and by a write only for those that have none. */
+import { KvorumError } from "../../core/errors.ts";
+import { directoryCalls } from "../../data/directory/calls.ts";
+import { BATCH, MOST_KEY_BYTES } from "../../data/directory/limits.ts";
+import type { Owner } from "../../data/directory/replies.ts";
+import { encodeText } from "../schema/codec.ts";
+import { isPassing } from "../watch/waiting.ts";
+import type { Remote } from "./remote.ts";
+
+/** More would only keep renewals waiting in the shard. */
+const MOST_BATCHES = 2;
+
+export interface Found {
+  readonly owners: readonly Owner[];
+  /** Of the directory, when these were the owners. */
+  readonly version: number;
+}
+
+interface Asked {
+  readonly promise: Promise<Found>;
+  readonly resolve: (found: Found) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/** Checked here too, since one bad key would have its whole batch refused. */
+export function checkKey(key: string): void {
+  if (typeof key !== "string" || key === "" || encodeText(key).length > MOST_KEY_BYTES)
+    throw new KvorumError("bad-request", `A key of a directory is a string of 1 to ${MOST_KEY_BYTES} bytes.`);
+}
+
+export class Lookups {
+  readonly #remote: Remote;
+  /** Not sent yet, so that every answer is newer than its question. */
+  readonly #waiting = new Map<string, Asked>();
+  #senders = 0;
+
+  constructor(remote: Remote) {
+    this.#remote = remote;
+  }
+
+  /** With at least one owner. */
+  ask(key: string): Promise<Found> {
+    const known = this.#waiting.get(key);
+    if (known !== undefined) return known.promise;
+    checkKey(key);
+    let settle!: Omit<Asked, "promise">;
+    const promise = new Promise<Found>((resolve, reject) => (settle = { resolve, reject }));
+    this.#waiting.set(key, { promise, ...settle });
+    if (this.#senders < MOST_BATCHES) {
+      this.#senders++;
+      this.#remote.defer(() => void this.#sendAll());
+    }
+    return promise;
+  }
+
+  async #sendAll(): Promise<void> {
+    while (this.#waiting.size > 0) {
+      const batch = new Map<string, Asked>();
+      for (const [key, asked] of this.#waiting) {
+        this.#waiting.delete(key);
+        if (batch.set(key, asked).size === BATCH) break;
+      }
+      try {
+        await this.#resolve(batch, "owners");
+        if (batch.size > 0) await this.#resolve(batch, "lookup");
+        if (batch.size > 0)
+          throw new KvorumError(
+            "no-server",
+            `No server of the directory ${JSON.stringify(this.#remote.name)} is up.`,
+          );
+      } catch (error) {
+        for (const { reject } of batch.values()) reject(error);
+        if (!isPassing(error)) continue;
+        // The cluster does not answer: the others should not wait for a timeout batch after batch.
+        for (const { reject } of this.#waiting.values()) reject(error);
+        this.#waiting.clear();
+      }
+    }
+    this.#senders--;
+  }
+
+  /** Leaves those in the batch that have no owner. */
+  async #resolve(batch: Map<string, Asked>, how: "owners" | "lookup"): Promise<void> {
+    const { version, keys } = await this.#remote.ask(directoryCalls[how]([...batch.keys()]));
+    for (const { key, owners } of keys) {
+      if (owners.length === 0) continue;
+      batch.get(key)!.resolve({ owners, version });
+      batch.delete(key);
+    }
+  }
+}

@@ -1,0 +1,271 @@
+/**
+ * A server as a member of a directory: joins, obeys orders, drains, and joins again after a loss. No promises: the simulator runs this.
+ *
+ * ```
+ *             granted            drained, closed
+ *   joining ───────────▶ leased ─────────────────▶ leaving ──▶ over
+ *      ▲                   │ lost                     ▲
+ *      └───────────────────┴── while it was to go ────┘
+ * ```
+ */
+import { KvorumError } from "../../core/errors.ts";
+import type { Millis } from "../../core/machine.ts";
+import type { TimerHandle } from "../../core/world.ts";
+import { directoryCalls, type Joining } from "../../data/directory/calls.ts";
+import { BATCH, type ServerStatus } from "../../data/directory/limits.ts";
+import type { Lease, Orders } from "../../data/directory/replies.ts";
+import { isPassing } from "../watch/waiting.ts";
+import { type Holding, Holdings, type Service } from "./holdings.ts";
+import { type Remote, RETRY_MS } from "./remote.ts";
+import { type LeaseTimes, ServerLease } from "./server-lease.ts";
+import { ownersNeeded, type Period, Usage } from "./usage.ts";
+
+export interface HotKeys {
+  /** Requests per second and owner beyond which a key gets more owners. */
+  readonly above: number;
+  /** Which keys are only read. Default: all. */
+  readonly keys?: (key: string) => boolean;
+}
+
+export interface MemberTerms
+  extends LeaseTimes, Pick<Joining, "url" | "name" | "zone" | "weight" | "shares"> {
+  /** Nobody else may use it. */
+  readonly instance: string;
+  readonly handover: Millis;
+  readonly idle?: Millis | undefined;
+  readonly hotKeys?: HotKeys | undefined;
+  readonly load?: (requestsPerSecond: number) => number | undefined;
+}
+
+/** `drained`: it is draining, and has no keys left. */
+export type ServingStatus = ServerStatus | "joining" | "drained" | "closed";
+
+export interface MemberListener extends Service {
+  onStatus(status: ServingStatus): void;
+  /** The last call. With an error if it never joined, or lost keys that it was to hand over. */
+  onOver(error: KvorumError | null): void;
+}
+
+/** Between attempts to join again that were refused. */
+const REFUSED_MS = 1000;
+
+export class Member {
+  readonly holdings: Holdings;
+  readonly #remote: Remote;
+  readonly #terms: MemberTerms;
+  readonly #listener: MemberListener;
+  readonly #usage: Usage;
+  #phase: "joining" | "leased" | "leaving" | "over" = "joining";
+  /** The latest one, held or not. */
+  #lease: ServerLease | null = null;
+  #status: ServingStatus = "joining";
+  /** As the directory last said. */
+  #standing: ServerStatus = "up";
+  #wantsToLeave = false;
+  #failure: KvorumError | null = null;
+  #advancing = false;
+  #retry: TimerHandle | null = null;
+  #forgetClient: (() => void) | null = null;
+
+  constructor(remote: Remote, terms: MemberTerms, listener: MemberListener) {
+    const { clock } = remote.driver;
+    this.#remote = remote;
+    this.#terms = terms;
+    this.#listener = listener;
+    this.#usage = new Usage(clock.now());
+    this.holdings = new Holdings(clock, terms.handover, listener, () => this.#advance());
+  }
+
+  start(): void {
+    const { driver, key, timeout } = this.#remote;
+    this.#join(driver.clock.now() + timeout);
+    if (this.#phase === "over") return;
+    this.#forgetClient = driver.onClose(() => {
+      this.close(new KvorumError("aborted", "The client is closed."));
+      if (this.#lease === null) return;
+      const { name, rest } = directoryCalls.leave(this.#lease.id);
+      driver.farewell({ name, args: [key, ...rest] });
+    });
+  }
+
+  get status(): ServingStatus {
+    this.#lease?.isHeld();
+    return this.#status;
+  }
+
+  /** While it holds. */
+  get lease(): ServerLease | null {
+    return this.#lease?.isHeld() === true ? this.#lease : null;
+  }
+
+  /** The key, if a request for it may begin now. */
+  held(key: string): Holding | undefined {
+    const holding = this.holdings.find(key);
+    return holding?.phase === "held" && holding.lease.isHeld() ? holding : undefined;
+  }
+
+  /** The same, counted as a request. */
+  use(key: string): Holding | undefined {
+    const holding = this.held(key);
+    if (holding !== undefined) this.#usage.count(holding);
+    return holding;
+  }
+
+  /** Hands all keys over, and leaves. */
+  drain(): void {
+    if (this.#wantsToLeave) return;
+    this.#wantsToLeave = true;
+    const { lease } = this;
+    if (lease === null) this.close();
+    else lease.renew({ drain: true }, () => this.#advance());
+  }
+
+  /** Leaves without handing anything over. */
+  close(failure: KvorumError | null = null): void {
+    if (this.#phase === "leaving" || this.#phase === "over") return;
+    this.#phase = "leaving";
+    this.#failure = failure;
+    this.#retry?.cancel();
+    this.#lease?.end();
+    this.holdings.endAll("closed");
+    this.#advance();
+  }
+
+  #join(deadline: Millis): void {
+    const { clock } = this.#remote.driver;
+    const { ttl, margin, load } = this.#terms;
+    const sentAt = clock.now();
+    const call = directoryCalls.join({ ...this.#terms, load: load?.(0), lost: this.#lease?.id });
+    this.#remote.send(call, (result) => {
+      if (this.#phase !== "joining") return;
+      if (result.ok && clock.now() - sentAt < (result.value.ttl - margin) / 2)
+        return this.#joined(result.value, sentAt);
+      const error = result.ok
+        ? new KvorumError("timeout", `The lease of ${ttl} ms was granted too late to use it.`)
+        : result.error;
+      const passes = isPassing(error);
+      if (this.#lease === null && (!passes || clock.now() >= deadline)) return this.close(error);
+      this.#retry = clock.setTimer(passes ? RETRY_MS : REFUSED_MS, () => this.#join(deadline));
+      if (!passes) this.#listener.onError(error);
+    });
+  }
+
+  #joined(granted: Lease, sentAt: Millis): void {
+    const lease: ServerLease = new ServerLease(this.#remote, granted.lease, this.#terms, {
+      heartbeat: () => {
+        const period = this.#usage.turn(this.#remote.driver.clock.now());
+        this.#review(period);
+        return { load: this.#terms.load?.(period.rate), hot: period.hot, drain: this.#wantsToLeave };
+      },
+      onOrders: (orders) => this.#obey(lease, orders),
+      onReleased: (keys) => {
+        for (const key of keys) this.#listener.onSettled(key);
+        this.#advance();
+      },
+      onLost: (reason) => this.#lost(reason),
+    });
+    const wasDraining = this.#standing === "draining";
+    this.#phase = "leased";
+    this.#lease = lease;
+    this.#standing = "up";
+    lease.start(granted, sentAt);
+    // An operator's drain outlasts the lease.
+    if (wasDraining) lease.renew({ drain: true });
+    this.#advance();
+  }
+
+  #lost(reason: KvorumError): void {
+    const leaves = this.#wantsToLeave || this.#standing === "replaced";
+    this.#phase = leaves ? "leaving" : "joining";
+    if (leaves) this.#failure = reason;
+    else {
+      this.#retry = this.#remote.driver.clock.setTimer(0, () => this.#join(Infinity));
+      this.#setStatus("joining");
+    }
+    this.#listener.onError(reason);
+    this.holdings.endAll("lost");
+    this.#advance();
+  }
+
+  #obey(lease: ServerLease, { status, orders }: Orders): void {
+    this.#standing = status;
+    this.#advancing = true;
+    for (const order of orders) {
+      // The handlers of the orders before may have taken long.
+      if (!lease.isHeld()) break;
+      const { action, key, token, state } = order;
+      if (action === "release") {
+        const holding = this.holdings.staying.get(token);
+        if (holding !== undefined) this.holdings.end(holding, "moved");
+      } else if (status === "up") this.holdings.add(lease, order);
+      else lease.release(key, { token, state: state ?? undefined });
+    }
+    this.#advancing = false;
+    this.#advance();
+  }
+
+  /** Forgets idle keys, and asks for more or fewer owners of hot ones. */
+  #review({ began, rateOf }: Period): void {
+    const { idle = Infinity, hotKeys } = this.#terms;
+    if (idle === Infinity && hotKeys === undefined) return;
+    const now = this.#remote.driver.clock.now();
+    for (const holding of this.holdings.staying.values()) {
+      const { key, owners, phase, running, pins, since } = holding;
+      const rate = rateOf(holding);
+      if (rate + running + pins > 0 || phase !== "held") holding.usedAt = now;
+      if (now - holding.usedAt >= idle) this.holdings.end(holding, "forgotten");
+      else if (hotKeys !== undefined && since <= began) {
+        const needed = ownersNeeded(owners, rate, hotKeys.above);
+        if (needed === owners || hotKeys.keys?.(key) === false) continue;
+        this.#remote.send(directoryCalls.share(key, needed), (result) => {
+          if (!result.ok && this.#phase === "leased") this.#listener.onError(result.error);
+        });
+      }
+    }
+  }
+
+  /** After anything that may let a drain or the leaving go on. */
+  #advance(): void {
+    if (this.#advancing) return;
+    const { staying, ending } = this.holdings;
+    const { lease } = this;
+    if (lease !== null && this.#standing === "up") this.#setStatus("up");
+    else if (lease !== null) {
+      this.#advancing = true;
+      // A batch at a time: the other keys are served until it is their turn.
+      for (const holding of ending.size + lease.releasing < BATCH ? staying.values() : []) {
+        this.holdings.end(holding, "drained");
+        if (ending.size + lease.releasing >= BATCH) break;
+      }
+      this.#advancing = false;
+      const isEmpty = staying.size + ending.size + lease.releasing === 0;
+      if (lease.isHeld())
+        this.#setStatus(isEmpty && this.#standing === "draining" ? "drained" : this.#standing);
+      if (isEmpty && (this.#wantsToLeave || this.#standing === "replaced")) this.#leaveDrained(lease);
+    }
+    if (this.#phase === "leaving" && staying.size + ending.size === 0) this.#leave();
+  }
+
+  /** States that it has confirmed, and not yet passed on, would be lost. */
+  #leaveDrained(lease: ServerLease): void {
+    if (!lease.confirming) this.close();
+  }
+
+  #leave(): void {
+    this.#phase = "over";
+    const over = (): void => {
+      this.#forgetClient?.();
+      this.#setStatus("closed");
+      this.#listener.onOver(this.#failure);
+    };
+    // If this fails, the lease ends by itself.
+    if (this.#lease === null || this.#failure !== null) over();
+    else this.#remote.send(directoryCalls.leave(this.#lease.id), over);
+  }
+
+  #setStatus(status: ServingStatus): void {
+    if (status === this.#status) return;
+    this.#status = status;
+    this.#listener.onStatus(status);
+  }
+}

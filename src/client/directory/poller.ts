@@ -1,0 +1,74 @@
+/** Reads a directory whenever it has changed, one read at a time. */
+import type { Millis } from "../../core/machine.ts";
+import type { TimerHandle } from "../../core/world.ts";
+import { waitsOf } from "../watch/waiting.ts";
+import type { Remote } from "./remote.ts";
+
+/** Every new key wakes all servers and clients, and concerns one of them: this bounds their reads. */
+export const PACE_MS = 25;
+
+/** Calls back with the time after which to read again even without a change. */
+type Poll = (again: (after: Millis) => void) => void;
+
+export class Poller {
+  readonly #remote: Remote;
+  readonly #poll: Poll;
+  #stopWatching: (() => void) | null = null;
+  #state: "waiting" | "reading" | "stopped" = "waiting";
+  #lastAt: Millis = -Infinity;
+  #nextAt: Millis = Infinity;
+  #timer: TimerHandle | null = null;
+
+  constructor(remote: Remote, poll: Poll) {
+    this.#remote = remote;
+    this.#poll = poll;
+  }
+
+  /** Has no effect the second time. */
+  start(): void {
+    this.#stopWatching ??= waitsOf(this.#remote.driver).wait({
+      keys: [this.#remote.key],
+      line: null,
+      timeout: Infinity,
+      attempt: (tried) => {
+        this.#readAt(this.#lastAt + PACE_MS);
+        tried({ retryAfter: null });
+      },
+      ended: () => this.stop(),
+    });
+  }
+
+  /** There is known to be something to read. */
+  hurry(): void {
+    this.#readAt(-Infinity);
+  }
+
+  stop(): void {
+    if (this.#state === "stopped") return;
+    this.#state = "stopped";
+    this.#timer?.cancel();
+    this.#stopWatching?.();
+  }
+
+  #readAt(at: Millis): void {
+    if (at >= this.#nextAt) return;
+    this.#nextAt = at;
+    if (this.#state === "waiting") this.#setTimer();
+  }
+
+  #setTimer(): void {
+    const { clock } = this.#remote.driver;
+    this.#timer?.cancel();
+    this.#timer = clock.setTimer(Math.max(0, this.#nextAt - clock.now()), () => {
+      this.#state = "reading";
+      this.#lastAt = clock.now();
+      this.#nextAt = Infinity;
+      this.#poll((after) => {
+        if (this.#state === "stopped") return;
+        this.#readAt(clock.now() + after);
+        this.#state = "waiting";
+        this.#setTimer();
+      });
+    });
+  }
+}

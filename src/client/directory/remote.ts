@@ -1,0 +1,75 @@
+/** One directory in the cluster: sends the calls of `data/directory/calls.ts` to its key. With callbacks, as the simulator needs them. */
+import type { KvorumError } from "../../core/errors.ts";
+import type { Millis } from "../../core/machine.ts";
+import type { DirectoryCall } from "../../data/directory/calls.ts";
+import type { ClientDriver } from "../driver.ts";
+import { encodeText } from "../schema/codec.ts";
+
+export type Result<R> =
+  | { readonly ok: true; readonly value: R }
+  | { readonly ok: false; readonly error: KvorumError };
+
+/** After a failure that passes. */
+export const RETRY_MS = 100;
+
+export class Remote {
+  readonly driver: ClientDriver;
+  /** The whole key, with the prefix of its keyspace if it has one. */
+  readonly name: string;
+  readonly key: Uint8Array;
+  readonly timeout: Millis;
+
+  constructor(driver: ClientDriver, name: string, timeout: Millis) {
+    this.driver = driver;
+    this.name = name;
+    this.key = encodeText(name);
+    this.timeout = timeout;
+  }
+
+  get #keyspace(): string {
+    return (
+      this.driver.topology?.keyspaces.find(({ name }) => this.name.startsWith(`${name}:`))?.name ?? "default"
+    );
+  }
+
+  get maxValueBytes(): number {
+    const own = this.#keyspace;
+    return this.driver.topology?.keyspaces.find(({ name }) => name === own)?.limits.maxValueBytes ?? Infinity;
+  }
+
+  send<R>(
+    { name, kind, rest, decode }: DirectoryCall<R>,
+    done: (result: Result<R>) => void,
+    timeout = this.timeout,
+  ): void {
+    this.driver.submit(
+      {
+        target: { kind: "keys", keyspace: this.#keyspace, keys: [this.key] },
+        operation: { kind: "command", name, args: [this.key, ...rest] },
+        write: kind !== "read",
+        repetition: kind === "once" ? "exactly-once" : "read",
+        consistency: "linearizable",
+        idempotency: null,
+        maxStaleness: null,
+        quorum: null,
+        ack: null,
+        hedgeAfter: null,
+        deadline: this.driver.clock.now() + timeout,
+      },
+      (outcome) => done(outcome.ok ? { ok: true, value: decode(outcome.reply) } : outcome),
+    );
+  }
+
+  ask<R>(call: DirectoryCall<R>): Promise<R> {
+    return new Promise((resolve, reject) => {
+      this.send(call, (result) => (result.ok ? resolve(result.value) : reject(result.error)));
+    });
+  }
+
+  /** Once this turn of the event loop has brought all that it has. */
+  defer(task: () => void): void {
+    const { clock } = this.driver;
+    if (clock.defer === undefined) clock.setTimer(0, task);
+    else clock.defer(task);
+  }
+}

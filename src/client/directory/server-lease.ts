@@ -1,0 +1,183 @@
+/**
+ * One lease of a server, from its grant to its end: renews it, fetches its orders, and sends its releases. It is counted from when the last
+ * confirmed request was sent, less a margin for clocks, as that of a lock is.
+ */
+import { KvorumError } from "../../core/errors.ts";
+import type { Millis } from "../../core/machine.ts";
+import type { TimerHandle } from "../../core/world.ts";
+import type { Renewal } from "../../data/directory/arguments.ts";
+import { type DirectoryCall, directoryCalls } from "../../data/directory/calls.ts";
+import { BATCH, BATCH_BYTES } from "../../data/directory/limits.ts";
+import type { Lease, Orders } from "../../data/directory/replies.ts";
+import type { Release } from "../../data/directory/tenures.ts";
+import { renewalPeriod } from "../../data/locks/limits.ts";
+import { isPassing } from "../watch/waiting.ts";
+import { PACE_MS, Poller } from "./poller.ts";
+import { type Remote, RETRY_MS } from "./remote.ts";
+
+export interface LeaseTimes {
+  readonly ttl: Millis;
+  readonly margin: Millis;
+}
+
+type Heartbeat = Omit<Renewal, "lease" | "seen">;
+
+interface Listener {
+  /** Once in each period: what its renewal is to say. */
+  heartbeat(): Heartbeat;
+  onOrders(orders: Orders): void;
+  /** The directory has these releases. */
+  onReleased(keys: readonly string[]): void;
+  onLost(reason: KvorumError): void;
+}
+
+export class ServerLease {
+  readonly id: number;
+  /** It has orders that the listener is yet to get. */
+  confirming = false;
+  readonly #remote: Remote;
+  readonly #times: LeaseTimes;
+  readonly #listener: Listener;
+  readonly #poller: Poller;
+  readonly #timers = new Set<TimerHandle>();
+  /** Until the directory has confirmed them. */
+  readonly #releases: { readonly key: string; readonly release: Release }[] = [];
+  #over = false;
+  #validUntil: Millis = -Infinity;
+  #cursor = 0;
+  #unconfirmed = 0;
+
+  constructor(remote: Remote, id: number, times: LeaseTimes, listener: Listener) {
+    this.id = id;
+    this.#remote = remote;
+    this.#times = times;
+    this.#listener = listener;
+    this.#poller = new Poller(remote, (again) => this.#poll(again));
+  }
+
+  start(granted: Lease, sentAt: Millis): void {
+    this.#extend(granted, sentAt);
+    this.#poller.start();
+    this.#beatAfter(sentAt);
+    this.#watchExpiry();
+  }
+
+  /** By the clock, not by timers: after a pause those come late. Tells the listener if it finds the lease over. */
+  isHeld(): boolean {
+    if (!this.#over && this.#now() >= this.#validUntil)
+      this.#lose(new KvorumError("fenced", `The lease of ${this.#times.ttl} ms was not renewed in time.`));
+    return !this.#over;
+  }
+
+  get releasing(): number {
+    return this.#releases.length;
+  }
+
+  hurry(): void {
+    this.#poller.hurry();
+  }
+
+  renew(heartbeat: Heartbeat, then?: (sentAt: Millis) => void): void {
+    this.#unconfirmed = 0;
+    const call = directoryCalls.renew({ ...heartbeat, lease: this.id, seen: this.#cursor });
+    // Short enough for a second attempt within the lease.
+    this.#insist(call, Math.min(this.#remote.timeout, this.#times.ttl / 3), (granted, sentAt) => {
+      this.#extend(granted, sentAt);
+      then?.(sentAt);
+    });
+  }
+
+  release(key: string, release: Release): void {
+    if (this.#releases.push({ key, release }) === 1) this.#remote.defer(() => this.#sendReleases());
+  }
+
+  /** The directory is not told. */
+  end(): void {
+    this.#over = true;
+    this.#poller.stop();
+    for (const timer of this.#timers) timer.cancel();
+  }
+
+  #extend({ ttl, latest }: Lease, sentAt: Millis): void {
+    this.#validUntil = Math.max(this.#validUntil, sentAt + ttl - this.#times.margin);
+    // A watch can fall silent without an error.
+    if (latest > this.#cursor) this.#poller.hurry();
+  }
+
+  #watchExpiry(): void {
+    this.#at(Math.max(this.#validUntil, this.#now() + 1), () => this.#watchExpiry());
+  }
+
+  #beatAfter(last: Millis): void {
+    this.#at(last + renewalPeriod(this.#times.ttl - this.#times.margin), () => {
+      this.renew(this.#listener.heartbeat(), (sentAt) => this.#beatAfter(sentAt));
+    });
+  }
+
+  #poll(again: (after: Millis) => void): void {
+    this.#insist(directoryCalls.orders(this.id, this.#cursor), this.#remote.timeout, (reply) => {
+      const { cursor, orders, dueIn } = reply;
+      this.#cursor = cursor;
+      this.#unconfirmed += orders.length;
+      this.confirming = true;
+      const obey = (): void => {
+        this.confirming = false;
+        this.#listener.onOrders(reply);
+        again(Math.max(PACE_MS, dueIn));
+      };
+      // Until it is confirmed, a state would go to the next owner as it is now. A renewal also settles what is due, and tells of further orders.
+      const hasState = orders.some(({ state }) => state !== null);
+      if (hasState || dueIn === 0 || this.#unconfirmed >= BATCH) this.renew({}, obey);
+      else obey();
+    });
+  }
+
+  #sendReleases(): void {
+    const batch: Release[] = [];
+    let bytes = 0;
+    for (const { release } of this.#releases) {
+      bytes += release.state?.length ?? 0;
+      if (batch.length === BATCH || (batch.length > 0 && bytes > BATCH_BYTES)) break;
+      batch.push(release);
+    }
+    this.#insist(directoryCalls.release(this.id, batch), this.#remote.timeout, () => {
+      const done = this.#releases.splice(0, batch.length);
+      if (this.#releases.length > 0) this.#sendReleases();
+      this.#listener.onReleased(done.map(({ key }) => key));
+    });
+  }
+
+  /** Repeats the call for as long as the lease holds, and calls back only while it does. */
+  #insist<R>(call: DirectoryCall<R>, timeout: Millis, then: (value: R, sentAt: Millis) => void): void {
+    if (!this.isHeld()) return;
+    const sentAt = this.#now();
+    this.#remote.send(
+      call,
+      (result) => {
+        if (!this.isHeld()) return;
+        if (result.ok) then(result.value, sentAt);
+        else if (isPassing(result.error))
+          this.#at(sentAt + RETRY_MS, () => this.#insist(call, timeout, then));
+        else this.#lose(result.error);
+      },
+      timeout,
+    );
+  }
+
+  #at(time: Millis, task: () => void): void {
+    const timer = this.#remote.driver.clock.setTimer(Math.max(0, time - this.#now()), () => {
+      this.#timers.delete(timer);
+      if (this.isHeld()) task();
+    });
+    this.#timers.add(timer);
+  }
+
+  #lose(reason: KvorumError): void {
+    this.end();
+    this.#listener.onLost(reason);
+  }
+
+  #now(): Millis {
+    return this.#remote.driver.clock.now();
+  }
+}

@@ -1,0 +1,124 @@
+/** What a service says about itself, and what it is told. */
+import { KvorumError } from "../../core/errors.ts";
+import type { Millis } from "../../core/machine.ts";
+import { DEFAULT_HANDOVER_MS, DEFAULT_TTL_MS } from "../../data/directory/limits.ts";
+import type { RealAbortSignal } from "../calls/abort-signal.ts";
+import { type Codec, json } from "../schema/codec.ts";
+import type { Fence } from "../transactions/fence.ts";
+import type { ReleaseReason } from "./holdings.ts";
+import type { HotKeys, MemberTerms, ServingStatus } from "./member.ts";
+
+export interface ServeOptions<State = unknown> {
+  /** Where clients reach this server. Kvorum only passes it on. */
+  readonly url: string;
+  /** Default: the URL. A server that joins under a name in use replaces the one that has it. */
+  readonly name?: string;
+  /** Its share of new keys, and of the load, relative to the others. Default 1. */
+  readonly weight?: number;
+  readonly zone?: string;
+  /** In any unit that all servers share, reported with each renewal. Without it, rebalancing goes by the number of keys. */
+  readonly load?: number | ((requestsPerSecond: number) => number);
+  /** Milliseconds for which the keys of a server that has died have no owner that acts: 100 to a day. Default 5000. */
+  readonly ttl?: Millis;
+  /** Milliseconds before the end of an unrenewed lease at which it counts as lost: at most half of `ttl`. Default: a tenth. */
+  readonly margin?: Millis;
+  /** Milliseconds for a key's running requests and its `released`; then it moves without its state. Default 5000. */
+  readonly handover?: Millis;
+  /** Milliseconds without `handle`, `use` or `pin` after which a key is forgotten. Default: never. */
+  readonly idle?: Millis;
+  /** Allows keys with several owners: on request, or also by themselves when they are hot. */
+  readonly share?: boolean | HotKeys;
+  /** Of states. Default: a `Uint8Array` as bytes, anything else as JSON. */
+  readonly codec?: Codec<State>;
+}
+
+/** This server's ownership of one key. */
+export interface Ownership {
+  /** Higher than that of any earlier owner of the key. */
+  readonly token: number;
+  /** For `{ fence }` of writes. It holds until `released` has ended, or the lease. That of a shared key admits none. */
+  readonly fence: Fence;
+  /** The key has other owners too: only read. */
+  readonly shared: boolean;
+  /** Aborts when the lease may be lost, and before `released`. Reading this property checks the clock. */
+  readonly signal: RealAbortSignal;
+}
+
+export interface ServeHandlers<State = unknown> {
+  /** Requests wait for it. `state` is what the last owner's `released` returned; undefined for a new key, and after a crash. */
+  acquired?(key: string, state: State | undefined, ownership: Ownership): unknown;
+  /** Called when the key's requests have ended. Returns the state for the next owner. */
+  released?(key: string, reason: ReleaseReason, ownership: Ownership): State | void | Promise<State | void>;
+  status?(status: ServingStatus): void;
+  /** Errors of handlers, and lost leases. Default: `console.error`. */
+  error?(error: unknown): void;
+}
+
+/** No JSON begins with it. */
+const BYTES_MARK = 0;
+
+export function jsonOrBytes<State>(): Codec<State> {
+  const { encode, decode } = json<State>();
+  return {
+    encode(state) {
+      if (!(state instanceof Uint8Array)) return encode(state);
+      const marked = new Uint8Array(1 + state.length).fill(BYTES_MARK, 0, 1);
+      marked.set(state, 1);
+      return marked;
+    },
+    decode: (bytes) =>
+      bytes[0] === BYTES_MARK ? (new Uint8Array(bytes.subarray(1)) as State) : decode(bytes),
+  };
+}
+
+export const uniqueName = (): string => crypto.getRandomValues(new BigUint64Array(1))[0]!.toString(36);
+
+function demand(holds: boolean, detail: string): void {
+  if (!holds) throw new KvorumError("bad-request", detail);
+}
+
+function checkedLoad(load: number): number {
+  demand(load >= 0 && load <= 1e15, `A load is a number from 0 to 1e15, not ${load}.`);
+  return load;
+}
+
+/** Checks what the directory does not. `guarded` runs the service's code, and reports what that throws. */
+export function termsOf<State>(
+  options: ServeOptions<State>,
+  guarded: <T>(run: () => T) => T | undefined,
+): MemberTerms {
+  const { url, name, zone, weight, idle, load = 0, share = false } = options;
+  const { ttl = DEFAULT_TTL_MS, margin = ttl / 10, handover = DEFAULT_HANDOVER_MS } = options;
+  demand(typeof url === "string", "A server needs a url, as a string.");
+  for (const [option, value] of Object.entries({ ttl, handover, idle }))
+    demand(
+      value === undefined || (typeof value === "number" && value > 0),
+      `${option} is a number of milliseconds above 0.`,
+    );
+  demand(margin >= 0 && margin <= ttl / 2, `margin must be from 0 to half of the ttl, ${ttl / 2} ms.`);
+  demand(
+    typeof share === "boolean" || share.above > 0,
+    "share.above is a number of requests per second above 0.",
+  );
+  if (typeof load !== "function") checkedLoad(load);
+  return {
+    url,
+    name,
+    zone,
+    weight,
+    ttl,
+    margin,
+    handover,
+    idle,
+    instance: uniqueName(),
+    shares: share !== false,
+    hotKeys:
+      typeof share === "boolean"
+        ? undefined
+        : {
+            above: share.above,
+            keys: (key) => share.keys === undefined || Boolean(guarded(() => share.keys!(key))),
+          },
+    load: (rate) => (typeof load === "function" ? guarded(() => checkedLoad(load(rate))) : load),
+  };
+}

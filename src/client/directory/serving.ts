@@ -1,0 +1,259 @@
+/** A server in a directory, as the application has it: promises around `Member`. */
+import { KvorumError } from "../../core/errors.ts";
+import type { Millis } from "../../core/machine.ts";
+import type { Codec } from "../schema/codec.ts";
+import type { Fence } from "../transactions/fence.ts";
+import { isPassing } from "../watch/waiting.ts";
+import { NotMineError } from "./errors.ts";
+import type { Holding } from "./holdings.ts";
+import { Lookups } from "./lookups.ts";
+import { Member, type ServingStatus } from "./member.ts";
+import type { Remote } from "./remote.ts";
+import { jsonOrBytes, type Ownership, type ServeHandlers, type ServeOptions, termsOf } from "./service.ts";
+
+/** A request that waits for a key asks the directory again after so long. */
+const RECHECK_MS = 250;
+
+class HeldKey implements Ownership {
+  readonly token: number;
+  readonly fence: Fence;
+  readonly shared: boolean;
+  readonly #holding: Holding;
+  /** Made on demand: most keys never need one. */
+  #controller: AbortController | undefined;
+
+  constructor(directory: string, holding: Holding) {
+    this.token = holding.token;
+    this.fence = { key: directory, token: holding.token };
+    this.shared = holding.owners > 1;
+    this.#holding = holding;
+  }
+
+  get signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    if (!mayAct(this.#holding)) this.abort();
+    return this.#controller.signal;
+  }
+
+  abort(): void {
+    this.#controller?.abort(
+      new KvorumError("fenced", `${JSON.stringify(this.#holding.key)} is no longer served here.`),
+    );
+  }
+}
+
+const mayAct = (holding: Holding): boolean => holding.lease.isHeld() && !holding.stopped;
+
+type Waiter = (failure?: { readonly error: unknown }) => void;
+
+export class Serving {
+  readonly name: string;
+  readonly url: string;
+  readonly #remote: Remote;
+  readonly #handlers: ServeHandlers;
+  readonly #codec: Codec<unknown>;
+  readonly #member: Member;
+  readonly #lookups: Lookups;
+  readonly #ownerships = new WeakMap<Holding, HeldKey>();
+  readonly #waiters = new Map<string, Set<Waiter>>();
+  readonly #over: Promise<KvorumError | null>;
+
+  /** Resolves once it has a lease. */
+  static start<State>(
+    remote: Remote,
+    options: ServeOptions<State>,
+    handlers: ServeHandlers<State>,
+  ): Promise<Serving> {
+    return new Promise((resolve, reject) => {
+      const serving: Serving = new Serving(remote, options as ServeOptions, handlers, () => resolve(serving));
+      void serving.#over.then(reject);
+      serving.#member.start();
+    });
+  }
+
+  private constructor(remote: Remote, options: ServeOptions, handlers: ServeHandlers, onUp: () => void) {
+    this.name = options.name ?? options.url;
+    this.url = options.url;
+    this.#remote = remote;
+    this.#handlers = handlers;
+    this.#codec = options.codec ?? jsonOrBytes();
+    this.#lookups = new Lookups(remote);
+    let onOver!: (error: KvorumError | null) => void;
+    this.#over = new Promise((resolve) => (onOver = resolve));
+    this.#member = new Member(
+      remote,
+      termsOf(options, (run) => this.#guarded(run)),
+      {
+        acquire: (holding, acquired) => void this.#acquire(holding).then(acquired),
+        release: (holding, released) => void this.#release(holding).then(released),
+        onStopped: (holding) => this.#ownerships.get(holding)?.abort(),
+        onSettled: (key) => this.#wake(key),
+        onError: (error) => this.#report(error),
+        onStatus: (status) => {
+          if (status === "up") onUp();
+          queueMicrotask(() => this.#guarded(() => handlers.status?.(status)));
+        },
+        onOver,
+      },
+    );
+  }
+
+  get status(): ServingStatus {
+    return this.#member.status;
+  }
+
+  /** The keys that it serves now. */
+  keys(): string[] {
+    return Array.from(this.#member.holdings.staying.values(), ({ key }) => key).filter((key) =>
+      this.owns(key),
+    );
+  }
+
+  /** Whether it serves the key at this moment, by the clock. Asks no network. */
+  owns(key: string): boolean {
+    return this.#member.held(key) !== undefined;
+  }
+
+  /** For a request that is done without an `await`: counts it, and answers undefined unless the key is served here at this moment. */
+  use(key: string): Ownership | undefined {
+    const holding = this.#member.use(key);
+    return holding && this.#ownerships.get(holding);
+  }
+
+  /**
+   * Runs a request as the key's owner: at once if the key is here, otherwise when it has arrived. A handover waits for it.
+   *
+   * Rejects with `NotMineError`, without running it, if the key is another server's; with what `acquired` threw; and with `unknown` if the
+   * ownership ended while it ran, since the next owner may not have what it did.
+   */
+  async handle<R>(key: string, request: (ownership: Ownership) => R | Promise<R>): Promise<R> {
+    let holding = this.#member.use(key);
+    for (let deadline: Millis | undefined; holding === undefined; holding = this.#member.use(key)) {
+      deadline ??= this.#remote.driver.clock.now() + this.#remote.timeout;
+      await this.#awaitKey(key, deadline);
+    }
+    holding.running++;
+    try {
+      const result = await request(this.#ownerships.get(holding)!);
+      if (mayAct(holding)) return result;
+      throw new KvorumError("unknown", `The ownership of ${JSON.stringify(key)} ended during the request.`);
+    } finally {
+      this.#member.holdings.endRequest(holding);
+    }
+  }
+
+  /** Keeps a key that is here from being idle, as for an open connection, until the returned function is called. It can still move. */
+  pin(key: string): () => void {
+    let holding = this.#member.holdings.find(key);
+    if (holding !== undefined) holding.pins++;
+    return () => {
+      if (holding === undefined) return;
+      holding.pins--;
+      holding.usedAt = this.#remote.driver.clock.now();
+      holding = undefined;
+    };
+  }
+
+  /** Gives a key up without a next owner, once its requests have ended. The next look-up places it anew. */
+  forget(key: string): void {
+    const holding = this.#member.holdings.find(key);
+    if (holding !== undefined) this.#member.holdings.end(holding, "forgotten");
+  }
+
+  /** Hands every key over with its state, and leaves the directory. Rejects with `fenced` if the lease was lost before that was done. */
+  async drain(): Promise<void> {
+    this.#member.drain();
+    const error = await this.#over;
+    if (error !== null) throw error;
+  }
+
+  /** Leaves at once: its keys get other owners, without their state. Closing the client does the same. */
+  async close(): Promise<void> {
+    this.#member.close();
+    await this.#over;
+  }
+
+  /** Resolves when the key may be here. */
+  async #awaitKey(key: string, deadline: Millis): Promise<void> {
+    const { clock } = this.#remote.driver;
+    const member = this.#member;
+    // Without a lease, the directory is probably out of reach.
+    if (member.status === "joining" || this.#remote.driver.closed || clock.now() >= deadline)
+      throw new NotMineError(key);
+    const waiters = this.#waiters.get(key) ?? new Set();
+    let wake!: Waiter;
+    const woken = new Promise<Parameters<Waiter>[0]>((resolve) => (wake = resolve));
+    this.#waiters.set(key, waiters.add(wake));
+    const timer = clock.setTimer(RECHECK_MS, () => wake());
+    try {
+      if (member.holdings.find(key) === undefined) await this.#refuseIfElsewhere(key);
+      const failure = await woken;
+      if (failure !== undefined) throw failure.error;
+    } finally {
+      timer.cancel();
+      if (waiters.delete(wake) && waiters.size === 0) this.#waiters.delete(key);
+    }
+  }
+
+  async #refuseIfElsewhere(key: string): Promise<void> {
+    const { owners } = await this.#lookups.ask(key).catch((error: unknown) => {
+      throw isPassing(error) || (error as KvorumError).code === "no-server" ? new NotMineError(key) : error;
+    });
+    // Under this URL it may still be a predecessor's, and a client that was sent there would come straight back.
+    const isHere = owners.some(({ name, url }) => name === this.name && url === this.url);
+    if (!isHere || this.status === "closed") throw new NotMineError(key, owners[0]);
+    this.#member.lease?.hurry();
+  }
+
+  #wake(key: string, failure?: Parameters<Waiter>[0]): void {
+    for (const wake of this.#waiters.get(key) ?? []) wake(failure);
+  }
+
+  async #acquire(holding: Holding): Promise<boolean> {
+    const { key, state } = holding;
+    const ownership = new HeldKey(this.#remote.name, holding);
+    this.#ownerships.set(holding, ownership);
+    try {
+      await this.#handlers.acquired?.(key, state && this.#codec.decode(state), ownership);
+      return true;
+    } catch (error) {
+      this.#report(error);
+      this.#wake(key, { error });
+      return false;
+    }
+  }
+
+  async #release(holding: Holding): Promise<Uint8Array | undefined> {
+    const { key, reason } = holding;
+    try {
+      const state = await this.#handlers.released?.(key, reason!, this.#ownerships.get(holding)!);
+      if (state === undefined || (reason !== "moved" && reason !== "drained")) return undefined;
+      const bytes = this.#codec.encode(state);
+      const most = this.#remote.maxValueBytes;
+      if (bytes.length <= most) return bytes;
+      const detail = `The state of ${JSON.stringify(key)} has ${bytes.length} bytes, and the keyspace takes ${most}: the key moves without it.`;
+      throw new KvorumError("too-large", detail);
+    } catch (error) {
+      this.#report(error);
+      return undefined;
+    }
+  }
+
+  #guarded<T>(run: () => T): T | undefined {
+    try {
+      return run();
+    } catch (error) {
+      this.#report(error);
+      return undefined;
+    }
+  }
+
+  /** Later, so that a handler that throws does not break off a step of the machine. */
+  #report(error: unknown): void {
+    queueMicrotask(() => {
+      if (this.#handlers.error === undefined)
+        console.error("kvorum: directory %s:", this.#remote.name, error);
+      else this.#handlers.error(error);
+    });
+  }
+}

@@ -1,0 +1,49 @@
+/** Counts a server's requests by key, for its load, its hot keys, and how many owners they need. */
+import type { Millis } from "../../core/machine.ts";
+import { MOST_HOT_KEYS, MOST_OWNERS } from "../../data/directory/limits.ts";
+import type { HotKey } from "../../data/directory/records.ts";
+import type { Holding } from "./holdings.ts";
+
+export interface Period {
+  readonly began: Millis;
+  /** Requests per second: of all keys, and of one. */
+  readonly rate: number;
+  readonly rateOf: (holding: Holding) => number;
+  readonly hot: readonly HotKey[];
+}
+
+export class Usage {
+  #counts = new Map<Holding, number>();
+  #began: Millis;
+
+  constructor(now: Millis) {
+    this.#began = now;
+  }
+
+  count(holding: Holding): void {
+    this.#counts.set(holding, (this.#counts.get(holding) ?? 0) + 1);
+  }
+
+  /** Ends a period and begins the next. Keys that have left no longer count. */
+  turn(now: Millis): Period {
+    const [counts, began] = [this.#counts, this.#began];
+    this.#counts = new Map();
+    this.#began = now;
+    const seconds = Math.max(1, now - began) / 1000;
+    const busiest = [...counts].filter(([{ phase }]) => phase === "held").sort((a, b) => b[1] - a[1]);
+    const total = busiest.reduce((sum, [, count]) => sum + count, 0);
+    return {
+      began,
+      rate: total / seconds,
+      rateOf: (holding) => (counts.get(holding) ?? 0) / seconds,
+      hot: busiest.slice(0, MOST_HOT_KEYS).map(([{ token }, count]) => [token, count / total]),
+    };
+  }
+}
+
+/** Enough that each has at most `limit` requests a second; fewer only once they would have half of that, so that the number does not flap. */
+export function ownersNeeded(owners: number, rateOfOne: number, limit: number): number {
+  const needed = (owners * rateOfOne) / limit;
+  if (needed > owners) return Math.min(MOST_OWNERS, Math.ceil(needed));
+  return Math.max(1, Math.min(owners, Math.ceil(2 * needed)));
+}

@@ -1,0 +1,52 @@
+/** The bounds and defaults of directories, which shards enforce and clients plan by. */
+export const MOST_SERVERS = 1000;
+export const MOST_KEYS = 10_000_000;
+export const MOST_KEY_BYTES = 1024;
+/** Of names, URLs and zones. */
+export const MOST_NAME_BYTES = 256;
+/** Of a shared key. */
+export const MOST_OWNERS = 8;
+/** Keys in one command or reply; also the handovers that a drain or a rebalancing has under way. */
+export const BATCH = 256;
+/** A batch ends once it carries so much state. */
+export const BATCH_BYTES = 1024 * 1024;
+/** The busiest keys of a server, which it reports one by one. */
+export const MOST_HOT_KEYS = 16;
+/** A cache that falls further behind starts over. */
+export const KEPT_CHANGES = 16_384;
+
+export const SHORTEST_MS = 100;
+export const LONGEST_MS = 86_400_000;
+export const DEFAULT_TTL_MS = 5000;
+export const DEFAULT_HANDOVER_MS = 5000;
+
+/**
+ * Only a server that is `up` gets keys; the others hand theirs over. `shunned`: clients cannot reach it. `replaced`: another process has joined
+ * under its name.
+ */
+export const SERVER_STATUSES = ["up", "draining", "shunned", "replaced"] as const;
+export type ServerStatus = (typeof SERVER_STATUSES)[number];
+
+export const TOTALS = ["assigned", "moved", "orphaned", "forgotten", "expired", "shunned"] as const;
+export type Total = (typeof TOTALS)[number];
+
+export interface DirectorySettings {
+  /** Milliseconds between automatic rebalancings; 0, the default: never. */
+  readonly rebalanceEvery: number;
+  /** The fraction of all keys that one rebalancing may move. Default 0.1. */
+  readonly churn: number;
+  /** Nothing moves while every server is within this fraction of its share. Default 0.1. */
+  readonly tolerance: number;
+  /** The weight of reports at which a server is shunned; 0: never. Default 2. */
+  readonly shunAt: number;
+  /** Milliseconds for which a report counts, and a server stays shunned. Default 30 000. */
+  readonly shunFor: number;
+}
+
+export const DEFAULT_SETTINGS: DirectorySettings = {
+  rebalanceEvery: 0,
+  churn: 0.1,
+  tolerance: 0.1,
+  shunAt: 2,
+  shunFor: 30_000,
+};

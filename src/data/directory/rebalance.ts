@@ -1,0 +1,125 @@
+/** Evens out load by weight. The whole plan is made from one set of figures: reported load lags behind moves, and would overshoot. */
+import type { Directory } from "./directory.ts";
+import { BATCH } from "./limits.ts";
+import type { Server, Tenure, Transfer } from "./records.ts";
+import { recall } from "./tenures.ts";
+
+const MOST_HOT_MOVES = 128;
+/** Absorbs rounding where a quotient should be whole. */
+const EPSILON = 1e-9;
+
+interface Standing {
+  readonly server: Server;
+  readonly share: number;
+  /** Its load beyond its share, after the moves that are planned so far. */
+  surplus: number;
+  readonly hot: readonly { readonly tenure: Tenure; readonly load: number }[];
+  /** The other keys, and the mean load of one. */
+  readonly coldKeys: number;
+  readonly coldLoad: number;
+}
+
+const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0);
+
+const isMovable = ({ owners, recall }: Tenure): boolean => owners === 1 && recall === undefined;
+
+/** Keys that are on their way, or planned to be. */
+export const moving = ({ root, recalls }: Directory): number =>
+  recalls.size + sum(root.transfers.map(({ count }) => count));
+
+/** Where no server reports a load, each key counts 1. */
+function standings(directory: Directory): Standing[] {
+  const up = directory.up();
+  const reported = up.some(({ load }) => load > 0);
+  const loadOf = ({ load, keys }: Server): number => (reported ? load : keys);
+  const perWeight = sum(up.map(loadOf)) / sum(up.map(({ weight }) => weight));
+  return up.map((server) => {
+    const hot = (reported ? server.hot : []).flatMap(([token, fraction]) => {
+      const tenure = directory.tenures.find(token);
+      return tenure?.lease === server.lease ? [{ tenure, load: fraction * server.load }] : [];
+    });
+    const share = perWeight * server.weight;
+    const coldKeys = server.keys - hot.length;
+    const coldLoad = coldKeys > 0 ? (loadOf(server) - sum(hot.map(({ load }) => load))) / coldKeys : 0;
+    hot.sort((a, b) => b.load - a.load);
+    return { server, share, surplus: loadOf(server) - share, hot, coldKeys, coldLoad };
+  });
+}
+
+const fullestFirst = (all: readonly Standing[]): Standing[] => all.toSorted((a, b) => b.surplus - a.surplus);
+
+/** They shift the most load for the least churn. */
+function moveHotKeys(directory: Directory, all: readonly Standing[], budget: number): number {
+  let moved = 0;
+  let to = fullestFirst(all).at(-1)!;
+  for (const from of fullestFirst(all)) {
+    for (const { tenure, load } of from.hot) {
+      if (moved === budget) return moved;
+      const helps = load > 0 && (to.surplus + load) / to.share < from.surplus / from.share - EPSILON;
+      if (!helps || from.surplus < load / 2 || !isMovable(tenure)) continue;
+      recall(directory, tenure, to.server.lease);
+      from.surplus -= load;
+      to.surplus += load;
+      to = fullestFirst(all).at(-1)!;
+      moved++;
+    }
+  }
+  return moved;
+}
+
+/** No server is given more than its share. */
+function coldTransfers(all: readonly Standing[]): Transfer[] {
+  const transfers: Transfer[] = [];
+  const takers = fullestFirst(all.filter(({ surplus }) => surplus < 0)).reverse();
+  for (const from of fullestFirst(all.filter(({ coldLoad }) => coldLoad > EPSILON))) {
+    let left = Math.min(from.coldKeys, Math.ceil(from.surplus / from.coldLoad - EPSILON));
+    for (const to of takers) {
+      if (left <= 0) break;
+      const count = Math.min(left, Math.floor(-to.surplus / from.coldLoad + EPSILON));
+      if (count <= 0) continue;
+      transfers.push({ from: from.server.lease, to: to.server.lease, count, after: 0 });
+      to.surplus += count * from.coldLoad;
+      left -= count;
+    }
+  }
+  return transfers;
+}
+
+/** Answers how many keys are to move: none while others are moving, which the figures do not show yet. */
+export function rebalance(directory: Directory, most?: number): number {
+  const { root } = directory;
+  if (moving(directory) > 0) return 0;
+  root.rebalancedAt = directory.now;
+  const { churn, tolerance } = root.settings;
+  const all = standings(directory);
+  if (all.every(({ surplus, share }) => Math.abs(surplus) <= tolerance * share)) return 0;
+  const budget = most ?? Math.ceil(churn * root.keys - EPSILON);
+  let left = budget - moveHotKeys(directory, all, Math.min(budget, MOST_HOT_MOVES));
+  const wanted = coldTransfers(all);
+  const scale = Math.min(1, left / sum(wanted.map(({ count }) => count)));
+  for (const transfer of wanted) {
+    transfer.count = Math.min(left, Math.ceil(transfer.count * scale));
+    left -= transfer.count;
+  }
+  root.transfers = wanted.filter(({ count }) => count > 0);
+  return budget - left;
+}
+
+/** Recalls the next keys of the plan, so that a batch of them is under way. */
+export function advanceTransfers(directory: Directory): void {
+  const { transfers } = directory.root;
+  for (let steps = BATCH - directory.recalls.size; steps > 0 && transfers.length > 0; steps--) {
+    const transfer = transfers[0]!;
+    const from = directory.leased(transfer.from);
+    const [next] = directory.owned.list(transfer.from, transfer.after, 1);
+    if (next === undefined || from?.status !== "up" || directory.leased(transfer.to)?.status !== "up") {
+      transfers.shift();
+      continue;
+    }
+    transfer.after = next.token;
+    const tenure = directory.tenures.get(next.token);
+    if (!isMovable(tenure) || (from.load > 0 && from.hot.some(([token]) => token === next.token))) continue;
+    recall(directory, tenure, transfer.to);
+    if (--transfer.count === 0) transfers.shift();
+  }
+}

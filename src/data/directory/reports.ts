@@ -1,0 +1,51 @@
+/** Weighs what clients say about servers that they cannot reach. */
+import type { Directory } from "./directory.ts";
+import type { Report, Server } from "./records.ts";
+import { setStatus } from "./servers.ts";
+
+/** For each server; the latest are kept. */
+const MOST_REPORTS = 32;
+
+const recent = ({ now, root }: Directory, { reports }: Server): Report[] =>
+  reports.filter(({ at }) => at + root.settings.shunFor > now);
+
+/**
+ * The weight of the reports against each server. A client that blames n servers counts 1/n against each, since the fault is probably its own.
+ * Clients of one zone share their network, so all but the weightiest count half.
+ */
+export function suspicions(directory: Directory): (server: Server) => number {
+  const blamed = new Map<string, number>();
+  for (const server of directory.up())
+    for (const { reporter } of recent(directory, server))
+      blamed.set(reporter, (blamed.get(reporter) ?? 0) + 1);
+  return (server) => {
+    const weightiest = new Map<string, number>();
+    let sum = 0;
+    for (const { reporter, zone } of recent(directory, server)) {
+      const weight = 1 / (blamed.get(reporter) ?? 1);
+      weightiest.set(zone, Math.max(weight, weightiest.get(zone) ?? 0));
+      sum += weight;
+    }
+    for (const weight of weightiest.values()) sum += weight;
+    return sum / 2;
+  };
+}
+
+export function withdraw(directory: Directory, server: Server, reporter: string): void {
+  server.reports = recent(directory, server).filter((other) => other.reporter !== reporter);
+}
+
+export function report(directory: Directory, server: Server, reporter: string, zone: string): void {
+  const { root, now } = directory;
+  const { shunAt, shunFor } = root.settings;
+  withdraw(directory, server, reporter);
+  server.reports = [...server.reports, { reporter, zone: zone.toLowerCase(), at: now }].slice(-MOST_REPORTS);
+  if (server.status !== "up" || shunAt === 0 || suspicions(directory)(server) < shunAt) return;
+  // Whatever clients say, at least half of the servers stay.
+  const shunned = directory.members().filter(({ status }) => status === "shunned").length;
+  if (shunned + 1 > directory.up().length - 1) return;
+  setStatus(directory, server, "shunned");
+  server.shunnedUntil = now + shunFor;
+  root.due = Math.min(root.due, server.shunnedUntil);
+  root.totals.shunned++;
+}

@@ -1,0 +1,23 @@
+import { expect, onTestFinished, test } from "vitest";
+import { createTestEnvironment } from "./test-environment.ts";
+
+test.each(["pause", "cutOff"] as const)(
+  "after %s an owner loses its keys, and joins again when it is restored",
+  async (fault) => {
+    const environment = await createTestEnvironment();
+    onTestFinished(() => environment.close());
+    const [first, second] = [await environment.connect(), await environment.connect()];
+    const a = await first.directory("rooms").serve({ url: "a", ttl: 1000 }, { error: () => undefined });
+    const rooms = second.directory("rooms");
+    rooms.follow("k", () => undefined);
+    await expect.poll(() => a.owns("k")).toBe(true);
+    environment[fault](first);
+    const b = await rooms.serve({ url: "b", ttl: 60_000 });
+    await expect.poll(() => b.owns("k")).toBe(true);
+    expect(a.owns("k")).toBe(false);
+    environment.restore(first);
+    await expect.poll(() => a.status).toBe("up");
+    await environment.kill(second);
+    await expect.poll(() => a.handle("k", () => true)).toBe(true);
+  },
+);
