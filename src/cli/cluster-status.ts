@@ -5,6 +5,7 @@ import type { NodeInfo, NodeStatus, ReplicaStatus } from "../node/api.ts";
 import type { MergingStatus } from "../core/replica-description.ts";
 import { whyUnreachable } from "./door.ts";
 import { fetchStatus, reachNode, type Reached, urlOfHost } from "./http-client.ts";
+import { NO_QUARANTINE, type QuarantineInfo } from "../node/quarantine/describe.ts";
 
 export interface NodeView {
   readonly info: NodeInfo;
@@ -48,15 +49,18 @@ export interface ClusterView {
   readonly nodes: readonly NodeView[];
   /** The system group first, then the shards in the catalog's order. */
   readonly shards: readonly ShardView[];
+  readonly quarantine: QuarantineInfo;
 }
 
 /** Why the cluster cannot serve all of its data at this moment; null: it can, be it with fewer nodes than it has. */
-export function whyUnavailable({ nodes, shards }: ClusterView): string | null {
+export function whyUnavailable({ nodes, shards, quarantine }: ClusterView): string | null {
   if (!nodes.some(({ status }) => status?.ready === true)) return "no node is ready";
   const answering = new Set(nodes.flatMap(({ info, status }) => (status === null ? [] : [info.name])));
   const led = shards.filter(({ merging }) => !merging);
   const leaderless = led.filter(({ leader }) => leader === null || !answering.has(leader)).length;
   if (leaderless > 0) return `${leaderless} of ${led.length} groups have no leader that answers`;
+  const held = quarantine.held.find(({ group }) => led.some((shard) => shard.group === group));
+  if (held !== undefined) return `${held.keyspace}/${held.shard} has stopped before a quarantined write`;
   const lost = shards.filter(({ replicas }) => !replicas.some(({ node }) => answering.has(node))).length;
   return lost === 0 ? null : `${lost} of ${shards.length} groups have no replica that answers`;
 }
@@ -88,6 +92,7 @@ export function assembleView(reached: Reached, nodes: readonly NodeView[]): Clus
     askedUrl: url,
     nodes,
     shards: shardViews(status, nodes),
+    quarantine: status.quarantine ?? NO_QUARANTINE,
   };
 }
 

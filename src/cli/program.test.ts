@@ -42,6 +42,8 @@ describe("help", () => {
     ["keyspace", "describe"],
     ["node"],
     ["node", "transfer-leader"],
+    ["quarantine"],
+    ["quarantine", "release"],
     ["get"],
     ["exec"],
     ["shell"],

@@ -53,6 +53,11 @@ const COMMANDS: readonly (readonly [usage: string, description: string, load: ()
     async () => (await import("./commands/verify.ts")).defineVerify,
   ],
   [
+    "quarantine",
+    "Show and release requests that are refused because they ended or stalled a process.",
+    async () => (await import("./commands/quarantine.ts")).defineQuarantine,
+  ],
+  [
     "lost",
     "Print writes that were lost with a primary, as commands that can be done again.",
     async () => (await import("./commands/lost.ts")).defineLost,

@@ -24,6 +24,12 @@ export const ERRORS = {
     sentence: "The key holds another data type than the command works on.",
     hint: "Use a command for that type, or another key.",
   },
+  quarantined: {
+    definite: true,
+    status: 422,
+    sentence: "The same request has ended or stalled a process, and is refused.",
+    hint: "Do not repeat it; `kvorum quarantine` shows and releases it.",
+  },
   "script-limit": {
     definite: true,
     status: 422,

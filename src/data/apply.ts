@@ -17,7 +17,7 @@ import { invariant } from "../core/assert.ts";
 import { binaryString } from "../core/bytes.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../core/records.ts";
 import { NULL_ARRAY, type Reply } from "../core/reply.ts";
-import type { Batch, Operation, Transaction } from "./batch.ts";
+import type { Batch, BatchObserver, Operation, Transaction } from "./batch.ts";
 import type { CommandCall, WatchedKey } from "./contract.ts";
 import { digestOf } from "./digest.ts";
 import { NOTHING_TO_LOAD } from "./elements.ts";
@@ -125,11 +125,11 @@ export class ShardMachine {
   }
 
   /** Begins the next batch of the log. */
-  start(batch: Batch): BatchRun {
+  start(batch: Batch, observer?: BatchObserver): BatchRun {
     invariant(!this.busy, "a batch was started in the middle of another one");
     this.#state.logTime = Math.max(this.#state.logTime, batch.time);
     this.#state.timeline.note(this.#state.version, this.#state.logTime);
-    this.#run = new BatchRun(this.#records, this.#state, this.#applying, batch, () => {
+    this.#run = new BatchRun(this.#records, this.#state, this.#applying, batch, observer, () => {
       this.#run = null;
     });
     return this.#run;
@@ -174,6 +174,7 @@ export class BatchRun {
   readonly #state: ShardState;
   readonly #context: OperationContext;
   readonly #batch: Batch;
+  readonly #observer: BatchObserver | undefined;
   readonly #finished: () => void;
   readonly #replies: Reply[] = [];
   /** Replies of the transaction that is under way. */
@@ -196,12 +197,14 @@ export class BatchRun {
     state: ShardState,
     context: OperationContext,
     batch: Batch,
+    observer: BatchObserver | undefined,
     finished: () => void,
   ) {
     this.#records = records;
     this.#state = state;
     this.#context = context;
     this.#batch = batch;
+    this.#observer = observer;
     this.#finished = finished;
   }
 
@@ -218,6 +221,7 @@ export class BatchRun {
       const step = this.#advance(operations[this.#replies.length]!);
       if (step !== null) return step;
       this.#state.history.commit(this.#state.version);
+      this.#observer?.onOperationDone();
     }
     this.#done = true;
     this.#finished();

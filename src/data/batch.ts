@@ -79,6 +79,11 @@ export type Transaction = Extract<Operation, { readonly kind: "transaction" }>;
 export const callsOf = (operation: Operation): readonly CommandCall[] =>
   operation.kind === "transaction" ? operation.calls : [operation];
 
+/** Follows a batch that is being applied. */
+export interface BatchObserver {
+  onOperationDone(): void;
+}
+
 export interface Batch extends BatchHeader {
   readonly operations: readonly Operation[];
 }

@@ -15,6 +15,9 @@ import type { MeasuredLegs } from "./report/explain.ts";
 import type { LostFiles } from "./storage/lost-files.ts";
 import type { CatalogUser, UserDelete, UserSet } from "./catalog/users.ts";
 import type { TransactionMode } from "../data/batch.ts";
+import type { Finding } from "../quarantine/cases.ts";
+import type { QuarantineOrder } from "./catalog/quarantine.ts";
+import type { QuarantineInfo } from "./quarantine/describe.ts";
 
 export interface CallOptions {
   /** Milliseconds until the caller gets `timeout`. Default: the node's `requestTimeout`. */
@@ -209,6 +212,8 @@ export interface NodeStatus {
     readonly overlayBytes: number;
   };
   readonly loopLagMilliseconds: number;
+  /** Absent in older versions, and until the data directory is open. */
+  readonly quarantine?: QuarantineInfo;
 }
 
 /** Why the leader of a shard sits where it sits, as it sees that itself. Rates are requests a second, a read counting half. */
@@ -253,6 +258,9 @@ export type AdminRequest =
   /** A user with a verifier in place of the password: see `src/server/security`. */
   | UserSet
   | UserDelete
+  | QuarantineOrder
+  /** Of a proxy, about a service behind it. */
+  | Finding
   /** Nodes add themselves when they join; this removes one: its replicas move to other nodes. */
   | { readonly type: "node-remove"; readonly node: string }
   /** Moves the leadership of one shard (or of all that `from` leads) to the node named `to`. */

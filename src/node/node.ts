@@ -62,6 +62,7 @@ import { BlockedCalls } from "./requests/blocked-calls.ts";
 import { Scripts } from "./requests/scripts.ts";
 import { Watches } from "./requests/watches.ts";
 import { runsAsScript } from "../data/scripts/scope.ts";
+import { warningsFirst } from "./requests/frames.ts";
 
 const SWEEP_REPLICAS_MS = 1000;
 const CURRENT_RETRY_MS = 100;
@@ -466,6 +467,7 @@ export class Node implements KvorumNode {
     if (running === null) return;
     const { peers, replicas, router, controller, views } = running;
     peers.update();
+    running.quarantine.follow(catalog);
     controller.hurry();
     // Each state in its turn: a view that is passed over would be missed.
     if (catalog.channels.epoch > 0) this.#world.clock.defer(() => this.channels.follow(catalog.channels));
@@ -484,7 +486,7 @@ export class Node implements KvorumNode {
   #onFrames(from: NodeId, frames: readonly Uint8Array[]): void {
     const running = this.#running;
     if (running === null || this.#closing) return;
-    for (const bytes of frames) {
+    for (const bytes of warningsFirst(frames)) {
       try {
         running.onFrame(from, bytes);
       } catch (error) {
@@ -581,6 +583,7 @@ export class Node implements KvorumNode {
     }
     for (const replica of replicas.all()) replica.sweep();
     router.sweep();
+    running.quarantine.sweep();
     this.#report.obstacle();
     this.#finishHealing(running);
     this.#commitToVersion(running);

@@ -9,6 +9,7 @@ import type { LogView } from "../core/ordered.ts";
 import type { NodeAddresses } from "./catalog/state.ts";
 import type { InitialMember } from "./cluster/formation.ts";
 import type { RaftTimings } from "../replication/replica.ts";
+import type { BlackBox, QuarantineOptions } from "./quarantine/black-box.ts";
 
 /** Peer-to-peer membership; the same on every node of a cluster. The rest of SWIM's options is not to be chosen. */
 export interface MembershipOptions extends Pick<
@@ -82,6 +83,8 @@ export interface NodeOptions {
   readonly membership: MembershipOptions;
   readonly placement: PlacementOptions;
   readonly integrity: IntegrityOptions;
+  readonly quarantine: QuarantineOptions;
+  readonly box: BlackBox;
   readonly limits: NodeLimits;
   /** Shards of the keyspace that a new cluster starts with. Default: 1. */
   readonly defaultShards?: number;

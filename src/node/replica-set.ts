@@ -25,6 +25,8 @@ const RETRY_FULL_MS = 500;
 const OPENED_AT_ONCE = 50;
 
 export interface ReplicaSetHost extends OpeningHost {
+  /** Before it starts. */
+  onOpened(replica: Replica): void;
   /** It is gone from here; what it has counted still counts. */
   onDeleted(replica: Replica): void;
   /** The founding members, on a node that is one of them. */
@@ -197,6 +199,7 @@ export class ReplicaSet {
     const opening = { group, state: this.#state, records, recovered, founders, shard };
     const replica = protocol.open(this.#host, opening);
     this.#replicas.set(group, replica);
+    this.#host.onOpened(replica);
     if (recovered === undefined) replica.writeCheckpoint();
     replica.start();
     if (shard !== null) replica.onMembers(shard.members);

@@ -28,7 +28,7 @@ import type { StateStore } from "../storage/state/state-store.ts";
 import { formatAddress } from "../transport/address.ts";
 import { CatalogApplier } from "./catalog/applier.ts";
 import type { CatalogCommand } from "./catalog/commands.ts";
-import { type Catalog, SHARDS_OF_DEFAULT_KEYSPACE } from "./catalog/state.ts";
+import { type Catalog, committedVersion, SHARDS_OF_DEFAULT_KEYSPACE } from "./catalog/state.ts";
 import type { Channels } from "./channels/channels.ts";
 import type { LostFiles } from "./storage/lost-files.ts";
 import { Administration } from "./cluster/administration.ts";
@@ -62,6 +62,8 @@ import type { OpenStorage } from "./storage/open-storage.ts";
 import { reserveOf, type StorageSizes } from "./storage/volume.ts";
 import { Coordinator } from "./transactions/coordinator.ts";
 import { Recovery } from "./transactions/recovery.ts";
+import type { QuarantineMessage } from "./quarantine/messages.ts";
+import { Quarantine } from "./quarantine/quarantine.ts";
 
 export interface RunningHost {
   readonly world: World;
@@ -111,6 +113,7 @@ export class Running {
   readonly views: Views;
   readonly coordinator: Coordinator;
   readonly recovery: Recovery;
+  readonly quarantine: Quarantine;
   readonly #host: RunningHost;
   readonly #elections: Elections;
   /** Tells this life of the node from others. */
@@ -142,6 +145,7 @@ export class Running {
     });
     this.loop = new TurnLoop(clock, this.persister, host.transport, () => this.router);
     this.#epoch = Math.floor(random.next() * 2 ** 32);
+    this.quarantine = this.#createQuarantine();
     this.router = this.#createRouter();
     this.coordinator = new Coordinator(host.requests.shards, identity.node, this.#epoch);
     this.recovery = this.#createRecovery();
@@ -183,6 +187,7 @@ export class Running {
     this.peers.open();
     formation.decideJoin = (...question) => this.#decideJoin(...question);
     formation.tellMembers = () => this.peers.tell();
+    this.quarantine.start();
     this.replicas.startRecovered();
     this.#host.onCatalog((this.replicas.ordered(SYSTEM_GROUP)!.applier as CatalogApplier).catalog);
     this.replicas.openKnown(table().catalog);
@@ -191,9 +196,30 @@ export class Running {
 
   // How the parts are connected ----------------------------------------------------------------------------------
 
+  #createQuarantine(): Quarantine {
+    const { world, options, transport, table } = this.#host;
+    return new Quarantine({
+      clock: world.clock,
+      logger: world.log,
+      transport,
+      box: options.box,
+      options: options.quarantine,
+      self: this.identity.node,
+      name: options.name,
+      instance: this.identity.instance,
+      life: this.#epoch,
+      committedVersion: committedVersion(this.identity),
+      catalog: () => table().catalog,
+      file: (testimony, done) => this.administration.change(testimony, ({ ok }) => done(ok)),
+      replica: (group) => this.replicas.get(group),
+      schedule: (replica) => this.loop.scheduleReplica(replica),
+    });
+  }
+
   #createRouter(): Router {
     const { world, transport, requests, table } = this.#host;
     return new Router({
+      quarantine: this.quarantine,
       clock: world.clock,
       self: this.identity.node,
       epoch: this.#epoch,
@@ -251,7 +277,12 @@ export class Running {
       leaseUntil: (group) => this.views.leaseUntil(group),
       onViewReport: (replica, report) => this.#onViewReport(replica, report),
       handOver: (replica, to, done) => handOverPlace(replica, to, this.views, clock, done),
-      onDeleted,
+      sentry: (group) => this.quarantine.sentry(group),
+      onOpened: (replica) => this.quarantine.sentry(replica.group).onOpened(replica),
+      onDeleted: (replica) => {
+        this.quarantine.onDeleted(replica.group);
+        onDeleted(replica);
+      },
       onReady: () => this.router.retryParked(),
       onRetired: (replica) => {
         this.controller.reportLeft(replica.group);
@@ -308,6 +339,7 @@ export class Running {
       clock: world.clock,
       isLeader: () => replicas().ordered(group)?.isReady ?? false,
       history,
+      sentry: this.quarantine.sentry(group),
       onChanges: () => watches.onChanges(group),
       onOpenTransactions: () => this.recovery.watch(group),
       propose: (call, done) => {
@@ -550,6 +582,9 @@ export class Running {
       case "lease":
         this.views.onMessage(from, frame.message as LeaseMessage);
         break;
+      case "quarantine":
+        this.quarantine.onMessage(from, frame.message as QuarantineMessage);
+        break;
       case "comparison":
         this.comparisons.onMessage(from, frame.message);
         break;
@@ -560,12 +595,14 @@ export class Running {
   }
 
   onPeerUp(peer: NodeId): void {
+    this.quarantine.onPeerUp(peer);
     for (const replica of this.replicas.all()) replica.onReachable(peer);
     this.router.retryParked();
     this.loop.schedule();
   }
 
   onPeerDown(peer: NodeId): void {
+    this.quarantine.onPeerDown(peer, this.router.unansweredBy(peer));
     this.router.onPeerDown(peer);
     this.administration.onPeerDown(peer);
     this.comparisons.onPeerDown(peer);
@@ -660,6 +697,7 @@ export class Running {
   stop(): void {
     this.#stopped = true;
     this.space.stop();
+    this.quarantine.stop();
     this.controller.stop();
     this.comparisons.close();
     this.replicas.closeAll();

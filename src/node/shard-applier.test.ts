@@ -15,6 +15,11 @@ test("a replica that becomes the leader while a batch waits for the disk orders 
   const applier = new ShardApplier(records, {
     clock,
     isLeader: () => true,
+    sentry: {
+      admits: () => true,
+      apply: (_index, batch, state) => state.start(batch),
+      read: (_read, run) => run,
+    },
     history: DEFAULT_HISTORY_LIMITS,
     onOpenTransactions: () => undefined,
     onChanges: () => undefined,

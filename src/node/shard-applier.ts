@@ -9,17 +9,19 @@ import { type Operation, decodeBatch } from "../data/batch.ts";
 import type { CommandCall } from "../data/contract.ts";
 import type { History, HistoryLimits } from "../data/history.ts";
 import type { ShardRecords } from "../storage/state/records.ts";
-import type { Applier, ReadRun, Run } from "../replication/hosting/applier.ts";
+import type { Applier, ReadRun, Run, RunStep } from "../replication/hosting/applier.ts";
 import { internalCall } from "../data/internal-call.ts";
 import type { Obstacle } from "../data/transactions/holds.ts";
 import type { OpenTransactions, Prepared } from "../data/transactions/open.ts";
 import type { AttemptId } from "../data/transactions/steps.ts";
+import type { Sentry } from "../replication/hosting/sentry.ts";
 
 export interface ShardApplierHost {
   readonly clock: Clock;
   /** This replica leads and has committed an entry of its own term. */
   isLeader(): boolean;
   readonly history: HistoryLimits;
+  readonly sentry: Sentry;
   /** A batch was applied, or the state replaced: watchers may have something to hear. */
   onChanges(): void;
   /** This replica leads, and has to see to it that they end. */
@@ -33,6 +35,8 @@ const MIN_DELAY_MS = 1;
 /** Timers are not set further ahead than this (a Node timer holds 2^31 ms). */
 const MAX_DELAY_MS = 3_600_000;
 const RETRY_MS = 100;
+
+const refusedRead = (reply: Reply): RunStep => ({ type: "done", replies: [reply] });
 
 export class ShardApplier implements Applier {
   readonly #records: ShardRecords;
@@ -75,8 +79,12 @@ export class ShardApplier implements Applier {
     return this.#machine.obstaclesTo(read, now, waited);
   }
 
-  apply(_index: LogIndex, command: Uint8Array, known: readonly Operation[] | null): Run {
-    const run = this.#machine.start(decodeBatch(command, known));
+  admits(index: LogIndex, command: Uint8Array): boolean {
+    return this.#host.sentry.admits(index, command);
+  }
+
+  apply(index: LogIndex, command: Uint8Array, known: readonly Operation[] | null): Run {
+    const run = this.#host.sentry.apply(index, decodeBatch(command, known), this.#machine);
     return {
       next: (loaded?: readonly LoadedRange[]) => {
         const step = run.next(loaded);
@@ -90,6 +98,10 @@ export class ShardApplier implements Applier {
   }
 
   read(operation: Operation, now: Millis): ReadRun {
+    return this.#host.sentry.read(operation, this.#read(operation, now), refusedRead);
+  }
+
+  #read(operation: Operation, now: Millis): ReadRun {
     if (operation.kind !== "command") throw new InvariantError("a transaction is not a read");
     let paused: (() => ReadStep) | null = null;
     return {
@@ -120,7 +132,7 @@ export class ShardApplier implements Applier {
       return;
     }
     const call = internalCall(".next-expiry");
-    const run = this.read({ kind: "command", ...call }, 0);
+    const run = this.#read({ kind: "command", ...call }, 0);
     const answer = (reply: Reply): void => {
       if (typeof reply === "number" && reply >= 0) this.#noteExpiry(reply);
     };

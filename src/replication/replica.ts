@@ -10,6 +10,7 @@ import type { MergingReplica } from "./merging/merging-replica.ts";
 import type { AdminOutcome, OrderedReplica } from "./log/ordered-replica.ts";
 import type { Persister } from "./hosting/persister.ts";
 import type { Pulse } from "./hosting/pulse.ts";
+import type { Sentry } from "./hosting/sentry.ts";
 
 export type Replica = OrderedReplica | MergingReplica;
 
@@ -66,6 +67,7 @@ export interface ReplicaHost {
   maxValueBytes(group: GroupId): number;
   /** For `BatchHeader.upgraded`. */
   isUpgraded(): boolean;
+  sentry(group: GroupId): Sentry;
 }
 
 /** What it takes besides to open one. */

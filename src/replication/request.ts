@@ -104,7 +104,7 @@ export class Request {
     if (
       this.doubtful &&
       reply instanceof Failure &&
-      (reply.code === "session-expired" || reply.code === "contended")
+      (reply.code === "session-expired" || reply.code === "contended" || reply.code === "quarantined")
     ) {
       this.giveUp("unknown");
       return;

@@ -29,6 +29,7 @@ import {
 import { planProblems } from "./processes/plan.ts";
 import { canonicalFlags } from "./resp/notifications/flags.ts";
 import { DEFAULT_OPTIONS as DEFAULT_RESP_OPTIONS } from "./resp/options.ts";
+import { DEFAULT_QUARANTINE } from "../node/quarantine/black-box.ts";
 
 export { formatAddress } from "./notation.ts";
 
@@ -558,6 +559,30 @@ const schema = z.strictObject({
       100,
       "percent",
       "Share of each node's event loop that background comparison may take.",
+    ),
+  }),
+  quarantine: z.strictObject({
+    enabled: toggle(
+      DEFAULT_QUARANTINE.enabled,
+      "A request that ends or stalls this process is refused by all nodes from then on. Off: this node accuses no request, and still refuses those that others have.",
+    ),
+    stallAfter: duration(
+      DEFAULT_QUARANTINE.stallAfter,
+      500,
+      3_600_000,
+      "Processor time after which a request that holds the event loop is quarantined.",
+    ),
+    endAfter: duration(
+      DEFAULT_QUARANTINE.endAfter,
+      0,
+      3_600_000,
+      "Processor time after which such a request counts as endless, and the process kills itself to be restarted; never before stallAfter. 0: it does not.",
+    ),
+    releaseAfter: duration(
+      DEFAULT_QUARANTINE.releaseAfter,
+      1000,
+      2_592_000_000,
+      "How long a request that has harmed this node stays quarantined.",
     ),
   }),
   membership: z.strictObject({

@@ -27,6 +27,7 @@ import { Shared } from "./resp/shared.ts";
 import { makeFirstAdministrator, readAdminPassword } from "./security/first-administrator.ts";
 import { Security } from "./security/security.ts";
 import { TlsFilesIdentity } from "./security/tls-files.ts";
+import { ProcessBox } from "./process-box.ts";
 
 export interface RunningServer {
   readonly node: KvorumNode;
@@ -100,7 +101,13 @@ export async function startServer(
     undo.push(async () => lag.stop());
     const room = keepGarbageRoom();
     undo.push(async () => room.stop());
-    const node = await startNode(world, nodeOptions(options, ports, version, lag.lagMilliseconds), fatal);
+    const box = new ProcessBox(directory, log, options.quarantine.enabled);
+    undo.push(async () => box.close());
+    const node = await startNode(
+      world,
+      nodeOptions(options, ports, version, lag.lagMilliseconds, box),
+      fatal,
+    );
     undo.push(() => new Promise((done) => node.close(done)));
 
     // Each waits for what is under way: together they take no longer than one.
@@ -170,6 +177,7 @@ function nodeOptions(
   ports: Ports,
   version: string,
   loopLag: () => number,
+  box: ProcessBox,
 ): NodeOptions {
   const host = options.advertiseHost ?? options.host;
   const peer = { host, port: ports.peer };
@@ -198,6 +206,8 @@ function nodeOptions(
     raft: options.raft,
     membership: options.membership,
     integrity: options.integrity,
+    quarantine: options.quarantine,
+    box,
     placement: { ...DEFAULT_PLACEMENT, ...options.placement },
     needsUsers: options.adminPasswordFile !== null,
     ...(options.defaultShards === null ? {} : { defaultShards: options.defaultShards }),

@@ -12,6 +12,16 @@ export interface ClockOptions {
   readonly wallStart?: Millis;
 }
 
+/** Ends its process if nobody catches it. Any other exception is a defect, and ends the simulation. */
+export class PlantedException extends Error {
+  readonly onUncaught: () => void;
+
+  constructor(onUncaught: () => void) {
+    super("a planted exception");
+    this.onUncaught = onUncaught;
+  }
+}
+
 /** As `measureLoopLag` does. */
 const STALL_REMEMBERED: Millis = 1000;
 
@@ -78,7 +88,12 @@ export class SimulatedClock implements Clock {
 
   #run(task: () => void): void {
     this.onDelivery?.();
-    if (this.#state !== "killed") task();
+    try {
+      if (this.#state !== "killed") task();
+    } catch (error) {
+      if (!(error instanceof PlantedException)) throw error;
+      error.onUncaught();
+    }
   }
 
   get paused(): boolean {

@@ -15,6 +15,8 @@ import { Scheduler } from "./scheduler.ts";
 import { SimulatedHost } from "./simulated-host.ts";
 import { SimulatedRandom } from "./simulated-random.ts";
 import { Timeline } from "./timeline.ts";
+import type { QuarantineOptions } from "../node/quarantine/black-box.ts";
+import type { Killer } from "./world/simulated-box.ts";
 
 export interface ClusterOptions {
   readonly seed: number;
@@ -31,6 +33,9 @@ export interface ClusterOptions {
   readonly membership?: Partial<MembershipOptions>;
   readonly placement?: Partial<PlacementOptions>;
   readonly integrity?: Partial<IntegrityOptions>;
+  /** Default: off, so that an exception in a command fails the simulation. It needs `peerVersion`. */
+  readonly quarantine?: Partial<QuarantineOptions>;
+  readonly killer?: Killer;
   readonly tcp?: Partial<TcpOptions>;
   /** Of the keyspace `default`. */
   readonly defaultShards?: number;
@@ -168,6 +173,8 @@ export class SimulatedCluster {
         membership: this.#options.membership ?? {},
         placement: this.#options.placement ?? {},
         integrity: this.#options.integrity ?? {},
+        quarantine: this.#options.quarantine ?? { enabled: false },
+        killer: this.#options.killer ?? (() => null),
         defaultShards: this.#options.defaultShards ?? null,
         requestTimeout: this.#options.requestTimeout ?? 2000,
         observe: (event) => this.#observe(name, event),

@@ -28,6 +28,8 @@ import { gateDisk } from "./gated-disk.ts";
 import type { Scheduler } from "./scheduler.ts";
 import { SimulatedClock } from "./simulated-clock.ts";
 import type { SimulatedRandom } from "./simulated-random.ts";
+import { type BlackBox, DEFAULT_QUARANTINE, type QuarantineOptions } from "../node/quarantine/black-box.ts";
+import { type Killer, SimulatedBox } from "./world/simulated-box.ts";
 
 export interface HostOptions {
   readonly name: string;
@@ -40,6 +42,8 @@ export interface HostOptions {
   readonly membership: Partial<MembershipOptions>;
   readonly placement: Partial<PlacementOptions>;
   readonly integrity: Partial<IntegrityOptions>;
+  readonly quarantine: Partial<QuarantineOptions>;
+  readonly killer: Killer;
   readonly defaultShards: number | null;
   /** Milliseconds that a request may take. */
   readonly requestTimeout: number;
@@ -87,6 +91,7 @@ export class SimulatedHost {
   readonly #network: SimulatedNetwork;
   readonly #options: HostOptions;
   readonly #log: Logger;
+  readonly #box = new SimulatedBox();
   #disk: SimulatedDisk;
   #store: SimulatedStoreDisk;
   #clock: SimulatedClock | null = null;
@@ -174,6 +179,10 @@ export class SimulatedHost {
       network: countNetwork(this.#network.forHost(this.name, clock), effect),
     };
     this.#clock = clock;
+    const die = (): void => {
+      if (this.#clock === clock) this.crash("process");
+    };
+    const box = this.#box.forProcess(clock, (operation) => this.#options.killer(operation, this.name), die);
     const refuse = (error: Error): void => {
       this.refusal = error.message;
       this.#log.error({ node: this.name, problem: error.message }, "the node refuses to start");
@@ -184,7 +193,7 @@ export class SimulatedHost {
         refuse(error ?? new Error("no identity"));
         return;
       }
-      Node.start(world, this.#nodeOptions(), identity, refuse, (startError, node) => {
+      Node.start(world, this.#nodeOptions(box), identity, refuse, (startError, node) => {
         if (startError !== null || node === undefined) refuse(startError ?? new Error("no node"));
         else this.#node = node;
       });
@@ -197,6 +206,7 @@ export class SimulatedHost {
     const node = this.#node!;
     clock.deliver(() =>
       node.close(() => {
+        this.#box.note = null;
         this.crash("process");
         done();
       }),
@@ -209,6 +219,7 @@ export class SimulatedHost {
     this.#network.crashHost(this.name);
     this.#disk.crash(kind);
     this.#store.crash();
+    if (kind === "power") this.#box.note = null;
     this.#clock = null;
     this.#node = null;
   }
@@ -286,7 +297,7 @@ export class SimulatedHost {
     this.#clock?.setRate(this.#rate * (1 + fraction));
   }
 
-  #nodeOptions(): NodeOptions {
+  #nodeOptions(box: BlackBox): NodeOptions {
     const { address } = this;
     const addresses: NodeAddresses = {
       peer: address,
@@ -308,6 +319,8 @@ export class SimulatedHost {
       placement: { ...DEFAULT_PLACEMENT, ...this.#options.placement },
       integrity: { ...DEFAULT_INTEGRITY, ...this.#options.integrity },
       ...(this.#options.defaultShards === null ? {} : { defaultShards: this.#options.defaultShards }),
+      quarantine: { ...DEFAULT_QUARANTINE, ...this.#options.quarantine },
+      box,
       loopLag: () => Math.max(this.loopLag, this.#clock?.stall ?? 0),
       observe: this.#options.observe,
       limits: { ...DEFAULT_NODE_LIMITS, ...SMALL_LIMITS, ...this.#options.limits },

@@ -24,6 +24,8 @@ export class TestNode {
   ports: Ports;
   readonly directory: string;
   args: readonly string[];
+  /** Options of Node itself. */
+  execArgv: readonly string[] = [];
   #process: ChildProcess | null = null;
 
   constructor(name: string, ports: Ports, directory: string, args: readonly string[]) {
@@ -42,6 +44,7 @@ export class TestNode {
     const child = spawn(
       process.execPath,
       [
+        ...this.execArgv,
         MAIN,
         "serve",
         `--name=${this.name}`,

@@ -18,6 +18,7 @@ import { printable } from "../text/printable.ts";
 import { table } from "../text/table.ts";
 import type { Style } from "../text/style.ts";
 import { bytes, duration, plural } from "../text/units.ts";
+import { quarantineText } from "../text/quarantine.ts";
 
 interface StatusFlags {
   readonly url?: string;
@@ -118,11 +119,14 @@ export function statusText(view: ClusterView, style: Style): string {
   const head = `cluster ${style.bold(view.cluster?.slice(0, 8) ?? "(none yet)")}  ${paint(count)}  ${style.dim(`kvorum ${view.version}`)}`;
   const leaderless = view.shards.filter(({ leader, merging }) => leader === null && !merging).length;
   const trouble = leaderless === 0 ? "" : `  ${style.red(`${plural(leaderless, "group")} without a leader`)}`;
+  const cases = view.quarantine.cases.filter(({ state }) => state === "quarantined");
+  const quarantine = quarantineText({ ...view.quarantine, cases }, style);
   const remarks = view.nodes.flatMap((node) => remark(node, style));
   return [
     `${head}${trouble}\n`,
     nodeTable(view, style),
     ...(remarks.length === 0 ? [] : [remarks.map((line) => `${line}\n`).join("")]),
+    ...(quarantine === "" ? [] : [quarantine]),
     ...(view.shards.length === 0 ? [] : [shardTable(view.shards, style)]),
   ].join("\n");
 }

@@ -1,14 +1,14 @@
 /** A batch of commands of this replica being done. */
 import { invariant } from "../../core/assert.ts";
 import type { Reply } from "../../core/reply.ts";
-import type { Batch, Operation } from "../batch.ts";
+import type { Batch, BatchObserver, Operation } from "../batch.ts";
 import { isWork } from "../work.ts";
 import { mergingCommand } from "./commands.ts";
 import type { BatchDone } from "./contract.ts";
 import type { Writing } from "./look.ts";
 import type { Steps } from "./steps.ts";
 
-export function* batchSteps(batch: Batch, work: Writing): Steps<BatchDone> {
+export function* batchSteps(batch: Batch, work: Writing, observer?: BatchObserver): Steps<BatchDone> {
   const { operations, seed } = batch;
   work.now = batch.time;
   work.maxValueBytes = batch.maxValueBytes;
@@ -28,6 +28,7 @@ export function* batchSteps(batch: Batch, work: Writing): Steps<BatchDone> {
     const result = command.run(work, args);
     replies.push(isWork(result) ? yield* result : result);
     work.loaded = NOTHING;
+    observer?.onOperationDone();
   }
   return { type: "done", replies, delta: yield* work.finish() };
 }

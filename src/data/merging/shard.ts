@@ -7,7 +7,7 @@ import type { ReplicaId } from "../../core/ids.ts";
 import type { StateQuery, Summary } from "../../core/merging.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../core/records.ts";
 import type { Conflicts } from "../../core/replications.ts";
-import type { Batch } from "../batch.ts";
+import type { Batch, BatchObserver } from "../batch.ts";
 import type { CommandCall } from "../contract.ts";
 import { causalContexts, fromBytes } from "../lattices/index.ts";
 import { batchSteps } from "./batch-run.ts";
@@ -98,10 +98,10 @@ export class MergingShard implements MergingShardState {
     this.#items.open(loaded);
   }
 
-  start(batch: Batch): BatchRun {
+  start(batch: Batch, observer?: BatchObserver): BatchRun {
     this.#beIdle();
     this.#busy = true;
-    return new SteppedRun(this.#untilIdle(batchSteps(batch, this.#work)));
+    return new SteppedRun(this.#untilIdle(batchSteps(batch, this.#work, observer)));
   }
 
   merge(delta: Uint8Array): MergeRun {

@@ -27,6 +27,7 @@ import {
 import { changeView, firstView, type ViewCommand, viewAnew } from "./views.ts";
 import { deleteUser, setUser, type UserDelete, type UserSet } from "./users.ts";
 import { awaitedVersion } from "./known-everywhere.ts";
+import { changeDocket, EMPTY_DOCKET, type QuarantineCommand } from "./quarantine.ts";
 
 export type CatalogCommand =
   /** The first entry: the founding members. Proposed by the first leader. */
@@ -53,6 +54,7 @@ export type CatalogCommand =
   | UserSet
   | UserDelete
   | ChannelCommand
+  | QuarantineCommand
   | ViewCommand
   /** Proposed by a group's leader: its configuration now has exactly these voters and no learners. */
   | { readonly type: "group-settled"; readonly group: GroupId; readonly replicas: readonly NodeId[] }
@@ -114,6 +116,14 @@ export function applyCatalogCommand(catalog: Catalog, command: CatalogCommand): 
       return changeUsers(catalog, setUser(catalog, command));
     case "user-delete":
       return changeUsers(catalog, deleteUser(catalog, command.name));
+    case "quarantine-accuse":
+    case "quarantine-acquit":
+    case "quarantine-refute":
+    case "quarantine-pledge":
+    case "quarantine-applied":
+    case "quarantine-release":
+    case "quarantine-skip":
+      return changeQuarantine(catalog, command);
     case "channel-join":
     case "channel-leave":
       return accept(
@@ -382,6 +392,15 @@ function changeViews({ groups, keyspaces }: Catalog, command: ViewCommand): read
     const view = changeView(group.id, group.view, command, acks.get(group.keyspace));
     return view === group.view ? group : { ...group, view, settled: view.members };
   });
+}
+
+/** Every node that hears a testimony files it: only the first changes the catalog. */
+function changeQuarantine(catalog: Catalog, command: QuarantineCommand): CatalogChange {
+  const change = changeDocket(catalog, command);
+  if ("code" in change) return refuse(catalog, change.code, change.message);
+  const { docket, detail } = change;
+  if (docket === (catalog.quarantine ?? EMPTY_DOCKET)) return { catalog, result: { ok: true, detail } };
+  return accept(catalog, { quarantine: { ...docket, version: docket.version + 1 } }, detail);
 }
 
 function changeUsers(catalog: Catalog, change: ReturnType<typeof setUser>): CatalogChange {

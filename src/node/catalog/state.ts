@@ -6,6 +6,7 @@ import type { KeyspaceSpec } from "../api.ts";
 import { type ChannelMembership, NO_CHANNEL_MEMBERS } from "./channels.ts";
 import type { CatalogUser } from "./users.ts";
 import type { GroupView } from "./views.ts";
+import type { Docket } from "./quarantine.ts";
 
 /** How to reach a node. The RESP and HTTP doors are told to clients (empty: that door is closed), `peer` is for nodes. */
 export interface NodeAddresses extends Site {
@@ -65,6 +66,8 @@ export interface Catalog {
   readonly users: readonly CatalogUser[];
   /** Who takes part in publish/subscribe. */
   readonly channels: ChannelMembership;
+  /** Absent until a request is accused. */
+  readonly quarantine?: Docket;
 }
 
 /** Versions before 4 did not say. */

@@ -14,9 +14,10 @@ import { Request } from "../../replication/request.ts";
 import type { RoutingTable } from "../requests/routing-table.ts";
 import { awaitedVersion, unknownTo } from "../catalog/known-everywhere.ts";
 import { lackOfRoom } from "../catalog/room.ts";
-import { DEFAULT_KEYSPACE } from "../catalog/state.ts";
+import { clusterVersion, DEFAULT_KEYSPACE } from "../catalog/state.ts";
 import { SeenRequests } from "../requests/seen-requests.ts";
 import { whyNotYet } from "./upgrade.ts";
+import { QUARANTINE_VERSION } from "../quarantine/messages.ts";
 
 export interface AdministrationHost {
   readonly clock: Clock;
@@ -190,6 +191,13 @@ export class Administration {
 
   /** One command of the catalog, through the system group's leader. */
   change(command: CatalogCommand, done: (result: CatalogResult) => void): void {
+    const { catalog } = this.#host.table();
+    // Here, as a leader of an older version would log it unchecked.
+    if (command.type.startsWith("quarantine-") && clusterVersion(catalog) < QUARANTINE_VERSION) {
+      const novelty = { version: QUARANTINE_VERSION, what: "Quarantine", code: "upgrade-pending" } as const;
+      done(failed(...whyNotYet(catalog, novelty, (node) => this.#host.versionOf(node))));
+      return;
+    }
     this.#route(SYSTEM_GROUP, { type: "change", command }, done);
   }
 

@@ -107,7 +107,7 @@ export class Report {
     const { identity, running, table } = this.#host.condition();
     const trouble = this.storageTrouble();
     const [doubt = null] = this.#doubts.values();
-    return describeStatus({
+    const status = describeStatus({
       version: options.version,
       identity,
       obstacle: this.obstacle(),
@@ -125,6 +125,7 @@ export class Report {
       },
       loopLagMilliseconds: options.loopLag(),
     });
+    return running === null ? status : { ...status, quarantine: running.quarantine.describe() };
   }
 
   keyspaces(): readonly KeyspaceInfo[] {
@@ -183,6 +184,8 @@ export class Report {
         transactions_failed_total: running?.coordinator.counters.failed ?? 0,
         transactions_repeated_total: running?.coordinator.counters.repeated ?? 0,
         transactions_recovered_total: running?.recovery.recovered ?? 0,
+        quarantine_refusals_total: running?.quarantine.counters.refused ?? 0,
+        quarantine_notes_total: running?.quarantine.notes ?? 0,
         writes_lost_total: this.counters.writesLost,
         leader_changes_total: this.counters.leaderChanges,
         leader_moves_requests_total: running?.leaderships.moves.requests ?? 0,
@@ -202,6 +205,7 @@ export class Report {
   gauges(): Readonly<Record<string, number>> {
     const { identity, running, storageProblem } = this.#host.condition();
     const { channels, requests, watches } = this.#host;
+    const { cases = [], held = [] } = running?.quarantine.describe() ?? {};
     const diskFree = running?.space.free ?? null;
     return {
       ...channels.metrics().gauges,
@@ -213,6 +217,8 @@ export class Report {
       log_unsynced_bytes: running?.persister.pendingBytes ?? 0,
       overlay_bytes: running?.state.overlayBytes() ?? 0,
       watches: watches.count,
+      quarantined_requests: cases.filter(({ state }) => state === "quarantined").length,
+      quarantine_held_writes: held.length,
       storage_healthy: storageProblem === null ? 1 : 0,
       storage_healing: identity.damaged === undefined ? 0 : 1,
       ...(diskFree === null ? {} : { disk_free_bytes: diskFree }),

@@ -8,6 +8,7 @@
  *   channel    publish/subscribe: a message of src/protocols/broadcast, and which guarantee it is of
  *   load       how late the event loop of the sender runs
  *   comparison whether replicas hold the same (cluster/comparison.ts), as JSON
+ *   quarantine requests that harm processes (quarantine/messages.ts), as JSON
  *   lease      who may serve in the views of groups (views/leases.ts), as JSON
  *
  * Requests and their outcomes carry the asking process' epoch, a number drawn at its start: a restarted node counts its
@@ -35,6 +36,7 @@ const KIND = {
   load: 8,
   comparison: 9,
   lease: 10,
+  quarantine: 30,
 } as const;
 
 const CONSISTENCIES: readonly Consistency[] = ["linearizable", "sequential", "stale"];
@@ -82,7 +84,7 @@ export type PeerFrame =
   | { readonly kind: "membership"; readonly message: Uint8Array }
   | { readonly kind: "channel"; readonly guarantee: number; readonly message: Uint8Array }
   | { readonly kind: "load"; readonly lag: Millis }
-  | { readonly kind: "comparison" | "lease"; readonly message: unknown };
+  | { readonly kind: "comparison" | "lease" | "quarantine"; readonly message: unknown };
 
 /** By hand, as most frames of an idle cluster are these: they carry heartbeats. */
 export function encodeProtocolFrame(group: GroupId, message: Uint8Array): Uint8Array {
@@ -120,12 +122,20 @@ export function encodeLoadFrame(lag: Millis): Uint8Array {
   return writer.finish();
 }
 
-export function encodeJsonFrame(kind: "comparison" | "lease", message: unknown): Uint8Array {
+export function encodeJsonFrame(kind: "comparison" | "lease" | "quarantine", message: unknown): Uint8Array {
   const writer = new ByteWriter();
   writer.u8(KIND[kind]);
   writer.raw(encoder.encode(JSON.stringify(message)));
   return writer.finish();
 }
+
+const isWarning = (frame: Uint8Array): boolean => frame[0] === KIND.quarantine;
+
+/** A victim's last words leave behind the message that commits its killer, and have to be heard before it. */
+export const warningsFirst = (frames: readonly Uint8Array[]): readonly Uint8Array[] =>
+  frames.some(isWarning)
+    ? [...frames.filter(isWarning), ...frames.filter((frame) => !isWarning(frame))]
+    : frames;
 
 function varintLength(value: number): number {
   let length = 1;
@@ -281,6 +291,8 @@ export function decodePeerFrame(bytes: Uint8Array): PeerFrame {
       reader.end();
       return { kind: "load", lag };
     }
+    case KIND.quarantine:
+      return { kind: "quarantine", message: parseJson(reader.raw(reader.remaining)) };
     case KIND.comparison:
     case KIND.lease: {
       const message = parseJson(reader.raw(reader.remaining));

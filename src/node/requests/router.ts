@@ -21,12 +21,14 @@ import { Answers } from "./answers.ts";
 import { Questions } from "./questions.ts";
 import { SeenRequests } from "./seen-requests.ts";
 import { MAX_GATHERED_BYTES, MAX_OPERATION_BYTES } from "../../core/sizes.ts";
+import type { Quarantine } from "../quarantine/quarantine.ts";
 
 export interface RouterHost {
   readonly clock: Clock;
   readonly self: NodeId;
   /** Drawn at the start of this process, below 2^32. */
   readonly epoch: number;
+  readonly quarantine: Pick<Quarantine, "refuses" | "delays">;
   replica(group: GroupId): Replica | undefined;
   /** The group's keyspace merges. */
   merges(group: GroupId): boolean;
@@ -148,7 +150,7 @@ export class Router {
   }
 
   submit(request: Request): void {
-    if (request.settled) return;
+    if (request.settled || this.#host.quarantine.refuses(request)) return;
     const { group, write, forwarded } = request;
     if (write && !forwarded && this.#parkedWrites.has(group)) {
       this.#park(request);
@@ -174,6 +176,10 @@ export class Router {
   }
 
   #give(request: Request, replica: Replica): void {
+    if (this.#host.quarantine.delays(request)) {
+      this.#park(request);
+      return;
+    }
     if (request.write) {
       if (this.#waitsForEarlier(request, this.#host.self)) return;
       const refusal = this.#host.refusesWrite(request.operation);
@@ -417,6 +423,10 @@ export class Router {
       this.#host.watch(request, timeout);
       this.submit(request);
     }
+  }
+
+  *unansweredBy(peer: NodeId): Iterable<Operation> {
+    for (const [, { to, request }] of this.#forwards.entries()) if (to === peer) yield request.operation;
   }
 
   onPeerDown(peer: NodeId): void {

@@ -32,6 +32,8 @@ export interface ReadRun {
 export interface Applier {
   /** Wall-clock time up to which the log has decided what expires. */
   readonly logTime: Millis;
+  /** False: the command has to wait, and all behind it (`Sentry`). */
+  admits?(index: LogIndex, command: Uint8Array): boolean;
   /** Starts a committed command. One at a time. `known`: what it was made of, where this node made it. */
   apply(index: LogIndex, command: Uint8Array, known: readonly Operation[] | null): Run;
   /** Starts a read of the present state, without what has expired by `now` (wall clock). Never changes anything. */

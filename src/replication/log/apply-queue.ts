@@ -52,6 +52,13 @@ export class ApplyQueue {
     return this.#head >= this.#entries.length;
   }
 
+  /** The next entry is not admitted: it holds a write that is quarantined, or on trial elsewhere. */
+  get isHeld(): boolean {
+    const entry = this.isEmpty ? undefined : this.#entries[this.#head];
+    if (entry?.kind !== "command" || entry.index <= this.#appliedIndex) return false;
+    return this.#applier.admits?.(entry.index, entry.command) === false;
+  }
+
   add(entries: readonly Entry[]): void {
     for (const entry of entries) this.#entries.push(entry);
   }
@@ -59,6 +66,7 @@ export class ApplyQueue {
   /** Applies one entry after the other while `mayApply` says so. */
   advance(mayApply: () => boolean): void {
     while (this.#head < this.#entries.length && mayApply()) {
+      if (this.isHeld) break;
       const entry = this.#entries[this.#head++]!;
       if (entry.index > this.#appliedIndex) this.#apply(entry);
     }

@@ -28,7 +28,7 @@ import type { Reply } from "../../core/reply.ts";
 import { eventsOf, type Seen } from "../../core/seen.ts";
 import type { DiskError, TimerHandle } from "../../core/world.ts";
 import { type Operation, BatchBuilder, decodeBatch } from "../../data/batch.ts";
-import type { LoadStep, MergeRun, MergingShard } from "../../data/merging/index.ts";
+import type { LoadStep, MergeRun, ReadRun, MergingShard } from "../../data/merging/index.ts";
 import type { PauseStep } from "../../data/work.ts";
 import type { ShardRecords } from "../../storage/state/records.ts";
 import { MachineTimers } from "../hosting/machine-timers.ts";
@@ -41,6 +41,7 @@ import { internalCall } from "../../data/internal-call.ts";
 import { forOneTurn } from "../hosting/one-turn.ts";
 import { MAX_BATCH_BYTES } from "../../core/sizes.ts";
 import { Stepper } from "../hosting/stepper.ts";
+import type { Sentry } from "../hosting/sentry.ts";
 
 /** A machine and how its messages and records become bytes. */
 export interface MergingProtocol {
@@ -128,6 +129,7 @@ export class MergingReplica implements Hosted {
   readonly #stepper: Stepper<Input, Effect>;
   readonly #timers: MachineTimers<string>;
   readonly #outlet: Outlet;
+  readonly #sentry: Sentry;
 
   #opened = false;
   #members: GroupMembers;
@@ -173,6 +175,7 @@ export class MergingReplica implements Hosted {
     this.#host = host;
     this.#protocol = protocol;
     this.#state = state;
+    this.#sentry = host.sentry(group);
     this.#records = records;
     this.#members = members;
     this.#quorums = quorums;
@@ -484,7 +487,7 @@ export class MergingReplica implements Hosted {
       while (!this.#suspended && this.#failure === null) {
         if (this.#head < this.#entries.length && !this.#isLooksTurn()) {
           // Looks that wait for the disk are finished first; no new ones begin, or entries might wait for ever.
-          if (this.#looking > 0) break;
+          if (this.#looking > 0 || !this.#admits(this.#entries[this.#head]!)) break;
           this.#entriesInTurn++;
           const entry = this.#entries[this.#head++]!;
           if (this.#head >= 1024 || this.#head === this.#entries.length) {
@@ -509,13 +512,25 @@ export class MergingReplica implements Hosted {
     return this.#entriesInTurn >= ENTRIES_IN_TURN && this.#looking === 0 && this.#looks.length > 0;
   }
 
+  #admits(entry: MergingEntry): boolean {
+    return (
+      entry.type !== "command" ||
+      entry.index <= this.#appliedIndex ||
+      this.#sentry.admits(entry.index, entry.command)
+    );
+  }
+
   #apply(entry: MergingEntry): void {
     if (entry.index <= this.#appliedIndex) return;
     this.#records.begin();
     switch (entry.type) {
       case "command": {
         const proposal = entry.request === null ? undefined : this.#proposals.get(entry.request);
-        const run = this.#state.start(decodeBatch(entry.command, proposal?.operations ?? null));
+        const run = this.#sentry.apply(
+          entry.index,
+          decodeBatch(entry.command, proposal?.operations ?? null),
+          this.#state,
+        );
         this.#resume(run, ({ replies, delta }) => {
           if (proposal !== undefined) {
             proposal.replies = replies;
@@ -622,9 +637,21 @@ export class MergingReplica implements Hosted {
 
   // Reads --------------------------------------------------------------------------------------------------------
 
+  /** One that is quarantined has its answer before its last step. */
+  #startRead(
+    request: Request,
+    read: Extract<Operation, { readonly kind: "command" }>,
+    trace: boolean,
+  ): ReadRun {
+    return this.#sentry.read(read, this.#state.read(read, this.#now(), trace), (reply) => {
+      request.succeed(reply, 0);
+      return { type: "done", reply, reading: null } as const;
+    });
+  }
+
   #readHere(request: Request): void {
     if (request.settled || request.operation.kind !== "command" || this.#isBehind(request)) return;
-    const run = this.#state.read(request.operation, this.#now(), false);
+    const run = this.#startRead(request, request.operation, false);
     this.#see(run, ({ reply }) => request.succeed(reply, this.#seenBy(request)));
   }
 
@@ -658,7 +685,8 @@ export class MergingReplica implements Hosted {
   /** Reads here, and asks others whether they see the same. */
   #readWide(request: Request, r: number, rounds: number): void {
     if (request.settled || request.operation.kind !== "command" || this.#isBehind(request)) return;
-    this.#see(this.#state.read(request.operation, this.#now(), true), ({ reading }) => {
+    this.#see(this.#startRead(request, request.operation, true), ({ reading }) => {
+      if (reading === null && request.settled) return;
       if (reading === null) throw new InvariantError("a traced read without a reading");
       this.#ask(request, r, rounds, reading);
     });
@@ -686,7 +714,8 @@ export class MergingReplica implements Hosted {
   /** With what the others had. If that made the read look at more, they are asked about that too. */
   #readAgain({ request, rounds, seen }: WideRead): void {
     if (request.settled || request.operation.kind !== "command") return;
-    this.#see(this.#state.read(request.operation, this.#now(), true), ({ reply, reading }) => {
+    this.#see(this.#startRead(request, request.operation, true), ({ reply, reading }) => {
+      if (reading === null && request.settled) return;
       if (reading === null) throw new InvariantError("a traced read without a reading");
       if (rounds >= MAX_ROUNDS || sameBytes(reading.what, seen))
         request.succeed(reply, this.#seenBy(request));

@@ -7,6 +7,7 @@ import { ROLES } from "../../node/catalog/users.ts";
 import type { AdminInput } from "../security/administer.ts";
 import { MAX_PASSWORD_BYTES, MIN_PASSWORD_LENGTH } from "../security/password.ts";
 import { issuesOf } from "./problems.ts";
+import { quarantineRequests } from "./quarantine-schema.ts";
 
 const name = z.string().min(1).max(128);
 const count = z.int().min(1);
@@ -62,6 +63,7 @@ export const adminSchema = z.discriminatedUnion("type", [
     grants: z.array(z.strictObject({ keyspace: name, role: z.enum(ROLES) })).exactOptional(),
   }),
   z.strictObject({ type: z.literal("user-delete"), name }),
+  ...quarantineRequests,
 ]) satisfies z.ZodType<AdminInput>;
 
 /** The request, or one sentence that names every field that is wrong. */

@@ -14,6 +14,7 @@ import { HTML_TYPE, PAGE_POLICY } from "./html.ts";
 import { serveLostWrites } from "./lost-writes.ts";
 import { metricsPage } from "./metrics.ts";
 import { statusPage } from "./status-page.ts";
+import { NO_QUARANTINE } from "../../node/quarantine/describe.ts";
 
 export interface AdministrationOptions {
   /** Of this process, for /metrics. Default: they are not told. */
@@ -46,6 +47,11 @@ export function serveAdministration(
     return reply.type(page.contentType).send(await page.render(access));
   });
   app.get("/v1/status", async (request) => visibleStatus(node.status(), authentication.accessOf(request)));
+  app.get(
+    "/v1/quarantine",
+    async (request) =>
+      visibleStatus(node.status(), authentication.accessOf(request)).quarantine ?? NO_QUARANTINE,
+  );
   app.get("/v1/members", async () => node.members());
   app.get("/v1/channels", async (request) =>
     visibleChannels(node.channels.describe(), authentication.accessOf(request)),

@@ -99,6 +99,7 @@ describe("without a login", () => {
       ["GET", "/metrics"],
       ["GET", "/v1/status"],
       ["GET", "/v1/members"],
+      ["GET", "/v1/quarantine"],
       ["GET", "/v1/keyspaces"],
       ["GET", "/v1/users"],
       ["POST", "/v1/admin"],

@@ -108,6 +108,15 @@ export const METRIC_HELP: Readonly<Record<string, string>> = {
   reads_behind_total:
     "Session reads that this node could not serve because it had not yet seen the session's writes.",
 
+  // Quarantine
+  quarantined_requests:
+    "Requests that are refused because they ended or stalled a process. Above 0: see `kvorum quarantine`.",
+  quarantine_held_writes:
+    "Quarantined writes before which a shard has stopped. If it stays above 0, `kvorum quarantine` says what the shard waits for.",
+  quarantine_refusals_total: "Requests that this node refused as quarantined.",
+  quarantine_notes_total:
+    "Requests that this node singled out because they were slow, suspected, or among the first after a node was lost.",
+
   // Publish/subscribe
   channels: "Channels with subscribers at this node.",
   channel_patterns: "Patterns with subscribers at this node.",

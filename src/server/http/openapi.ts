@@ -11,6 +11,7 @@ import { DATA_ROUTES } from "./data/routes.ts";
 import { transactionRoute } from "./data/transactions.ts";
 import { LINES_TYPE } from "./lines.ts";
 import { watchRoute } from "./data/watch.ts";
+import { quarantineInfo } from "./quarantine-schema.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 
@@ -149,6 +150,7 @@ const OTHER_ROUTES: readonly RouteInfo[] = [
   get("/v1/channels", "channels", "Publish/subscribe at this node, with its hold-back queues.", channelsInfo),
   get("/v1/keyspaces", "keyspaces", "All keyspaces with their shards.", z.array(keyspaceInfo)),
   get("/v1/users", "users", "The users and their roles, without passwords.", z.array(userInfo)),
+  get("/v1/quarantine", "quarantine", "Requests that have ended or stalled a process.", quarantineInfo),
   get("/v1/lost", "lostFiles", "Files of lost writes that this node keeps.", z.array(lostFile)),
   get(
     "/v1/lost/{file}",
@@ -178,7 +180,8 @@ const OTHER_ROUTES: readonly RouteInfo[] = [
     path: "/v1/admin",
     id: "administer",
     group: "Cluster",
-    summary: "Create, alter and drop keyspaces; remove nodes; move leaders; set and delete users",
+    summary:
+      "Create, alter and drop keyspaces; remove nodes; move leaders; set and delete users; release quarantined requests",
     query: z.strictObject({}),
     headers: [],
     body: adminSchema,

@@ -34,7 +34,14 @@ ${own === undefined ? "" : firstSteps(own, scheme)}
 }
 
 /** The worst comes first; one sentence for each thing that somebody should know. */
-function healthOf({ id, obstacle, nodes, keyspaces, storage }: NodeStatus): readonly [Health, ...string[]] {
+function healthOf({
+  id,
+  obstacle,
+  nodes,
+  keyspaces,
+  storage,
+  quarantine,
+}: NodeStatus): readonly [Health, ...string[]] {
   const red: string[] = [];
   if (obstacle !== null) red.push(`This node cannot serve requests: ${sentenceOf(obstacle)}.`);
   for (const keyspace of keyspaces) {
@@ -47,6 +54,10 @@ function healthOf({ id, obstacle, nodes, keyspaces, storage }: NodeStatus): read
   if (storage.problem !== null && storage.problem !== obstacle?.reason)
     amber.push(`The storage of this node has a problem: ${storage.problem}`);
   if (storage.healing !== undefined) amber.push(`This node is restoring damaged data: ${storage.healing}`);
+  for (const { keyspace, shard } of quarantine?.held ?? [])
+    red.push(`Shard ${shard} of ${keyspace} has stopped before a quarantined write.`);
+  for (const { state, request } of quarantine?.cases ?? [])
+    if (state === "quarantined") amber.push(`A request is quarantined: ${request}`);
   if (red.length > 0) return ["red", ...red, ...amber];
   if (amber.length > 0) return ["amber", "All data can be read and written.", ...amber];
   return ["green", "Healthy: all nodes are up, and all data can be read and written."];

@@ -4,6 +4,7 @@
  */
 import type { ChannelsInfo, KeyspaceInfo, NodeStatus } from "../../node/api.ts";
 import type { Access } from "./access.ts";
+import type { QuarantineInfo } from "../../node/quarantine/describe.ts";
 
 export const visibleKeyspaces = (
   keyspaces: readonly KeyspaceInfo[],
@@ -13,8 +14,17 @@ export const visibleKeyspaces = (
 export function visibleStatus(status: NodeStatus, access: Access): NodeStatus {
   return {
     ...status,
+    ...(status.quarantine && { quarantine: visibleQuarantine(status.quarantine, access) }),
     keyspaces: visibleKeyspaces(status.keyspaces, access),
     replicas: status.replicas.filter(({ keyspace }) => access.sees(keyspace)),
+  };
+}
+
+/** Requests name keys and paths, and a fingerprint would confirm a guessed one: they are for those who may read everywhere. */
+function visibleQuarantine({ cases, held }: QuarantineInfo, access: Access): QuarantineInfo {
+  return {
+    cases: access.everywhere("read") ? cases : [],
+    held: held.filter(({ keyspace }) => access.sees(keyspace)),
   };
 }
 

@@ -1,0 +1,175 @@
+/**
+ * The catalog's part in quarantine: the cases, and what becomes of a quarantined write that is in a log already.
+ *
+ * Q1. A replica that has pledged for a hold does not apply its entry before the ruling, also after a restart.
+ * Q2. `skip` is ruled only when every replica has pledged, and is final. So no state shows the write, or all do.
+ * Q3. Unless an operator asks, every pledge must be `untouched`. So no acknowledged write is dropped.
+ */
+import type { GroupId, NodeId } from "../../core/ids.ts";
+import type { LogIndex } from "../../core/machine.ts";
+import { type Case, type Finding, release, withFinding } from "../../quarantine/cases.ts";
+import type { Fingerprint } from "../../quarantine/fingerprint.ts";
+import type { Catalog } from "./state.ts";
+
+/** A write at its place in a log. */
+export interface LoggedWrite {
+  readonly group: GroupId;
+  readonly index: LogIndex;
+  /** The batch's time and seed: an index alone may be used again after a primary has lost writes. */
+  readonly stamp: string;
+  /** In merging keyspaces each replica has a log of its own: whose it is. */
+  readonly owner: NodeId | null;
+  readonly fingerprint: Fingerprint;
+}
+
+export interface Pledge {
+  readonly node: NodeId;
+  /** It knows that none of its processes has ever completed the entry. */
+  readonly untouched: boolean;
+}
+
+export interface Hold extends LoggedWrite {
+  /** Grows when the write kills again after the ruling `run`. */
+  readonly round: number;
+  /** The replicas when it was opened: one that has left since may have acknowledged the write. */
+  readonly replicas: readonly NodeId[];
+  readonly pledges: readonly Pledge[];
+  readonly ruling: "skip" | "run" | null;
+}
+
+export interface Docket {
+  /** Counts its changes. */
+  readonly version: number;
+  readonly cases: readonly Case[];
+  /** Kept as long as their shard, whose log may be replayed at any time. */
+  readonly holds: readonly Hold[];
+}
+
+export const EMPTY_DOCKET: Docket = { version: 0, cases: [], holds: [] };
+
+/** Beyond so many, only an operator has writes skipped. */
+const MOST_HOLDS = 1000;
+
+/** What a node has seen. Any node may file it, any number of times. */
+export type Testimony =
+  | Finding
+  | {
+      readonly type: "quarantine-pledge";
+      readonly write: LoggedWrite;
+      readonly round: number;
+      readonly pledge: Pledge;
+    }
+  /** A replica has applied it. */
+  | { readonly type: "quarantine-applied"; readonly write: LoggedWrite };
+
+export type QuarantineOrder =
+  | { readonly type: "quarantine-release"; readonly fingerprint: Fingerprint }
+  | { readonly type: "quarantine-skip"; readonly fingerprint: Fingerprint };
+
+export type QuarantineCommand = Testimony | QuarantineOrder;
+
+export const holdOf = ({ holds }: Docket, write: LoggedWrite): Hold | undefined =>
+  holds.find(
+    ({ group, index, stamp, owner, fingerprint }) =>
+      index === write.index &&
+      group === write.group &&
+      stamp === write.stamp &&
+      owner === write.owner &&
+      fingerprint === write.fingerprint,
+  );
+
+function replicasOf({ groups }: Catalog, { group, owner }: LoggedWrite): readonly NodeId[] {
+  const { replicas = [], settled = [] } = groups.find(({ id }) => id === group) ?? {};
+  return owner === null ? [...new Set([...replicas, ...settled])] : [owner];
+}
+
+/** Its keyspace was dropped, or the node that had the log is gone. An outdated catalog errs towards no. */
+export const isMoot = (
+  { groups, nextGroup, nodes, nextNode }: Catalog,
+  { group, owner }: LoggedWrite,
+): boolean =>
+  (group < nextGroup && !groups.some(({ id }) => id === group)) ||
+  (owner !== null && owner < nextNode && !nodes.some(({ id }) => id === owner));
+
+/** The names of the replicas that have not pledged. */
+export const awaitedBy = (catalog: Catalog, hold: Hold): readonly string[] =>
+  replicasOf(catalog, hold)
+    .filter((id) => !hold.pledges.some(({ node }) => node === id))
+    .map((id) => catalog.nodes.find((node) => node.id === id)?.name ?? `node ${id}`);
+
+/** The same docket if the testimony is no news. */
+export function withTestimony(catalog: Catalog, docket: Docket, testimony: Testimony): Docket {
+  if (!("write" in testimony)) {
+    const cases = withFinding(docket.cases, testimony);
+    return cases === docket.cases ? docket : { ...docket, cases };
+  }
+  if (isMoot(catalog, testimony.write)) return docket;
+  const known = holdOf(docket, testimony.write);
+  let hold = known;
+  if (testimony.type === "quarantine-pledge")
+    hold = pledged(catalog, known, testimony, docket.holds.length < MOST_HOLDS);
+  // In later rounds, running it has been tried.
+  else if (known?.ruling === null && known.round === 0) hold = { ...known, ruling: "run" };
+  if (hold === known || hold === undefined) return docket;
+  return {
+    ...docket,
+    holds: [...docket.holds.filter((other) => other !== known && !isMoot(catalog, other)), hold],
+  };
+}
+
+function pledged(
+  catalog: Catalog,
+  known: Hold | undefined,
+  { write, round, pledge }: Extract<Testimony, { readonly type: "quarantine-pledge" }>,
+  maySkip: boolean,
+): Hold {
+  const replicas = replicasOf(catalog, write);
+  const isNew = known === undefined || (known.ruling === "run" && round > known.round);
+  const hold: Hold = isNew ? { ...write, round, replicas, pledges: [], ruling: null } : known;
+  if (hold.ruling !== null || hold.round !== round || hold.pledges.some(({ node }) => node === pledge.node))
+    return hold;
+  const pledges = [...hold.pledges, pledge];
+  const isUntouched = [...hold.replicas, ...replicas].every((id) =>
+    pledges.some(({ node, untouched }) => node === id && untouched),
+  );
+  return { ...hold, pledges, ruling: isUntouched && maySkip ? "skip" : null };
+}
+
+type Outcome =
+  | { readonly docket: Docket; readonly detail: string }
+  | { readonly code: "bad-request" | "contradiction"; readonly message: string };
+
+export function changeDocket(catalog: Catalog, command: QuarantineCommand): Outcome {
+  const docket = catalog.quarantine ?? EMPTY_DOCKET;
+  if (command.type !== "quarantine-release" && command.type !== "quarantine-skip")
+    return { docket: withTestimony(catalog, docket, command), detail: "noted" };
+  const { fingerprint } = command;
+  const open = docket.holds.filter(
+    (hold) => hold.fingerprint === fingerprint && hold.ruling === null && !isMoot(catalog, hold),
+  );
+  const ruled = (ruling: Hold["ruling"]): readonly Hold[] =>
+    docket.holds.map((hold) => (open.includes(hold) ? { ...hold, ruling } : hold));
+  if (command.type === "quarantine-release") {
+    const cases = release(docket.cases, fingerprint);
+    if (cases === docket.cases && open.length === 0)
+      return {
+        code: "bad-request",
+        message: `Nothing is quarantined as ${fingerprint} (kvorum quarantine list).`,
+      };
+    return { docket: { ...docket, cases, holds: ruled("run") }, detail: `${fingerprint} is released` };
+  }
+  if (open.length === 0)
+    return { code: "bad-request", message: `No shard waits at ${fingerprint} (kvorum quarantine list).` };
+  const [message] = open.flatMap((hold) => whyNotSkip(catalog, hold) ?? []);
+  if (message !== undefined) return { code: "contradiction", message };
+  return { docket: { ...docket, holds: ruled("skip") }, detail: `${fingerprint} is skipped by all replicas` };
+}
+
+function whyNotSkip(catalog: Catalog, hold: Hold): string | null {
+  const awaited = awaitedBy(catalog, hold);
+  if (awaited.length > 0)
+    return `${awaited.join(", ")} may have applied the write. Start or remove what is down; if all are up, the write can only be released.`;
+  if (hold.owner !== null && !hold.pledges.every(({ untouched }) => untouched))
+    return "Other replicas may have merged the write. Release it, or let the node join again with an empty directory.";
+  return null;
+}

@@ -1,0 +1,131 @@
+/**
+ * This node's copy of the docket, and the testimony that the catalog does not have yet. Both are kept on disk: a restarted node replays
+ * its logs before its catalog is current, and the killer may have cost the system group its majority.
+ */
+import type { Millis } from "../../core/machine.ts";
+import { type Case, MOST_CASES, openCases } from "../../quarantine/cases.ts";
+import type { Clock } from "../../core/world.ts";
+import { type Docket, EMPTY_DOCKET, type Testimony, withTestimony } from "../catalog/quarantine.ts";
+import type { Catalog } from "../catalog/state.ts";
+import type { BlackBox } from "./black-box.ts";
+import { WatchList } from "./operations.ts";
+
+export interface ClerkHost {
+  readonly clock: Clock;
+  readonly box: BlackBox;
+  /** Of the data directory: what another one has kept binds nobody. */
+  readonly instance: string;
+  catalog(): Catalog;
+  file(testimony: Testimony, done: (isAccepted: boolean) => void): void;
+  onChange(): void;
+}
+
+interface Kept {
+  readonly docket: Docket;
+  readonly unfiled: readonly Testimony[];
+}
+
+export class Clerk {
+  readonly #host: ClerkHost;
+  /** As the catalog has it. Only its rulings count. */
+  docket = EMPTY_DOCKET;
+  unfiled: readonly Testimony[] = [];
+  /** With what is unfiled. */
+  expected = EMPTY_DOCKET;
+  quarantined = new WatchList<Case>();
+  suspected = new WatchList<Case>();
+  /** All of this is on disk. */
+  isKept = true;
+  /** When the next case ends, by the wall clock. */
+  #nextEnd: Millis = Infinity;
+  #isFiling = false;
+  readonly #accepted = new WeakSet<Testimony>();
+
+  constructor(host: ClerkHost) {
+    this.#host = host;
+  }
+
+  start(): void {
+    const kept = JSON.parse(this.#host.box.kept(this.#host.instance) ?? "null") as Kept | null;
+    if (kept === null) return;
+    this.docket = kept.docket;
+    this.unfiled = kept.unfiled;
+    this.#derive();
+  }
+
+  /** It holds here at once. Returns what may be told to others: no pledge that a restart would forget. */
+  add(testimonies: readonly Testimony[]): readonly Testimony[] {
+    const catalog = this.#host.catalog();
+    const known = new Set(this.unfiled.map((each) => JSON.stringify(each)));
+    const news = testimonies.filter(
+      (each) =>
+        !known.has(JSON.stringify(each)) && withTestimony(catalog, this.expected, each) !== this.expected,
+    );
+    if (news.length === 0) return news;
+    const all = [...this.unfiled, ...news];
+    this.unfiled = all.filter((each, at) => "write" in each || at >= all.length - MOST_CASES);
+    this.#update();
+    return this.tellable.filter((each) => news.includes(each));
+  }
+
+  get tellable(): readonly Testimony[] {
+    return this.unfiled.filter(({ type }) => this.isKept || type !== "quarantine-pledge");
+  }
+
+  follow({ quarantine = EMPTY_DOCKET }: Catalog): void {
+    if (quarantine.version <= this.docket.version) return;
+    this.docket = quarantine;
+    this.#update();
+  }
+
+  sweep(): void {
+    if (!this.isKept || this.#host.clock.wall() >= this.#nextEnd) this.#update();
+    this.file();
+  }
+
+  /** One at a time, in order. After a failure the next sweep goes on. */
+  file(): void {
+    const next = this.tellable.find((each) => !this.#accepted.has(each));
+    if (next === undefined || this.#isFiling) return;
+    this.#isFiling = true;
+    this.#host.file(next, (isAccepted) => {
+      this.#isFiling = false;
+      if (!isAccepted) return;
+      this.#accepted.add(next);
+      this.file();
+    });
+  }
+
+  #update(): void {
+    this.#derive();
+    const kept: Kept = { docket: this.docket, unfiled: this.unfiled };
+    this.isKept = this.#host.box.keep(this.#host.instance, JSON.stringify(kept));
+    this.#host.onChange();
+  }
+
+  #derive(): void {
+    const catalog = this.#host.catalog();
+    const now = this.#host.clock.wall();
+    const unfiled: Testimony[] = [];
+    this.expected = this.docket;
+    for (const testimony of this.unfiled) {
+      if ("accusation" in testimony && testimony.accusation.until <= now) continue;
+      const next = withTestimony(catalog, this.expected, testimony);
+      if (next !== this.expected) unfiled.push(testimony);
+      // Rulings are the catalog's alone: one that is only expected must not make a later pledge look needless.
+      this.expected = {
+        ...next,
+        holds: next.holds.map((hold) =>
+          this.docket.holds.includes(hold) ? hold : { ...hold, ruling: null },
+        ),
+      };
+    }
+    this.unfiled = unfiled;
+    const cases = openCases(this.expected.cases, now).filter(({ service }) => service === null);
+    const listOf = (state: Case["state"]): WatchList<Case> =>
+      new WatchList(cases.filter((each) => each.state === state).map((each) => [each.fingerprint, each]));
+    this.quarantined = listOf("quarantined");
+    this.suspected = listOf("suspected");
+    this.#nextEnd = Math.min(...cases.map(({ until }) => until));
+  }
+}

@@ -1,0 +1,281 @@
+/**
+ * Knows which operation runs, and accuses it when it throws, stalls or ends the process. The usual operation costs a few stores to memory.
+ * Only one that is suspected, or has computed for long, is hashed and noted outside the process.
+ */
+import { CodecError } from "../../core/bytes.ts";
+import type { GroupId } from "../../core/ids.ts";
+import type { LogIndex, Millis } from "../../core/machine.ts";
+import type { Accusation, Incident } from "../../quarantine/cases.ts";
+import type { Fingerprint } from "../../quarantine/fingerprint.ts";
+import { Recent } from "../../quarantine/recent.ts";
+import { type Clock, DiskError, type Logger } from "../../core/world.ts";
+import type { Operation } from "../../data/batch.ts";
+import type { Testimony } from "../catalog/quarantine.ts";
+import type { BlackBox, Interrupts, QuarantineOptions } from "./black-box.ts";
+import type { Clerk } from "./clerk.ts";
+import type { QuarantineMessage } from "./messages.ts";
+import { describeOperation, identify, isRefusable, partsOf } from "./operations.ts";
+import type { Suspicions } from "./suspicions.ts";
+
+export interface LookoutHost {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly box: BlackBox;
+  readonly options: QuarantineOptions;
+  readonly name: string;
+  readonly instance: string;
+  /** Tells this life of the node from others. */
+  readonly life: number;
+  readonly clerk: Clerk;
+  readonly suspicions: Suspicions;
+  /** Both leave the process before they return. */
+  tell(message: QuarantineMessage): void;
+  testify(testimonies: readonly Testimony[]): void;
+}
+
+/** The log entry that is being applied. */
+export interface Site {
+  readonly group: GroupId;
+  readonly index: LogIndex;
+  /** As in `Pledge`. */
+  readonly untouched: boolean;
+  /** How often the catalog had ruled to run it. */
+  readonly runs: number;
+}
+
+export interface Applying {
+  site(): Site;
+  /** For a write of this entry, which this process will never complete. */
+  lastPledges(fingerprint: Fingerprint): readonly Testimony[];
+}
+
+interface Note {
+  readonly instance: string;
+  /** Of this node in quick succession, before this life. */
+  readonly deaths: number;
+  readonly accusation?: Accusation;
+  readonly site?: Site | undefined;
+}
+
+/** Of the operation that runs. */
+interface Care {
+  /** Its last incident is this process' own. */
+  accusation: Accusation;
+  isAnnounced: boolean;
+  isSlow: boolean;
+  isProven: boolean;
+}
+
+/** Well before followers elect another leader, and before the heap is full. */
+const SLOW_MS = 50;
+/** One in so many small operations is remembered as harmless, and so every frequent one is. A prime, as workloads have periods. */
+const SAMPLE = 251;
+const SAMPLED_BYTES = 4096;
+
+export class Lookout implements Interrupts {
+  readonly #host: LookoutHost;
+  readonly #box: BlackBox;
+  readonly #slowButHarmless = new Recent<Fingerprint>(1024);
+  #operation: Operation | null = null;
+  #applying: Applying | null = null;
+  #care: Care | null = null;
+  #untilSample = SAMPLE;
+  #deaths = 0;
+  /** Operations that were noted outside the process. */
+  notes = 0;
+  /** Where the previous process died. */
+  fellAt: Site | null = null;
+
+  constructor(host: LookoutHost) {
+    this.#host = host;
+    this.#box = host.box;
+  }
+
+  /** Before any replica runs. */
+  start(): void {
+    const { instance, logger, suspicions, clerk } = this.#host;
+    const note = JSON.parse(this.#box.takeNote() ?? "null") as Note | null;
+    if (note?.instance === instance) {
+      const { deaths, accusation, site = null } = note;
+      this.#deaths = deaths + 1;
+      this.fellAt = site;
+      suspicions.alert(this.#deaths);
+      if (accusation !== undefined) {
+        logger.warn(
+          { fingerprint: accusation.fingerprint, request: accusation.request },
+          "the previous process ended while it ran a request",
+        );
+        clerk.add([{ type: "quarantine-accuse", accusation }]);
+      }
+    }
+    this.#note();
+  }
+
+  sweep(): void {
+    if (this.#deaths === 0 || this.#host.suspicions.isAlert) return;
+    this.#deaths = 0;
+    this.#note();
+  }
+
+  enter(operation: Operation, applying: Applying | null): void {
+    this.#operation = operation;
+    this.#applying = applying;
+    const { suspicions, clerk } = this.#host;
+    if (suspicions.isAlert || !suspicions.hinted.isEmpty || !clerk.suspected.isEmpty)
+      this.#consider(operation);
+    this.#box.enter(operation, this);
+  }
+
+  /** `isDone`: false if it only pauses. */
+  leave(isDone: boolean): void {
+    const operation = this.#operation;
+    if (operation === null) return;
+    this.#box.leave();
+    this.#operation = null;
+    this.#applying = null;
+    if (this.#care !== null) this.#endCare(this.#care, isDone);
+    else if (isDone && --this.#untilSample === 0) this.#sample(operation);
+  }
+
+  /** In place of `leave`. Null: the operation is not to blame. */
+  threw(error: unknown): Accusation | null {
+    this.#box.leave();
+    const care = isMachinesFault(error) ? null : this.#beginCare();
+    if (care === null) {
+      this.leave(false);
+      return null;
+    }
+    this.#convict(care, "exception", true, error);
+    // The note of a write stays, for the process that replays it.
+    if (this.#applying !== null) this.#care = null;
+    this.leave(false);
+    return care.accusation;
+  }
+
+  onExit(): void {
+    const care = this.#beginCare();
+    if (care !== null) this.#convict(care, "death", true);
+  }
+
+  onBusy(milliseconds: Millis): void {
+    const care = milliseconds < SLOW_MS ? null : this.#beginCare();
+    if (care === null) return;
+    const { stallAfter, endAfter } = this.#host.options;
+    const { fingerprint } = care.accusation;
+    if (endAfter > 0 && milliseconds >= Math.max(stallAfter, endAfter)) {
+      this.#convict(care, "stall", true);
+      this.#box.end(
+        `the request ${fingerprint} has held the event loop for ${Math.round(milliseconds)} ms (quarantine.endAfter)`,
+      );
+    } else if (milliseconds >= stallAfter) {
+      if (!care.isProven) this.#convict(care, "stall", false);
+    } else if (!this.#slowButHarmless.has(fingerprint)) {
+      // Each time, or peers would take the silence for a death, and try the request themselves.
+      this.#announce(care);
+      if (!care.isSlow) this.#note(care);
+      care.isSlow = true;
+    }
+  }
+
+  #consider(operation: Operation): void {
+    const { suspicions, clerk } = this.#host;
+    const isSuspect = (suspicions.hinted.find(operation) ?? clerk.suspected.find(operation)) !== undefined;
+    if (!isSuspect && (!suspicions.takesNote(operation) || suspicions.harmless.has(identify(operation))))
+      return;
+    const care = this.#beginCare();
+    if (care === null) return;
+    if (isSuspect) this.#announce(care);
+    // Last: a kill from outside has to hit the operation itself to be held against it.
+    this.#note(care);
+  }
+
+  /** Null: nothing runs that could be accused. */
+  #beginCare(): Care | null {
+    const operation = this.#operation;
+    const { options, suspicions, clock, name, life } = this.#host;
+    if (this.#care !== null) return this.#care;
+    if (operation === null || !options.enabled || !isRefusable(operation)) return null;
+    const fingerprint = identify(operation);
+    const at = Math.floor(clock.wall());
+    const earlier = suspicions.hinted.get(fingerprint);
+    const own: Incident = {
+      victim: name,
+      event: `${life}.${++this.notes}`,
+      at,
+      harm: "death",
+      evidence: "noted",
+    };
+    const accusation: Accusation = {
+      fingerprint,
+      service: null,
+      request: describeOperation(operation),
+      incidents: earlier === undefined ? [own] : [earlier, own],
+      until: at + options.releaseAfter,
+    };
+    this.#care = { accusation, isAnnounced: false, isSlow: false, isProven: false };
+    return this.#care;
+  }
+
+  #announce(care: Care): void {
+    const { fingerprint, incidents } = care.accusation;
+    const isDecisive = incidents.length > 1 || this.#host.clerk.suspected.get(fingerprint) !== undefined;
+    care.isAnnounced = true;
+    this.#host.tell({ type: "trial", trial: { fingerprint, incident: incidents.at(-1)!, isDecisive } });
+  }
+
+  #endCare({ accusation, isAnnounced, isSlow, isProven }: Care, isDone: boolean): void {
+    this.#note();
+    this.#care = null;
+    const { suspicions, clerk } = this.#host;
+    const { fingerprint } = accusation;
+    const hasSurvived = isDone && !isProven;
+    if (isAnnounced)
+      this.#host.tell(hasSurvived ? { type: "survived", fingerprint } : { type: "trial", trial: null });
+    if (!hasSurvived) return;
+    if (isSlow) this.#slowButHarmless.add(fingerprint);
+    suspicions.harmless.add(fingerprint);
+    suspicions.forget(fingerprint);
+    const incidents = accusation.incidents.slice(0, -1).filter(({ evidence }) => evidence === "noted");
+    if (incidents.length > 0)
+      this.#host.testify([{ type: "quarantine-refute", accusation: { ...accusation, incidents } }]);
+    else if (clerk.suspected.get(fingerprint) !== undefined)
+      this.#host.testify([{ type: "quarantine-acquit", fingerprint }]);
+  }
+
+  /** `isFinal`: the operation will not be completed. */
+  #convict(care: Care, harm: Incident["harm"], isFinal: boolean, error?: unknown): void {
+    const { fingerprint, request, incidents } = care.accusation;
+    const { clock, logger, options } = this.#host;
+    care.isProven = true;
+    care.accusation = {
+      ...care.accusation,
+      incidents: [...incidents.slice(0, -1), { ...incidents.at(-1)!, harm, evidence: "proof" }],
+      until: Math.floor(clock.wall()) + options.releaseAfter,
+    };
+    this.#note(care);
+    const pledges = isFinal ? (this.#applying?.lastPledges(fingerprint) ?? []) : [];
+    this.#host.testify([{ type: "quarantine-accuse", accusation: care.accusation }, ...pledges]);
+    logger.error(
+      { fingerprint, request, harm, ...(error !== undefined && { error }) },
+      "a request is quarantined",
+    );
+  }
+
+  #note(care?: Care): void {
+    const running = care && { accusation: care.accusation, site: this.#applying?.site() };
+    const note: Note = { instance: this.#host.instance, deaths: this.#deaths, ...running };
+    this.#box.note(JSON.stringify(note));
+  }
+
+  #sample(operation: Operation): void {
+    this.#untilSample = SAMPLE;
+    const bytes = partsOf(operation).reduce((sum, { length }) => sum + length, 0);
+    if (bytes <= SAMPLED_BYTES) this.#host.suspicions.harmless.add(identify(operation));
+  }
+}
+
+/** Any request would have met it: a failing disk, damaged records, no memory left. */
+const isMachinesFault = (error: unknown): boolean =>
+  error instanceof DiskError ||
+  error instanceof CodecError ||
+  (error instanceof RangeError && error.message.includes("allocation failed"));

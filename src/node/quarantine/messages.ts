@@ -1,0 +1,20 @@
+/** What nodes tell each other directly, as JSON: a killer goes around faster than the catalog changes. */
+import type { Incident } from "../../quarantine/cases.ts";
+import type { Fingerprint } from "../../quarantine/fingerprint.ts";
+import type { Testimony } from "../catalog/quarantine.ts";
+import type { Trial } from "./suspicions.ts";
+
+/** Of the protocol between nodes. */
+export const QUARANTINE_VERSION = 4;
+
+export type QuarantineMessage =
+  | { readonly type: "testimony"; readonly testimonies: readonly Testimony[] }
+  /** The sender had forwarded these to a peer that it has lost. */
+  | {
+      readonly type: "unanswered";
+      readonly fingerprints: readonly Fingerprint[];
+      readonly incident: Incident;
+    }
+  /** Null: it has paused. */
+  | { readonly type: "trial"; readonly trial: Trial | null }
+  | { readonly type: "survived"; readonly fingerprint: Fingerprint };

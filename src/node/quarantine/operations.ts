@@ -1,0 +1,73 @@
+/** How quarantine recognizes and names operations: by their commands, without session, watched versions or step of two-phase commit. */
+import { binaryString } from "../../core/bytes.ts";
+import { MOST_REQUEST_CHARACTERS } from "../../quarantine/cases.ts";
+import { type Fingerprint, fingerprintOf, outlineIn, outlineOf } from "../../quarantine/fingerprint.ts";
+import { callsOf, type Operation } from "../../data/batch.ts";
+import type { CommandCall } from "../../data/contract.ts";
+
+/** A shard cannot do without the others: expiry, sessions, the end of a transaction that is decided. */
+export const isRefusable = (operation: Operation): boolean =>
+  callsOf(operation).some(({ spec }) => !spec.housekeeping);
+
+/** The id of its first command. */
+export const kindOf = (operation: Operation): number =>
+  operation.kind === "command" ? operation.spec.id : (operation.calls[0]?.spec.id ?? 0);
+
+/** A transaction of one command is that command. */
+export const partsOf = (operation: Operation): readonly Uint8Array[] =>
+  operation.kind === "command"
+    ? operation.args
+    : operation.calls.flatMap(({ spec: { id }, args }, at) =>
+        at === 0 ? args : [Uint8Array.of(0xff, id >> 8, id), ...args],
+      );
+
+export const identify = (operation: Operation): Fingerprint =>
+  fingerprintOf(kindOf(operation), partsOf(operation));
+
+/** Looks operations up by fingerprint, and hashes only those whose outline is there. */
+export class WatchList<T> {
+  readonly #entries: ReadonlyMap<Fingerprint, T>;
+  readonly #outlines: ReadonlySet<number>;
+  readonly isEmpty: boolean;
+
+  constructor(entries: Iterable<readonly [Fingerprint, T]> = []) {
+    this.#entries = new Map(entries);
+    this.#outlines = new Set([...this.#entries.keys()].map(outlineIn));
+    this.isEmpty = this.#entries.size === 0;
+  }
+
+  fingerprints(): Iterable<Fingerprint> {
+    return this.#entries.keys();
+  }
+
+  get(fingerprint: Fingerprint): T | undefined {
+    return this.#entries.get(fingerprint);
+  }
+
+  find(operation: Operation): T | undefined {
+    if (this.isEmpty || !this.#outlines.has(outlineOf(kindOf(operation), partsOf(operation))))
+      return undefined;
+    return isRefusable(operation) ? this.#entries.get(identify(operation)) : undefined;
+  }
+}
+
+const SHOWN_CALLS = 3;
+const SHOWN_KEY_BYTES = 48;
+const decoder = new TextDecoder();
+
+/** Commands and first keys. Values may be secrets, and stay out. */
+export function describeOperation(operation: Operation): string {
+  const calls = callsOf(operation);
+  const more = calls.length > SHOWN_CALLS ? [`${calls.length - SHOWN_CALLS} more`] : [];
+  return [...calls.slice(0, SHOWN_CALLS).map(describeCall), ...more]
+    .join("; ")
+    .slice(0, MOST_REQUEST_CHARACTERS);
+}
+
+function describeCall({ spec, args }: CommandCall): string {
+  const name = (spec.name === ".script" ? binaryString(args[3]!) : spec.name).toUpperCase();
+  const key = args[spec.keys(args)[0] ?? args.length];
+  if (key === undefined) return name;
+  const isCut = key.length > SHOWN_KEY_BYTES || args.length > 1;
+  return `${name} ${decoder.decode(key.subarray(0, SHOWN_KEY_BYTES))}${isCut ? " …" : ""}`;
+}

@@ -1,0 +1,211 @@
+/**
+ * Keeps a request that harms the process that runs it from going around (docs/QUARANTINE.md). Connects the parts: the lookout accuses,
+ * the clerk knows the verdicts, the router refuses, and a sentry at each replica deals with what is in a log already.
+ */
+import type { GroupId, NodeId } from "../../core/ids.ts";
+import { type Incident, refusalOf } from "../../quarantine/cases.ts";
+import type { Logger, Transport } from "../../core/world.ts";
+import type { Operation } from "../../data/batch.ts";
+import type { Replica } from "../../replication/replica.ts";
+import type { Request } from "../../replication/request.ts";
+import type { Testimony } from "../catalog/quarantine.ts";
+import { type Catalog, clusterVersion } from "../catalog/state.ts";
+import { encodeJsonFrame } from "../requests/frames.ts";
+import type { QuarantineOptions } from "./black-box.ts";
+import { Clerk, type ClerkHost } from "./clerk.ts";
+import { describeQuarantine, type QuarantineInfo } from "./describe.ts";
+import { Lookout } from "./lookout.ts";
+import { QUARANTINE_VERSION, type QuarantineMessage } from "./messages.ts";
+import { identify, isRefusable } from "./operations.ts";
+import { type SentryHost, ShardSentry } from "./shard-sentry.ts";
+import { Suspicions } from "./suspicions.ts";
+
+export interface QuarantineHost extends Omit<ClerkHost, "onChange"> {
+  readonly logger: Logger;
+  readonly transport: Transport;
+  readonly options: QuarantineOptions;
+  readonly self: NodeId;
+  readonly name: string;
+  readonly life: number;
+  /** What the data directory had committed to at the start. */
+  readonly committedVersion: number;
+  replica(group: GroupId): Replica | undefined;
+  schedule(replica: Replica): void;
+}
+
+/** To be one of more requests that a lost peer left unanswered means nothing. */
+const MOST_UNANSWERED = 8;
+
+export class Quarantine {
+  readonly counters = { refused: 0 };
+  readonly #host: QuarantineHost;
+  readonly #clerk: Clerk;
+  readonly #suspicions: Suspicions;
+  readonly #lookout: Lookout;
+  readonly #sentryHost: SentryHost;
+  readonly #sentries = new Map<GroupId, ShardSentry>();
+  #isReviewDue = false;
+  #isStopped = false;
+
+  constructor(host: QuarantineHost) {
+    this.#host = host;
+    const onChange = (): void => this.#reviewSoon();
+    this.#clerk = new Clerk({ ...host, onChange });
+    this.#suspicions = new Suspicions(host.clock, onChange);
+    const parts = {
+      ...host,
+      clerk: this.#clerk,
+      suspicions: this.#suspicions,
+      testify: (testimonies: readonly Testimony[]) => this.#testify(testimonies),
+    };
+    this.#lookout = new Lookout({ ...parts, tell: (message) => this.#tell(message) });
+    this.#sentryHost = {
+      ...parts,
+      lookout: this.#lookout,
+      counters: this.counters,
+      mayHold: () => Math.max(host.committedVersion, clusterVersion(host.catalog())) >= QUARANTINE_VERSION,
+    };
+  }
+
+  /** Before any replica runs. Throws `DiskError` if what was kept is damaged. */
+  start(): void {
+    this.#clerk.start();
+    this.#lookout.start();
+  }
+
+  sentry(group: GroupId): ShardSentry {
+    const sentry = this.#sentries.get(group) ?? new ShardSentry(this.#sentryHost, group);
+    this.#sentries.set(group, sentry);
+    return sentry;
+  }
+
+  onDeleted(group: GroupId): void {
+    this.#sentries.delete(group);
+    if (this.#lookout.fellAt?.group === group) this.#lookout.fellAt = null;
+  }
+
+  /** True: the request has its answer. */
+  refuses(request: Request): boolean {
+    const verdict = this.#clerk.quarantined.find(request.operation);
+    if (verdict === undefined) return false;
+    this.counters.refused++;
+    request.giveUp("quarantined", refusalOf(verdict));
+    return true;
+  }
+
+  /** The replica here cannot take it now: a peer is trying the same request, or the log would grow without being applied. */
+  delays({ operation, write, group }: Request): boolean {
+    if (this.#suspicions.onTrial.find(operation) !== undefined) return true;
+    return write && this.#clerk.expected.holds.length > 0 && this.#sentries.get(group)?.isStopped === true;
+  }
+
+  follow(catalog: Catalog): void {
+    this.#clerk.follow(catalog);
+  }
+
+  onMessage(from: NodeId, message: QuarantineMessage): void {
+    switch (message.type) {
+      case "testimony":
+        this.#clerk.add(message.testimonies);
+        break;
+      case "unanswered":
+        // Only the sender has lost this node.
+        if (message.incident.victim !== this.#host.name)
+          this.#suspicions.hint(message.fingerprints, message.incident);
+        break;
+      case "trial":
+        this.#suspicions.onTrialAt(from, message.trial);
+        // Each direction has its own connection: the news of a death can overtake the last words.
+        if (!this.#host.transport.isUp(from)) this.#suspicions.onPeerDown(from);
+        break;
+      case "survived":
+        this.#suspicions.forget(message.fingerprint);
+        break;
+    }
+  }
+
+  onPeerUp(peer: NodeId): void {
+    this.#suspicions.onPeerUp(peer);
+    const testimonies = this.#clerk.tellable;
+    if (testimonies.length > 0) this.#tell({ type: "testimony", testimonies }, [peer]);
+  }
+
+  /** Before the router sends `unanswered` elsewhere. */
+  onPeerDown(peer: NodeId, unanswered: Iterable<Operation>): void {
+    const { options, clock, name } = this.#host;
+    if (!options.enabled) return;
+    const distinct = new Set<string>();
+    for (const operation of unanswered)
+      if (isRefusable(operation) && distinct.add(identify(operation)).size > MOST_UNANSWERED) break;
+    const fingerprints = [...distinct].filter((each) => !this.#suspicions.harmless.has(each));
+    if (fingerprints.length > 0 && distinct.size <= MOST_UNANSWERED) {
+      const at = Math.floor(clock.wall());
+      const victim = this.#host.catalog().nodes.find(({ id }) => id === peer)?.name ?? `node ${peer}`;
+      const incident: Incident = { victim, event: `${name}.${at}`, at, harm: "death", evidence: "bystander" };
+      this.#suspicions.hint(fingerprints, incident);
+      this.#tell({ type: "unanswered", fingerprints, incident });
+    }
+    this.#suspicions.onPeerDown(peer);
+  }
+
+  sweep(): void {
+    this.#suspicions.sweep();
+    this.#lookout.sweep();
+    this.#reportApplied();
+    this.#clerk.sweep();
+  }
+
+  describe(): QuarantineInfo {
+    return describeQuarantine(this.#host.catalog(), this.#clerk.expected, this.#host.clock.wall());
+  }
+
+  get notes(): number {
+    return this.#lookout.notes;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  #testify(own: readonly Testimony[]): void {
+    const testimonies = this.#clerk.add(own);
+    if (testimonies.length > 0) this.#tell({ type: "testimony", testimonies });
+  }
+
+  #tell(message: QuarantineMessage, peers = this.#host.catalog().nodes.map(({ id }) => id)): void {
+    const { transport, self } = this.#host;
+    const frame = encodeJsonFrame("quarantine", message);
+    for (const peer of peers)
+      if (peer !== self && transport.versionOf(peer) >= QUARANTINE_VERSION) transport.send(peer, frame);
+    transport.flush();
+  }
+
+  /** Not at once: things change in the middle of commands. */
+  #reviewSoon(): void {
+    if (this.#isReviewDue) return;
+    this.#isReviewDue = true;
+    this.#host.clock.defer(() => {
+      this.#isReviewDue = false;
+      if (!this.#isStopped) this.#review();
+    });
+  }
+
+  #review(): void {
+    for (const fingerprint of this.#clerk.quarantined.fingerprints()) this.#suspicions.forget(fingerprint);
+    for (const [group, sentry] of this.#sentries) {
+      const replica = sentry.isStopped ? this.#host.replica(group) : undefined;
+      sentry.reconsider();
+      if (replica !== undefined) this.#host.schedule(replica);
+    }
+    this.#reportApplied();
+    this.#clerk.file();
+  }
+
+  #reportApplied(): void {
+    for (const { ruling, group, index, stamp, owner, fingerprint } of this.#clerk.docket.holds) {
+      if (ruling !== null || (owner !== null && owner !== this.#host.self)) continue;
+      if ((this.#host.replica(group)?.appliedIndex ?? 0) < index) continue;
+      this.#clerk.add([{ type: "quarantine-applied", write: { group, index, stamp, owner, fingerprint } }]);
+    }
+  }
+}

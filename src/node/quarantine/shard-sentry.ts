@@ -1,0 +1,170 @@
+/** Quarantine at one replica: stops it before a quarantined write in its log, by the rules of `catalog/quarantine.ts`. */
+import type { GroupId, NodeId } from "../../core/ids.ts";
+import type { LogIndex, Millis } from "../../core/machine.ts";
+import type { Fingerprint } from "../../quarantine/fingerprint.ts";
+import type { Failure } from "../../core/reply.ts";
+import type { Clock } from "../../core/world.ts";
+import { type Batch, decodeBatch, type Operation } from "../../data/batch.ts";
+import type { AnyStep, BatchState, Sentry, Stepped } from "../../replication/hosting/sentry.ts";
+import type { Replica } from "../../replication/replica.ts";
+import { type Hold, holdOf, type LoggedWrite, type Testimony } from "../catalog/quarantine.ts";
+import type { Clerk } from "./clerk.ts";
+import type { Applying, Site } from "./lookout.ts";
+import type { Suspicions } from "./suspicions.ts";
+import { type RunsHost, skipping, WatchedBatch, WatchedRead } from "./watched-runs.ts";
+
+export interface SentryHost extends RunsHost {
+  readonly clock: Clock;
+  readonly self: NodeId;
+  readonly clerk: Clerk;
+  readonly suspicions: Suspicions;
+  /** False: some nodes run a version that knows no holds. */
+  mayHold(): boolean;
+  testify(testimonies: readonly Testimony[]): void;
+}
+
+export class ShardSentry implements Sentry {
+  readonly #host: SentryHost;
+  readonly #group: GroupId;
+  #owner: NodeId | null = null;
+  /** Entries up to this index, or proposed up to this time, may have been applied by an earlier process. */
+  #recoveredIndex: LogIndex = Infinity;
+  #openedAt: Millis = Infinity;
+  /** The entry that was not admitted, until anything changes. */
+  #stoppedAt: LogIndex | null = null;
+  /** Those of this log by index, and what they were picked from. */
+  readonly #holds = new Map<LogIndex, readonly Hold[]>();
+  #allHolds: readonly Hold[] | null = null;
+
+  constructor(host: SentryHost, group: GroupId) {
+    this.#host = host;
+    this.#group = group;
+  }
+
+  get isStopped(): boolean {
+    return this.#stoppedAt !== null;
+  }
+
+  /** Before it starts. */
+  onOpened({ kind, machine }: Replica): void {
+    this.#owner = kind === "merging" ? this.#host.self : null;
+    this.#recoveredIndex = machine.lastIndex;
+    this.#openedAt = this.#host.clock.wall();
+  }
+
+  reconsider(): void {
+    this.#stoppedAt = null;
+  }
+
+  admits(index: LogIndex, command: Uint8Array): boolean {
+    if (index === this.#stoppedAt) return false;
+    const { clerk, suspicions } = this.#host;
+    const isPlain =
+      clerk.quarantined.isEmpty && suspicions.onTrial.isEmpty && this.#holdsAt(index) === undefined;
+    this.#stoppedAt = isPlain || this.#examine(index, decodeBatch(command)) ? null : index;
+    return this.#stoppedAt === null;
+  }
+
+  #examine(index: LogIndex, batch: Batch): boolean {
+    const { clerk, suspicions } = this.#host;
+    const holds = this.#holdsOf(index, batch);
+    const open = new Set(holds.flatMap(({ ruling, fingerprint }) => (ruling === null ? fingerprint : [])));
+    const fell = this.#fellAt();
+    const fellHere = fell?.index === index;
+    const fellByRuling = fellHere && fell.runs === this.#runsOf(index, batch);
+    // A replay may hold harmless copies, from before the request turned into a killer.
+    if (this.#host.mayHold() && (fellHere || this.#isUntouched(index, batch))) {
+      for (const operation of batch.operations) {
+        const fingerprint = clerk.quarantined.find(operation)?.fingerprint;
+        if (fingerprint === undefined) continue;
+        const ruling = holds.find((hold) => hold.fingerprint === fingerprint)?.ruling;
+        if (ruling === undefined || (ruling === "run" && fellByRuling)) open.add(fingerprint);
+      }
+    }
+    if (open.size > 0) {
+      this.#host.testify([...open].map((fingerprint) => this.#pledge(index, batch, fingerprint)));
+      return false;
+    }
+    // A restart must find the ruling that was followed.
+    if (holds.length > 0 && !clerk.isKept) return false;
+    return batch.operations.every((operation) => suspicions.onTrial.find(operation) === undefined);
+  }
+
+  apply<Step extends AnyStep>(index: LogIndex, batch: Batch, state: BatchState<Step>): Stepped<Step> {
+    const applying: Applying = {
+      site: () => ({
+        group: this.#group,
+        index,
+        untouched: this.#isUntouched(index, batch),
+        runs: this.#runsOf(index, batch),
+      }),
+      lastPledges: (fingerprint) => (this.#host.mayHold() ? [this.#pledge(index, batch, fingerprint)] : []),
+    };
+    const start = (rest: Batch): Stepped<Step> => new WatchedBatch(this.#host.lookout, applying, rest, state);
+    if (this.#holdsAt(index) === undefined) return start(batch);
+    const skipped = this.#holdsOf(index, batch).flatMap(({ ruling, fingerprint }) =>
+      ruling === "skip" ? fingerprint : [],
+    );
+    return skipping(skipped, batch, start);
+  }
+
+  read<Step extends AnyStep>(
+    operation: Operation,
+    run: Stepped<Step>,
+    refused: (reply: Failure) => Step,
+  ): Stepped<Step> {
+    return new WatchedRead(this.#host, operation, run, refused);
+  }
+
+  #pledge(index: LogIndex, batch: Batch, fingerprint: Fingerprint): Testimony {
+    const write: LoggedWrite = {
+      group: this.#group,
+      index,
+      stamp: stampOf(batch),
+      owner: this.#owner,
+      fingerprint,
+    };
+    const hold = holdOf(this.#host.clerk.expected, write);
+    const pledge = { node: this.#host.self, untouched: this.#isUntouched(index, batch) };
+    return { type: "quarantine-pledge", write, round: hold === undefined ? 0 : runsOf(hold), pledge };
+  }
+
+  #runsOf(index: LogIndex, batch: Batch): number {
+    return this.#holdsOf(index, batch).reduce((sum, hold) => sum + runsOf(hold), 0);
+  }
+
+  /** The time counts too, as a replica may apply an entry before its own disk has it. */
+  #isUntouched(index: LogIndex, { time }: Batch): boolean {
+    const fell = this.#fellAt();
+    return (
+      (fell?.untouched === true && index >= fell.index) ||
+      (index > this.#recoveredIndex && time > this.#openedAt)
+    );
+  }
+
+  #fellAt(): Site | null {
+    const { fellAt } = this.#host.lookout;
+    return fellAt?.group === this.#group ? fellAt : null;
+  }
+
+  #holdsOf(index: LogIndex, batch: Batch): readonly Hold[] {
+    return this.#holdsAt(index)?.filter(({ stamp }) => stamp === stampOf(batch)) ?? [];
+  }
+
+  #holdsAt(index: LogIndex): readonly Hold[] | undefined {
+    const { holds } = this.#host.clerk.expected;
+    if (holds !== this.#allHolds) {
+      this.#allHolds = holds;
+      this.#holds.clear();
+      for (const hold of holds)
+        if (hold.group === this.#group && hold.owner === this.#owner)
+          this.#holds.set(hold.index, [...(this.#holds.get(hold.index) ?? []), hold]);
+    }
+    return this.#holds.get(index);
+  }
+}
+
+const stampOf = ({ time, seed }: Batch): string => `${time}.${seed}`;
+
+/** How often `run` has been ruled. */
+const runsOf = ({ round, ruling }: Hold): number => round + (ruling === "run" ? 1 : 0);

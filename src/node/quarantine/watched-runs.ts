@@ -1,0 +1,120 @@
+/** Reads and batches that tell the lookout which operation runs. */
+import { InvariantError } from "../../core/assert.ts";
+import { type Accusation, refusalOf } from "../../quarantine/cases.ts";
+import type { Fingerprint } from "../../quarantine/fingerprint.ts";
+import type { LoadedRange } from "../../core/records.ts";
+import type { Failure } from "../../core/reply.ts";
+import type { Batch, BatchObserver, Operation } from "../../data/batch.ts";
+import { failureReply } from "../../data/failures.ts";
+import type { AnyStep, BatchState, Stepped } from "../../replication/hosting/sentry.ts";
+import type { Clerk } from "./clerk.ts";
+import type { Applying, Lookout } from "./lookout.ts";
+import { identify } from "./operations.ts";
+
+export interface RunsHost {
+  readonly lookout: Lookout;
+  readonly clerk: Clerk;
+  readonly counters: { refused: number };
+}
+
+export class WatchedRead<Step extends AnyStep> implements Stepped<Step> {
+  readonly #host: RunsHost;
+  readonly #operation: Operation;
+  readonly #run: Stepped<Step>;
+  readonly #refused: (reply: Failure) => Step;
+
+  constructor(host: RunsHost, operation: Operation, run: Stepped<Step>, refused: (reply: Failure) => Step) {
+    this.#host = host;
+    this.#operation = operation;
+    this.#run = run;
+    this.#refused = refused;
+  }
+
+  next(loaded?: readonly LoadedRange[]): Step {
+    const { lookout, clerk } = this.#host;
+    // It may have passed the router before the verdict.
+    const verdict = clerk.quarantined.find(this.#operation);
+    if (verdict !== undefined) return this.#refuse(verdict);
+    try {
+      lookout.enter(this.#operation, null);
+      const step = this.#run.next(loaded);
+      lookout.leave(step.type === "done");
+      return step;
+    } catch (error) {
+      // A read changes nothing, so the process can go on. A broken invariant stops its replica, as always.
+      const accusation = lookout.threw(error);
+      if (accusation === null || error instanceof InvariantError) throw error;
+      return this.#refuse(accusation);
+    }
+  }
+
+  #refuse(verdict: Accusation): Step {
+    this.#host.counters.refused++;
+    return this.#refused(failureReply("quarantined", refusalOf(verdict)));
+  }
+}
+
+export class WatchedBatch<Step extends AnyStep> implements Stepped<Step>, BatchObserver {
+  readonly #lookout: Lookout;
+  readonly #applying: Applying;
+  readonly #operations: readonly Operation[];
+  readonly #run: Stepped<Step>;
+  #done = 0;
+
+  constructor(lookout: Lookout, applying: Applying, batch: Batch, state: BatchState<Step>) {
+    this.#lookout = lookout;
+    this.#applying = applying;
+    this.#operations = batch.operations;
+    this.#run = state.start(batch, this);
+  }
+
+  next(loaded?: readonly LoadedRange[]): Step {
+    try {
+      this.#enter();
+      const step = this.#run.next(loaded);
+      this.#lookout.leave(false);
+      return step;
+    } catch (error) {
+      // The state in memory is half changed: only a replay from disk restores it.
+      this.#lookout.threw(error);
+      throw error;
+    }
+  }
+
+  onOperationDone(): void {
+    this.#lookout.leave(true);
+    this.#done++;
+    this.#enter();
+  }
+
+  #enter(): void {
+    if (this.#done < this.#operations.length)
+      this.#lookout.enter(this.#operations[this.#done]!, this.#applying);
+  }
+}
+
+/** Runs a batch as if it did not contain these, and answers them `quarantined`. */
+export function skipping<Step extends AnyStep>(
+  skipped: readonly Fingerprint[],
+  batch: Batch,
+  start: (rest: Batch) => Stepped<Step>,
+): Stepped<Step> {
+  const refusals = batch.operations
+    .map(identify)
+    .map((fingerprint) =>
+      skipped.includes(fingerprint)
+        ? failureReply("quarantined", `All replicas skip it (fingerprint ${fingerprint}).`)
+        : null,
+    );
+  const run = start({ ...batch, operations: batch.operations.filter((_, at) => refusals[at] === null) });
+  return {
+    next(loaded) {
+      const step = run.next(loaded);
+      const { replies } = step;
+      let next = 0;
+      return replies === undefined
+        ? step
+        : { ...step, replies: refusals.map((refusal) => refusal ?? replies[next++]!) };
+    },
+  };
+}

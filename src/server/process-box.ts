@@ -1,0 +1,139 @@
+/** The black box of a real process: two files in the data directory, and the watchdog. */
+import {
+  closeSync,
+  existsSync,
+  fsyncSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+  writeSync,
+} from "node:fs";
+import { uptime } from "node:os";
+import { join } from "node:path";
+import { crc32 } from "node:zlib";
+import { DiskError, type Logger } from "../core/world.ts";
+import type { BlackBox, Interrupts } from "../node/quarantine/black-box.ts";
+import { diskError } from "../storage/disk/disk-errors.ts";
+import { PRIVATE_FILE } from "../storage/private.ts";
+import { watchdog } from "../world/watchdog.ts";
+
+/** One line, after its checksum. What follows it in a file is left from longer ones. */
+const seal = (text: string): string => `${crc32(text)} ${text}\n`;
+
+/** Null: it is damaged. */
+function unseal(content: string): string | null {
+  const text = content.slice(content.indexOf(" ") + 1, content.indexOf("\n"));
+  return content.startsWith(seal(text)) ? text : null;
+}
+
+export class ProcessBox implements BlackBox {
+  readonly #directory: string;
+  readonly #notePath: string;
+  readonly #log: Logger;
+  readonly #watches: boolean;
+  #noteFile: number | "unopened" | "closed" = "unopened";
+  #lastNote: string | null = null;
+
+  constructor(directory: string, log: Logger, watches: boolean) {
+    this.#directory = directory;
+    this.#notePath = join(directory, "running");
+    this.#log = log;
+    this.#watches = watches;
+    watchdog.onProblem = (problem) => log.warn({ problem }, "the watchdog cannot notice requests that stall");
+    // Notes are not synced: after a reboot, one may be there that had been withdrawn.
+    const written = statSync(this.#notePath, { throwIfNoEntry: false })?.mtimeMs ?? -Infinity;
+    if (written > Date.now() - uptime() * 1000) this.#lastNote = unseal(readFileSync(this.#notePath, "utf8"));
+  }
+
+  enter(_operation: unknown, interrupts: Interrupts): void {
+    if (this.#watches) watchdog.enter(interrupts);
+  }
+
+  leave(): void {
+    watchdog.leave();
+  }
+
+  note(text: string): void {
+    if (this.#noteFile === "closed") return;
+    try {
+      if (this.#noteFile === "unopened") this.#noteFile = openSync(this.#notePath, "w", PRIVATE_FILE);
+      writeSync(this.#noteFile, seal(text), 0);
+    } catch (error) {
+      this.#log.warn(
+        { problem: String(error) },
+        "suspected requests are not noted on disk until the next start",
+      );
+      this.close();
+    }
+  }
+
+  takeNote(): string | null {
+    const note = this.#lastNote;
+    this.#lastNote = null;
+    return note;
+  }
+
+  keep(instance: string, text: string): boolean {
+    const path = this.#keptPath(instance);
+    try {
+      writeFileSync(`${path}.new`, seal(text), { mode: PRIVATE_FILE, flush: true });
+      renameSync(`${path}.new`, path);
+      if (process.platform !== "win32") syncFolder(this.#directory);
+      return true;
+    } catch (error) {
+      this.#log.error({ problem: String(error) }, "what is quarantined cannot be stored");
+      return false;
+    }
+  }
+
+  kept(instance: string): string | null {
+    const path = this.#keptPath(instance);
+    if (!existsSync(path)) return null;
+    let text: string | null;
+    try {
+      text = unseal(readFileSync(path, "utf8"));
+    } catch (error) {
+      throw diskError(path, error as NodeJS.ErrnoException);
+    }
+    if (text === null) throw new DiskError("corrupt", path, "does not match its checksum");
+    return text;
+  }
+
+  end(reason: string): void {
+    try {
+      writeSync(2, `kvorum ends itself: ${reason}\n`);
+    } finally {
+      // Handlers of `exit` must not run in the middle of a command.
+      process.kill(process.pid, "SIGKILL");
+    }
+  }
+
+  /** Leaves no note. */
+  close(): void {
+    const file = this.#noteFile;
+    this.#noteFile = "closed";
+    if (typeof file !== "number") return;
+    try {
+      closeSync(file);
+      rmSync(this.#notePath, { force: true });
+    } catch (error) {
+      this.#log.error({ problem: String(error) }, "the note of the running request cannot be removed");
+    }
+  }
+
+  #keptPath(instance: string): string {
+    return join(this.#directory, `quarantine-${instance}`);
+  }
+}
+
+function syncFolder(path: string): void {
+  const folder = openSync(path, "r");
+  try {
+    fsyncSync(folder);
+  } finally {
+    closeSync(folder);
+  }
+}

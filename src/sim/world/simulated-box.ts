@@ -1,0 +1,60 @@
+/** The black box of a simulated machine, and the place where killers are planted: requests that harm the process that runs them. */
+import { DiskError } from "../../core/world.ts";
+import type { Operation } from "../../data/batch.ts";
+import type { BlackBox, Interrupts } from "../../node/quarantine/black-box.ts";
+import { PlantedException, type SimulatedClock } from "../simulated-clock.ts";
+
+/**
+ * `throw`: an exception. `stall`: computes for five seconds, and is done. `loop`: computes for ever. `exhaust`: computes for a moment, and
+ * dies without last words, as when the heap is full. `abort`: dies so at once. Computing takes no virtual time.
+ */
+export const KILLS = ["throw", "stall", "loop", "exhaust", "abort"] as const;
+
+export type Kill = (typeof KILLS)[number];
+
+/** Is asked before every operation that a host runs; null: it is harmless. */
+export type Killer = (operation: Operation, host: string) => Kill | null;
+
+const BUSY_MS = { stall: [100, 5000], loop: [100, 5000, 3_600_000], exhaust: [100], abort: [] } as const;
+
+export class SimulatedBox {
+  note: string | null = null;
+  readonly #kept = new Map<string, string>();
+
+  forProcess(
+    clock: SimulatedClock,
+    killOf: (operation: Operation) => Kill | null,
+    die: () => void,
+  ): BlackBox {
+    let lastNote = this.note;
+    const harm = (kill: Kill, interrupts: Interrupts): void => {
+      if (kill === "throw") throw new PlantedException(die);
+      for (const milliseconds of BUSY_MS[kill]) interrupts.onBusy(milliseconds);
+      if (kill === "stall") return;
+      die();
+      // Ends what the dead process was doing, without an accusation.
+      throw new DiskError("io", "process", "it has died");
+    };
+    return {
+      enter: (operation, interrupts) => {
+        const kill = clock.killed ? null : killOf(operation);
+        if (kill !== null) harm(kill, interrupts);
+      },
+      leave: () => undefined,
+      note: (text) => {
+        if (!clock.killed) this.note = text;
+      },
+      takeNote: () => {
+        const note = lastNote;
+        lastNote = null;
+        return note;
+      },
+      keep: (instance, text) => {
+        if (!clock.killed) this.#kept.set(instance, text);
+        return !clock.killed;
+      },
+      kept: (instance) => this.#kept.get(instance) ?? null,
+      end: die,
+    };
+  }
+}
