@@ -164,6 +164,8 @@ export interface Peer extends Address {
   readonly elsewhere?: readonly Address[];
   /** Of its data directory. */
   readonly instance?: string | undefined;
+  /** It is dialled only once it has connected to this node, and from then on until `hangUp`. */
+  readonly onDemand?: boolean;
 }
 
 export interface TransportHandlers {
@@ -201,6 +203,8 @@ export interface Transport {
   forgetIdentity(): void;
   /** Replaces the list of peers; connections to nodes no longer listed are closed. */
   setPeers(peers: ReadonlyMap<NodeId, Peer>): void;
+  /** Closes the connections with a peer, if it is listed as `onDemand`. */
+  hangUp(peer: NodeId): void;
   /** Where the peer was found that is connected; null: it is not. */
   whereIs(peer: NodeId): Address | null;
   /**

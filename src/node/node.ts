@@ -10,7 +10,8 @@ import type { ErrorCode } from "../core/errors.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../core/ids.ts";
 import { untilNextPeriod } from "../core/periods.ts";
 import type { TimeAlone } from "../core/ordered.ts";
-import { DiskError, type Transport, type World } from "../core/world.ts";
+import { DiskError, type World } from "../core/world.ts";
+import { MeshTransport } from "./mesh/mesh-transport.ts";
 import type { CommandCall, WatchedKey } from "../data/contract.ts";
 import type { History } from "../data/history.ts";
 import type {
@@ -70,7 +71,7 @@ const CURRENT_RETRY_MS = 100;
 export class Node implements KvorumNode {
   readonly #world: World;
   readonly #options: NodeOptions;
-  readonly #transport: Transport;
+  readonly #transport: MeshTransport;
   readonly #formation: Formation;
   readonly #healing: Healing;
   readonly #trouble: Trouble;
@@ -97,7 +98,7 @@ export class Node implements KvorumNode {
   private constructor(
     world: World,
     options: NodeOptions,
-    transport: Transport,
+    transport: MeshTransport,
     identity: Identity,
     onFatal: (error: Error) => void,
   ) {
@@ -208,7 +209,8 @@ export class Node implements KvorumNode {
       invariant(node !== null, "the network calls back only after it has given the transport");
       return node;
     };
-    world.network.listen(
+    MeshTransport.listen(
+      world,
       options.listen,
       {
         onFrames: (from, frames) => started().#onFrames(from, frames),

@@ -8,7 +8,8 @@ import { type GroupId, type NodeId, SYSTEM_GROUP } from "../core/ids.ts";
 import type { Committed, LogIndex } from "../core/machine.ts";
 import type { OrderedVocabulary } from "../core/ordered.ts";
 import type { ShardRecords } from "../storage/state/records.ts";
-import { DiskError, type Transport, type World } from "../core/world.ts";
+import { DiskError, type World } from "../core/world.ts";
+import type { MeshTransport } from "./mesh/mesh-transport.ts";
 import type { Operation } from "../data/batch.ts";
 import { freesSpace } from "../data/frees-space.ts";
 import type { HistoryLimits } from "../data/history.ts";
@@ -68,7 +69,7 @@ import { Quarantine } from "./quarantine/quarantine.ts";
 export interface RunningHost {
   readonly world: World;
   readonly options: NodeOptions;
-  readonly transport: Transport;
+  readonly transport: MeshTransport;
   readonly formation: Formation;
   readonly requests: Requests;
   readonly watches: Watches;

@@ -19,6 +19,7 @@ function countTransport(transport: Transport, effect: Effect): Transport {
     identify: (identity, peers) => transport.identify(identity, peers),
     forgetIdentity: () => transport.forgetIdentity(),
     setPeers: (peers) => transport.setPeers(peers),
+    hangUp: (peer) => transport.hangUp(peer),
     whereIs: (peer) => transport.whereIs(peer),
     send: (to, frame) => transport.send(to, frame),
     flush: () => effect() && transport.flush(),

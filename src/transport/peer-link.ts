@@ -95,11 +95,6 @@ export class PeerLink implements ConnectionOwner {
     return this.#address;
   }
 
-  /** Of the peer's data directory, where that is known. */
-  get instance(): string | undefined {
-    return this.#where.instance;
-  }
-
   /** The members' list is a new one. A connection to the peer stays, wherever it is said to be. */
   list(peer: Peer): void {
     if (this.#where.list(peer) && this.#state !== "up") this.#dialAnew();

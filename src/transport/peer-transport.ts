@@ -25,6 +25,7 @@ export abstract class PeerTransport<Link extends PeerEnd, Accepted> {
   protected readonly links = new Map<NodeId, Link>();
   protected readonly accepted = new Map<NodeId, Accepted>();
   protected closed = false;
+  #listed: ReadonlyMap<NodeId, Peer> = new Map();
   #identity: PeerIdentity | null = null;
   /** Links with frames that wait for the end of the turn. */
   #unflushed: Link[] = [];
@@ -60,14 +61,15 @@ export abstract class PeerTransport<Link extends PeerEnd, Accepted> {
   setPeers(peers: ReadonlyMap<NodeId, Peer>): void {
     if (this.closed) return;
     const own = this.identity.node;
+    this.#listed = new Map([...peers].filter(([peer]) => peer !== own));
     for (const [peer, link] of this.links) {
-      const listed = peer === own ? undefined : peers.get(peer);
+      const listed = this.#listed.get(peer);
       if (listed !== undefined) {
         link.list(listed);
+        if (!link.isUp && !this.accepted.has(peer)) this.hangUp(peer);
         continue;
       }
       this.links.delete(peer);
-      this.#lives.delete(peer);
       this.endLink(peer, link);
     }
     for (const [peer, connection] of this.accepted) {
@@ -75,9 +77,25 @@ export abstract class PeerTransport<Link extends PeerEnd, Accepted> {
       this.accepted.delete(peer);
       this.endAccepted(connection, false);
     }
-    for (const [peer, listed] of peers) {
-      if (peer !== own && !this.links.has(peer)) this.links.set(peer, this.dial(peer, listed));
+    for (const peer of this.#lives.keys()) if (!peers.has(peer)) this.#lives.delete(peer);
+    for (const [peer, listed] of this.#listed) {
+      if (listed.onDemand !== true && !this.links.has(peer)) this.links.set(peer, this.dial(peer, listed));
     }
+  }
+
+  /** Undefined: none that this node knows. */
+  member(node: NodeId): Peer | undefined {
+    return this.#listed.get(node);
+  }
+
+  hangUp(peer: NodeId): void {
+    if (this.#listed.get(peer)?.onDemand !== true) return;
+    const link = this.links.get(peer);
+    const connection = this.accepted.get(peer);
+    this.links.delete(peer);
+    this.accepted.delete(peer);
+    if (link !== undefined) this.endLink(peer, link);
+    if (connection !== undefined) this.endAccepted(connection, false);
   }
 
   whereIs(peer: NodeId): Address | null {
@@ -114,12 +132,13 @@ export abstract class PeerTransport<Link extends PeerEnd, Accepted> {
   protected enter({ node, incarnation, address }: Hello, connection: Accepted): void {
     const former = this.accepted.get(node);
     this.accepted.set(node, connection);
-    const link = this.links.get(node);
+    const link = this.links.get(node) ?? this.dial(node, this.#listed.get(node)!);
+    this.links.set(node, link);
     if (former !== undefined) {
       this.endAccepted(former, true);
-      link?.peerDisconnected();
+      link.peerDisconnected();
     }
-    link?.peerConnected(incarnation, address);
+    link.peerConnected(incarnation, address);
   }
 
   /** An accepted connection has ended; one that was replaced is not missed. */

@@ -214,10 +214,6 @@ export class TcpTransport
 
   // IncomingHost
 
-  member(node: NodeId): PeerLink | undefined {
-    return this.links.get(node);
-  }
-
   incomingSeeker({ cluster, target: node, address }: Hello): void {
     if (address !== undefined) this.#call(() => this.#handlers.onSought?.({ cluster, node }, address));
   }

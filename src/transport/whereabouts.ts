@@ -18,11 +18,6 @@ export class Whereabouts {
     this.#places = this.#arrange();
   }
 
-  /** Of its data directory, where that is known. */
-  get instance(): string | undefined {
-    return this.#listed.instance;
-  }
-
   /** Where to try next. */
   get address(): Address {
     return this.#places[this.#next % this.#places.length]!;

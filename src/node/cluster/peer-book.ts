@@ -4,7 +4,8 @@
  * started with and those that others tell are tried as well; whoever is found there still has to prove who it is.
  */
 import type { NodeId } from "../../core/ids.ts";
-import type { Address, Peer, Transport } from "../../core/world.ts";
+import type { Address, Peer } from "../../core/world.ts";
+import type { MeshTransport } from "../mesh/mesh-transport.ts";
 import { isSameAddress } from "../../transport/whereabouts.ts";
 import type { Catalog, CatalogNode } from "../catalog/state.ts";
 import type { EstablishedIdentity, Formation, FormationOptions, KnownMembers } from "./formation.ts";
@@ -12,7 +13,7 @@ import type { EstablishedIdentity, Formation, FormationOptions, KnownMembers } f
 export interface PeerBookHost {
   readonly identity: EstablishedIdentity;
   readonly options: Pick<FormationOptions, "addresses" | "initial" | "join">;
-  readonly transport: Pick<Transport, "identify" | "setPeers" | "whereIs">;
+  readonly transport: Pick<MeshTransport, "follow" | "identify" | "setPeers" | "whereIs">;
   readonly formation: Pick<Formation, "askMembers">;
   catalog(): Catalog;
   /** The members may have changed. */
@@ -49,6 +50,7 @@ export class PeerBook {
     const newer = heard !== null && heard.version > this.#host.catalog().version;
     const members = newer ? heard.members : this.#known();
     this.#host.onMembers(members);
+    transport.follow(this.#host.catalog());
     const peers = new Map<NodeId, Peer>();
     for (const member of members) if (member.id !== identity.node) peers.set(member.id, this.#peer(member));
     const key = JSON.stringify([...peers]);

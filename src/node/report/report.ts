@@ -1,7 +1,8 @@
 /** What a node tells about itself: its state, what keeps it from serving, who the others are, what it has counted. */
 import { type GroupId, nodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
-import type { Transport, World } from "../../core/world.ts";
+import type { World } from "../../core/world.ts";
+import type { MeshTransport } from "../mesh/mesh-transport.ts";
 import type {
   KeyspaceInfo,
   MembershipInfo,
@@ -43,7 +44,7 @@ export interface Condition {
 interface ReportHost {
   readonly world: World;
   readonly options: NodeOptions;
-  readonly transport: Transport;
+  readonly transport: MeshTransport;
   readonly requests: Requests;
   readonly watches: Watches;
   readonly channels: Channels;
@@ -193,11 +194,13 @@ export class Report {
         leader_moves_disk_full_total: running?.leaderships.moves["disk-full"] ?? 0,
         requests_forwarded_total: running?.router.forwardedTotal ?? 0,
         peer_frames_dropped_total: this.counters.framesDropped,
+        mesh_relayed_total: this.#host.transport.counters.relayed,
+        mesh_resent_total: this.#host.transport.counters.resent,
         turns_total: running?.loop.turns ?? 0,
         log_appends_total: log?.appends ?? 0,
         log_syncs_total: log?.syncs ?? 0,
       },
-      gauges: this.gauges(),
+      gauges: { ...this.gauges(), mesh_links: this.#host.transport.linkCount },
     });
   }
 

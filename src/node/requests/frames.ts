@@ -39,6 +39,16 @@ const KIND = {
   quarantine: 30,
 } as const;
 
+/** Taken apart by src/node/mesh, before the node sees it. */
+export const MESH_FRAME = 20;
+
+/** Its senders repeat what matters, and do not mind the order. */
+export const toleratesLoss = (frame: Uint8Array): boolean =>
+  frame[0] === KIND.protocol ||
+  frame[0] === KIND.membership ||
+  frame[0] === KIND.load ||
+  frame[0] === KIND.lease;
+
 const CONSISTENCIES: readonly Consistency[] = ["linearizable", "sequential", "stale"];
 
 /** A request on its way to another node. */

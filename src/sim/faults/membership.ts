@@ -15,9 +15,12 @@ export class MembershipFaults {
   readonly #leaving = new Set<SimulatedHost>();
   /** Keyspaces that wait to be dropped. */
   #dropping = 0;
+  /** A cluster that starts with more than usual may grow too. */
+  readonly #mostNodes: number;
 
   constructor(cluster: SimulatedCluster) {
     this.#cluster = cluster;
+    this.#mostNodes = Math.max(MOST_NODES, cluster.hosts.length + 1);
   }
 
   get settled(): boolean {
@@ -27,7 +30,7 @@ export class MembershipFaults {
   /** The name of the machine that joins; null when there are enough. */
   add(): string | null {
     const { hosts } = this.#cluster;
-    if (hosts.length >= MOST_NODES) return null;
+    if (hosts.length >= this.#mostNodes) return null;
     const host = this.#cluster.addHost();
     host.start();
     return host.name;

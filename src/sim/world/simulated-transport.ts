@@ -187,7 +187,7 @@ export class SimulatedTransport
   ): void {
     if (this.closed) return;
     const refusal =
-      judge(hello, this.ownIdentity, this.wire.options.versions, (node) => this.links.get(node)) ??
+      judge(hello, this.ownIdentity, this.wire.options.versions, (node) => this.member(node)) ??
       (this.admits(hello) ? null : "supplanted");
     const { cluster, target: node, address } = hello;
     if (refusal === "not-ready" && address !== undefined)
@@ -312,10 +312,6 @@ class SimulatedLink {
 
   get address(): Address {
     return this.#address;
-  }
-
-  get instance(): string | undefined {
-    return this.#where.instance;
   }
 
   list(peer: Peer): void {

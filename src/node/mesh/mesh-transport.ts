@@ -1,0 +1,324 @@
+/**
+ * A transport that reaches every node while it is connected to few (docs/MESH.md). The rest of the node cannot tell, so requests keep their
+ * guarantees. Between nodes that do not both have `mesh: subset` it adds nothing.
+ *
+ * A connection stands while either side needs it: the other one dials back. So nodes need not agree on the catalog.
+ */
+import { CodecError } from "../../core/bytes.ts";
+import { type NodeId, nodeId } from "../../core/ids.ts";
+import type {
+  Address,
+  Peer,
+  PeerIdentity,
+  TimerHandle,
+  Transport,
+  TransportHandlers,
+  World,
+} from "../../core/world.ts";
+import { PEER_VERSION } from "../../core/world.ts";
+import { type Catalog, EMPTY_CATALOG } from "../catalog/state.ts";
+import { MESH_FRAME, toleratesLoss } from "../requests/frames.ts";
+import { Circuit } from "./circuit.ts";
+import { Layout } from "./layout.ts";
+import { decodePacket, encodePacket, type Packet, type Routed } from "./packet.ts";
+import { Witnesses } from "./witnesses.ts";
+
+type MeshWorld = Pick<World, "clock" | "random" | "log" | "network">;
+
+const TICK_MS = 1000;
+/** A hub tells of all connections that change within this time at once. */
+const TESTIFY_AFTER_MS = 10;
+/** Far above log2 of any cluster; ends a loop between nodes whose catalogs differ. */
+const MAX_RELAYS = 32;
+const NOBODY = nodeId(0);
+
+const isPacket = (frame: Uint8Array): boolean => frame[0] === MESH_FRAME;
+
+export class MeshTransport implements Transport {
+  readonly counters = { relayed: 0, resent: 0 };
+  readonly #world: MeshWorld;
+  readonly #links: Transport;
+  readonly #handlers: TransportHandlers;
+  #self = NOBODY;
+  #layout = new Layout(EMPTY_CATALOG, NOBODY);
+  #peers: ReadonlyMap<NodeId, Peer> = new Map();
+  readonly #linked = new Set<NodeId>();
+  /** As the handlers were last told. */
+  readonly #up = new Set<NodeId>();
+  /** Partners whose connection broke. They are down whatever hubs say: elections must not wait for hearsay. */
+  readonly #lost = new Set<NodeId>();
+  readonly #circuits = new Map<NodeId, Circuit>();
+  readonly #witnesses = new Witnesses();
+  #ticker: TimerHandle | null = null;
+  #willTestify = false;
+  #willFlush = false;
+  #closed = false;
+
+  private constructor(world: MeshWorld, links: Transport, handlers: TransportHandlers) {
+    this.#world = world;
+    this.#links = links;
+    this.#handlers = handlers;
+  }
+
+  /** As `Network.listen`. */
+  static listen(
+    world: MeshWorld,
+    address: Address,
+    handlers: TransportHandlers,
+    done: (error: Error | null, transport?: MeshTransport) => void,
+  ): void {
+    let mesh: MeshTransport | undefined;
+    const own: TransportHandlers = {
+      ...handlers,
+      onFrames: (from, frames) => mesh!.#onFrames(from, frames),
+      onUp: (peer) => mesh!.#onLinkUp(peer),
+      onDown: (peer) => mesh!.#onLinkDown(peer),
+    };
+    world.network.listen(address, own, (error, links) => {
+      mesh = links && new MeshTransport(world, links, handlers);
+      done(error, mesh);
+    });
+  }
+
+  /** Nodes that this one is connected to. */
+  get linkCount(): number {
+    return this.#linked.size;
+  }
+
+  follow(catalog: Catalog): void {
+    const before = this.#layout;
+    this.#layout = new Layout(catalog, this.#self);
+    if (before.members.size === 0 && this.#layout.members.size === 0) return;
+    for (const peer of this.#lost) if (!this.#layout.partners.has(peer)) this.#lost.delete(peer);
+    this.setPeers(this.#peers);
+    this.#testifySoon();
+    this.#ticker ??= this.#world.clock.setTimer(TICK_MS, () => this.#tick());
+    this.#world.clock.defer(() => this.#reviewAll());
+  }
+
+  identify(identity: PeerIdentity, peers: ReadonlyMap<NodeId, Peer>): void {
+    this.#self = identity.node;
+    this.#peers = peers;
+    this.#links.identify(identity, peers);
+  }
+
+  forgetIdentity(): void {
+    this.#peers = new Map();
+    this.follow(EMPTY_CATALOG);
+    this.#self = NOBODY;
+    this.#links.forgetIdentity();
+  }
+
+  setPeers(peers: ReadonlyMap<NodeId, Peer>): void {
+    this.#peers = peers;
+    for (const [peer, circuit] of this.#circuits) {
+      if (peers.has(peer)) continue;
+      circuit.reset();
+      this.#circuits.delete(peer);
+    }
+    const marked = new Map(peers);
+    for (const [id, peer] of peers)
+      if (!this.#layout.needsLink(id)) marked.set(id, { ...peer, onDemand: true });
+    this.#links.setPeers(marked);
+  }
+
+  hangUp(peer: NodeId): void {
+    this.#links.hangUp(peer);
+  }
+
+  whereIs(peer: NodeId): Address | null {
+    return this.#links.whereIs(peer);
+  }
+
+  isUp(peer: NodeId): boolean {
+    return this.#layout.isRouted(peer) ? this.#up.has(peer) : this.#links.isUp(peer);
+  }
+
+  versionOf(peer: NodeId): number {
+    return this.#links.versionOf(peer) || (this.isUp(peer) ? this.#witnesses.version : 0);
+  }
+
+  send(to: NodeId, frame: Uint8Array): boolean {
+    if (!this.#layout.isMember || !this.#layout.members.has(to)) return this.#links.send(to, frame);
+    if (!this.isUp(to)) return false;
+    // Also to neighbours: connections come and go with the catalog, and requests must keep their order meanwhile.
+    if (!toleratesLoss(frame)) return this.#circuitTo(to).send(frame);
+    if (this.#linked.has(to)) return this.#links.send(to, frame);
+    return this.#route({ type: "routed", relays: 0, from: this.#self, to, segment: null, frame }, 0);
+  }
+
+  flush(): void {
+    this.#links.flush();
+  }
+
+  call(...call: Parameters<Transport["call"]>): void {
+    this.#links.call(...call);
+  }
+
+  close(done: () => void): void {
+    this.#closed = true;
+    this.#ticker?.cancel();
+    for (const circuit of this.#circuits.values()) circuit.reset();
+    this.#up.clear();
+    this.#links.close(done);
+  }
+
+  // Frames
+
+  #onFrames(from: NodeId, frames: readonly Uint8Array[]): void {
+    if (!frames.some(isPacket)) {
+      this.#handlers.onFrames(from, frames);
+      return;
+    }
+    for (const frame of frames) {
+      try {
+        if (isPacket(frame)) this.#onPacket(from, decodePacket(frame));
+        else this.#handlers.onFrames(from, [frame]);
+      } catch (error) {
+        if (!(error instanceof CodecError)) throw error;
+        this.#world.log.warn({ from, problem: error.message }, "dropped a malformed frame");
+      }
+    }
+  }
+
+  #onPacket(neighbour: NodeId, packet: Packet): void {
+    if (packet.type === "unneeded") this.#release(neighbour);
+    else if (packet.type === "testimony") {
+      this.#witnesses.hear(neighbour, packet);
+      if (this.#witnesses.weigh(this.#linkedHubs())) this.#reviewAll();
+    } else if (packet.to === this.#self) this.#arrive(packet);
+    else if (packet.relays < MAX_RELAYS && this.#route({ ...packet, relays: packet.relays + 1 }, 0))
+      this.counters.relayed++;
+  }
+
+  #arrive({ from, segment, frame }: Routed): void {
+    if (!this.#peers.has(from)) return;
+    if (segment === null) this.#handlers.onFrames(from, [frame]);
+    // Otherwise the answer to a request could not be sent. The sender repeats it, or gives up.
+    else if (this.#linked.has(from) || this.#isVouchedFor(from))
+      this.#circuitTo(from).receive(segment, frame);
+  }
+
+  /** To the destination, else to a finger, else to a hub. */
+  #route(packet: Routed, detour: number): boolean {
+    const { from, to } = packet;
+    if (this.#linked.has(to)) return this.#post(to, packet);
+    if (this.#layout.isHub) return false;
+    const finger = this.#layout.towards(to, this.#linked);
+    const hubs = finger === null || detour > 0 ? this.#linkedHubs() : [];
+    const next = hubs[(from + to + detour) % hubs.length] ?? finger;
+    return next !== null && this.#post(next, packet);
+  }
+
+  #post(neighbour: NodeId, packet: Packet): boolean {
+    if (!this.#willFlush) {
+      this.#willFlush = true;
+      this.#world.clock.defer(() => {
+        this.#willFlush = false;
+        this.#links.flush();
+      });
+    }
+    return this.#links.send(neighbour, encodePacket(packet));
+  }
+
+  #circuitTo(to: NodeId): Circuit {
+    let circuit = this.#circuits.get(to);
+    if (circuit !== undefined) return circuit;
+    circuit = new Circuit({
+      clock: this.#world.clock,
+      random: this.#world.random,
+      transmit: (segment, frame, detour) => {
+        if (segment.resent) this.counters.resent++;
+        this.#route({ type: "routed", relays: 0, from: this.#self, to, segment, frame }, detour);
+      },
+      deliver: (frame) => this.#handlers.onFrames(to, [frame]),
+      onBroken: () => {
+        if (this.#up.delete(to)) this.#handlers.onDown(to);
+        this.#review(to);
+      },
+      onAnswer: () => this.#review(to),
+    });
+    this.#circuits.set(to, circuit);
+    return circuit;
+  }
+
+  // Who is up
+
+  #onLinkUp(peer: NodeId): void {
+    this.#linked.add(peer);
+    this.#lost.delete(peer);
+    this.#onLinkChange(peer);
+  }
+
+  #onLinkDown(peer: NodeId): void {
+    this.#linked.delete(peer);
+    this.#witnesses.forget(peer);
+    if (this.#layout.partners.has(peer)) this.#lost.add(peer);
+    this.#release(peer);
+    this.#onLinkChange(peer);
+  }
+
+  #onLinkChange(peer: NodeId): void {
+    this.#review(peer);
+    this.#testifySoon();
+    if (this.#layout.isMember && (this.#witnesses.weigh(this.#linkedHubs()) || this.#linked.size <= 1))
+      this.#reviewAll();
+  }
+
+  /** Not from within the connection's own callback. */
+  #release(peer: NodeId): void {
+    if (!this.#layout.needsLink(peer)) this.#world.clock.defer(() => this.hangUp(peer));
+  }
+
+  #linkedHubs(): readonly NodeId[] {
+    return this.#layout.hubs.filter((hub) => this.#linked.has(hub));
+  }
+
+  #isVouchedFor(peer: NodeId): boolean {
+    if (!this.#layout.isRouted(peer) || this.#linked.size === 0) return false;
+    return this.#peers.has(peer) && !this.#lost.has(peer) && this.#witnesses.vouchFor(peer);
+  }
+
+  #review(peer: NodeId): void {
+    const circuit = this.#circuits.get(peer);
+    const isUp = this.#linked.has(peer) || (this.#isVouchedFor(peer) && circuit?.silent !== true);
+    if (isUp === this.#up.has(peer) || this.#closed) return;
+    if (isUp) {
+      this.#up.add(peer);
+      circuit?.greet();
+      this.#handlers.onUp(peer);
+    } else {
+      this.#up.delete(peer);
+      circuit?.reset();
+      this.#handlers.onDown(peer);
+    }
+  }
+
+  #reviewAll(): void {
+    for (const peer of this.#up) if (!this.#peers.has(peer)) this.#review(peer);
+    for (const peer of this.#peers.keys()) this.#review(peer);
+  }
+
+  #testifySoon(): void {
+    if (this.#willTestify || !this.#layout.isHub || this.#layout.members.size === 0) return;
+    this.#willTestify = true;
+    this.#world.clock.setTimer(TESTIFY_AFTER_MS, () => {
+      this.#willTestify = false;
+      const others = [...this.#layout.members].filter((node) => node !== this.#self);
+      const up = others.filter((node) => this.#linked.has(node));
+      const down = others.filter((node) => !this.#linked.has(node));
+      const version = Math.min(PEER_VERSION, ...up.map((node) => this.#links.versionOf(node)));
+      for (const node of up) this.#post(node, { type: "testimony", version, down });
+    });
+  }
+
+  #tick(): void {
+    const goesOn = this.#layout.members.size > 0 && !this.#closed;
+    this.#ticker = goesOn ? this.#world.clock.setTimer(TICK_MS, () => this.#tick()) : null;
+    this.#testifySoon();
+    for (const peer of this.#linked)
+      if (!this.#layout.needsLink(peer)) this.#post(peer, { type: "unneeded" });
+    for (const [peer, circuit] of this.#circuits)
+      if (circuit.silent && this.#isVouchedFor(peer)) circuit.greet();
+  }
+}

@@ -1,0 +1,98 @@
+/** What the nodes of a subset mesh send each other: one kind of the frames between nodes. */
+import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
+import { type NodeId, nodeId } from "../../core/ids.ts";
+import { MESH_FRAME } from "../requests/frames.ts";
+
+/** A part of a circuit's stream (circuit.ts). */
+export interface Segment {
+  readonly fromEnd: number;
+  /** 0: the sender does not know it yet. */
+  readonly toEnd: number;
+  /** From 1; 0: there is no frame. */
+  readonly sequence: number;
+  readonly acknowledged: number;
+  /** The usual way has failed, so the answer should not take it either. */
+  readonly resent: boolean;
+}
+
+export interface Routed {
+  readonly type: "routed";
+  /** How often it has been passed on. */
+  readonly relays: number;
+  readonly from: NodeId;
+  readonly to: NodeId;
+  /** Null: the frame may be lost. */
+  readonly segment: Segment | null;
+  readonly frame: Uint8Array;
+}
+
+/** What a voter of the system group, which is connected to all, knows of them. */
+export interface Testimony {
+  readonly type: "testimony";
+  /** The lowest that those speak who are up. */
+  readonly version: number;
+  readonly down: readonly NodeId[];
+}
+
+/** `unneeded`: the sender keeps this connection only for the receiver's sake. */
+export type Packet = Routed | Testimony | { readonly type: "unneeded" };
+
+const TYPE = { datagram: 1, segment: 2, testimony: 3, unneeded: 4 } as const;
+const LONGEST_HEADER_BYTES = 52;
+
+export function encodePacket(packet: Packet): Uint8Array {
+  const writer = new ByteWriter(LONGEST_HEADER_BYTES + (packet.type === "routed" ? packet.frame.length : 0));
+  writer.u8(MESH_FRAME);
+  if (packet.type === "routed") {
+    const { relays, from, to, segment, frame } = packet;
+    writer.u8(segment === null ? TYPE.datagram : TYPE.segment);
+    for (const number of [relays, from, to]) writer.varint(number);
+    if (segment !== null) {
+      const { fromEnd, toEnd, sequence, acknowledged, resent } = segment;
+      for (const number of [fromEnd, toEnd, sequence, acknowledged, Number(resent)]) writer.varint(number);
+    }
+    writer.raw(frame);
+  } else {
+    writer.u8(TYPE[packet.type]);
+    if (packet.type === "testimony")
+      for (const number of [packet.version, ...packet.down]) writer.varint(number);
+  }
+  return writer.finish();
+}
+
+/** Throws `CodecError` on anything malformed. */
+export function decodePacket(bytes: Uint8Array): Packet {
+  const reader = new ByteReader(bytes);
+  reader.u8();
+  const type = reader.u8();
+  switch (type) {
+    case TYPE.datagram:
+    case TYPE.segment:
+      return {
+        type: "routed",
+        relays: reader.varint(),
+        from: nodeId(reader.varint()),
+        to: nodeId(reader.varint()),
+        segment: type === TYPE.segment ? decodeSegment(reader) : null,
+        frame: reader.raw(reader.remaining),
+      };
+    case TYPE.testimony: {
+      const version = reader.varint();
+      const down: NodeId[] = [];
+      while (reader.remaining > 0) down.push(nodeId(reader.varint()));
+      return { type: "testimony", version, down };
+    }
+    case TYPE.unneeded:
+      return { type: "unneeded" };
+    default:
+      throw new CodecError(`unknown packet type ${type}`);
+  }
+}
+
+const decodeSegment = (reader: ByteReader): Segment => ({
+  fromEnd: reader.varint(),
+  toEnd: reader.varint(),
+  sequence: reader.varint(),
+  acknowledged: reader.varint(),
+  resent: reader.varint() === 1,
+});

@@ -1,0 +1,36 @@
+/** What hubs say of the nodes that this one has no connection to. A node is down if no hub reaches it. */
+import type { NodeId } from "../../core/ids.ts";
+import { MESH_SINCE } from "../../core/mesh.ts";
+import type { Testimony } from "./packet.ts";
+
+export class Witnesses {
+  /** What all nodes on the ring speak at least. */
+  version = MESH_SINCE;
+  readonly #heard = new Map<NodeId, Testimony>();
+  /** Null: no hub has spoken yet. */
+  #down: ReadonlySet<NodeId> | null = null;
+
+  vouchFor(node: NodeId): boolean {
+    return this.#down?.has(node) === false;
+  }
+
+  hear(hub: NodeId, testimony: Testimony): void {
+    this.#heard.set(hub, testimony);
+  }
+
+  forget(hub: NodeId): void {
+    this.#heard.delete(hub);
+  }
+
+  /** Goes by these hubs from now on; without a word from any, the last verdict stands. True: the verdict has changed. */
+  weigh(hubs: readonly NodeId[]): boolean {
+    const heard = hubs.flatMap((hub) => this.#heard.get(hub) ?? []);
+    if (heard.length === 0) return false;
+    this.version = Math.max(MESH_SINCE, Math.min(...heard.map(({ version }) => version)));
+    const lists = heard.map(({ down }) => new Set(down));
+    const down = heard[0]!.down.filter((node) => lists.every((list) => list.has(node)));
+    const before = this.#down;
+    this.#down = new Set(down);
+    return before?.size !== down.length || down.some((node) => !before.has(node));
+  }
+}
