@@ -9,6 +9,8 @@ const EXPERIMENTS = {
   elections: "measureElections",
   epidemics: "measureEpidemics",
   merkle: "measureMerkle",
+  mesh: "measureMesh",
+  regions: "measureRegions",
   rings: "measureRings",
   staleness: "measureStaleness",
   swim: "measureSwim",

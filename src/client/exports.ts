@@ -55,6 +55,7 @@ export type { LeaseOptions } from "./locks/leases.ts";
 export type { Lock } from "./locks/lock.ts";
 export type { AcquireOptions, LockKeyspace, LockState } from "./locks/lock-keyspace.ts";
 export { LockedError } from "./locks/locked-error.ts";
+export type { ReachOptions } from "./machine/reach.ts";
 export type { ClientStatus, MachineOptions } from "./machine/machine.ts";
 export type { Delivery } from "./machine/outcome.ts";
 export { bigint, bytes, type Codec, json, text } from "./schema/codec.ts";

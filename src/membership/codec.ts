@@ -26,7 +26,7 @@ const STATUSES: readonly MemberStatus[] = ["alive", "suspect", "dead", "left"];
 /** Longer messages are refused unread, whatever the sender's own bound. */
 export const MAX_SWIM_MESSAGE_BYTES = 64 * 1024;
 /** Id, status, incarnation, a host of one character and a port. Bounds a count before anything is made of it. */
-const MIN_RECORD_BYTES = 7;
+const MIN_RECORD_BYTES = 6;
 /** Kind, sequence or cursor, target, digest and the counts of two lists, at their longest. */
 const MAX_FIXED_BYTES = 1 + 1 + 8 + 8 + 5 + 3 + 3;
 

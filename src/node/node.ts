@@ -662,7 +662,7 @@ export class Node implements KvorumNode {
   }
 
   #verify(
-    { comparisons, identity, router }: Running,
+    { comparisons, identity, replicas, router }: Running,
     group: GroupId,
     done: (result: AdminResult) => void,
   ): void {
@@ -676,7 +676,8 @@ export class Node implements KvorumNode {
       return;
     }
     const isUp = (node: NodeId): boolean => node === identity.node || this.#transport.isUp(node);
-    const through = this.#table.merges(group) ? shard.replicas.find(isUp) : router.leaderOf(group);
+    const through =
+      this.#table.merges(group) || !replicas.get(group) ? shard.replicas.find(isUp) : router.leaderOf(group);
     if (through === undefined || through === null) {
       done({
         ok: false,

@@ -25,7 +25,7 @@ export abstract class PeerTransport<Link extends PeerEnd, Accepted> {
   protected readonly links = new Map<NodeId, Link>();
   protected readonly accepted = new Map<NodeId, Accepted>();
   protected closed = false;
-  #listed: ReadonlyMap<NodeId, Peer> = new Map();
+  #listed = new Map<NodeId, Peer>();
   #identity: PeerIdentity | null = null;
   /** Links with frames that wait for the end of the turn. */
   #unflushed: Link[] = [];
@@ -61,7 +61,8 @@ export abstract class PeerTransport<Link extends PeerEnd, Accepted> {
   setPeers(peers: ReadonlyMap<NodeId, Peer>): void {
     if (this.closed) return;
     const own = this.identity.node;
-    this.#listed = new Map([...peers].filter(([peer]) => peer !== own));
+    this.#listed = new Map(peers);
+    this.#listed.delete(own);
     for (const [peer, link] of this.links) {
       const listed = this.#listed.get(peer);
       if (listed !== undefined) {

@@ -43,6 +43,7 @@ function addList(node: Command, context: CliContext): void {
 function listText(status: NodeStatus, context: CliContext): string {
   const { style } = context;
   const hasClusterPorts = status.nodes.some(({ cluster }) => cluster !== undefined);
+  const hasSites = status.nodes.some(({ zone, mesh }) => (zone ?? mesh) !== undefined);
   const columns: readonly Column[] = [
     { title: "NODE" },
     { title: "ID", align: "right" },
@@ -51,16 +52,20 @@ function listText(status: NodeStatus, context: CliContext): string {
     { title: "HTTP" },
     { title: "PEERS" },
     ...(hasClusterPorts ? [{ title: "CLUSTER CLIENTS" }] : []),
+    ...(hasSites ? [{ title: "ZONE" }, { title: "MESH" }] : []),
   ];
-  const rows = status.nodes.map(({ name, id, up, resp, http, peer, cluster = "-" }) => [
-    style.bold(name),
-    String(id),
-    up ? style.green("up") : style.red("down"),
-    resp,
-    http,
-    peer,
-    ...(hasClusterPorts ? [cluster] : []),
-  ]);
+  const rows = status.nodes.map(
+    ({ name, id, up, resp, http, peer, cluster = "-", zone = "-", mesh = "full" }) => [
+      style.bold(name),
+      String(id),
+      up ? style.green("up") : style.red("down"),
+      resp,
+      http,
+      peer,
+      ...(hasClusterPorts ? [cluster] : []),
+      ...(hasSites ? [zone, mesh] : []),
+    ],
+  );
   return table(columns, rows, style);
 }
 

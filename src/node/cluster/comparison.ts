@@ -188,6 +188,9 @@ export class Comparisons {
         },
       );
     } else if (replica === undefined) done(this.#unknown(group, [through], "it has no replica"));
+    // A node without a replica asks any holder. `Router.redirect` says why this goes in no circle.
+    else if (replica.leader !== null && replica.leader !== through)
+      this.verify(group, replica.leader, share, done);
     else if (replica.kind === "ordered") this.#compareOrdered(replica, share, 1, done);
     else this.#compareMerging(replica, share, done);
   }

@@ -28,6 +28,8 @@ type MeshWorld = Pick<World, "clock" | "random" | "log" | "network">;
 const TICK_MS = 1000;
 /** A hub tells of all connections that change within this time at once. */
 const TESTIFY_AFTER_MS = 10;
+/** And again now and then, as a full queue drops frames. */
+const TICKS_PER_TESTIMONY = 5;
 /** Far above log2 of any cluster; ends a loop between nodes whose catalogs differ. */
 const MAX_RELAYS = 32;
 const NOBODY = nodeId(0);
@@ -50,6 +52,7 @@ export class MeshTransport implements Transport {
   readonly #circuits = new Map<NodeId, Circuit>();
   readonly #witnesses = new Witnesses();
   #ticker: TimerHandle | null = null;
+  #ticks = 0;
   #willTestify = false;
   #willFlush = false;
   #closed = false;
@@ -118,7 +121,7 @@ export class MeshTransport implements Transport {
     }
     const marked = new Map(peers);
     for (const [id, peer] of peers)
-      if (!this.#layout.needsLink(id)) marked.set(id, { ...peer, onDemand: true });
+      if (!this.#layout.needsLink(id)) marked.set(id, { onDemand: true, ...peer });
     this.#links.setPeers(marked);
   }
 
@@ -315,7 +318,7 @@ export class MeshTransport implements Transport {
   #tick(): void {
     const goesOn = this.#layout.members.size > 0 && !this.#closed;
     this.#ticker = goesOn ? this.#world.clock.setTimer(TICK_MS, () => this.#tick()) : null;
-    this.#testifySoon();
+    if (++this.#ticks % TICKS_PER_TESTIMONY === 0) this.#testifySoon();
     for (const peer of this.#linked)
       if (!this.#layout.needsLink(peer)) this.#post(peer, { type: "unneeded" });
     for (const [peer, circuit] of this.#circuits)

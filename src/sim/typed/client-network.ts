@@ -17,6 +17,8 @@ export interface ClientNetworkFaults {
   readonly outage: Millis;
   /** Of the replies that are lost: the shard ends the session then, as it does to make room for others. */
   readonly endSession: number;
+  /** The time that a message takes to a host, or back. Default: drawn. */
+  readonly distance?: (host: string) => Millis;
 }
 
 export const NO_CLIENT_FAULTS: ClientNetworkFaults = {

@@ -79,6 +79,10 @@ export class SimulatedClientTransport implements ClientTransport {
     this.#faults = faults;
   }
 
+  get connected(): readonly NodeId[] {
+    return [...this.#connections.values()].flatMap(({ node, state }) => (state === "open" ? node : []));
+  }
+
   /** The network is a good one from now on. */
   heal(): void {
     this.#faults = NO_CLIENT_FAULTS;
@@ -127,7 +131,7 @@ export class SimulatedClientTransport implements ClientTransport {
     let open = true;
     let arrival = 0;
     const tell = (task: () => void): void => {
-      arrival = Math.max(arrival, scheduler.now() + this.#delay());
+      arrival = Math.max(arrival, scheduler.now() + this.#delay(connection.name));
       scheduler.at(arrival, () => this.#deliver(() => (open ? task() : undefined)));
     };
     const close = (): void => {
@@ -141,7 +145,7 @@ export class SimulatedClientTransport implements ClientTransport {
         listener.onEnd(...why);
       });
     connection.watches.add(end);
-    this.#later(this.#delay(), () => {
+    this.#later(this.#delay(connection.name), () => {
       if (!node || !clock || clock.killed) end("unreachable", "", null);
       else
         clock.deliver(() => {
@@ -168,7 +172,7 @@ export class SimulatedClientTransport implements ClientTransport {
   #askSomebody(): void {
     if (!this.#asking || this.#closed) return;
     const { name } = this.#random.pick(this.#cluster.hosts);
-    this.#later(this.#delay(), () => {
+    this.#later(this.#delay(name), () => {
       const { node, clock } = this.#hostOf(name) ?? {};
       if (node === null || node === undefined || clock === null || clock === undefined) return;
       if (!this.#isReachable(name)) return;
@@ -176,7 +180,7 @@ export class SimulatedClientTransport implements ClientTransport {
         if (!node.ready) return;
         const { id: self, nodes } = node.status();
         const keyspaces = node.keyspaces();
-        this.#later(this.#delay(), () => {
+        this.#later(this.#delay(name), () => {
           if (this.#closed) return;
           this.#asking = false;
           for (const { id, name } of nodes) this.#names.set(id, name);
@@ -199,7 +203,7 @@ export class SimulatedClientTransport implements ClientTransport {
       watches: new Set(),
     };
     this.#connections.set(node, connection);
-    this.#later(this.#delay(), () => {
+    this.#later(this.#delay(name), () => {
       if (connection.state === "closed") return;
       const clock = this.#hostOf(name)?.clock ?? null;
       if (clock === null || !this.#isReachable(name)) {
@@ -258,7 +262,7 @@ export class SimulatedClientTransport implements ClientTransport {
         this.#break(connection);
       });
     }
-    const delay = this.#delay();
+    const delay = this.#delay(connection.name);
     if (!random.chance(dropRequest)) this.#later(delay, () => this.#arrive(connection, pending));
     const mayRepeat = !request.write || request.envelope !== null;
     if (random.chance(repeatRequest) && mayRepeat)
@@ -292,7 +296,7 @@ export class SimulatedClientTransport implements ClientTransport {
         this.#endSession(connection, pending.request, envelope.token);
       return;
     }
-    this.#later(this.#delay(), () => {
+    this.#later(this.#delay(connection.name), () => {
       if (connection.state === "closed" || pending.answered) return;
       pending.answered = true;
       connection.pending.delete(pending);
@@ -312,8 +316,9 @@ export class SimulatedClientTransport implements ClientTransport {
     return this.#cluster.hosts.find((host) => host.name === name);
   }
 
-  #delay(): Millis {
-    const { slow, longDelay } = this.#faults;
+  #delay(host: string): Millis {
+    const { slow, longDelay, distance } = this.#faults;
+    if (distance !== undefined) return distance(host);
     return this.#random.chance(slow) ? this.#random.between(0, longDelay) : this.#random.between(0.2, 3);
   }
 
