@@ -1,7 +1,9 @@
 import { defineConfig } from "vitest/config";
 import { PATIENCE_MS } from "./test/patience.ts";
+import { plainExports } from "./test/plain-exports.ts";
 
 export default defineConfig({
+  plugins: [plainExports],
   // The package's own name, as the examples import it: its sources, as everywhere else in the tests.
   resolve: {
     alias: {
