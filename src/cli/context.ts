@@ -8,6 +8,8 @@ import type { Style } from "./text/style.ts";
 /** A terminal, a file or a pipe. */
 export interface Output {
   write(text: string | Uint8Array): void;
+  /** Resolves when a slow reader has taken what was written. */
+  drained?(): Promise<void>;
   readonly isTTY: boolean;
   readonly columns: number;
   readonly rows: number;

@@ -13,6 +13,7 @@ function output(stream: NodeJS.WriteStream): Output {
   stream.on("error", (error: NodeJS.ErrnoException) => process.exit(error.code === "EPIPE" ? 0 : 1));
   return {
     write: (text) => void stream.write(text),
+    drained: () => new Promise((resolve) => stream.write("", () => resolve())),
     isTTY: stream.isTTY === true,
     get columns() {
       return stream.columns ?? 80;

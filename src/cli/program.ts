@@ -68,6 +68,11 @@ const COMMANDS: readonly (readonly [usage: string, description: string, load: ()
     async () => (await import("./commands/keyspace.ts")).defineKeyspace,
   ],
   [
+    "ledger",
+    "List ledgers, append to them, export them, and verify them online or offline.",
+    async () => (await import("./commands/ledger.ts")).defineLedger,
+  ],
+  [
     "queue",
     "List queues, look at their jobs, retry dead letters, drain, pause and resume.",
     async () => (await import("./commands/queue.ts")).defineQueue,

@@ -81,6 +81,13 @@ export {
 } from "./schema/keyspaces.ts";
 export type { StandardSchema } from "./schema/standard-schema.ts";
 export { max, min, type MonotonicKeyspace, type MonotonicOptions } from "./keyspaces/monotonic.ts";
+export { ledger, type LedgerOf, type LedgerOptions } from "./ledger/declare.ts";
+export type { ConsistencyProof, LedgerEntry, LedgerKeyspace, LedgerRange } from "./ledger/keyspace.ts";
+export type { LedgerCondition, LedgerOperations } from "./ledger/operations.ts";
+export { type Receipt, verifyReceipt } from "./ledger/receipts.ts";
+export { TamperedError } from "./ledger/tampered-error.ts";
+export type { HeadStore } from "./ledger/trusted-heads.ts";
+export { type LedgerHead, verifyConsistency } from "../data/ledger/verify.ts";
 export { list, type ListOf } from "./lists/declare.ts";
 export type { ListKeyspace, PopOptions } from "./lists/keyspace.ts";
 export type { ListEnd, ListOperations, ListRange } from "./lists/operations.ts";

@@ -20,7 +20,7 @@ export class TextError extends Error {
   }
 }
 
-type Encoding = "utf-8" | "utf-16le" | "utf-16be" | "utf-32le" | "utf-32be";
+export type Encoding = "utf-8" | "utf-16le" | "utf-16be" | "utf-32le" | "utf-32be";
 
 /** The text without its byte-order mark; line breaks stay as they are. Throws `TextError`. */
 export function decodeText(bytes: Uint8Array): string {
@@ -40,7 +40,7 @@ export function decodeText(bytes: Uint8Array): string {
  * By the byte-order mark, else by where the zeros of the first character are, which in JSON, YAML and the like is ASCII
  * (YAML 1.2.2, section 5.2).
  */
-function encodingOf(bytes: Uint8Array): Encoding {
+export function encodingOf(bytes: Uint8Array): Encoding {
   const [a, b, c, d] = bytes;
   if (a === 0xff && b === 0xfe) return c === 0 && d === 0 ? "utf-32le" : "utf-16le";
   if (a === 0xfe && b === 0xff) return "utf-16be";

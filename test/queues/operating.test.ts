@@ -1,7 +1,7 @@
 /** `kvorum queue` and the metrics of queues. The tests build on each other. */
 import { expect, test } from "vitest";
 import { failureReply } from "../../src/data/failures.ts";
-import { surveyQueues } from "../../src/server/http/queue-survey.ts";
+import { QUEUES, survey } from "../../src/server/http/survey.ts";
 import { PATIENCE_MS } from "../patience.ts";
 import { as, served } from "./served.testkit.ts";
 
@@ -49,15 +49,15 @@ test("metrics cover every ordered protocol, for those who may see the keyspace",
 test("a survey is bounded, and says what it has left out", async () => {
   for (const key of ["{default}1", "{default}2"]) await ask(`POST ${key}/jobs`, { data: "" });
   await expect
-    .poll(() => surveyQueues(node(), { queues: 3, milliseconds: PATIENCE_MS }))
+    .poll(() => survey(QUEUES, node(), { keys: 3, milliseconds: PATIENCE_MS }))
     .toMatchObject({
-      queues: [{ keyspace: "jobs" }, { keyspace: "first" }, { keyspace: "links" }],
+      keys: [{ keyspace: "jobs" }, { keyspace: "first" }, { keyspace: "links" }],
       incomplete: new Set(["jobs"]),
     });
-  const nothing = { queues: [], incomplete: new Set(["default", "jobs", "first", "links"]) };
-  expect(await surveyQueues(node(), { queues: 3, milliseconds: 0 })).toEqual(nothing);
+  const nothing = { keys: [], incomplete: new Set(["default", "jobs", "first", "links"]) };
+  expect(await survey(QUEUES, node(), { keys: 3, milliseconds: 0 })).toEqual(nothing);
   expect(
-    await surveyQueues({
+    await survey(QUEUES, {
       status: () => node().status(),
       executeOn: (_group, _call, _options, done) => done(failureReply("timeout"), null),
     }),

@@ -22,7 +22,7 @@ type Page<Field extends string, T> = Readonly<Record<Field, readonly T[]>> & {
   readonly cursor: string | null;
 };
 
-async function collect<Field extends string, T>(
+export async function collect<Field extends string, T>(
   url: string,
   path: string,
   query: Readonly<Record<string, string>>,
@@ -48,12 +48,12 @@ export async function listQueues(url: string, keyspace: string, most = Infinity)
   return listed.map((queue) => ({ name: wholeKey(keyspace, textOf(queue.key)), keyspace, ...queue }));
 }
 
-const wholeKey = (keyspace: string, key: string): string =>
+export const wholeKey = (keyspace: string, key: string): string =>
   keyspace === DEFAULT_KEYSPACE ? key : `${keyspace}:${key}`;
 
 /** Also for names such as `..`, which a path cannot hold. */
-const ENCODING = { keyEncoding: "base64url" };
-const encoded = (name: string): string => Buffer.from(name).toString("base64url") || "=";
+export const ENCODING = { keyEncoding: "base64url" };
+export const encoded = (name: string): string => Buffer.from(name).toString("base64url") || "=";
 
 export class RemoteQueue {
   readonly name: string;

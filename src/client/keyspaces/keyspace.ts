@@ -88,7 +88,7 @@ export function notAString(): never {
 }
 
 /** A string of the type of data that the keyspace holds, as `.scan` wants it. */
-export type StoredType = "string" | "list" | "set" | "zset" | "stream" | "hash" | "lock";
+export type StoredType = "string" | "list" | "set" | "zset" | "stream" | "hash" | "lock" | "ledger";
 
 /** `Choices`: what its writes can choose besides what all can. */
 export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {

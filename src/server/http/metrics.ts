@@ -5,8 +5,9 @@ import type { LoopDelays } from "../../world/loop-lag.ts";
 import type { Access } from "../security/access.ts";
 import { visibleStatus } from "../security/visible.ts";
 import { METRIC_HELP } from "./metric-help.ts";
+import { ledgerMetrics } from "./ledger-metrics.ts";
 import { queueMetrics } from "./queue-metrics.ts";
-import { type QueueSurvey, surveyQueues } from "./queue-survey.ts";
+import { LEDGERS, QUEUES, survey } from "./survey.ts";
 
 const PREFIX = "kvorum_";
 
@@ -143,19 +144,22 @@ export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null): Me
   }
 
   const updateQueues = queueMetrics(registry);
+  const updateLedgers = ledgerMetrics(registry);
+  const surveyAll = () => Promise.all([survey(QUEUES, node), survey(LEDGERS, node)]);
   // Scrapes at the same time share one.
-  let survey: Promise<QueueSurvey> | null = null;
+  let surveys: ReturnType<typeof surveyAll> | null = null;
 
   // One after the other: what was set for one caller is not for the next.
   let previous: Promise<unknown> = Promise.resolve();
   return {
     contentType: registry.contentType,
     async render(access) {
-      survey ??= surveyQueues(node).finally(() => (survey = null));
-      const queues = await survey;
+      surveys ??= surveyAll().finally(() => (surveys = null));
+      const [queues, ledgers] = await surveys;
       const page = previous.then(() => {
         update(access);
         updateQueues(queues, access);
+        updateLedgers(ledgers, access);
         return registry.metrics();
       });
       previous = page.catch(() => undefined);

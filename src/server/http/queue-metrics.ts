@@ -3,8 +3,9 @@ import { isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";
 import { Counter, Gauge, type Registry } from "prom-client";
 import { JOB_STATES, type Total, TOTALS } from "../../data/queues/limits.ts";
+import type { QueueStats } from "../../data/queues/replies.ts";
 import type { Access } from "../security/access.ts";
-import { type QueueSurvey, SURVEY_LIMITS } from "./queue-survey.ts";
+import { type Survey, SURVEY_LIMITS } from "./survey.ts";
 
 const TOTAL_HELP: Readonly<Record<Total, string>> = {
   added: "Jobs added to the queue.",
@@ -19,7 +20,7 @@ const TOTAL_HELP: Readonly<Record<Total, string>> = {
 const MOST_LABEL_BYTES = 128;
 
 /** A key that is long or no plain text is shortened, and kept distinct by a digest. */
-function labelOf(key: Uint8Array): string {
+export function labelOf(key: Uint8Array): string {
   const text = Buffer.from(key.subarray(0, MOST_LABEL_BYTES)).toString();
   const plain = text.replace(/\p{Cc}/gu, "?");
   if (key.length <= MOST_LABEL_BYTES && isUtf8(key) && plain === text) return text;
@@ -27,7 +28,7 @@ function labelOf(key: Uint8Array): string {
 }
 
 /** Registers them, and returns the function that sets them to what a caller may see. */
-export function queueMetrics(registry: Registry): (survey: QueueSurvey, access: Access) => void {
+export function queueMetrics(registry: Registry): (survey: Survey<QueueStats>, access: Access) => void {
   const described = (name: string, help: string, labelNames = ["keyspace", "queue"]) => ({
     name: `kvorum_queue_${name}`,
     help,
@@ -54,14 +55,14 @@ export function queueMetrics(registry: Registry): (survey: QueueSurvey, access: 
   const incomplete = new Gauge(
     described(
       "metrics_incomplete",
-      `1 if queues of the keyspace may be missing here: the node leads more than ${SURVEY_LIMITS.queues}, or a shard did not answer in time.`,
+      `1 if queues of the keyspace may be missing here: the node leads more than ${SURVEY_LIMITS.keys}, or a shard did not answer in time.`,
       ["keyspace"],
     ),
   );
   return (survey, access) => {
     for (const metric of [jobs, age, paused, incomplete, ...totals]) metric.reset();
     for (const keyspace of survey.incomplete) if (access.sees(keyspace)) incomplete.set({ keyspace }, 1);
-    for (const { keyspace, key, stats } of survey.queues) {
+    for (const { keyspace, key, stats } of survey.keys) {
       if (!access.sees(keyspace)) continue;
       const labels = { keyspace, queue: labelOf(key) };
       for (const state of JOB_STATES) jobs.set({ ...labels, state }, stats[state]);

@@ -5,6 +5,7 @@ import { counters } from "./counters.ts";
 import { expiry } from "./expiry.ts";
 import { largeValues } from "./large-values.ts";
 import { leases } from "./leases.ts";
+import { ledgers } from "./ledgers.ts";
 import { lists } from "./lists.ts";
 import { locks } from "./locks.ts";
 import { moves } from "./moves.ts";
@@ -90,6 +91,7 @@ export const WORKLOADS = {
       "jobs whose workers die and stall: none is lost, each has its effect once, groups keep their order",
     make: queues,
   },
+  ledgers: { meaning: "appends and proofs: all that anybody saw is a prefix of one history", make: ledgers },
   "list-pops": {
     meaning: "lists with pops that wait: each element is taken once, in order",
     make: pops("list-pops"),

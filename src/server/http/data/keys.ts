@@ -16,6 +16,7 @@ const TYPES = {
   stream: "stream",
   lock: "lock",
   queue: "queue",
+  ledger: "ledger",
 } as const;
 
 /** However sparse the keys are, one request takes no more steps than this; its page may then be short of its limit. */
@@ -46,7 +47,7 @@ const list = route(
     query: {
       ...LISTING,
       type: z
-        .enum(["value", "map", "list", "set", "sorted-set", "stream", "lock", "queue"])
+        .enum(["value", "map", "list", "set", "sorted-set", "stream", "lock", "queue", "ledger"])
         .optional()
         .meta({ description: "Only keys of this type." }),
     },
@@ -75,7 +76,7 @@ export async function keyPage(
   const { query, incoming } = request;
   const { addressing, keyspace } = incoming;
   const prefix = Buffer.from(addressing.insidePrefix(Buffer.from(query.prefix)));
-  const indexed = type === "queue" && promisesOf(keyspace.replication).ordered;
+  const indexed = (type === "queue" || type === "ledger") && promisesOf(keyspace.replication).ordered;
   const filters = indexed ? [] : [new Uint8Array(0), Buffer.from(type)];
   const keys: Uint8Array[] = [];
   let position = query.cursor === undefined ? start(keyspace) : parseCursor(keyspace, query.cursor);
@@ -84,7 +85,7 @@ export async function keyPage(
     const count = query.limit - keys.length;
     const call = [from, Buffer.from(String(count)), ...filters];
     const shard = keyspace.shardList.find(({ group }) => group === position?.group)!;
-    const page = pageOf(await readShard(request, shard.group, indexed ? ".queues" : ".scan", call));
+    const page = pageOf(await readShard(request, shard.group, indexed ? `.${type}s` : ".scan", call));
     for (const element of page.elements) {
       const key = begins(element, prefix) ? addressing.outside(element) : null;
       if (key !== null) keys.push(key);

@@ -9,6 +9,7 @@ import { bytes, bytesOut, integer, integerOut, jsonDuration, jsonOf } from "./in
 import { operationKind, type OperationKind, REMOVED } from "./operation-kind.ts";
 import { enqueueOperation } from "./queues/jobs.ts";
 import { ackOperation } from "./queues/workers.ts";
+import { ledgerOperations } from "./ledgers.ts";
 import { listOperations } from "./lists.ts";
 import { sortedSetOperations } from "./sorted-sets.ts";
 import { streamOperations } from "./streams.ts";
@@ -70,6 +71,7 @@ const KINDS: Readonly<Record<string, OperationKind>> = {
     call: (key, { field }) => commandCall("hdel", key, field),
     ...REMOVED,
   }),
+  ...ledgerOperations,
   ...listOperations,
   ...sortedSetOperations,
   ...streamOperations,

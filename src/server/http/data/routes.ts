@@ -3,6 +3,7 @@ import { batchRoutes } from "./batch.ts";
 import { counterRoutes } from "./counters.ts";
 import { explainRoutes } from "./explain.ts";
 import { keyRoutes } from "./keys.ts";
+import { ledgerRoutes } from "./ledgers.ts";
 import { lockRoutes } from "./locks.ts";
 import { mapRoutes } from "./maps.ts";
 import { queueRoutes } from "./queues/queues.ts";
@@ -24,6 +25,7 @@ export const DATA_ROUTES: readonly DataRoute[] = [
   ...sortedSetRoutes,
   ...mapRoutes,
   ...streamRoutes,
+  ...ledgerRoutes,
   ...lockRoutes,
   ...jobRoutes,
   ...workerRoutes,

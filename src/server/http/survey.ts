@@ -1,37 +1,49 @@
 /**
- * The queues in the shards that this node leads, for a scrape. It reads the replicas here as they are: that needs no majority and wakes
+ * The queues or ledgers in the shards that this node leads, for a scrape. It reads the replicas here as they are: that needs no majority and wakes
  * no group.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Failure, type Reply } from "../../core/reply.ts";
-import { type QueueStats, statsOf } from "../../data/queues/replies.ts";
+import { headOf } from "../../data/ledger/replies.ts";
+import { statsOf } from "../../data/queues/replies.ts";
 import type { KvorumNode, ReplicaStatus } from "../../node/api.ts";
 import { commandCall } from "./data/calls.ts";
 import { pageOf } from "./data/pages.ts";
 
-export const SURVEY_LIMITS = { queues: 500, milliseconds: 2000 };
+export const SURVEY_LIMITS = { keys: 500, milliseconds: 2000 };
 
 /** A shard that is stuck leaves time for the others. */
 const READ_TIMEOUT_MS = 500;
 /** Clients are served after so much work. Yielding after each read would starve the survey on a busy node. */
 const SLICE_MS = 10;
 
-interface Surveyed {
+interface Surveyed<Stats> {
   readonly keyspace: string;
   readonly key: Uint8Array;
-  readonly stats: QueueStats;
+  readonly stats: Stats;
 }
 
-export interface QueueSurvey {
-  readonly queues: readonly Surveyed[];
-  /** Keyspaces of which queues may be missing. */
+export interface Survey<Stats> {
+  readonly keys: readonly Surveyed<Stats>[];
+  /** Keyspaces of which keys may be missing. */
   readonly incomplete: ReadonlySet<string>;
 }
 
-export async function surveyQueues(
+interface Kind<Stats> {
+  /** The commands that list the keys of a shard, and that describe one of them. */
+  readonly list: string;
+  readonly describe: string;
+  readonly decode: (reply: Reply) => Stats;
+}
+
+export const QUEUES = { list: ".queues", describe: "queue.stats", decode: statsOf };
+export const LEDGERS = { list: ".ledgers", describe: "ledger.head", decode: headOf };
+
+export async function survey<Stats>(
+  kind: Kind<Stats>,
   node: Pick<KvorumNode, "status" | "executeOn">,
   limits = SURVEY_LIMITS,
-): Promise<QueueSurvey> {
+): Promise<Survey<Stats>> {
   const incomplete = new Set<string>();
   const failed = new Set<ReplicaStatus>();
   let sliceStart = performance.now();
@@ -48,7 +60,7 @@ export async function surveyQueues(
         node.executeOn(shard.group, commandCall(...call), { consistency: "stale", timeout }, done),
       );
       if (!(reply instanceof Failure)) return reply;
-      // The key has become something else, or the cluster cannot have queues yet.
+      // The key has become something else, or the cluster cannot have this type yet.
       if (reply.code === null || reply.code === "upgrade-pending") return null;
     }
     failed.add(shard);
@@ -57,20 +69,20 @@ export async function surveyQueues(
   }
 
   const led = node.status().replicas.filter(({ group, role }) => group !== 0 && role === "leader");
-  // All first queues, then all second ones: a crowded shard does not push out the others.
+  // All first keys, then all second ones: a crowded shard does not push out the others.
   const rounds: (readonly [ReplicaStatus, Uint8Array])[][] = [];
   await Promise.all(
     led.map(async (shard) => {
-      const reply = await read(shard, ".queues", "", limits.queues + 1);
+      const reply = await read(shard, kind.list, "", limits.keys + 1);
       if (reply !== null) pageOf(reply).elements.forEach((key, i) => (rounds[i] ??= []).push([shard, key]));
     }),
   );
   const found = rounds.flatMap((round) => round.sort(([a], [b]) => a.group - b.group));
-  for (const [{ keyspace }] of found.splice(limits.queues)) incomplete.add(keyspace);
-  const queues: Surveyed[] = [];
+  for (const [{ keyspace }] of found.splice(limits.keys)) incomplete.add(keyspace);
+  const keys: Surveyed<Stats>[] = [];
   for (const [shard, key] of found) {
-    const reply = await read(shard, "queue.stats", key);
-    if (reply !== null) queues.push({ keyspace: shard.keyspace, key, stats: statsOf(reply) });
+    const reply = await read(shard, kind.describe, key);
+    if (reply !== null) keys.push({ keyspace: shard.keyspace, key, stats: kind.decode(reply) });
   }
-  return { queues, incomplete };
+  return { keys, incomplete };
 }

@@ -1,0 +1,44 @@
+import type { OfAck } from "../calls/options.ts";
+import type {
+  AckedOptions,
+  CheckedOptions,
+  EncodedOptions,
+  Opened,
+  OrderedOptions,
+  TypedOptions,
+} from "../schema/keyspaces.ts";
+import type { InputOf, OutputOf, StandardSchema } from "../schema/standard-schema.ts";
+import { type ValueOptions, valuesOf } from "../schema/values.ts";
+import { LedgerKeyspace } from "./keyspace.ts";
+import { type HeadStore, TrustedHeads } from "./trusted-heads.ts";
+
+export type LedgerOf<In, Out = In, Choices = unknown> = Opened<LedgerKeyspace<In, Out, Choices>>;
+
+export interface LedgerOptions {
+  /** Where trusted heads outlive the client, such as `localStorage`. Default: in its memory. */
+  readonly heads?: HeadStore;
+}
+
+/** For each key an append-only history, which the client verifies without trusting the server. */
+export function ledger<S extends StandardSchema>(
+  options: CheckedOptions<S, AckedOptions> & LedgerOptions,
+): LedgerOf<InputOf<S>, OutputOf<S>, OfAck>;
+export function ledger<T>(
+  options: TypedOptions<T, AckedOptions> & LedgerOptions,
+): LedgerOf<NoInfer<T>, NoInfer<T>, OfAck>;
+export function ledger<S extends StandardSchema>(
+  options: CheckedOptions<S> & LedgerOptions,
+): LedgerOf<InputOf<S>, OutputOf<S>>;
+export function ledger<T>(options: EncodedOptions<T> & LedgerOptions): LedgerOf<T>;
+export function ledger<T>(options?: TypedOptions<T> & LedgerOptions): LedgerOf<NoInfer<T>>;
+export function ledger<In, Out>(
+  given: OrderedOptions & ValueOptions<In, Out> & LedgerOptions = {},
+): Opened<object> {
+  const { schema: _schema, codec: _codec, heads, ...options } = given;
+  return {
+    kind: "opened",
+    options,
+    open: (caller, names) =>
+      new LedgerKeyspace(caller, names, valuesOf(given), new TrustedHeads(names.keyspace, heads)),
+  };
+}

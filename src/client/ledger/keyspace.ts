@@ -1,0 +1,318 @@
+/**
+ * A keyspace with a ledger for each key. The client keeps one trusted head a ledger, which only a consistency proof moves forward, and
+ * hands out only entries that an inclusion proof ties to it. Its first head is trusted on first use.
+ */
+import { KvorumError } from "../../core/errors.ts";
+import { sameBytes } from "../../data/ledger/hashes.ts";
+import { MOST_ENTRIES } from "../../data/ledger/limits.ts";
+import type { Inclusion } from "../../data/ledger/replies.ts";
+import {
+  Audit,
+  type EntryFacts,
+  findMisfit,
+  headText,
+  isHead,
+  type LedgerHead,
+  type RawEntry,
+  sameHead,
+  verifyConsistency,
+} from "../../data/ledger/verify.ts";
+import type { Caller } from "../calls/caller.ts";
+import { type Args, checkedCount, type Operation } from "../calls/operation.ts";
+import type { Bounds, ConditionalWriteOptions } from "../calls/options.ts";
+import { encodedAll } from "../keyspaces/encoded.ts";
+import { Keyspace, notAString } from "../keyspaces/keyspace.ts";
+import type { Names } from "../keyspaces/names.ts";
+import type { Values } from "../schema/values.ts";
+import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
+import { waitFor } from "../watch/waiting.ts";
+import type { Watch, WatchOptions } from "../watch/watch.ts";
+import { type LedgerCondition, LedgerOperations } from "./operations.ts";
+import { jsonEntry, type Receipt } from "./receipts.ts";
+import { TamperedError } from "./tampered-error.ts";
+import type { TrustedHeads } from "./trusted-heads.ts";
+
+export interface LedgerEntry<T> extends EntryFacts {
+  /** Throws `InvalidValueError` if another client wrote what cannot be decoded: such an entry does not hold up the others. */
+  readonly value: T;
+}
+
+export interface LedgerRange extends Bounds {
+  /** The first index. Default 0. */
+  readonly from?: number;
+  readonly limit?: number;
+}
+
+export interface ConsistencyProof {
+  readonly head: LedgerHead;
+  readonly proof: readonly string[];
+}
+
+const EMPTY: LedgerHead = {
+  size: 0,
+  root: "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855",
+};
+
+const misfit = (key: string, index: number, problem: string): TamperedError =>
+  new TamperedError(`Entry ${index} of "${key}" does not fit: ${problem}.`, index);
+
+const rewritten = (key: string, trusted: LedgerHead, shown: LedgerHead): TamperedError =>
+  new TamperedError(
+    `"${key}" has the head ${headText(shown)}, which does not extend ${headText(trusted)}.`,
+    null,
+  );
+
+export class LedgerKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
+  LedgerOperations<In, Out>,
+  Choices
+> {
+  readonly #heads: TrustedHeads;
+
+  constructor(caller: Caller, names: Names, values: Values<In, Out>, heads: TrustedHeads) {
+    super(caller, new LedgerOperations(names, values), "ledger");
+    this.#heads = heads;
+  }
+
+  [WITHIN](scope: TransactionScope): Scoped<LedgerOperations<In, Out>, "exists" | "size", "append"> {
+    return scoped(this.operations, scope, ["exists", "size"], ["append"]);
+  }
+
+  /** Appends, and verifies that the entry is there. If the append is acknowledged and its proof cannot be fetched: `unknown`. */
+  append(
+    key: string,
+    value: In,
+    options?: LedgerCondition & ConditionalWriteOptions & Choices,
+  ): Promise<Receipt> {
+    return this.appendMany(key, [value], options);
+  }
+
+  /** Up to 1,000 entries in one step. The receipt is that of the last, whose hash covers the others. */
+  async appendMany(
+    key: string,
+    values: readonly In[],
+    options?: LedgerCondition & ConditionalWriteOptions & Choices,
+  ): Promise<Receipt> {
+    // An older entry with the same data must not pass for this one, unless the call may be a repetition.
+    const earliest = options?.idempotencyKey === undefined ? (this.trusted(key)?.size ?? 0) : 0;
+    const data = encodedAll(values, this.operations.values.encode);
+    const { length } = values;
+    const { index } = await this.writing(
+      (at) => at.appendEncoded(key, data, options),
+      options,
+      "conditional",
+    );
+    try {
+      const from = index + 1 - length;
+      if (!(from >= earliest) || from !== (options?.ifSize ?? from))
+        throw misfit(key, from, "the append cannot have this index");
+      return await this.#confirm(key, from, await data, options);
+    } catch (error) {
+      if (error instanceof TamperedError) throw new TamperedError(error.message, error.index, true);
+      throw new KvorumError(
+        "unknown",
+        `Entry ${index} of "${key}" was acknowledged, but not verified: ${String(error)}`,
+      );
+    }
+  }
+
+  /** The present head, verified to extend the trusted one, and trusted from now on. */
+  head(key: string, options?: Bounds): Promise<LedgerHead> {
+    return this.#advance(key, Infinity, options);
+  }
+
+  async get(key: string, index: number, options?: Bounds): Promise<LedgerEntry<Out> | undefined> {
+    return (await this.range(key, { ...options, from: index, limit: 1 }))[0];
+  }
+
+  /** `limit` is 100 by default. */
+  async range(key: string, { limit = 100, ...options }: LedgerRange = {}): Promise<LedgerEntry<Out>[]> {
+    const all: LedgerEntry<Out>[] = [];
+    for await (const entry of this.entries(key, { ...options, limit })) all.push(entry);
+    return all;
+  }
+
+  /** The entries that are there when it starts, fetched page by page. */
+  async *entries(
+    key: string,
+    { from = 0, limit = Infinity, ...bounds }: LedgerRange = {},
+  ): AsyncGenerator<LedgerEntry<Out>, void, undefined> {
+    const to = checkedCount(from) + (limit === Infinity ? limit : checkedCount(limit));
+    const head = await this.#advance(key, to, bounds);
+    const { decode } = this.operations.values;
+    for await (const { data, ...facts } of this.#proven(key, from, Math.min(to, head.size), head, bounds))
+      yield {
+        ...facts,
+        get value() {
+          return decode(data);
+        },
+      };
+  }
+
+  /** Every entry once and in order; then waits for more, through failovers. Throws `aborted` for the signal or a closed client. */
+  async *follow(
+    key: string,
+    { from = 0, ...bounds }: Omit<LedgerRange, "limit"> = {},
+  ): AsyncGenerator<LedgerEntry<Out>, void, undefined> {
+    const waiting = { key: this.operations.names.inside(key), signal: bounds.signal };
+    for (;;) {
+      const query = { ...bounds, from };
+      const entries = await waitFor<LedgerEntry<Out>[]>(
+        this.caller.driver,
+        { ...waiting, line: `from ${from}` },
+        async () => {
+          const value = await this.range(key, query);
+          return value.length > 0 ? { value } : { retryAfter: null };
+        },
+      );
+      from += entries!.length;
+      yield* entries!;
+    }
+  }
+
+  /** A receipt under the present head. Undefined: there is no such entry. */
+  async prove(key: string, index: number, options?: Bounds): Promise<Receipt | undefined> {
+    const head = await this.head(key, options);
+    if (checkedCount(index) >= head.size) return undefined;
+    return receiptOf(await this.#page(key, index, index + 1, head, options));
+  }
+
+  /** Verifies that the present head extends one from elsewhere: a receipt's, another client's, a published one. */
+  async proveConsistency(key: string, earlier: LedgerHead, options?: Bounds): Promise<ConsistencyProof> {
+    if (!isHead(earlier))
+      throw new KvorumError("bad-request", "A head has a size, and a root of 64 hexadecimal digits.");
+    // The first head that is trusted must not be one that fails here.
+    if (this.trusted(key) === undefined) {
+      const { head } = await this.#extension(key, earlier, undefined, options);
+      if (this.trusted(key) === undefined) this.#heads.set(key, head);
+    }
+    return this.#extension(key, earlier, await this.head(key, options), options);
+  }
+
+  /** Reads the whole ledger and recomputes its chain and its tree, with one page in memory. */
+  async verify(key: string, options?: Bounds): Promise<LedgerHead> {
+    const head = await this.head(key, options);
+    const audit = new Audit();
+    for await (const entry of this.#proven(key, 0, head.size, head, options)) {
+      const problem = audit.add(entry);
+      if (problem !== null) throw misfit(key, entry.index, problem);
+    }
+    return head;
+  }
+
+  /** The last head that was verified. Asks nobody. */
+  trusted(key: string): LedgerHead | undefined {
+    return this.#heads.get(key);
+  }
+
+  /** For a ledger that is known to have been dropped or restored: the next head is trusted unseen. */
+  forget(key: string): void {
+    this.#heads.delete(key);
+  }
+
+  /** Removes the whole ledger if `head` is its present one, else a definite `conflict`. Whether it was there. */
+  async drop(key: string, head: LedgerHead, options?: ConditionalWriteOptions & Choices): Promise<boolean> {
+    const dropped = await this.writing((at) => at.drop(key, head), options, "conditional");
+    if (dropped) this.forget(key);
+    return dropped;
+  }
+
+  /** The keys whose ledgers grow or are dropped. */
+  watch(options?: WatchOptions): Watch<never> {
+    return this.watching(notAString, options);
+  }
+
+  /** A trusted head of at least `size` entries, or else the present one. */
+  async #advance(key: string, size: number, bounds?: Bounds): Promise<LedgerHead> {
+    for (;;) {
+      const known = this.trusted(key) ?? EMPTY;
+      if (known.size >= size) return known;
+      const { head } = await this.#extension(key, known, undefined, bounds);
+      const now = this.trusted(key) ?? EMPTY;
+      if (sameHead(now, known)) {
+        if (head.size > known.size) this.#heads.set(key, head);
+        return head;
+      }
+      // Another call has moved on meanwhile. Two heads that extend the same one need not extend each other.
+      size = Math.min(size, head.size);
+    }
+  }
+
+  /** Up to `later`, or to the server's present head. */
+  async #extension(
+    key: string,
+    earlier: LedgerHead,
+    later: LedgerHead | undefined,
+    bounds?: Bounds,
+  ): Promise<ConsistencyProof> {
+    const shown = await this.#ask(key, (at) => at.extension(key, earlier.size, later?.size), bounds);
+    const head = later ?? shown.head;
+    if (!verifyConsistency(earlier, head, shown.proof)) throw rewritten(key, earlier, head);
+    return { head, proof: shown.proof! };
+  }
+
+  async *#proven(
+    key: string,
+    from: number,
+    to: number,
+    head: LedgerHead,
+    bounds?: Bounds,
+  ): AsyncGenerator<RawEntry, void, undefined> {
+    while (from < to) {
+      const { entries } = await this.#page(key, from, to, head, bounds);
+      from += entries.length;
+      yield* entries;
+    }
+  }
+
+  /** At least the entry `from`. */
+  async #page(key: string, from: number, to: number, head: LedgerHead, bounds?: Bounds): Promise<Inclusion> {
+    const count = Math.min(to - from, MOST_ENTRIES);
+    const { entries, proof } = await this.#ask(
+      key,
+      (at) => at.inclusion(key, from, count, head.size),
+      bounds,
+    );
+    if (entries.length > count) throw misfit(key, from + count, "it was not asked for");
+    const found = findMisfit(from, entries, head, proof);
+    if (found !== null) throw misfit(key, found.index, found.problem);
+    return { head, proof, entries };
+  }
+
+  async #confirm(key: string, from: number, sent: Args, bounds?: Bounds): Promise<Receipt> {
+    const last = from + sent.length - 1;
+    const head = await this.#advance(key, last + 1, bounds);
+    if (head.size <= last) throw misfit(key, last, "it was acknowledged, and is not there");
+    const compare = ({ index, data }: RawEntry): void => {
+      if (!sameBytes(data, sent[index - from]!)) throw misfit(key, index, "it is not what was appended");
+    };
+    for await (const entry of this.#proven(key, from, last, head, bounds)) compare(entry);
+    const page = await this.#page(key, last, last + 1, head, bounds);
+    compare(page.entries[0]!);
+    return receiptOf(page);
+  }
+
+  /** Always linearizable: a replica that lags would look like a ledger that was cut short. */
+  async #ask<R>(
+    key: string,
+    make: (at: LedgerOperations<In, Out>) => Operation<R>,
+    bounds?: Bounds,
+  ): Promise<R> {
+    try {
+      return await this.reading(make, { ...bounds, consistency: "linearizable" });
+    } catch (error) {
+      if (!(error instanceof KvorumError)) throw error;
+      const { code, message } = error;
+      if (code === "tampered")
+        throw new TamperedError(message, Number(/Entry (\d+)/.exec(message)?.[1] ?? 0));
+      const isGone = code === "wrong-type" || message.startsWith("ERR the ledger has");
+      if (!isGone || this.trusted(key) === undefined) throw error;
+      throw new TamperedError(`"${key}" has lost entries that were verified: ${message}`, null);
+    }
+  }
+}
+
+const receiptOf = ({ entries, head, proof }: Inclusion): Receipt => ({
+  ...jsonEntry(entries[0]!),
+  head,
+  proof,
+});

@@ -1,0 +1,77 @@
+/** The commands behind a keyspace of ledgers. What they answer is the server's word: `keyspace.ts` verifies it. */
+import {
+  type Appended,
+  appendedOf,
+  type Extension,
+  extensionOf,
+  headOf,
+  type Inclusion,
+  inclusionOf,
+} from "../../data/ledger/replies.ts";
+import type { LedgerHead } from "../../data/ledger/verify.ts";
+import { type Args, checkedCount, type Operation, word } from "../calls/operation.ts";
+import { isOne } from "../calls/replies.ts";
+import { encodedAll } from "../keyspaces/encoded.ts";
+import { KeyOperations } from "../keyspaces/keyspace.ts";
+import type { Names } from "../keyspaces/names.ts";
+import type { Values } from "../schema/values.ts";
+
+export interface LedgerCondition {
+  /** Only while the ledger has so many entries; otherwise a definite `conflict`. */
+  readonly ifSize?: number;
+}
+
+const option = (name: string, count: number | undefined): Args =>
+  count === undefined ? [] : [word(name), word(checkedCount(count))];
+
+export class LedgerOperations<In, Out = In> extends KeyOperations {
+  readonly values: Values<In, Out>;
+
+  constructor(names: Names, values: Values<In, Out>) {
+    super(names);
+    this.values = values;
+  }
+
+  append(key: string, value: In, condition?: LedgerCondition): Operation<Appended> {
+    return this.appendEncoded(key, encodedAll([value], this.values.encode), condition);
+  }
+
+  appendEncoded(
+    key: string,
+    data: Args | Promise<Args>,
+    { ifSize }: LedgerCondition = {},
+  ): Operation<Appended> {
+    const args = ([first, ...more]: Args): Args => [
+      first!,
+      ...option("ifsize", ifSize),
+      ...(more.length > 0 ? [word("more"), ...more] : []),
+    ];
+    return this.write(
+      "ledger.append",
+      key,
+      data instanceof Promise ? data.then(args) : args(data),
+      appendedOf,
+    );
+  }
+
+  size(key: string): Operation<number> {
+    return this.read("ledger.head", key, [], (reply) => headOf(reply).size);
+  }
+
+  inclusion(key: string, from: number, count: number, size: number): Operation<Inclusion> {
+    return this.read(
+      "ledger.prove",
+      key,
+      [word(from), ...option("count", count), ...option("size", size)],
+      inclusionOf,
+    );
+  }
+
+  extension(key: string, from: number, size?: number): Operation<Extension> {
+    return this.read("ledger.prove", key, [...option("from", from), ...option("size", size)], extensionOf);
+  }
+
+  drop(key: string, { root }: LedgerHead): Operation<boolean> {
+    return this.write("ledger.drop", key, [word(root)], isOne);
+  }
+}

@@ -1,0 +1,54 @@
+/** Entries and receipts as JSON: the same in the client, over HTTP and in exports. */
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
+import {
+  type EntryFacts,
+  findMisfit,
+  isHead,
+  type LedgerHead,
+  type RawEntry,
+  sameHead,
+} from "../../data/ledger/verify.ts";
+import { decodeText } from "../schema/codec.ts";
+
+export interface JsonEntry extends EntryFacts {
+  /** The bytes that were hashed: as text if they are UTF-8. */
+  readonly data: string | { readonly base64: string };
+}
+
+/** Shows that an entry is among those that `head` stands for. */
+export interface Receipt extends JsonEntry {
+  readonly head: LedgerHead;
+  readonly proof: readonly string[];
+}
+
+export function jsonEntry(entry: RawEntry): JsonEntry {
+  try {
+    return { ...entry, data: decodeText(entry.data) };
+  } catch (error) {
+    if (!(error instanceof TypeError)) throw error;
+    return { ...entry, data: { base64: btoa(binaryString(entry.data)) } };
+  }
+}
+
+const encoder = /* @__PURE__ */ new TextEncoder();
+
+/** Null: it has no data. Its other fields are checked with its hash. */
+export function rawEntry(entry: JsonEntry): RawEntry | null {
+  const data: unknown = entry?.data;
+  if (typeof data === "string")
+    return /\p{Surrogate}/u.test(data) ? null : { ...entry, data: encoder.encode(data) };
+  const { base64 } = (data ?? {}) as { readonly base64?: unknown };
+  if (typeof base64 !== "string" || base64.length % 4 !== 0 || !/^[A-Za-z\d+/]*={0,2}$/.test(base64))
+    return null;
+  return { ...entry, data: binaryBytes(atob(base64)) };
+}
+
+/**
+ * Whether the receipt's entry is in `head` (RFC 6962, 2.1.1). Needs no server. Anybody can make up a receipt with a head to match:
+ * `head` has to be one that you trust, or that `verifyConsistency` ties to one.
+ */
+export function verifyReceipt(receipt: Receipt, head: LedgerHead): boolean {
+  const entry = rawEntry(receipt);
+  if (entry === null || findMisfit(entry.index, [entry], head, receipt.proof) !== null) return false;
+  return isHead(receipt.head) && sameHead(receipt.head, head);
+}

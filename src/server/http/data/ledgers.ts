@@ -1,0 +1,216 @@
+/** Ledgers: appending, reading, and proofs for callers that verify by themselves. */
+import { z } from "zod";
+import { MOST_CHECKED, MOST_ENTRIES } from "../../../data/ledger/limits.ts";
+import {
+  appendedOf,
+  checkStepOf,
+  entriesOf,
+  extensionOf,
+  headOf,
+  inclusionOf,
+} from "../../../data/ledger/replies.ts";
+import type { RawEntry } from "../../../data/ledger/verify.ts";
+import { httpProblem } from "../problems.ts";
+import { commandCall, read } from "./calls.ts";
+import { bounded, bytes, bytesOut, cursorOut, jsonOf, PAGING, READING } from "./inputs.ts";
+import { keyPage, LISTING } from "./keys.ts";
+import { operationKind, operationRoutes } from "./operation-kind.ts";
+import { check, type DataRoute, route } from "./route.ts";
+
+const group = "Ledgers";
+const GET = { method: "GET", group, body: "none" } as const;
+
+const whole = z
+  .string()
+  .regex(/^\d{1,15}$/, "expected a whole number from 0")
+  .transform(Number);
+const size = whole.optional().describe("Of an earlier head. Default: the present one.");
+const hash = z.string().describe("64 hexadecimal digits.");
+const HEAD = { size: z.int(), root: hash };
+const ENTRY = { index: z.int(), time: z.int(), previous: hash, hash, data: bytesOut };
+
+const entryOut = (entry: RawEntry) => ({ ...entry, data: jsonOf(entry.data) });
+const option = (name: string, value: number | undefined) => (value === undefined ? [] : [name, value]);
+const answering = (description: string, shape: z.ZodRawShape) => ({
+  200: { description, schema: z.strictObject(shape) },
+});
+
+export const ledgerOperations = {
+  appendToLedger: operationKind({
+    takes: {
+      data: z.union(
+        [bytes, bounded(MOST_ENTRIES, z.array(bytes).min(1))],
+        `expected text, { "base64": "…" }, or a list of 1 to ${MOST_ENTRIES} of them`,
+      ),
+      ifSize: z.int().min(0).optional().describe("Only while the ledger has so many entries."),
+    },
+    call(key, { data, ifSize }) {
+      const [first, ...more] = Array.isArray(data) ? data : [data];
+      return commandCall(
+        "ledger.append",
+        key,
+        first!,
+        option("ifsize", ifSize),
+        more.length > 0 ? ["more", ...more] : [],
+      );
+    },
+    gives: z.strictObject({ index: z.int(), hash }),
+    result: appendedOf,
+  }),
+};
+
+const change = operationRoutes(group, "/ledgers", {
+  ...ledgerOperations,
+  dropLedger: operationKind({
+    takes: { root: hash },
+    call: (key, { root }) => commandCall("ledger.drop", key, root),
+    gives: z.strictObject({ dropped: z.boolean() }),
+    result: (reply) => ({ dropped: reply === 1 }),
+  }),
+});
+
+const list = route(
+  {
+    ...GET,
+    path: "/ledgers",
+    id: "listLedgers",
+    summary: "List ledgers with their heads",
+    query: LISTING,
+    answers: answering("A page, which can be short or empty: only a null cursor marks the end.", {
+      ledgers: z.array(z.strictObject({ key: bytesOut, ...HEAD })),
+      cursor: cursorOut,
+    }),
+  },
+  async (request) => {
+    const { keys, cursor } = await keyPage(request, "ledger");
+    const ledgers = keys.map(async (key) => ({
+      key: jsonOf(key),
+      ...headOf(await read(request, commandCall("ledger.head", request.keyOf(key)))),
+    }));
+    return { body: { ledgers: await Promise.all(ledgers), cursor } };
+  },
+);
+
+const head = route(
+  {
+    ...GET,
+    path: "/ledgers/{key}",
+    id: "getLedgerHead",
+    summary: "Read the head of a ledger",
+    query: { ...READING, size },
+    answers: answering("A ledger that does not exist is empty.", HEAD),
+  },
+  async (request) => ({
+    body: headOf(
+      await read(request, commandCall("ledger.head", request.key, option("size", request.query.size))),
+    ),
+  }),
+);
+
+const entries = route(
+  {
+    ...GET,
+    path: "/ledgers/{key}/entries",
+    id: "listLedgerEntries",
+    summary: "Read entries in order",
+    query: { ...READING, from: whole.default(0).describe("The first index."), limit: PAGING.limit },
+    answers: answering("A page ends after 1 MiB; an empty one marks the end.", {
+      entries: z.array(z.strictObject(ENTRY)),
+    }),
+  },
+  async (request) => {
+    const { from, limit } = request.query;
+    const reply = await read(request, commandCall("ledger.range", request.key, from, from + limit - 1));
+    return { body: { entries: entriesOf(reply).map(entryOut) } };
+  },
+);
+
+const receipt = route(
+  {
+    ...GET,
+    path: "/ledgers/{key}/entries/{index}",
+    id: "getLedgerReceipt",
+    summary: "Read an entry with its inclusion proof",
+    query: { ...READING, size },
+    answers: answering("A receipt.", { ...ENTRY, head: z.strictObject(HEAD), proof: z.array(hash) }),
+  },
+  async (request) => {
+    const index = check(whole, request.incoming.params["index"], "the index");
+    const reply = await read(
+      request,
+      commandCall("ledger.prove", request.key, index, option("size", request.query.size)),
+    );
+    if (reply === null) throw httpProblem("no-such-key", { message: `There is no entry ${index}.` });
+    const { entries: proven, ...evidence } = inclusionOf(reply);
+    return { body: { ...entryOut(proven[0]!), ...evidence } };
+  },
+);
+
+const consistency = route(
+  {
+    ...GET,
+    path: "/ledgers/{key}/consistency",
+    id: "getLedgerConsistency",
+    summary: "Prove that a head extends an earlier one",
+    query: { ...READING, from: whole.describe("The size of the head that is extended."), size },
+    answers: answering("The proof is null if the ledger is shorter than `from`.", {
+      head: z.strictObject(HEAD),
+      proof: z.array(hash).nullable(),
+    }),
+  },
+  async (request) => {
+    const { key, query } = request;
+    return {
+      body: extensionOf(
+        await read(request, commandCall("ledger.prove", key, "from", query.from, option("size", query.size))),
+      ),
+    };
+  },
+);
+
+const verify = route(
+  {
+    ...GET,
+    path: "/ledgers/{key}/verify",
+    id: "verifyLedger",
+    summary: "Let a replica recompute its hashes",
+    description:
+      "With `consistency=stale` it is the replica at this node. While the state is `more`, go on with `index` as `from`.",
+    query: {
+      ...READING,
+      from: whole.default(0).describe("The first index."),
+      count: whole.optional().describe(`At most ${MOST_CHECKED}, the default.`),
+    },
+    answers: answering("If the state is `damaged`, `index` is the first entry that does not fit.", {
+      state: z.enum(["ok", "more", "damaged"]),
+      index: z.int(),
+      size: z.int(),
+      problem: z.string().nullable(),
+      group: z.int().nullable().describe("Of the ledger's shard, for comparing its replicas."),
+    }),
+  },
+  async (request) => {
+    const { key, query, incoming } = request;
+    const reply = await read(
+      request,
+      commandCall("ledger.verify", key, "from", query.from, option("count", query.count)),
+    );
+    return { body: { ...checkStepOf(reply), group: incoming.node.groupOfKey(key) } };
+  },
+);
+
+export const ledgerRoutes: readonly DataRoute[] = [
+  list,
+  head,
+  entries,
+  receipt,
+  consistency,
+  verify,
+  change("append", "appendToLedger", "Append one entry, or several in one step", "Of the last entry."),
+  change(
+    "drop",
+    "dropLedger",
+    "Remove a whole ledger, if this is its present root",
+    "False if there was none.",
+  ),
+];
