@@ -6,6 +6,7 @@ import { DAMAGE_BUGS } from "./bugs/damage.ts";
 import { DATA_BUGS } from "./bugs/data.ts";
 import { DOOR_BUGS } from "./bugs/doors.ts";
 import { ELECTION_BUGS } from "./bugs/elections.ts";
+import { LEDGER_BUGS } from "./bugs/ledger.ts";
 import { LOCK_BUGS } from "./bugs/locks.ts";
 import { POP_BUGS } from "./bugs/pops.ts";
 import { MEMBERSHIP_BUGS } from "./bugs/membership.ts";
@@ -30,6 +31,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...DATA_BUGS,
   ...TRANSACTION_BUGS,
   ...SCRIPT_BUGS,
+  ...LEDGER_BUGS,
   ...LOCK_BUGS,
   ...POP_BUGS,
   ...DOOR_BUGS,

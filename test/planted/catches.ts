@@ -24,6 +24,7 @@ const CHECKERS: readonly (readonly [RegExp, string])[] = [
   [/^transactions stay open/, "transactions that stay open"],
   [/^violated: jobs:/, "what becomes of jobs"],
   [/^violated: pops:/, "each element popped once"],
+  [/^violated: ledgers:/, "one history for each ledger"],
   [/^violated: leases:/, "what leases promise"],
   [/^damage:/, "what becomes of damaged data"],
   [/the nodes show different values/, "convergence"],

@@ -5,6 +5,7 @@
 import { FuzzCluster as ChainFuzz } from "../../src/protocols/chain/fuzz.testkit.ts";
 import { FuzzCluster as PrimaryFuzz } from "../../src/protocols/primary/fuzz.testkit.ts";
 import { FuzzCluster as RaftFuzz } from "../../src/protocols/raft/fuzz.testkit.ts";
+import { ProofFuzz } from "../../src/data/ledger/fuzz.testkit.ts";
 import { drawSchedule, type Strike } from "../../src/sim/faults/schedule.ts";
 import { DAMAGE_STORIES, type DamageStory, tryDamageStory } from "../../src/sim/damage-stories.testkit.ts";
 import type { FaultName } from "../../src/sim/faults/table.ts";
@@ -335,6 +336,23 @@ const SCENARIOS = {
     faults: ["pause", "isolate"],
     interval: 1500,
   },
+  ledgers: {
+    ...USUAL,
+    meaning: "appends and proofs, while nodes crash",
+    workload: "ledgers",
+    duration: 2000,
+    faults: CRASHES,
+  },
+  "ledgers-of-a-primary": {
+    ...USUAL,
+    meaning: "ledgers where a primary acknowledges alone, and is cut off or loses its power",
+    workload: "ledgers",
+    replication: "primary",
+    ack: "primary",
+    faults: ["isolate", "power-off"],
+    interval: 1000,
+    lasts: 1,
+  },
   leases: {
     ...USUAL,
     meaning: "owners of locks that are paused and drift; leaders that stall or are cut off",
@@ -409,7 +427,7 @@ export type ScenarioName =
   | "pipelines"
   | keyof typeof FUZZERS;
 
-const FUZZERS = { raft: RaftFuzz, primary: PrimaryFuzz, chain: ChainFuzz };
+const FUZZERS = { proofs: ProofFuzz, raft: RaftFuzz, primary: PrimaryFuzz, chain: ChainFuzz };
 
 const isFuzzer = (name: ScenarioName): name is keyof typeof FUZZERS => Object.hasOwn(FUZZERS, name);
 
@@ -422,6 +440,7 @@ const isDamage = (story: MergingStory | DamageStory): story is DamageStory =>
   Object.hasOwn(DAMAGE_STORIES, story);
 
 export function describeScenario(name: ScenarioName): string {
+  if (name === "proofs") return "the fuzzer of a ledger's proofs, against the definitions of RFC 6962";
   if (isFuzzer(name)) return "the fuzzer of the protocol alone, with the invariants of its specification";
   if (name === "members")
     return "five nodes without clients, looked at while one dies, a link is cut one way, and one stands still";

@@ -8,7 +8,7 @@ import { defaultOptions } from "../../src/server/options.ts";
 import { memoryLog } from "../../src/server/resp/client.testkit.ts";
 import { type RunningServer, startServer } from "../../src/server/start-server.ts";
 
-const PASSWORD = "correct horse battery";
+export const PASSWORD = "correct horse battery";
 
 export const as = (user: string) => ({ authorization: `Basic ${btoa(`${user}:${PASSWORD}`)}` });
 
@@ -19,18 +19,21 @@ interface Answered {
   readonly cursor: string | null;
 }
 
-export function served() {
+export function served(command = "queue") {
   let directory: string;
   let server: RunningServer;
 
-  /** A path without a slash at its beginning is below the queues of `jobs`. */
+  /** A path without a slash at its beginning is below the queues, or ledgers, of `jobs`. */
   async function ask(route: string, body?: unknown, headers: object = as("root")): Promise<Answered> {
     const [method, path] = route.split(" ") as [string, string];
-    const response = await fetch(new URL(path, `http://${server.addresses.http}/v1/keyspaces/jobs/queues/`), {
-      method,
-      headers: { ...headers, ...(body !== undefined && { "content-type": "application/json" }) },
-      ...(body !== undefined && { body: JSON.stringify(body) }),
-    });
+    const response = await fetch(
+      new URL(path, `http://${server.addresses.http}/v1/keyspaces/jobs/${command}s/`),
+      {
+        method,
+        headers: { ...headers, ...(body !== undefined && { "content-type": "application/json" }) },
+        ...(body !== undefined && { body: JSON.stringify(body) }),
+      },
+    );
     const text = await response.text();
     return {
       ...(text.startsWith("{") && (JSON.parse(text) as object)),
@@ -46,7 +49,7 @@ export function served() {
       KVORUM_PASSWORD_FILE: join(directory, "password"),
     };
     const { run, out, err } = fakeProcess({ env });
-    return { code: await run("queue", ...line.split(" ")), out: out(), err: err() };
+    return { code: await run(command, ...line.split(" ")), out: out(), err: err() };
   }
 
   async function grant(name: string, role: string, keyspace: string): Promise<void> {
@@ -81,5 +84,12 @@ export function served() {
     await server.close();
     rmSync(directory, { recursive: true });
   });
-  return { ask, cli, grant, node: () => server.node };
+  return {
+    ask,
+    cli,
+    grant,
+    node: () => server.node,
+    addresses: () => server.addresses,
+    path: (file: string) => join(directory, file),
+  };
 }

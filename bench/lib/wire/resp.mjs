@@ -11,6 +11,8 @@ const command = (...words) => `*${words.length}\r\n${words.map(bulk).join("")}`;
 /** What a write is. `SADD`: a member that is new as long as there are many keys, of one of a thousandth as many sets. */
 const WRITES = {
   set: (key, value) => command("SET", key, value),
+  ledgers: (key, value) => command("LEDGER.APPEND", key, value),
+  ledger: (_key, value) => command("LEDGER.APPEND", "ledger", value),
   incr: (key) => command("INCR", key),
   sadd: (key) => command("SADD", key.slice(0, -3), key),
 };

@@ -1,0 +1,69 @@
+/** Bugs of ledgers, and of those who verify them. */
+import type { PlantedBug } from "../bug.ts";
+
+export const LEDGER_BUGS: readonly PlantedBug[] = [
+  {
+    name: "chain-skips-within-an-append",
+    breaks: "Entries of one append are all bound to the entry before the first.",
+    file: "src/data/ledger/ledger.ts",
+    find: `const hash = entryHash(index, time, previous, data);`,
+    replace: `const hash = entryHash(index, time, (previous = this.#last), data);`,
+    scenarios: ["ledgers"],
+  },
+  {
+    name: "append-at-a-later-size",
+    breaks: "IFSIZE lets an append through although others have appended meanwhile.",
+    file: "src/data/ledger/commands.ts",
+    find: `ifSize !== ledger.size`,
+    replace: `ifSize > ledger.size`,
+    scenarios: ["ledgers"],
+  },
+  {
+    name: "entry-of-a-primary-alone",
+    breaks: "A primary acknowledges an append alone, and a failover takes it back.",
+    file: "src/data/ledger/commands.ts",
+    find: `lasting: true,`,
+    replace: `lasting: false,`,
+    scenarios: ["ledgers-of-a-primary"],
+  },
+  {
+    name: "time-is-not-hashed",
+    breaks: "An entry's time can be changed unseen.",
+    file: "src/data/ledger/hashes.ts",
+    find: `writeU64(input, TIME_AT, time);`,
+    replace: `writeU64(input, TIME_AT, 0);`,
+    scenarios: ["proofs"],
+  },
+  {
+    name: "nodes-hashed-as-leaves",
+    breaks: "An inner node can pass for an entry.",
+    file: "src/data/ledger/hashes.ts",
+    find: `pair[0] = 1;`,
+    replace: `pair[0] = 0;`,
+    scenarios: ["proofs"],
+  },
+  {
+    name: "any-past-is-consistent",
+    breaks: "A consistency proof is not held against the earlier root.",
+    file: "src/data/ledger/merkle.ts",
+    find: `sameBytes(before, old.root) &&`,
+    replace: `true &&`,
+    scenarios: ["proofs"],
+  },
+  {
+    name: "entry-beyond-the-head",
+    breaks: "The root alone proves any entry past the end.",
+    file: "src/data/ledger/merkle.ts",
+    find: `to === from || to > tree.size`,
+    replace: `to === from`,
+    scenarios: ["proofs"],
+  },
+  {
+    name: "stored-tree-is-not-checked",
+    breaks: "A replica does not notice a damaged inner node.",
+    file: "src/data/ledger/ledger.ts",
+    find: `!sameHashes(addLeaf(peaks, index, last), hashes)`,
+    replace: `!addLeaf(peaks, index, last)`,
+    scenarios: ["proofs"],
+  },
+];
