@@ -27,7 +27,10 @@ async function ledger(...args: string[]): Promise<string> {
 }
 
 const verify = (): Promise<string> => ledger("verify", "audit", "--head", head);
-const untilSound = () => expect.poll(verify, { interval: 300 }).toMatch(/^(n\d {2}ok {2}50 entries\n){3}ok/);
+
+async function untilSound(): Promise<void> {
+  await expect.poll(verify, { interval: 300 }).toMatch(/^(n\d {2}ok {2}50 entries\n){3}ok/);
+}
 
 beforeAll(async () => {
   cluster = await TestCluster.create(3);
@@ -40,7 +43,6 @@ beforeAll(async () => {
   );
   head = await ledger("head", "audit");
   ({ time } = JSON.parse(await ledger("prove", "audit", "0")) as JsonEntry);
-  await untilSound();
 });
 afterAll(() => cluster.end());
 
@@ -104,6 +106,7 @@ const CASES = [
 ] as const;
 
 test.each(CASES.slice(0, extent({ gate: 1, soak: CASES.length })))("%s", async (_what, harm, look, named) => {
+  await untilSound();
   const { id } = (await victim.status())!;
   await victim.signal("SIGTERM");
   await harm();

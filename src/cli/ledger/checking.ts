@@ -115,7 +115,7 @@ export async function openChecked(
   if (first === null || !("format" in first) || first.format !== FORMAT || !isHead(first)) {
     await objects.return();
     throw usage(
-      `${name}, line ${line}: expected a receipt, or the start of an export: {"format":"${FORMAT}","size":…,"root":…}`,
+      `${name}, line ${line}: expected a receipt, or the start of an export: {"format":"${FORMAT}","size":NUMBER,"root":"64 DIGITS"}`,
       "Write one with: kvorum ledger export NAME FILE",
     );
   }

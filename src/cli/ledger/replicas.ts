@@ -2,8 +2,9 @@
 import type { GroupId } from "../../core/ids.ts";
 import type { CheckStep } from "../../data/ledger/replies.ts";
 import { sameHead } from "../../data/ledger/verify.ts";
+import type { NodeStatus } from "../../node/api.ts";
 import { CliError } from "../failure.ts";
-import { urlOfHost, verifyShard } from "../http-client.ts";
+import { lookUp, urlOfHost, verifyShard } from "../http-client.ts";
 import type { RemoteLedger } from "./remote.ts";
 
 /** The shard's writes wait for a step. */
@@ -31,7 +32,7 @@ export async function checkReplicas(ledger: RemoteLedger, size: number): Promise
   const nodes = status.nodes.filter(({ id }) => shard?.replicas.includes(id));
   const copies = nodes.map(({ id, http }) => ledger.copyAt(id === status.id ? url : urlOfHost(http)));
   const reports = await Promise.all(
-    nodes.map(({ name }, i) => orUnknown(name, checkCopy(name, copies[i]!, size))),
+    nodes.map(({ name }, i) => orUnknown(name, checkCopy(name, copies[i]!, group, size))),
   );
   const sound = reports.flatMap((report, i) =>
     report.state === "ok" ? [{ ledger: copies[i]!, size: report.size }] : [],
@@ -59,7 +60,16 @@ const orUnknown = (node: string, report: Promise<ReplicaReport>): Promise<Replic
     throw error;
   });
 
-async function checkCopy(node: string, copy: RemoteLedger, size: number): Promise<ReplicaReport> {
+async function checkCopy(
+  node: string,
+  copy: RemoteLedger,
+  group: GroupId,
+  size: number,
+): Promise<ReplicaReport> {
+  // A node without a working replica would pass the question on to another.
+  const { replicas } = (await lookUp(copy.reached.url, "/v1/status")) as NodeStatus;
+  const failed = replicas.find((replica) => replica.group === group)?.failed;
+  if (failed !== null) return { node, state: "unknown", problem: failed ?? "it has no replica yet" };
   for (let from = 0; ;) {
     const { state, index, problem } = await copy.get<CheckStep>("/verify", { from, count: CHECKED_AT_ONCE });
     if (state === "damaged") return { node, state, index, problem: String(problem) };

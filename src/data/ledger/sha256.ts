@@ -1,15 +1,13 @@
 /** SHA-256 (FIPS 180-4) for commands and web pages. WebCrypto is asynchronous, and pages without TLS do not have it. */
+import { binaryBytes } from "../../core/bytes.ts";
 
 interface Host {
   readonly process?: {
     getBuiltinModule?(
       name: string,
-    ): { hash?(name: string, bytes: Uint8Array, as: "buffer"): Uint8Array } | undefined;
+    ): { hash?(name: string, bytes: Uint8Array, as: "latin1"): string } | undefined;
   };
 }
-
-/** Below this, a call of Node's own costs more than it saves. */
-const NATIVE_FROM_BYTES = 256;
 
 /** The standard's constants: the first 32 bits of the fractions of roots of the first primes. */
 function fractions(count: number, root: (prime: number) => number): Int32Array {
@@ -23,11 +21,11 @@ const ROUNDS = /* @__PURE__ */ fractions(64, Math.cbrt);
 const state = /* @__PURE__ */ new Int32Array(8);
 const schedule = /* @__PURE__ */ new Int32Array(64);
 
-export function sha256(bytes: Uint8Array): Uint8Array {
-  if (bytes.length < NATIVE_FROM_BYTES) return portableSha256(bytes);
-  const native = (globalThis as Host).process?.getBuiltinModule?.("crypto");
-  return native?.hash?.("sha256", bytes, "buffer") ?? portableSha256(bytes);
-}
+const nativeHash = /* @__PURE__ */ (() => (globalThis as Host).process?.getBuiltinModule?.("crypto")?.hash)();
+
+/** Node's where there is one, by way of a string: allocating its Buffer costs more than hashing an entry. */
+export const sha256 = (bytes: Uint8Array): Uint8Array =>
+  nativeHash === undefined ? portableSha256(bytes) : binaryBytes(nativeHash("sha256", bytes, "latin1"));
 
 /** For less than 512 MiB. */
 export function portableSha256(bytes: Uint8Array): Uint8Array {

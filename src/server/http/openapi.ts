@@ -68,6 +68,7 @@ const NAMES: Readonly<Record<string, string>> = {
   member: "A member of the set, percent-encoded.",
   group: "A consumer group of the stream, percent-encoded.",
   field: "A field of the map, percent-encoded.",
+  index: "The index of an entry, from 0.",
   id: "The id of a job, percent-encoded.",
   file: "The name of a file, from the list.",
 };
