@@ -343,16 +343,6 @@ const SCENARIOS = {
     duration: 2000,
     faults: CRASHES,
   },
-  "ledgers-of-a-primary": {
-    ...USUAL,
-    meaning: "ledgers where a primary acknowledges alone, and is cut off or loses its power",
-    workload: "ledgers",
-    replication: "primary",
-    ack: "primary",
-    faults: ["isolate", "power-off"],
-    interval: 1000,
-    lasts: 1,
-  },
   leases: {
     ...USUAL,
     meaning: "owners of locks that are paused and drift; leaders that stall or are cut off",

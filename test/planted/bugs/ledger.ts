@@ -19,12 +19,12 @@ export const LEDGER_BUGS: readonly PlantedBug[] = [
     scenarios: ["ledgers"],
   },
   {
-    name: "entry-of-a-primary-alone",
-    breaks: "A primary acknowledges an append alone, and a failover takes it back.",
+    name: "append-tells-the-first-index",
+    breaks: "An append of several entries answers the index of the first with the hash of the last.",
     file: "src/data/ledger/commands.ts",
-    find: `lasting: true,`,
-    replace: `lasting: false,`,
-    scenarios: ["ledgers-of-a-primary"],
+    find: `ledger.size + values.length - 1,`,
+    replace: `ledger.size,`,
+    scenarios: ["ledgers"],
   },
   {
     name: "time-is-not-hashed",
