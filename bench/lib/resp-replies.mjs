@@ -1,9 +1,11 @@
 const CR = 13;
 
-/** Counts whole replies in a stream: simple strings, numbers, errors, bulk strings. Its pieces may be used again. */
+/** Counts whole replies in a stream: simple strings, numbers, errors, bulk strings, arrays. Its pieces may be used again. */
 export class RespReplies {
   #rest = null;
   #skip = 0;
+  /** Elements that are still to come before the present reply ends. */
+  #owed = 0;
   #onError;
 
   constructor(onError) {
@@ -26,7 +28,8 @@ export class RespReplies {
       }
       at = this.#skip;
       this.#skip = 0;
-      found++;
+      if (this.#owed > 0) this.#owed--;
+      else found++;
     }
     while (at < data.length) {
       const end = data.indexOf(CR, at);
@@ -36,6 +39,7 @@ export class RespReplies {
       }
       const kind = data[at];
       if (kind === 45) this.#onError(data.toString("latin1", at, end));
+      if (kind === 42) this.#owed += Math.max(0, Number(data.toString("latin1", at + 1, end)));
       const length = kind === 36 ? Number(data.toString("latin1", at + 1, end)) : -1;
       at = end + 2;
       if (length >= 0) {
@@ -45,7 +49,8 @@ export class RespReplies {
         }
         at += length + 2;
       }
-      found++;
+      if (this.#owed > 0) this.#owed--;
+      else found++;
     }
     return found;
   }
