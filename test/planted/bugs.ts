@@ -8,6 +8,7 @@ import { DOOR_BUGS } from "./bugs/doors.ts";
 import { ELECTION_BUGS } from "./bugs/elections.ts";
 import { LEDGER_BUGS } from "./bugs/ledger.ts";
 import { LOCK_BUGS } from "./bugs/locks.ts";
+import { STREAM_BUGS } from "./bugs/streams.ts";
 import { POP_BUGS } from "./bugs/pops.ts";
 import { MEMBERSHIP_BUGS } from "./bugs/membership.ts";
 import { MERGING_BUGS } from "./bugs/merging.ts";
@@ -34,6 +35,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...LEDGER_BUGS,
   ...LOCK_BUGS,
   ...POP_BUGS,
+  ...STREAM_BUGS,
   ...DOOR_BUGS,
   ...QUEUE_BUGS,
   ...CLIENT_BUGS,

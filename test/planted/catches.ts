@@ -23,6 +23,7 @@ const CHECKERS: readonly (readonly [RegExp, string])[] = [
   [/^violated: not conserved/, "conservation"],
   [/^transactions stay open/, "transactions that stay open"],
   [/^violated: jobs:/, "what becomes of jobs"],
+  [/^violated: streams:/, "each entry delivered once"],
   [/^violated: pops:/, "each element popped once"],
   [/^violated: ledgers:/, "one history for each ledger"],
   [/^violated: leases:/, "what leases promise"],

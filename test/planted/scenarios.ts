@@ -329,6 +329,13 @@ const SCENARIOS = {
     faults: ["lossy"],
     shards: 1,
   },
+  streams: {
+    ...USUAL,
+    meaning: "consumers wait for entries of streams while frames are lost and connections break",
+    workload: "streams",
+    faults: ["lossy"],
+    shards: 1,
+  },
   "sorted-set-pops": {
     ...USUAL,
     meaning: "clients wait for elements of sorted sets while leaders stall or are cut off",

@@ -1,6 +1,5 @@
 /** Unique elements are pushed to lists or sorted sets, and popped. In a simulation others wait for them, at any node and over several shards. */
-import { ERRORS } from "../../core/errors.ts";
-import { Failure, type Reply } from "../../core/reply.ts";
+import type { Reply } from "../../core/reply.ts";
 import type { Actor, Stage } from "../actor.ts";
 import { checkPops } from "../checkers/pops.ts";
 import {
@@ -12,6 +11,7 @@ import {
   pickSeveral,
   textOf,
 } from "./workload.ts";
+import { blockingClient } from "./blocking-client.ts";
 
 const KINDS = {
   "list-pops": { order: "arrival", pop: "lpop", read: "lrange" },
@@ -26,35 +26,13 @@ function elementIn(reply: Reply | undefined, at: number): number | null {
   return text === null ? null : Number(text);
 }
 
-/** A Redis client that blocks. If its node dies, it never learns the outcome. */
-function waiter(stage: Stage, command: string, keys: readonly string[]): Actor {
-  const { cluster, random, ack } = stage;
-  return {
-    heal: () => undefined,
-    act(done) {
-      const { node, clock } = random.pick(cluster.hosts);
-      let answered = false;
-      const look = (): void => {
-        if (answered || node === null || clock === null || clock.killed) done();
-        else cluster.scheduler.after(20, look);
-      };
-      cluster.scheduler.after(20, look);
-      if (node === null) return;
-      const wanted = pickSeveral(random, keys, random.chance(0.3) ? 2 : 1);
-      const call = commandCall(command, ...wanted, random.between(0.01, 3).toFixed(3));
-      const end = stage.invoke("wait", wanted[0]!, wanted);
-      clock?.deliver(() =>
-        node.block(call, ack === null ? {} : { ack }, (reply) => {
-          if (clock.killed) return;
-          answered = true;
-          if (reply instanceof Failure)
-            end(reply.code === null || ERRORS[reply.code].definite ? "fail" : "info");
-          else end("ok", elementIn(reply, 1));
-        }),
-      );
-    },
-  };
-}
+const waiter = (stage: Stage, command: string, keys: readonly string[]): Actor =>
+  blockingClient(stage, () => {
+    const { random } = stage;
+    const wanted = pickSeveral(random, keys, random.chance(0.3) ? 2 : 1);
+    const call = commandCall(command, ...wanted, random.between(0.01, 3).toFixed(3));
+    return { f: "wait", key: wanted[0]!, value: wanted, call, output: (reply) => elementIn(reply, 1) };
+  });
 
 export const pops =
   (name: keyof typeof KINDS): MakeWorkload =>

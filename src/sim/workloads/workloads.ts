@@ -17,6 +17,7 @@ import { scripts } from "./scripts.ts";
 import { sessions } from "./sessions.ts";
 import { sets } from "./sets.ts";
 import { staleReads } from "./stale-reads.ts";
+import { streams } from "./streams.ts";
 import { transactions } from "./transactions.ts";
 import { mergingSessions } from "./merging-sessions.ts";
 import {
@@ -97,6 +98,10 @@ export const WORKLOADS = {
     make: pops("list-pops"),
   },
   "sorted-set-pops": { meaning: "the same with sorted sets, by score", make: pops("sorted-set-pops") },
+  streams: {
+    meaning: "streams with readers that wait: no entry is missed, and a group gets each once",
+    make: streams,
+  },
   "merging-counters": { meaning: "counters that grow at every node", make: mergingCounters },
   "merging-sets": {
     meaning: "elements added once, and removed where they are seen: none is lost, none returns",

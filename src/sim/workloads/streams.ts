@@ -1,0 +1,111 @@
+/** Unique entries are added to streams and delivered to a group. In a simulation others wait for them, follow along and acknowledge. */
+import { NestedMap, type Reply } from "../../core/reply.ts";
+import type { CommandCall } from "../../data/contract.ts";
+import type { Actor, Stage } from "../actor.ts";
+import { checkStreams } from "../checkers/streams.ts";
+import { blockingClient, type BlockingStep } from "./blocking-client.ts";
+import { byEitherClient, commandCall, type MakeWorkload, numberedKeys, pick, textOf } from "./workload.ts";
+
+const CREATE_AND_ADD = `
+  redis.pcall('xgroup', 'create', KEYS[1], 'g', '0', 'mkstream')
+  return redis.call('xadd', KEYS[1], '*', 'n', ARGV[1])`;
+
+const READ_ALL = `
+  local consumers, all = {}, {}
+  for _, pending in ipairs(redis.pcall('xpending', KEYS[1], 'g', '-', '+', 1e6)) do consumers[pending[1]] = tonumber(pending[2]) end
+  for i, entry in ipairs(redis.call('xrange', KEYS[1], '-', '+')) do all[i] = {tonumber(entry[2][2]), consumers[entry[1]] or false} end
+  return all`;
+
+interface Entry {
+  readonly key: string;
+  readonly id: string;
+  readonly value: number;
+}
+
+function entriesIn(reply: Reply): Entry[] {
+  if (!(reply instanceof NestedMap)) return [];
+  const [key, entries] = reply.pairs[0]!;
+  return (entries as readonly (readonly [Reply, readonly Reply[]])[]).map(([id, fields]) => ({
+    key: textOf(key)!,
+    id: textOf(id)!,
+    value: Number(textOf(fields[1])),
+  }));
+}
+
+const valuesIn = (reply: Reply): number[] => entriesIn(reply).map(({ value }) => value);
+
+const take = (key: string, consumer: number, ...options: string[]): CommandCall =>
+  commandCall("xreadgroup", "group", "g", String(consumer), "count", "3", ...options, "streams", key, ">");
+
+function reader(stage: Stage, keys: readonly string[]): Actor {
+  const { random } = stage;
+  const seen = new Map<string, Entry>();
+  let toAck: Entry | undefined;
+  return blockingClient(stage, (): BlockingStep => {
+    if (toAck !== undefined) {
+      const { key, id, value } = toAck;
+      toAck = undefined;
+      return { f: "ack", key, value, call: commandCall("xack", key, "g", id), output: () => null };
+    }
+    const key = random.pick(keys);
+    const block = ["block", random.between(10, 3000).toFixed(0)];
+    if (random.chance(0.3))
+      return {
+        f: "follow",
+        key,
+        value: seen.get(key)?.value ?? null,
+        call: commandCall("xread", "count", "20", ...block, "streams", key, seen.get(key)?.id ?? "0"),
+        output(reply) {
+          for (const entry of entriesIn(reply)) seen.set(key, entry);
+          return valuesIn(reply);
+        },
+      };
+    const consumer = stage.unique();
+    return {
+      f: "take",
+      key,
+      value: consumer,
+      call: take(key, consumer, ...block),
+      output(reply) {
+        if (random.chance(0.5)) toAck = entriesIn(reply)[0];
+        return valuesIn(reply);
+      },
+    };
+  });
+}
+
+export const streams: MakeWorkload = (prefix) => {
+  const keys = numberedKeys(prefix, 3);
+  return {
+    name: "streams",
+    model: null,
+    keys,
+    pause: 100,
+    comparesReplicas: true,
+    sendQueueBytes: 1024 * 1024,
+    plan(dice, value) {
+      const key = pick(dice, keys);
+      const choice = dice.next();
+      if (choice < 0.15)
+        return byEitherClient(
+          dice,
+          { f: "take", key, value, calls: [take(key, value)], output: (replies) => valuesIn(replies![0]!) },
+          key,
+        );
+      const add = { f: "add", key, value, output: () => null };
+      // Padded, so that a few of them fill a page of the tree.
+      const text = String(value).padEnd(100);
+      if (choice < 0.3) return { ...add, calls: [commandCall("eval", CREATE_AND_ADD, "1", key, text)] };
+      return byEitherClient(dice, { ...add, calls: [commandCall("xadd", key, "*", "n", text)] }, key);
+    },
+    actor: (stage) => reader(stage, keys),
+    lastRead: (key) => ({
+      f: "read",
+      key,
+      value: null,
+      calls: [commandCall("eval", READ_ALL, "1", String(key))],
+      output: (replies) => replies![0] as readonly (readonly (number | null)[])[],
+    }),
+    verdicts: (operations) => [checkStreams(operations)],
+  };
+};
