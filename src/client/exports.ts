@@ -89,7 +89,7 @@ export { TamperedError } from "./ledger/tampered-error.ts";
 export type { HeadStore } from "./ledger/trusted-heads.ts";
 export { type LedgerHead, verifyConsistency } from "../data/ledger/verify.ts";
 export { list, type ListOf } from "./lists/declare.ts";
-export type { ListKeyspace, PopOptions } from "./lists/keyspace.ts";
+export type { ListKeyspace, MoveOptions, PopOptions } from "./lists/keyspace.ts";
 export type { ListEnd, ListOperations, ListRange } from "./lists/operations.ts";
 export { sortedSet, type SortedSetOf } from "./sorted-sets/declare.ts";
 export type { MergingSortedSetKeyspace } from "./sorted-sets/merging.ts";
@@ -101,7 +101,12 @@ export type {
   ScoreQuery,
   ScoreRange,
   SortedSetOperations,
+  TextQuery,
+  TextRange,
+  Weighting,
 } from "./sorted-sets/operations.ts";
+export type { Area, Nearby, Place } from "./sorted-sets/places.ts";
+export type { Combination } from "./keyspaces/algebra.ts";
 export { stream, type StreamOf } from "./streams/declare.ts";
 export type { FollowOptions, StreamKeyspace, StreamStart, StreamTake } from "./streams/keyspace.ts";
 export type {

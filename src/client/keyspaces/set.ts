@@ -10,6 +10,8 @@ import { KEY_READS, KEY_WRITES, Keyspace, KeyOperations, notAString } from "./ke
 import type { Watch, WatchOptions } from "../watch/watch.ts";
 import type { Names } from "./names.ts";
 import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
+import { readAcross, writeAcross } from "../calls/across-shards.ts";
+import { type Combination, combining } from "./algebra.ts";
 
 /** What transactions have of it. */
 const READS = [...KEY_READS, "has", "hasEach", "size", "all"] as const;
@@ -121,6 +123,27 @@ export class SetKeyspace<In, Out = In, Choices = unknown> extends Keyspace<SetOp
   /** All members as they are at one moment. A definite `too-large` for very large sets: walk through their `members`. */
   all(key: string, options?: ReadOptions): Promise<Out[]> {
     return this.reading((at) => at.all(key), options);
+  }
+
+  /** Of the sets as they are at one moment, in any shards. */
+  async combine(how: Combination, sources: readonly string[], options?: ReadOptions): Promise<Out[]> {
+    const reply = await readAcross(
+      this.caller,
+      combining("s", this.operations.names, { how, sources }),
+      options,
+    );
+    return arrayOf(reply).map((member) => this.operations.decoded(bytesOf(member)));
+  }
+
+  /** Replaces `destination` by the result. Its size. */
+  async combineInto(
+    destination: string,
+    how: Combination,
+    sources: readonly string[],
+    options?: WriteOptions & Choices,
+  ): Promise<number> {
+    const command = combining("s", this.operations.names, { how, sources, destination });
+    return numberOf(await writeAcross(this.caller, command, options));
   }
 
   /** Walks through the members, many at a time. One that is there from the beginning to the end comes exactly once. */

@@ -7,25 +7,23 @@ import type { Caller } from "../calls/caller.ts";
 import { word } from "../calls/operation.ts";
 import type { WriteOptions } from "../calls/options.ts";
 import { arrayOf } from "../calls/replies.ts";
-import type { ClientCommand } from "../transport.ts";
 import { waitFor } from "../watch/waiting.ts";
+import { type SpanningCommand, writeAcross } from "../calls/across-shards.ts";
 
 /** Long, since an attempt that is given up may have taken a value. */
 const ATTEMPT_TIMEOUT_MS = 30_000;
 
 export class Turns {
   readonly #caller: Caller;
-  readonly #keyspace: string;
   readonly #newWaiter: () => string;
 
-  constructor(caller: Caller, keyspace: string) {
+  constructor(caller: Caller) {
     this.#caller = caller;
-    this.#keyspace = keyspace;
     this.#newWaiter = waiterNames(() => caller.driver.random.next());
   }
 
-  /** The element; null when the time is up. */
-  async pop(command: "blpop" | "brpop", key: Uint8Array, wait: Millis, given: WriteOptions): Promise<Reply> {
+  /** The reply of a blocking pop or move, given without its timeout; null when the time is up. */
+  async take(command: SpanningCommand, wait: Millis, given: WriteOptions): Promise<Reply> {
     const { signal, ...options } = given;
     if (!(wait > 0))
       throw new KvorumError("bad-request", "wait is a number of milliseconds from 0 on, or Infinity.");
@@ -36,8 +34,18 @@ export class Turns {
       );
     const { driver } = this.#caller;
     const waiter = word(this.#newWaiter());
-    const attempt: ClientCommand = { name: ".in-turn", args: [waiter, word(command), key, word(0)] };
-    const leave: ClientCommand = { name: ".line-leave", args: [word("list"), waiter, key] };
+    const key = command.keys[0]!;
+    const attempt: SpanningCommand = {
+      ...command,
+      name: ".in-turn",
+      args: [waiter, word(command.name), ...command.args, word(0)],
+    };
+    const leave: SpanningCommand = {
+      ...command,
+      keys: [key],
+      name: ".line-leave",
+      args: [word("list"), waiter, key],
+    };
     const forget = driver.onClose(() => driver.farewell(leave, key));
     let served = false;
     try {
@@ -46,8 +54,8 @@ export class Turns {
         { key, line: "list", timeout: wait, signal },
         async () => {
           try {
-            const reply = await this.#write(key, attempt, { timeout: ATTEMPT_TIMEOUT_MS, ...options });
-            return notYetOf(reply) ?? { value: arrayOf(arrayOf(reply)[0]!)[1]! };
+            const reply = await this.#write(attempt, { timeout: ATTEMPT_TIMEOUT_MS, ...options });
+            return notYetOf(reply) ?? { value: arrayOf(reply)[0]! };
           } catch (error) {
             // Another attempt would hide that this one may have taken a value.
             if (error instanceof KvorumError && !error.definite) return { value: error };
@@ -60,16 +68,20 @@ export class Turns {
       return result ?? null;
     } finally {
       // A place that cannot be given up is passed over by the next waiter.
-      if (!served && !driver.closed) await Promise.allSettled([this.#write(key, leave, {})]);
+      if (!served && !driver.closed) await Promise.allSettled([this.#write(leave, {})]);
       forget();
     }
   }
 
-  #write(key: Uint8Array, command: ClientCommand, options: WriteOptions): Promise<Reply> {
-    const target = { kind: "keys", keyspace: this.#keyspace, keys: [key] } as const;
-    return this.#caller.write(target, { kind: "command", ...command }, "plain", {
-      ...options,
-      delivery: "exactly-once",
-    });
+  #write(command: SpanningCommand, given: WriteOptions): Promise<Reply> {
+    const { keyspace, keys, name, args } = command;
+    const options = { ...given, delivery: "exactly-once" } as const;
+    if (keys.length > 1) return writeAcross(this.#caller, command, options);
+    return this.#caller.write(
+      { kind: "keys", keyspace, keys },
+      { kind: "command", name, args },
+      "plain",
+      options,
+    );
   }
 }

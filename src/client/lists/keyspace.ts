@@ -9,6 +9,9 @@ import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transacti
 import type { Watch, WatchOptions } from "../watch/watch.ts";
 import { Turns } from "./in-turn.ts";
 import { isHead, type ListEnd, ListOperations, type ListRange } from "./operations.ts";
+import { writeAcross } from "../calls/across-shards.ts";
+import { word } from "../calls/operation.ts";
+import { arrayOf } from "../calls/replies.ts";
 
 /** What transactions have of it. Their writes answer nothing: `get` a value, then `pop` it. */
 const READS = [...KEY_READS, "get", "indexOf", "range", "size"] as const;
@@ -19,6 +22,12 @@ export interface PopOptions extends ListEnd {
   readonly wait?: Millis;
 }
 
+export interface MoveOptions extends Pick<PopOptions, "wait"> {
+  /** Default: from the source's `head` to the destination's `tail`. */
+  readonly from?: "head" | "tail";
+  readonly to?: "head" | "tail";
+}
+
 export class ListKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
   ListOperations<In, Out>,
   Choices
@@ -27,7 +36,7 @@ export class ListKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
 
   constructor(caller: Caller, names: Names, values: Values<In, Out>) {
     super(caller, new ListOperations(names, values), "list");
-    this.#turns = new Turns(caller, names.keyspace);
+    this.#turns = new Turns(caller);
   }
 
   [WITHIN](
@@ -51,8 +60,31 @@ export class ListKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     if (options?.wait === undefined || options.wait === 0)
       return this.writing((at) => at.pop(key, options), options);
     const { names, decoded } = this.operations;
-    const command = isHead(options.at) ? "blpop" : "brpop";
-    return decoded(await this.#turns.pop(command, names.inside(key), options.wait, options));
+    const name = isHead(options.at) ? "blpop" : "brpop";
+    const keys = [names.inside(key)];
+    const reply = await this.#turns.take(
+      { keyspace: this.name, keys, name, args: keys },
+      options.wait,
+      options,
+    );
+    return decoded(reply && arrayOf(reply)[1]!);
+  }
+
+  /** Pops a value and pushes it, in one step, between any shards. Undefined as for `pop`. */
+  async move(
+    source: string,
+    destination: string,
+    options?: MoveOptions & WriteOptions & Choices,
+  ): Promise<Out | undefined> {
+    const { names, decoded } = this.operations;
+    const keys = [names.inside(source), names.inside(destination)];
+    const ends = [options?.from, options?.to ?? "tail"].map((end) => word(isHead(end) ? "left" : "right"));
+    const move = { keyspace: this.name, keys, args: [...keys, ...ends] };
+    return decoded(
+      options?.wait === undefined || options.wait === 0
+        ? await writeAcross(this.caller, { ...move, name: "lmove" }, options)
+        : await this.#turns.take({ ...move, name: "blmove" }, options.wait, options),
+    );
   }
 
   /** Up to `count` values, in the order in which they leave. */

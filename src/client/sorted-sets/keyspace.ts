@@ -1,7 +1,7 @@
 /** A keyspace with a sorted set for each key. */
 import type { Caller } from "../calls/caller.ts";
 import type { ReadOptions, WriteOptions } from "../calls/options.ts";
-import { textOf } from "../calls/replies.ts";
+import { numberOf, textOf } from "../calls/replies.ts";
 import { type ElementOptions, elements } from "../keyspaces/elements.ts";
 import { KEY_READS, KEY_WRITES, Keyspace, notAString } from "../keyspaces/keyspace.ts";
 import type { Names } from "../keyspaces/names.ts";
@@ -15,10 +15,29 @@ import {
   type ScoreQuery,
   type ScoreRange,
   SortedSetOperations,
+  type TextQuery,
+  type TextRange,
+  type Weighting,
+  weightingOf,
 } from "./operations.ts";
+import { readAcross, writeAcross } from "../calls/across-shards.ts";
+import { type Combination, combining } from "../keyspaces/algebra.ts";
+import type { Area, Nearby, Place } from "./places.ts";
 
 /** What transactions have of it. */
-const READS = [...KEY_READS, "score", "scores", "rank", "size", "range"] as const;
+const READS = [
+  ...KEY_READS,
+  "score",
+  "scores",
+  "rank",
+  "size",
+  "range",
+  "rangeByText",
+  "sizeByText",
+  "place",
+  "distance",
+  "nearby",
+] as const;
 const WRITES = [
   ...KEY_WRITES,
   "add",
@@ -27,6 +46,8 @@ const WRITES = [
   "remove",
   "removeAll",
   "removeRange",
+  "removeByText",
+  "addPlace",
   "trim",
   "clear",
 ] as const;
@@ -125,6 +146,62 @@ export class SortedSetKeyspace<In, Out = In, Choices = unknown> extends Keyspace
   /** Members in order, as they are at one moment: at most a million, and 64 MiB. */
   range(key: string, options?: ScoreQuery & ReadOptions): Promise<Scored<Out>[]> {
     return this.reading((at) => at.range(key, options), options);
+  }
+
+  /** For an index whose members all have the same score, and are stored by `codec: text()`. */
+  rangeByText(key: string, options?: TextQuery & ReadOptions): Promise<Out[]> {
+    return this.reading((at) => at.rangeByText(key, options), options);
+  }
+
+  sizeByText(key: string, options: TextRange & ReadOptions): Promise<number> {
+    return this.reading((at) => at.sizeByText(key, options), options);
+  }
+
+  /** How many were removed. */
+  removeByText(key: string, range: TextRange, options?: WriteOptions & Choices): Promise<number> {
+    return this.writing((at) => at.removeByText(key, range), options);
+  }
+
+  /** Gives the member a score that stands for the place. Whether it is new. */
+  addPlace(key: string, member: In, place: Place, options?: WriteOptions & Choices): Promise<boolean> {
+    return this.writing((at) => at.addPlace(key, member, place), options);
+  }
+
+  place(key: string, member: In, options?: ReadOptions): Promise<Place | undefined> {
+    return this.reading((at) => at.place(key, member), options);
+  }
+
+  /** In metres. Undefined unless both are members. */
+  distance(key: string, from: In, to: In, options?: ReadOptions): Promise<number | undefined> {
+    return this.reading((at) => at.distance(key, from, to), options);
+  }
+
+  /** The members within the area, the nearest first. */
+  nearby(key: string, area: Area, options?: ReadOptions): Promise<Nearby<Out>[]> {
+    return this.reading((at) => at.nearby(key, area), options);
+  }
+
+  /** Of the sorted sets as they are at one moment, in any shards; the lowest score first. */
+  async combine(
+    how: Combination,
+    sources: readonly string[],
+    options?: Weighting & ReadOptions,
+  ): Promise<Scored<Out>[]> {
+    const words = [...weightingOf(how, sources.length, options), "withscores"];
+    const command = combining("z", this.operations.names, { how, sources, words });
+    return this.operations.entries(await readAcross(this.caller, command, options));
+  }
+
+  /** Replaces `destination` by the result. Its size. */
+  async combineInto(
+    destination: string,
+    how: Combination,
+    sources: readonly string[],
+    options?: Weighting & WriteOptions & Choices,
+  ): Promise<number> {
+    const words = weightingOf(how, sources.length, options);
+    const command = combining("z", this.operations.names, { how, sources, destination, words });
+    return numberOf(await writeAcross(this.caller, command, options));
   }
 
   /** Walks through the members in no particular order. One that is there throughout comes exactly once, also if its score changes. */

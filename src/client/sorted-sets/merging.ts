@@ -1,6 +1,6 @@
 import type { MergingReadOptions, MergingWriteOptions } from "../calls/options.ts";
 import type { MergingKeyspace, MergingPageSize } from "../keyspaces/merging.ts";
-import type { Scored, ScoreOrder, ScoreQuery, ScoreRange } from "./operations.ts";
+import type { Scored, ScoreOrder, ScoreQuery, ScoreRange, TextQuery, TextRange } from "./operations.ts";
 
 /** Sorted sets whose replicas merge, member by member. Ranks and ranges sort the whole set, of at most 100,000 members. */
 export interface MergingSortedSetKeyspace<In, Out = In> extends Omit<
@@ -23,6 +23,9 @@ export interface MergingSortedSetKeyspace<In, Out = In> extends Omit<
   rank(key: string, member: In, options?: ScoreOrder & MergingReadOptions): Promise<number | undefined>;
   size(key: string, options?: ScoreRange & MergingReadOptions): Promise<number>;
   range(key: string, options?: ScoreQuery & MergingReadOptions): Promise<Scored<Out>[]>;
+  rangeByText(key: string, options?: TextQuery & MergingReadOptions): Promise<Out[]>;
+  sizeByText(key: string, options: TextRange & MergingReadOptions): Promise<number>;
+  removeByText(key: string, range: TextRange, options?: MergingWriteOptions): Promise<number>;
   entries(
     key: string,
     options?: MergingPageSize & MergingReadOptions,

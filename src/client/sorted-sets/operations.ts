@@ -1,12 +1,16 @@
 /** The commands of a sorted set, for calls, batches and transactions. */
 import { KvorumError } from "../../core/errors.ts";
-import type { Reply } from "../../core/reply.ts";
+import { NullArray, type Reply } from "../../core/reply.ts";
 import { type Args, checkedCount, type Operation, word } from "../calls/operation.ts";
-import { arrayOf, bytesOf, doubleOf, isOne, numberOf } from "../calls/replies.ts";
+import { arrayOf, bytesOf, doubleOf, isOne, numberOf, textOf } from "../calls/replies.ts";
 import { encodedAll } from "../keyspaces/encoded.ts";
 import { KeyOperations } from "../keyspaces/keyspace.ts";
 import type { Names } from "../keyspaces/names.ts";
 import type { Values } from "../schema/values.ts";
+import { lexBounds } from "../../core/lex-bounds.ts";
+import { encodeText } from "../schema/codec.ts";
+import { type Area, type Nearby, type Place, placeOf, searchOf } from "./places.ts";
+import type { Combination } from "../keyspaces/algebra.ts";
 
 export interface Scored<T> {
   readonly member: T;
@@ -30,12 +34,32 @@ export interface ScoreOrder {
   readonly reverse?: boolean;
 }
 
-export type ScoreQuery = ScoreRange &
-  ScoreOrder & {
-    /** Members to skip, which costs nothing. */
-    readonly offset?: number;
-    readonly limit?: number;
-  };
+interface Paging extends ScoreOrder {
+  /** Members to skip, which costs nothing. */
+  readonly offset?: number;
+  readonly limit?: number;
+}
+
+export type ScoreQuery = ScoreRange & Paging;
+
+/** For members with equal scores, by the bytes of their text. `min` and `max` are included, `above` and `below` are not; all that are given hold. */
+export interface TextRange {
+  readonly prefix?: string;
+  readonly min?: string;
+  readonly max?: string;
+  readonly above?: string;
+  readonly below?: string;
+}
+
+export type TextQuery = TextRange & Paging;
+
+/** Not for a difference, which keeps the scores of the first. */
+export interface Weighting {
+  /** A factor for each source. Default 1. */
+  readonly weights?: readonly number[];
+  /** Of a member's weighted scores. Default `sum`. */
+  readonly aggregate?: "sum" | "min" | "max";
+}
 
 const FLAGS = { new: "nx", existing: "xx", higher: "gt", lower: "lt" } as const;
 
@@ -77,11 +101,11 @@ export class SortedSetOperations<In, Out> extends KeyOperations {
   }
 
   popMin(key: string, count = 1): Operation<Scored<Out>[]> {
-    return this.write("zpopmin", key, [word(checkedCount(count))], this.#entries);
+    return this.write("zpopmin", key, [word(checkedCount(count))], this.entries);
   }
 
   popMax(key: string, count = 1): Operation<Scored<Out>[]> {
-    return this.write("zpopmax", key, [word(checkedCount(count))], this.#entries);
+    return this.write("zpopmax", key, [word(checkedCount(count))], this.entries);
   }
 
   score(key: string, member: In): Operation<number | undefined> {
@@ -106,23 +130,77 @@ export class SortedSetOperations<In, Out> extends KeyOperations {
   }
 
   range(key: string, query: ScoreQuery = {}): Operation<Scored<Out>[]> {
-    const { reverse, offset = 0, limit = Infinity } = query;
+    const { reverse } = query;
     const bounds = reverse ? boundsOf(query).reverse() : boundsOf(query);
-    const words = [
-      ...bounds,
-      "withscores",
-      "limit",
-      checkedCount(offset),
-      limit === Infinity ? -1 : checkedCount(limit),
-    ];
-    return this.read(reverse ? "zrevrangebyscore" : "zrangebyscore", key, words.map(word), this.#entries);
+    const args = [...bounds.map(word), word("withscores"), ...pageOf(query)];
+    return this.read(reverse ? "zrevrangebyscore" : "zrangebyscore", key, args, this.entries);
+  }
+
+  rangeByText(key: string, query: TextQuery = {}): Operation<Out[]> {
+    const bounds = this.#textBounds(query);
+    const args = [...(query.reverse ? bounds.toReversed() : bounds), ...pageOf(query)];
+    return this.read(query.reverse ? "zrevrangebylex" : "zrangebylex", key, args, (reply) =>
+      arrayOf(reply).map((member) => this.decoded(bytesOf(member))),
+    );
+  }
+
+  sizeByText(key: string, range: TextRange): Operation<number> {
+    return this.read("zlexcount", key, this.#textBounds(range), numberOf);
+  }
+
+  removeByText(key: string, range: TextRange): Operation<number> {
+    return this.write("zremrangebylex", key, this.#textBounds(range), numberOf);
+  }
+
+  addPlace(key: string, member: In, { longitude, latitude }: Place): Operation<boolean> {
+    const placed = (members: Args): Args => [word(longitude), word(latitude), ...members];
+    const members = this.#encoded([member]);
+    return this.write(
+      "geoadd",
+      key,
+      members instanceof Promise ? members.then(placed) : placed(members),
+      isOne,
+    );
+  }
+
+  place(key: string, member: In): Operation<Place | undefined> {
+    return this.read("geopos", key, this.#encoded([member]), (reply) => {
+      const found = arrayOf(reply)[0]!;
+      return found instanceof NullArray ? undefined : placeOf(found);
+    });
+  }
+
+  distance(key: string, from: In, to: In): Operation<number | undefined> {
+    return this.read("geodist", key, this.#encoded([from, to]), (reply) =>
+      reply === null ? undefined : Number(textOf(reply)),
+    );
+  }
+
+  nearby(key: string, area: Area): Operation<Nearby<Out>[]> {
+    return this.read("geosearch", key, searchOf(area), (reply) =>
+      arrayOf(reply)
+        .map(arrayOf)
+        .map(([member, distance, place]) => ({
+          member: this.decoded(bytesOf(member!)),
+          distance: Number(textOf(distance!)),
+          ...placeOf(place!),
+        })),
+    );
+  }
+
+  #textBounds(range: TextRange): Args {
+    if (this.#values.codecName !== "json") return lexBounds(range, encodeText);
+    throw new KvorumError(
+      "contradiction",
+      "Members stored as JSON do not sort as their text: declare sortedSet({ codec: text() }).",
+    );
   }
 
   decoded(member: Uint8Array): Out {
     return this.#values.decode(member);
   }
 
-  readonly #entries = (reply: Reply): Scored<Out>[] =>
+  readonly entries = (reply: Reply): Scored<Out>[] =>
     arrayOf(reply)
       .map(arrayOf)
       .map(([member, score]) => ({ member: this.decoded(bytesOf(member!)), score: doubleOf(score!) }));
@@ -154,3 +232,22 @@ const boundsOf = ({ min = -Infinity, max = Infinity, above, below }: ScoreRange)
   above === undefined ? scoreText(min) : `(${scoreText(above)}`,
   below === undefined ? scoreText(max) : `(${scoreText(below)}`,
 ];
+
+const pageOf = ({ offset = 0, limit = Infinity }: Paging): Args =>
+  ["limit", checkedCount(offset), limit === Infinity ? -1 : checkedCount(limit)].map(word);
+
+export function weightingOf(
+  how: Combination,
+  sources: number,
+  { weights, aggregate }: Weighting = {},
+): string[] {
+  const words = [
+    ...(weights ? ["weights", ...weights.map(scoreText)] : []),
+    ...(aggregate ? ["aggregate", aggregate] : []),
+  ];
+  if (how === "difference" && words.length > 0)
+    throw new KvorumError("bad-request", "A difference takes neither weights nor aggregate.");
+  if (weights && weights.length !== sources)
+    throw new KvorumError("bad-request", "Give one weight for each key.");
+  return words;
+}

@@ -73,3 +73,36 @@ test("a schema may take its time, and a transaction sees its own writes", () =>
     expectTypeOf(found).toEqualTypeOf<Scored<number>[]>();
     expect([found, await db.checked.score("k", "four")]).toEqual([[{ member: 4, score: 3 }], 3]);
   }));
+
+test("ranges of text", () =>
+  story(async ({ fast, board }) => {
+    await fast.addAll(
+      "k",
+      ["b", "bä", "bär", "bå", "c"].map((member) => ({ member, score: 0 })),
+    );
+    expect(await fast.rangeByText("k", { prefix: "bä" })).toEqual(["bä", "bär"]);
+    expect(await fast.rangeByText("k", { prefix: "b", above: "bä", reverse: true })).toEqual(["bå", "bär"]);
+    expect(await fast.rangeByText("k", { prefix: "", offset: 1, limit: 1 })).toEqual(["bä"]);
+    expect(await fast.sizeByText("k", { min: "b", max: "bä" })).toBe(2);
+    expect(await fast.removeByText("k", { below: "c" })).toBe(4);
+    await expect(board.rangeByText("k", { prefix: "b" })).rejects.toThrow("codec: text()");
+  }));
+
+test("places", () =>
+  story(async ({ board }) => {
+    const centre = { longitude: 10, latitude: 0 };
+    await board.addPlace("k", "a", { longitude: 11, latitude: 0 });
+    await board.addPlace("k", "b", centre);
+    expect((await board.place("k", "a"))!.longitude).toBeCloseTo(11, 4);
+    expect(await board.distance("k", "a", "b")).toBeCloseTo(111_226, -1);
+    expect([await board.place("k", "x"), await board.distance("k", "a", "x")]).toEqual([
+      undefined,
+      undefined,
+    ]);
+    expect(await board.nearby("k", { ...centre, radius: 112_000 })).toMatchObject([
+      { member: "b" },
+      { member: "a" },
+    ]);
+    expect(await board.nearby("k", { ...centre, width: 1000, height: 500_000 })).toHaveLength(1);
+    await expect(board.addPlace("k", "c", { longitude: 0, latitude: 90 })).rejects.toThrow("latitude");
+  }));

@@ -139,3 +139,10 @@ export const bounded = <List extends z.ZodArray>(most: number, list: List) =>
       context.addIssue(`expected at most ${most}, not ${given.length}`);
     return given;
   }, list.max(most));
+
+/** A number in a query. */
+export const decimal = z
+  .string()
+  .trim()
+  .regex(/^[+-]?(?:\d{1,20}(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d{1,2})?$/, "expected a number such as 1.5")
+  .transform(Number);

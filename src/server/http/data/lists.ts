@@ -1,14 +1,16 @@
 /** Sequences that grow and shrink at both ends. */
 import { z } from "zod";
 import type { Reply } from "../../../core/reply.ts";
-import { block, commandCall, malformed, read, write } from "./calls.ts";
+import { block, commandCall, malformed, read, write, type WriteRequest } from "./calls.ts";
 import { bytes, bytesOut, jsonOf, PAGING, READING, wait, WRITING } from "./inputs.ts";
 import { operationKind, type OperationKind, operationRoutes, REMOVED } from "./operation-kind.ts";
 import { type DataRoute, route } from "./route.ts";
+import type { CommandCall } from "../../../data/contract.ts";
 
 const GROUP = "Lists";
 
 const end = z.enum(["head", "tail"]);
+const SIDES = { head: "left", tail: "right" } as const;
 const index = z.int().meta({ description: "0 is the head, -1 the tail." });
 const POP = { count: z.int().min(1).max(1000).default(1), at: end.default("head") };
 
@@ -96,6 +98,11 @@ const size = route(
   async (request) => ({ body: SIZE.result(await read(request, commandCall("llen", request.key))) }),
 );
 
+function waitInLine(request: WriteRequest, call: CommandCall): Promise<Reply> {
+  if (request.incoming.headers["kvorum-fence"] === undefined) return block(request, call);
+  throw malformed("Kvorum-Fence", "a request that waits cannot have one");
+}
+
 const pop = route(
   {
     method: "POST",
@@ -109,17 +116,41 @@ const pop = route(
     answers: { 200: { description: "What was taken, if anything.", schema: ELEMENTS.gives } },
   },
   async (request) => {
-    const { key, body, query, incoming } = request;
+    const { key, body, query } = request;
     if (!query.wait)
       return { body: ELEMENTS.result(await write(request, listOperations.popElements.call(key, body))) };
-    if (incoming.headers["kvorum-fence"] !== undefined)
-      throw malformed("Kvorum-Fence", "a request that waits cannot have one");
-    const side = body.at === "head" ? "left" : "right";
-    const reply = await block(
+    const reply = await waitInLine(
       request,
-      commandCall("blmpop", query.wait / 1000, 1, key, side, "count", body.count),
+      commandCall("blmpop", query.wait / 1000, 1, key, SIDES[body.at], "count", body.count),
     );
     return { body: ELEMENTS.result(Array.isArray(reply) ? (reply as readonly Reply[])[1]! : null) };
+  },
+);
+
+const move = route(
+  {
+    method: "POST",
+    path: "/lists/{key}/move",
+    id: "moveElement",
+    group: GROUP,
+    summary: "Move an element to another list in one step, or wait for one",
+    query: { ...WRITING, wait: wait.optional() },
+    headers: ["idempotency-key", "kvorum-fence"],
+    body: z.strictObject({ destination: bytes, from: end.default("head"), to: end.default("tail") }),
+    answers: {
+      200: {
+        description: "Null if there was none.",
+        schema: z.strictObject({ element: bytesOut.nullable() }),
+      },
+    },
+  },
+  async (request) => {
+    const { key, body, query } = request;
+    const args = [key, request.keyOf(body.destination), SIDES[body.from], SIDES[body.to]];
+    const reply = query.wait
+      ? await waitInLine(request, commandCall("blmove", args, query.wait / 1000))
+      : await write(request, commandCall("lmove", args));
+    return { body: { element: reply instanceof Uint8Array ? jsonOf(reply) : null } };
   },
 );
 
@@ -128,6 +159,7 @@ export const listRoutes: readonly DataRoute[] = [
   size,
   change("push", "pushElements", "Add elements at an end, in the order given", "The new size."),
   pop,
+  move,
   change("set", "setElement", "Replace the element at an index", "It is replaced."),
   change("remove", "removeElements", "Remove equal elements", "How many there were."),
   change("trim", "trimList", "Keep only the elements from one index to another", "The others are removed."),

@@ -13,6 +13,7 @@ import { ledgerOperations } from "./ledgers.ts";
 import { listOperations } from "./lists.ts";
 import { sortedSetOperations } from "./sorted-sets.ts";
 import { streamOperations } from "./streams.ts";
+import { placeOperations } from "./places.ts";
 
 const members = z.array(bytes).min(1);
 const ADDED = {
@@ -74,6 +75,7 @@ const KINDS: Readonly<Record<string, OperationKind>> = {
   ...ledgerOperations,
   ...listOperations,
   ...sortedSetOperations,
+  ...placeOperations,
   ...streamOperations,
   enqueue: enqueueOperation,
   ack: ackOperation,

@@ -116,7 +116,7 @@ export function route<Q extends typeof COMMON & z.ZodRawShape, B extends "none" 
       const checkedQuery = check(query, incoming.query, "the query");
       const encoding = (checkedQuery as { keyEncoding: "utf8" | "base64url" }).keyEncoding;
       const checkedBody = typeof body === "string" ? incoming.body : check(body, incoming.body, "the body");
-      const element = (name: string): Uint8Array => decode(params[name]!, name, encoding);
+      const element = (name: string): Uint8Array => decodeName(params[name]!, name, encoding);
       const keyOf = (key: Uint8Array): Uint8Array => insideOrRefuse(addressing, key);
       return run({
         incoming,
@@ -140,7 +140,7 @@ export function check<S extends z.ZodType>(schema: S, value: unknown, what: stri
   throw problem("bad-request", `Malformed: ${issuesOf(result.error, what)}.`);
 }
 
-function decode(text: string, name: string, encoding: "utf8" | "base64url"): Uint8Array {
+export function decodeName(text: string, name: string, encoding: "utf8" | "base64url"): Uint8Array {
   if (text === "") throw nameless();
   if (encoding === "utf8") return Buffer.from(text, "utf8");
   if (/^[A-Za-z0-9_-]*={0,2}$/.test(text)) return Buffer.from(text, "base64url");

@@ -15,6 +15,8 @@ import { setRoutes } from "./sets.ts";
 import { listRoutes } from "./lists.ts";
 import { sortedSetRoutes } from "./sorted-sets.ts";
 import { streamRoutes } from "./streams.ts";
+import { algebraRoutes } from "./algebra.ts";
+import { placeRoutes } from "./places.ts";
 
 export const DATA_ROUTES: readonly DataRoute[] = [
   ...keyRoutes,
@@ -23,6 +25,8 @@ export const DATA_ROUTES: readonly DataRoute[] = [
   ...setRoutes,
   ...listRoutes,
   ...sortedSetRoutes,
+  ...placeRoutes,
+  ...algebraRoutes,
   ...mapRoutes,
   ...streamRoutes,
   ...ledgerRoutes,

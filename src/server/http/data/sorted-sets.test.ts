@@ -42,3 +42,41 @@ test("changes, alone and in a batch", async () => {
   });
   expect(await post("/remove", { members: ["b", "c"] })).toEqual({ removed: 1 });
 });
+
+test("ranges of text", async () => {
+  await post("/add", { entries: ENTRIES.map(({ member }) => ({ member, score: 0 })) });
+  expect(await get("/by-text?above=b&max=%C3%A4&order=desc")).toEqual({ members: ["ä", "c"] });
+  expect(await get("/by-text/count?prefix=c")).toEqual({ count: 1 });
+  expect(await post("/by-text/remove", { range: { min: "c" } })).toEqual({ removed: 3 });
+});
+
+test("places", async () => {
+  const places = [10, 11].map((longitude) => ({ member: `p${longitude}`, longitude, latitude: 0 }));
+  expect(await post("/places", { places })).toEqual({ changed: 2 });
+  const around = "/places?longitude=11&latitude=-0.0";
+  expect(await get(`${around}&radius=2e5`)).toMatchObject({ places: [{ member: "p11" }, { member: "p10" }] });
+  expect(await get(`${around}&width=10&height=5e5`)).toMatchObject({ places: [{ member: "p11" }] });
+  expect(JSON.stringify(await get(`${around}&width=10`))).toContain("give radius, or width and height");
+  expect(await get("/members/p10/place")).toMatchObject({
+    place: { longitude: expect.closeTo(10) as number },
+  });
+  expect(await get("/members/p10/distance?to=p11")).toEqual({
+    distance: expect.closeTo(111_226, -1) as number,
+  });
+  expect([await get("/members/x/place"), await get("/members/x/distance?to=p10")]).toEqual([
+    { place: null },
+    { distance: null },
+  ]);
+});
+
+test("combinations", async () => {
+  await door.ask("POST", "/other/sorted-sets/{other:board}2/add", { entries: [{ member: "b", score: 5 }] });
+  const other = "{other:board}2";
+  expect(await get(`/combine?how=intersection&with=${other}&weights=1&weights=10`)).toEqual({
+    entries: [{ member: "b", score: 52 }],
+  });
+  expect(JSON.stringify(await get(`/combine?how=union&with=${other}&weights=1`))).toContain(
+    "one for each key",
+  );
+  expect(await post("/store", { how: "difference", sources: ["board", other] })).toEqual({ size: 3 });
+});

@@ -7,6 +7,7 @@ import { commandCall, read } from "./calls.ts";
 import { bytes, bytesOut, jsonOf, PAGING, READING } from "./inputs.ts";
 import { operationKind, type OperationKind, operationRoutes, REMOVED } from "./operation-kind.ts";
 import { type DataRoute, route } from "./route.ts";
+import { lexBounds } from "../../../core/lex-bounds.ts";
 
 const GROUP = "Sorted sets";
 const FLAGS = { new: "nx", existing: "xx", higher: "gt", lower: "lt" } as const;
@@ -29,7 +30,28 @@ const order = z
   .default("asc")
   .meta({ description: "`desc` begins with the highest score." });
 
-const ENTRIES = {
+const PAGE = {
+  order,
+  limit: PAGING.limit,
+  offset: z
+    .string()
+    .regex(/^\d{1,15}$/, "expected a whole number")
+    .transform(Number)
+    .default(0)
+    .meta({ description: "Members to skip." }),
+};
+
+const textBound = (description: string) => z.string().optional().meta({ description });
+const TEXT_BOUNDS = {
+  prefix: textBound("What members begin with."),
+  min: textBound("The lowest member."),
+  max: textBound("The highest member."),
+  above: textBound("Members come after this one."),
+  below: textBound("Members come before this one."),
+};
+const utf8 = (text: string): Uint8Array => Buffer.from(text);
+
+export const ENTRIES = {
   gives: z.strictObject({ entries: z.array(z.strictObject({ member: bytesOut, score })) }),
   result: (reply: Reply) => ({
     entries: entriesOf(reply).map((entry) => ({
@@ -74,6 +96,11 @@ export const sortedSetOperations = {
     call: (key, { min, max }) => commandCall("zremrangebyscore", key, min, max),
     ...REMOVED,
   }),
+  removeTextRange: operationKind({
+    takes: { range: z.strictObject(TEXT_BOUNDS) },
+    call: (key, given) => commandCall("zremrangebylex", key, lexBounds(given.range, utf8)),
+    ...REMOVED,
+  }),
   popScores: operationKind({
     takes: { count: z.int().min(1).max(1000).default(1), order },
     call: (key, given) => commandCall(given.order === "asc" ? "zpopmin" : "zpopmax", key, given.count),
@@ -94,14 +121,7 @@ const range = route(
     query: {
       ...READING,
       ...BOUNDS,
-      order,
-      limit: PAGING.limit,
-      offset: z
-        .string()
-        .regex(/^\d{1,15}$/, "expected a whole number")
-        .transform(Number)
-        .default(0)
-        .meta({ description: "Members to skip." }),
+      ...PAGE,
     },
     answers: { 200: { description: "None if the key does not exist.", schema: ENTRIES.gives } },
   },
@@ -128,6 +148,48 @@ const count = route(
     const { min, max } = request.query;
     return { body: { count: await read(request, commandCall("zcount", request.key, min, max)) } };
   },
+);
+
+const textRange = route(
+  {
+    ...READ,
+    path: "/sorted-sets/{key}/by-text",
+    id: "listByText",
+    summary: "List members that all have the same score, in the order of their bytes",
+    query: { ...READING, ...TEXT_BOUNDS, ...PAGE },
+    answers: {
+      200: {
+        description: "Those within all bounds.",
+        schema: z.strictObject({ members: z.array(bytesOut) }),
+      },
+    },
+  },
+  async (request) => {
+    const { key, query } = request;
+    const [min, max] = lexBounds(query, utf8);
+    const bounds = query.order === "asc" ? [min, max] : [max, min, "rev"];
+    const reply = await read(
+      request,
+      commandCall("zrange", key, bounds, "bylex", "limit", query.offset, query.limit),
+    );
+    return { body: { members: (reply as Uint8Array[]).map(jsonOf) } };
+  },
+);
+
+const textCount = route(
+  {
+    ...READ,
+    path: "/sorted-sets/{key}/by-text/count",
+    id: "countByText",
+    summary: "Count members that all have the same score, by their bytes",
+    query: { ...READING, ...TEXT_BOUNDS },
+    answers: count.answers,
+  },
+  async (request) => ({
+    body: {
+      count: await read(request, commandCall("zlexcount", request.key, lexBounds(request.query, utf8))),
+    },
+  }),
 );
 
 const scoreOfMember = route(
@@ -167,11 +229,19 @@ const rank = route(
 export const sortedSetRoutes: readonly DataRoute[] = [
   range,
   count,
+  textRange,
+  textCount,
   scoreOfMember,
   rank,
   change("add", "addScores", "Give members their scores", "How many are new or have another score."),
   change("increment", "incrementScore", "Add to a member's score", "The new score."),
   change("remove", "removeScores", "Remove members", "How many existed."),
   change("remove-range", "removeScoreRange", "Remove the members between two scores", "How many there were."),
+  change(
+    "by-text/remove",
+    "removeTextRange",
+    "Remove members that all have the same score, by their bytes",
+    "How many there were.",
+  ),
   change("pop", "popScores", "Take out the lowest or highest members", "What was taken."),
 ];

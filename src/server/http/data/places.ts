@@ -1,0 +1,130 @@
+/** Sorted sets whose scores stand for places on Earth. */
+import { z } from "zod";
+import { binaryString } from "../../../core/bytes.ts";
+import { type Double, NullArray, type Reply } from "../../../core/reply.ts";
+import { commandCall, malformed, read } from "./calls.ts";
+import { bytes, bytesOut, decimal, jsonOf, PAGING, READING } from "./inputs.ts";
+import { operationKind, type OperationKind, operationRoutes } from "./operation-kind.ts";
+import { type DataRoute, decodeName, route } from "./route.ts";
+
+const GROUP = "Sorted sets";
+const READ = { method: "GET", group: GROUP, body: "none" } as const;
+
+const place = z.strictObject({ longitude: z.number(), latitude: z.number() });
+const degrees = decimal.meta({ description: "Of the centre, in degrees." });
+const metres = decimal.optional().meta({ description: "In metres. Give `radius`, or `width` and `height`." });
+
+function placeOf(reply: Reply): z.infer<typeof place> {
+  const [longitude, latitude] = reply as readonly Double[];
+  return { longitude: longitude!.value, latitude: latitude!.value };
+}
+
+const distanceOf = (reply: Reply): number => Number(binaryString(reply as Uint8Array));
+
+export const placeOperations = {
+  addPlaces: operationKind({
+    takes: { places: z.array(place.extend({ member: bytes })).min(1) },
+    call: (key, { places }) =>
+      commandCall(
+        "geoadd",
+        key,
+        "ch",
+        places.flatMap(({ longitude, latitude, member }) => [longitude, latitude, member]),
+      ),
+    gives: z.strictObject({ changed: z.int() }),
+    result: (reply) => ({ changed: Number(reply) }),
+  }),
+} satisfies Record<string, OperationKind>;
+
+const nearby = route(
+  {
+    ...READ,
+    path: "/sorted-sets/{key}/places",
+    id: "listNearby",
+    summary: "Find the members within a circle or a box",
+    query: {
+      ...READING,
+      longitude: degrees,
+      latitude: degrees,
+      radius: metres,
+      width: metres,
+      height: metres,
+      limit: PAGING.limit,
+    },
+    answers: {
+      200: {
+        description: "The nearest first, with distances in metres.",
+        schema: z.strictObject({ places: z.array(place.extend({ member: bytesOut, distance: z.number() })) }),
+      },
+    },
+  },
+  async (request) => {
+    const { longitude, latitude, radius, width, height, limit } = request.query;
+    const sides = [width, height].filter((side) => side !== undefined);
+    if (sides.length !== (radius === undefined ? 2 : 0))
+      throw malformed("the query", "give radius, or width and height");
+    const shape = radius === undefined ? ["bybox", ...sides] : ["byradius", radius];
+    const area = ["fromlonlat", longitude, latitude, ...shape, "m"];
+    const call = commandCall("geosearch", request.key, area, "asc", "count", limit, "withdist", "withcoord");
+    const found = (await read(request, call)) as readonly (readonly [Uint8Array, Reply, Reply])[];
+    const places = found.map(([member, length, point]) => ({
+      member: jsonOf(member),
+      distance: distanceOf(length),
+      ...placeOf(point),
+    }));
+    return { body: { places } };
+  },
+);
+
+const placeOfMember = route(
+  {
+    ...READ,
+    path: "/sorted-sets/{key}/members/{member}/place",
+    id: "getPlace",
+    summary: "Read a member's place",
+    query: READING,
+    answers: {
+      200: { description: "Null if it is no member.", schema: z.strictObject({ place: place.nullable() }) },
+    },
+  },
+  async (request) => {
+    const [point] = (await read(
+      request,
+      commandCall("geopos", request.key, request.element("member")),
+    )) as readonly [Reply];
+    return { body: { place: point instanceof NullArray ? null : placeOf(point) } };
+  },
+);
+
+const distance = route(
+  {
+    ...READ,
+    path: "/sorted-sets/{key}/members/{member}/distance",
+    id: "getDistance",
+    summary: "Measure the distance between two members",
+    query: {
+      ...READING,
+      to: z.string().min(1).meta({ description: "The other member, encoded like the first." }),
+    },
+    answers: {
+      200: {
+        description: "In metres; null unless both are members.",
+        schema: z.strictObject({ distance: z.number().nullable() }),
+      },
+    },
+  },
+  async (request) => {
+    const other = decodeName(request.query.to, "to", request.query.keyEncoding);
+    const reply = await read(request, commandCall("geodist", request.key, request.element("member"), other));
+    return { body: { distance: reply === null ? null : distanceOf(reply) } };
+  },
+);
+
+const change = operationRoutes(GROUP, "/sorted-sets", placeOperations);
+
+export const placeRoutes: readonly DataRoute[] = [
+  change("places", "addPlaces", "Give members their places", "How many are new or have moved."),
+  nearby,
+  placeOfMember,
+  distance,
+];
