@@ -81,6 +81,21 @@ describe.skipIf(!redisIsInstalled())("beside Redis", () => {
     expect(ours).toEqual(theirs);
   });
 
+  test("a collection is scanned at its place in a transaction", async () => {
+    const lines =
+      "MULTI, SADD s m, HSET h f v, ZADD o 1 m, SSCAN s 0, HSCAN h 0 MATCH f, ZSCAN o 0, SSCAN h 0, SSCAN s x, DEL s, EXEC";
+    const [ours, theirs] = await atBoth((client) => send(client, ...lines.split(", ")));
+    expect(ours).toEqual(theirs);
+  });
+
+  test("keys are listed and counted before or after the writes of a transaction, but not between them", async () => {
+    const around = "FLUSHALL, MULTI, RANDOMKEY, KEYS *, SET k v, KEYS *, DBSIZE, SCAN 0, MEMORY USAGE none, EXEC";
+    const [ours, theirs] = await atBoth((client) => send(client, ...around.split(", ")));
+    expect(ours).toEqual(theirs);
+    const [between] = await atBoth((client) => send(client, "MULTI", "DEL k", "KEYS *", "DEL k", "EXEC", "GET k"));
+    expect(between!.slice(-2)).toEqual([expect.stringMatching(/^-EXECABORT .*KEYS must come before/), "v"]);
+  });
+
   test.each([
     ["a script's SPUBLISH", ["SSUBSCRIBE news"], "EVAL redis.call('spublish','news','m') 0", 1],
     [

@@ -153,3 +153,10 @@ test("in a transaction that is all or nothing, a script sees what came before it
   expect(shard.watch("c").version).toBeGreaterThan(shard.watch("b").version);
   checkRecords(shard);
 });
+
+test("a script's first SCAN keeps to its COUNT, and later ones take long steps", () => {
+  const shard = new Shard();
+  for (let i = 0; i < 50; i++) shard.run("set", `k${i}`, i);
+  const script = "local page = redis.call('scan', 0) return {#page[2], #redis.call('scan', page[1])[2]}";
+  expect(evaluate(shard, script)).toEqual([10, 40]);
+});

@@ -132,7 +132,9 @@ function* scan(
   if (from === null) return new Failure("ERR invalid cursor");
   const options = parseScanOptions(rest, key === undefined);
   if (options instanceof Failure) return options;
-  const step = [from, bulk(Math.max(options.count, SHORTEST_STEP)), options.match ?? EMPTY];
+  // A script that hands the cursor to its caller, as Bull's removeJobs does, relies on COUNT to keep its work small.
+  const shortest = key === undefined && server.cursors.size === 0 ? 1 : SHORTEST_STEP;
+  const step = [from, bulk(Math.max(options.count, shortest)), options.match ?? EMPTY];
   const page = yield* server.perform(name, key === undefined ? [...step, options.type] : [key, ...step]);
   if (page instanceof Failure) return page;
   const [position, found] = page as Page;

@@ -728,7 +728,8 @@ export class Connection implements OperationClient {
       case "transaction":
         return false;
       case "ordered":
-        if (command.afterCommit) return this.#enqueue(transaction, command, args, bytes);
+        if (command.afterCommit || command.besideCommit || command.asRead !== undefined)
+          return this.#enqueue(transaction, command, args, bytes);
         this.#refuse(
           new Failure(`ERR ${command.name.toUpperCase()} cannot be part of a transaction in Kvorum`),
         );

@@ -2,9 +2,9 @@
 import type { Ack } from "../../core/machine.ts";
 import type { Consistency } from "../../core/replications.ts";
 import { binaryString } from "../../core/bytes.ts";
-import type { Reply } from "../../core/reply.ts";
+import type { Failure, Reply } from "../../core/reply.ts";
 import type { Logger } from "../../core/world.ts";
-import type { Args, CommandSpec, KeyFlags, SubcommandFacts } from "../../data/contract.ts";
+import type { Args, CommandCall, CommandSpec, KeyFlags, SubcommandFacts } from "../../data/contract.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import type { Role } from "../../node/catalog/users.ts";
 import type { Access } from "../security/access.ts";
@@ -149,7 +149,17 @@ export interface OrderedCommand extends SessionCommandBase {
   readonly everywhere?: Role;
   /** It may be part of MULTI, and then runs once the transaction has committed. */
   readonly afterCommit?: true;
+  /** A read that may stand before or behind all writes of a MULTI. It runs just before or after the commit. */
+  readonly besideCommit?: true;
+  /** It comes down to one read of its key, and so may be part of MULTI. */
+  asRead?(session: Session, args: Args): TranslatedRead | Failure;
   run(session: Session, args: Args, done: (reply: Reply) => void): void;
+}
+
+export interface TranslatedRead {
+  readonly call: CommandCall;
+  /** What the client is told for the call's reply. */
+  answer(reply: Reply): Reply;
 }
 
 /** AUTH and HELLO: answered at once or later; what the client has sent behind it waits until then. Not within MULTI. */

@@ -11,6 +11,7 @@ import {
   type ImmediateCommand,
   type OrderedCommand,
   type Session,
+  type TranslatedRead,
 } from "./session.ts";
 import { forScripts, transactionOptions } from "./session/call-options.ts";
 import { type RespVersion } from "./writer.ts";
@@ -39,6 +40,28 @@ interface Queued {
   readonly args: Args;
   /** What it answers, where that is known without the node. */
   answer: Reply | undefined;
+  /** What the shard is asked in its place. */
+  read?: TranslatedRead | undefined;
+}
+
+const callsOf = ({ command, args, read }: Queued): CommandCall[] =>
+  command.kind === "data" ? [{ spec: command.spec, args }] : read === undefined ? [] : [read.call];
+
+const isWrite = ({ command }: Queued): boolean => command.kind === "data" && command.spec.access === "write";
+const isBeside = ({ command }: Queued): boolean => command.kind === "ordered" && command.besideCommit === true;
+
+/** Runs those of these that are no part of the commit and have no answer yet. */
+function runOutside(session: Session, queued: readonly Queued[], done: () => void): void {
+  let unanswered = 1;
+  for (const each of queued) {
+    if (each.command.kind !== "ordered" || each.read !== undefined || each.answer !== undefined) continue;
+    unanswered++;
+    each.command.run(session, each.args, (reply) => {
+      each.answer = reply;
+      if (--unanswered === 0) done();
+    });
+  }
+  if (--unanswered === 0) done();
 }
 
 export class Transaction {
@@ -63,26 +86,33 @@ export class Transaction {
   settle(session: Session): void {
     for (const each of this.#queued) {
       const { command, args } = each;
-      if (command.kind === "ordered") continue;
-      if (command.kind !== "data") each.answer = command.run(session, args);
+      if (command.kind === "ordered") {
+        const read = command.asRead?.(session, args);
+        if (read instanceof Failure) each.answer = read;
+        else each.read = read;
+      } else if (command.kind !== "data") each.answer = command.run(session, args);
       else if (command.spec.script !== undefined) each.answer = command.spec.validate?.(args) ?? undefined;
       else if (!namesKey(command, args)) each.answer = command.spec.validate?.(args) ?? NO_KEY;
     }
   }
 
-  /** What `check` says of the first command that it does not let pass. */
+  /** What `check` says of the first command that it does not let pass, or why their order cannot be kept. */
   refusal(check: (command: QueuedCommand, args: Args) => Failure | null): Failure | null {
     for (const { command, args } of this.#queued) {
       const refusal = check(command, args);
       if (refusal !== null) return refusal;
     }
-    return null;
+    const between = this.#queued.slice(this.#queued.findIndex(isWrite), this.#queued.findLastIndex(isWrite)).find(isBeside);
+    if (between === undefined) return null;
+    return new Failure(`EXECABORT Transaction discarded because ${between.command.name.toUpperCase()} must come before or after all of its writes.`);
   }
 
   /** All keys it touches or watches, as binary strings. */
   keys(watches: Watches): string[] {
     const keys = [...watches.names];
     for (const { command, args } of this.#queued) {
+      if (command.kind === "ordered" && command.key !== undefined)
+        keys.push(binaryString(args[command.key]!));
       if (command.kind !== "data") continue;
       for (const position of command.spec.keys(args)) keys.push(binaryString(args[position]!));
     }
@@ -104,9 +134,7 @@ export class Transaction {
   }
 
   calls(): CommandCall[] {
-    return this.#queued.flatMap(({ command, args }) =>
-      command.kind === "data" ? [{ spec: command.spec, args }] : [],
-    );
+    return this.#queued.flatMap(callsOf);
   }
 
   /** How it is to be done, as the session has chosen by now. */
@@ -130,33 +158,23 @@ export class Transaction {
       return;
     }
     const calls: CommandCall[] = [];
-    for (const { command, args, answer } of this.#queued) {
-      if (command.kind === "data" && answer === undefined) calls.push({ spec: command.spec, args });
-    }
+    for (const each of this.#queued) if (each.answer === undefined) calls.push(...callsOf(each));
     const watched = watches.keys[0];
     if (calls.length === 0 && watched !== undefined) calls.push({ spec: probe.spec, args: [watched.key] });
+    // Publishes last, so that whoever hears a message can read what the transaction wrote.
+    const conclude = (replies: readonly Reply[]): void =>
+      runOutside(session, this.#queued, () => done(this.#merge(replies, version)));
     if (calls.length === 0) {
-      this.#afterCommit(session, () => done(this.#merge([], version)));
+      conclude([]);
       return;
     }
-    session.server.node.transaction(calls, watches.keys, options, (reply) => {
-      if (Array.isArray(reply)) this.#afterCommit(session, () => done(this.#merge(reply, version)));
-      else done(reply ?? NULL_ARRAY);
-    });
-  }
-
-  /** Publishes last, so that whoever hears a message can read what the transaction wrote. */
-  #afterCommit(session: Session, done: () => void): void {
-    let unanswered = 1;
-    for (const each of this.#queued) {
-      if (each.command.kind !== "ordered") continue;
-      unanswered++;
-      each.command.run(session, each.args, (reply) => {
-        each.answer = reply;
-        if (--unanswered === 0) done();
-      });
-    }
-    if (--unanswered === 0) done();
+    const early = this.#queued.slice(0, this.#queued.findIndex(isWrite) + 1).filter(isBeside);
+    runOutside(session, early, () =>
+      session.server.node.transaction(calls, watches.keys, options, (reply) => {
+        if (Array.isArray(reply)) conclude(reply as readonly Reply[]);
+        else done(reply ?? NULL_ARRAY);
+      }),
+    );
   }
 
   /** For statistics: the commands were called, and took no time of their own. */
@@ -171,9 +189,10 @@ export class Transaction {
   /** Puts the replies of the shard and those of the door into the order in which the commands were queued. */
   #merge(replies: readonly Reply[], version: RespVersion): Reply {
     let next = 0;
-    return this.#queued.map(({ command, answer }) => {
+    return this.#queued.map(({ command, answer, read }) => {
       if (answer !== undefined) return answer;
       const reply = replies[next++]!;
+      if (read !== undefined) return read.answer(reply);
       return command.kind === "data" && command.pairs && version === 2 ? flattened(reply) : reply;
     });
   }

@@ -38,6 +38,14 @@ export const uses = {
     await queue.add({}, { repeat: { every: 100, limit: 3 } });
     await until(async () => (await queue.getCompletedCount()) === 3);
   },
+  async "removing and emptying"([a]) {
+    const queue = queueAt(a, "emptied");
+    await queue.addBulk(Array.from({ length: 20 }, () => ({ data: {} })));
+    await queue.removeJobs("1*");
+    assert.equal(await queue.count(), 9);
+    await queue.empty();
+    assert.equal(await queue.count(), 0);
+  },
   async "pausing and cleaning"([a]) {
     const queue = queueAt(a, "cleaned");
     await queue.addBulk([{ data: {} }, { data: {} }]);

@@ -19,6 +19,7 @@ export const KEYSPACE_COMMANDS: readonly OrderedCommand[] = [
   {
     kind: "ordered",
     name: "dbsize",
+besideCommit: true,
     arity: 1,
     group: "server",
     since: "1.0.0",
@@ -33,6 +34,7 @@ export const KEYSPACE_COMMANDS: readonly OrderedCommand[] = [
   {
     kind: "ordered",
     name: "keys",
+besideCommit: true,
     arity: 2,
     group: "generic",
     since: "1.0.0",
@@ -47,6 +49,7 @@ export const KEYSPACE_COMMANDS: readonly OrderedCommand[] = [
   {
     kind: "ordered",
     name: "randomkey",
+besideCommit: true,
     arity: 1,
     group: "generic",
     since: "1.0.0",

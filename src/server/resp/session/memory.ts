@@ -27,6 +27,7 @@ const COLLECTIONS: ReadonlyMap<
 export const MEMORY: OrderedCommand = {
   kind: "ordered",
   name: "memory",
+besideCommit: true,
   keyFlags: ["RO"],
   arity: -2,
   group: "server",

@@ -8,7 +8,7 @@ import type { Args } from "../../../data/contract.ts";
 import { parseScanOptions } from "../../../data/scan-options.ts";
 import { NO_SHARDS, ownSlots } from "../cluster/view.ts";
 import type { ScanPosition } from "../cursors.ts";
-import type { OrderedCommand, Session } from "../session.ts";
+import type { OrderedCommand, Session, TranslatedRead } from "../session.ts";
 import { bulk } from "../values.ts";
 import { onlyMatching, pageOf, patternOf, readPage, type Page } from "./pages.ts";
 import { callOptionsOf } from "./call-options.ts";
@@ -25,6 +25,7 @@ export const SCAN_COMMANDS: readonly OrderedCommand[] = [
   {
     kind: "ordered",
     name: "scan",
+besideCommit: true,
     arity: -2,
     group: "generic",
     since: "2.8.0",
@@ -108,38 +109,35 @@ function elementScan(name: "hscan" | "sscan" | "zscan", group: string, summary: 
     summary,
     flags: ["readonly"],
     key: 0,
+    asRead: (session, args) => elementStep(name, session, args),
     run(session, args, done) {
-      const { node, cursors } = session.server;
-      const [key, cursorArg] = args as [Uint8Array, Uint8Array];
-      const cursor = parseCursor(cursorArg);
-      if (cursor === undefined) {
-        done(INVALID_CURSOR);
-        return;
-      }
-      const options = parseScanOptions(args.slice(2), false);
-      if (options instanceof Failure) {
-        done(options);
-        return;
-      }
-      const scope = `${name} ${binaryString(key)}`;
-      const position = cursor === 0 ? { from: NOTHING } : cursors.find(cursor, scope);
-      if (position === undefined) {
-        done(unknownCursor(cursor));
-        return;
-      }
-      const call = {
-        spec: internalCommand(`.${name}`),
-        args: [key, position.from, bulk(String(options.count)), patternOf(options.match)],
-      };
-      node.execute(call, callOptionsOf(session), (reply) => {
-        const page = pageOf(reply);
-        if (page instanceof Failure) {
-          done(page);
-          return;
-        }
-        const next = page.next === null ? 0 : cursors.save({ scope, group: 0, from: page.next }, cursor);
-        done(stepReply(next, onlyMatching(page, options.match, name === "sscan" ? 1 : 2)));
-      });
+      const step = elementStep(name, session, args);
+      if (step instanceof Failure) done(step);
+      else
+        session.server.node.execute(step.call, callOptionsOf(session), (reply) => done(step.answer(reply)));
+    },
+  };
+}
+
+function elementStep(name: string, { server: { cursors } }: Session, args: Args): TranslatedRead | Failure {
+  const [key, cursorArg] = args as [Uint8Array, Uint8Array];
+  const cursor = parseCursor(cursorArg);
+  if (cursor === undefined) return INVALID_CURSOR;
+  const options = parseScanOptions(args.slice(2), false);
+  if (options instanceof Failure) return options;
+  const scope = `${name} ${binaryString(key)}`;
+  const position = cursor === 0 ? { from: NOTHING } : cursors.find(cursor, scope);
+  if (position === undefined) return unknownCursor(cursor);
+  return {
+    call: {
+      spec: internalCommand(`.${name}`),
+      args: [key, position.from, bulk(String(options.count)), patternOf(options.match)],
+    },
+    answer(reply) {
+      const page = pageOf(reply);
+      if (page instanceof Failure) return page;
+      const next = page.next === null ? 0 : cursors.save({ scope, group: 0, from: page.next }, cursor);
+      return stepReply(next, onlyMatching(page, options.match, name === "sscan" ? 1 : 2));
     },
   };
 }
