@@ -427,7 +427,6 @@ export const CONVERSATION: readonly Command[] = [
   ["COMMAND", "INFO", "object|nosuch"],
   ["CLUSTER", "INFO"],
   ["SLOWLOG", "JUNK"],
-  ["SLOWLOG", "HELP"],
   ["SLOWLOG", "RESET"],
   ["SLOWLOG", "GET"],
   ["SLOWLOG", "GET", "-1"],

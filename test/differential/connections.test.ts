@@ -89,10 +89,13 @@ describe.skipIf(!redisIsInstalled())("beside Redis", () => {
   });
 
   test("keys are listed and counted before or after the writes of a transaction, but not between them", async () => {
-    const around = "FLUSHALL, MULTI, RANDOMKEY, KEYS *, SET k v, KEYS *, DBSIZE, SCAN 0, MEMORY USAGE none, EXEC";
+    const around =
+      "FLUSHALL, MULTI, RANDOMKEY, KEYS *, SET k v, KEYS *, DBSIZE, SCAN 0, MEMORY USAGE none, EXEC";
     const [ours, theirs] = await atBoth((client) => send(client, ...around.split(", ")));
     expect(ours).toEqual(theirs);
-    const [between] = await atBoth((client) => send(client, "MULTI", "DEL k", "KEYS *", "DEL k", "EXEC", "GET k"));
+    const [between] = await atBoth((client) =>
+      send(client, "MULTI", "DEL k", "KEYS *", "DEL k", "EXEC", "GET k"),
+    );
     expect(between!.slice(-2)).toEqual([expect.stringMatching(/^-EXECABORT .*KEYS must come before/), "v"]);
   });
 

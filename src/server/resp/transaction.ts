@@ -48,7 +48,8 @@ const callsOf = ({ command, args, read }: Queued): CommandCall[] =>
   command.kind === "data" ? [{ spec: command.spec, args }] : read === undefined ? [] : [read.call];
 
 const isWrite = ({ command }: Queued): boolean => command.kind === "data" && command.spec.access === "write";
-const isBeside = ({ command }: Queued): boolean => command.kind === "ordered" && command.besideCommit === true;
+const isBeside = ({ command }: Queued): boolean =>
+  command.kind === "ordered" && command.besideCommit === true;
 
 /** Runs those of these that are no part of the commit and have no answer yet. */
 function runOutside(session: Session, queued: readonly Queued[], done: () => void): void {
@@ -102,9 +103,13 @@ export class Transaction {
       const refusal = check(command, args);
       if (refusal !== null) return refusal;
     }
-    const between = this.#queued.slice(this.#queued.findIndex(isWrite), this.#queued.findLastIndex(isWrite)).find(isBeside);
+    const between = this.#queued
+      .slice(this.#queued.findIndex(isWrite), this.#queued.findLastIndex(isWrite))
+      .find(isBeside);
     if (between === undefined) return null;
-    return new Failure(`EXECABORT Transaction discarded because ${between.command.name.toUpperCase()} must come before or after all of its writes.`);
+    return new Failure(
+      `EXECABORT Transaction discarded because ${between.command.name.toUpperCase()} must come before or after all of its writes.`,
+    );
   }
 
   /** All keys it touches or watches, as binary strings. */

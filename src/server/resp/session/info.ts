@@ -38,7 +38,7 @@ const COUNT_TIMEOUT_MS = 200;
 export const INFO: OrderedCommand = {
   kind: "ordered",
   name: "info",
-besideCommit: true,
+  besideCommit: true,
   arity: -1,
   group: "server",
   since: "1.0.0",

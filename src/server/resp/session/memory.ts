@@ -27,7 +27,7 @@ const COLLECTIONS: ReadonlyMap<
 export const MEMORY: OrderedCommand = {
   kind: "ordered",
   name: "memory",
-besideCommit: true,
+  besideCommit: true,
   keyFlags: ["RO"],
   arity: -2,
   group: "server",

@@ -25,7 +25,7 @@ export const SCAN_COMMANDS: readonly OrderedCommand[] = [
   {
     kind: "ordered",
     name: "scan",
-besideCommit: true,
+    besideCommit: true,
     arity: -2,
     group: "generic",
     since: "2.8.0",
