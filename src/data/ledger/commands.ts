@@ -213,7 +213,7 @@ const prove = ledgerRead(
   {
     id: 548,
     name: "ledger.prove",
-    syntax: "key index|FROM size [COUNT count] [SIZE size]",
+    syntax: "key (index|FROM size) [COUNT count] [SIZE size]",
     summary: "Proves that entries are in the ledger, or that it extends an earlier head",
     arity: -3,
     parse: (words) =>
