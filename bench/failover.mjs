@@ -1,13 +1,14 @@
 /**
  * How long a shard takes no writes after a node was killed with -9, or stopped in an orderly way, and whether anything acknowledged is lost.
  *
- *   npm run build && node bench/failover.mjs [kills=5] [secondsBetween=12] [--replication raft,primary,chain] [--signal SIGTERM] [--shards 8]
+ *   npm run build && node bench/failover.mjs [kills=5] [secondsBetween=12] [--replication raft,primary,chain,paxos] [--signal SIGTERM] [--shards 8]
  *
  * Each protocol gets a keyspace, and each of its shards a writer, which writes through all nodes in turn. Every `secondsBetween` the node that leads
  * most shards gets the signal, and is started again. For each shard: the longest time without an acknowledged write from then on.
  */
 import { parseArgs } from "node:util";
 import { Redis } from "ioredis";
+import { promisesOf } from "../dist/core/replications.js";
 import { hashSlot, shardOfSlot } from "../dist/placement/hash-slot.js";
 import { Cluster, sleep } from "./lib/cluster.mjs";
 
@@ -105,7 +106,10 @@ for (let kill = 1; kill <= KILLS; kill++) {
       replicas.some((each) => each.role === "leader" && each.keyspace === keyspace && each.shard === shard),
     ),
   );
-  const most = leads.reduce((best, led, i) => (led.length > leads[best].length ? i : best), 0);
+  const most = leads.reduce(
+    (best, led, i) => (led.length > leads[best].length ? i : best),
+    kill % leads.length,
+  );
   const node = cluster.nodes[most];
   const at = performance.now();
   const stopped = cluster.stopNode(node, values.signal);
@@ -114,7 +118,9 @@ for (let kill = 1; kill <= KILLS; kill++) {
   for (const shard of shards)
     (leads[most].includes(shard) ? shard.led : shard.followed).push(longestPause(shard.acks, at));
   const pauses = leads[most].map(({ keyspace, shard, led }) => `${keyspace}/${shard} ${led.at(-1)}`);
-  console.log(`${values.signal} ${kill}: ${node.name}; no writes of what it led for ${pauses.join(", ")} ms`);
+  const cost =
+    pauses.length === 0 ? "it led nothing" : `no writes of what it led for ${pauses.join(", ")} ms`;
+  console.log(`${values.signal} ${kill}: ${node.name}; ${cost}`);
   cluster.startNode(node);
 }
 await Promise.all(cluster.nodes.map((node) => cluster.untilReady(node)));
@@ -132,8 +138,11 @@ reader.disconnect();
 console.log(`${acknowledged.length} writes acknowledged, ${lost} lost`);
 for (const protocol of protocols) {
   const own = shards.filter(({ replication }) => replication === protocol);
+  const others = describe(own.flatMap(({ followed }) => followed));
   console.log(
-    `${protocol}: shards that it led ${describe(own.flatMap(({ led }) => led))}; others ${describe(own.flatMap(({ followed }) => followed))}`,
+    promisesOf(protocol).leader
+      ? `${protocol}: shards that it led ${describe(own.flatMap(({ led }) => led))}; others ${others}`
+      : `${protocol}: all shards ${others}`,
   );
 }
 await cluster.stop();

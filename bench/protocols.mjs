@@ -18,6 +18,7 @@ const KEYSPACES = {
   "primary, ack all": { replication: "primary", ack: "all" },
   "primary, ack primary": { replication: "primary", ack: "primary" },
   chain: { replication: "chain" },
+  paxos: { replication: "paxos" },
 };
 const LOADS = {
   writes: { kind: "write" },

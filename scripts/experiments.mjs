@@ -6,6 +6,7 @@ import { ensure, ROOT } from "./ensure.mjs";
 
 const EXPERIMENTS = {
   chain: "measureChain",
+  contention: "measureContention",
   elections: "measureElections",
   epidemics: "measureEpidemics",
   merkle: "measureMerkle",

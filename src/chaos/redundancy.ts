@@ -1,4 +1,5 @@
 /** Does every shard have all the replicas it should have, each of them caught up? */
+import { promisesOf } from "../core/replications.ts";
 import type { NodeStatus, ReplicaStatus } from "../node/api.ts";
 
 /** Under load followers are always a few entries behind. */
@@ -19,9 +20,13 @@ export function redundancyMissing(statuses: readonly NodeStatus[]): string | nul
   if (problem !== null) return `the system group ${problem}`;
   // Whoever was away may not know the newest catalog; the leader of the system group does.
   const catalog = statuses.find(({ id }) => id === system.leader) ?? statuses[0]!;
-  for (const { name, replicas, shardList } of catalog.keyspaces) {
+  for (const { name, replication, replicas, shardList } of catalog.keyspaces) {
     for (const { group, shard } of shardList) {
-      const leader = leaders.get(group);
+      // Without a leader every replica knows the members.
+      const leader =
+        promisesOf(replication).perKey === true
+          ? statuses.flatMap((status) => status.replicas).find((replica) => replica.group === group)
+          : leaders.get(group);
       const problem =
         leader === undefined
           ? "has no leader"

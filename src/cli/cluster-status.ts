@@ -1,5 +1,5 @@
 /** The state of a whole cluster, put together from what each node says about itself. */
-import { promisesOf } from "../core/replications.ts";
+import { promisesOf, type Replication } from "../core/replications.ts";
 import type { NodeId } from "../core/ids.ts";
 import type { NodeInfo, NodeStatus, ReplicaStatus } from "../node/api.ts";
 import type { MergingStatus } from "../core/replica-description.ts";
@@ -30,6 +30,8 @@ export interface ShardView {
   readonly shard: number;
   /** Its replicas merge: they have no leader, and need none. */
   readonly merging: boolean;
+  /** A majority of them agrees on each key, without a leader as well. */
+  readonly perKey: boolean;
   /** The leader by the newest term that any node reports; null while there is none. */
   readonly leader: string | null;
   readonly term: number | null;
@@ -52,15 +54,24 @@ export interface ClusterView {
   readonly quarantine: QuarantineInfo;
 }
 
+export const needsLeader = ({ merging, perKey }: ShardView): boolean => !merging && !perKey;
+
 /** Why the cluster cannot serve all of its data at this moment; null: it can, be it with fewer nodes than it has. */
 export function whyUnavailable({ nodes, shards, quarantine }: ClusterView): string | null {
   if (!nodes.some(({ status }) => status?.ready === true)) return "no node is ready";
   const answering = new Set(nodes.flatMap(({ info, status }) => (status === null ? [] : [info.name])));
-  const led = shards.filter(({ merging }) => !merging);
+  const led = shards.filter(needsLeader);
   const leaderless = led.filter(({ leader }) => leader === null || !answering.has(leader)).length;
   if (leaderless > 0) return `${leaderless} of ${led.length} groups have no leader that answers`;
   const held = quarantine.held.find(({ group }) => led.some((shard) => shard.group === group));
   if (held !== undefined) return `${held.keyspace}/${held.shard} has stopped before a quarantined write`;
+  const outvoted = shards.filter(
+    ({ perKey, replicas }) =>
+      perKey &&
+      2 * replicas.filter(({ node, failed }) => answering.has(node) && failed === null).length <=
+        replicas.length,
+  ).length;
+  if (outvoted > 0) return `${outvoted} of ${shards.length} groups have no majority that answers`;
   const lost = shards.filter(({ replicas }) => !replicas.some(({ node }) => answering.has(node))).length;
   return lost === 0 ? null : `${lost} of ${shards.length} groups have no replica that answers`;
 }
@@ -124,8 +135,9 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
   const view = (
     { group, keyspace, shard }: Pick<ShardView, "group" | "keyspace" | "shard">,
     members: readonly number[],
-    merging = false,
+    replication: Replication = "raft",
   ): ShardView => {
+    const { ordered, merges: merging = false, perKey = false } = promisesOf(replication);
     const known = reports.get(group) ?? [];
     const newest = known.reduce<ReplicaStatus | null>(
       (best, { replica }) => (best === null || replica.term > best.term ? replica : best),
@@ -142,11 +154,12 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
       keyspace,
       shard,
       merging,
+      perKey,
       leader: nameOf(leader),
       equal: merging ? sameRoots(known.map(({ replica }) => replica)) : null,
-      term: merging ? null : (newest?.term ?? null),
+      term: ordered ? (newest?.term ?? null) : null,
       commitIndex:
-        merging || known.length === 0 ? null : Math.max(...known.map(({ replica }) => replica.commitIndex)),
+        !ordered || known.length === 0 ? null : Math.max(...known.map(({ replica }) => replica.commitIndex)),
       replicas: everyone.map((node) => {
         const own = known.find((report) => report.node === node)?.replica;
         return {
@@ -165,9 +178,7 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
   return [
     ...(system === undefined ? [] : [view({ group: 0, keyspace: "(system)", shard: 0 }, systemMembers)]),
     ...seen.keyspaces.flatMap((keyspace) =>
-      keyspace.shardList.map((shard) =>
-        view(shard, shard.replicas, !promisesOf(keyspace.replication).ordered),
-      ),
+      keyspace.shardList.map((shard) => view(shard, shard.replicas, keyspace.replication)),
     ),
   ];
 }

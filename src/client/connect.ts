@@ -15,6 +15,7 @@ import type {
   MergingSetKeyspace,
 } from "./keyspaces/merging.ts";
 import { Names } from "./keyspaces/names.ts";
+import type { PerKeyCounterKeyspace, PerKeyRegisterKeyspace } from "./keyspaces/per-key.ts";
 import type { RegisterKeyspace } from "./keyspaces/register.ts";
 import { SiblingRegisterKeyspace } from "./keyspaces/sibling-register.ts";
 import { SetKeyspace } from "./keyspaces/set.ts";
@@ -35,6 +36,9 @@ import type {
   MergingRegister,
   MergingSetOf,
   Opened,
+  PerKeyBigintCounter,
+  PerKeyCounter,
+  PerKeyRegister,
   Register,
   SetOf,
 } from "./schema/keyspaces.ts";
@@ -82,7 +86,16 @@ type MergingKeyspaceOf<D> =
           ? MergingSetKeyspace<In, Out>
           : D extends MergingMapOf<infer In, infer Out>
             ? MergingMapKeyspace<In, Out>
-            : never;
+            : PerKeyKeyspaceOf<D>;
+
+type PerKeyKeyspaceOf<D> =
+  D extends PerKeyRegister<infer In, infer Out>
+    ? PerKeyRegisterKeyspace<In, Out>
+    : D extends PerKeyCounter
+      ? PerKeyCounterKeyspace
+      : D extends PerKeyBigintCounter
+        ? PerKeyCounterKeyspace<bigint>
+        : never;
 
 export type ClientOptions<K extends Keyspaces> = CallDefaults &
   ReachOptions & {

@@ -45,6 +45,7 @@ export type {
   MergingScanOptions,
   MergingSetKeyspace,
 } from "./keyspaces/merging.ts";
+export type { PerKeyCounterKeyspace, PerKeyRegisterKeyspace } from "./keyspaces/per-key.ts";
 export type { Entry, Expiry, RegisterKeyspace, RegisterOperations, Swap } from "./keyspaces/register.ts";
 export type { KeyPage, PageOptions, ScanOptions } from "./keyspaces/scan.ts";
 export type { SetKeyspace, SetOperations } from "./keyspaces/set.ts";
@@ -74,6 +75,10 @@ export {
   type MergingSetOf,
   type Opened,
   type OrderedOptions,
+  type PerKeyBigintCounter,
+  type PerKeyCounter,
+  type PerKeyOptions,
+  type PerKeyRegister,
   type Register,
   register,
   set,

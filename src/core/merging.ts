@@ -22,6 +22,7 @@ import type { Hash64 } from "./hash64.ts";
 import type { NodeId, RequestId, WriteId } from "./ids.ts";
 import type { Ack, LogIndex, Millis, PlainData } from "./machine.ts";
 import type { MerkleTree } from "./merkle-tree.ts";
+import type { Acceptors } from "./per-key.ts";
 import type { View } from "./views.ts";
 
 /** Numbers the queries of one machine. Local to the process. */
@@ -64,6 +65,8 @@ export interface GroupMembers {
   readonly fallbacks: readonly NodeId[];
   /** Only where the protocol has views. */
   readonly view?: View;
+  /** Only where each key is agreed on by itself. */
+  readonly acceptors?: Acceptors;
   readonly ack?: Ack;
 }
 

@@ -51,6 +51,7 @@ const PROMISES = {
   },
   gossip: MERGING,
   quorum: MERGING,
+  paxos: { ordered: false, perKey: true, leader: false, consistency: ["linearizable"], since: 4 },
 } as const satisfies Readonly<Record<string, Promises>>;
 
 export type Replication = keyof typeof PROMISES;
@@ -100,7 +101,7 @@ export interface ReplicationChoice {
   readonly replication: Replication;
   /** Null unless `replication` is quorum. */
   readonly quorum: QuorumSpec | null;
-  /** Null where there are no concurrent writes: in an ordered keyspace. */
+  /** Null where there are no concurrent writes: unless replicas merge. */
   readonly conflicts: Conflicts | null;
   /** Only where it can be chosen. */
   readonly ack?: Ack;

@@ -677,7 +677,9 @@ export class Node implements KvorumNode {
     }
     const isUp = (node: NodeId): boolean => node === identity.node || this.#transport.isUp(node);
     const through =
-      this.#table.merges(group) || !replicas.get(group) ? shard.replicas.find(isUp) : router.leaderOf(group);
+      this.#table.isLeaderless(group) || !replicas.get(group)
+        ? shard.replicas.find(isUp)
+        : router.leaderOf(group);
     if (through === undefined || through === null) {
       done({
         ok: false,

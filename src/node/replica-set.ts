@@ -7,6 +7,7 @@
  */
 import { type GroupId, type NodeId, SYSTEM_GROUP, writeId } from "../core/ids.ts";
 import type { GroupMembers } from "../core/merging.ts";
+import { promisesOf } from "../core/replications.ts";
 import type { DiskError, Logger } from "../core/world.ts";
 import type { ShardRecords } from "../storage/state/records.ts";
 import type { StateStore } from "../storage/state/state-store.ts";
@@ -138,6 +139,7 @@ export class ReplicaSet {
 
   /** Whose members the catalog names: a replica that stands in, or was one, goes on until it has nothing left that the holders lack. */
   #handsOver(group: GroupId, { replication }: CatalogKeyspace): boolean {
+    if (promisesOf(replication).perKey === true) return false;
     if (PROTOCOLS[replication].format.standsAlone || this.#retired.has(group)) return false;
     return this.#replicas.has(group) || this.#recovered.has(group);
   }
@@ -270,7 +272,7 @@ const isFounder = (group: CatalogGroup, self: NodeId): boolean =>
 /** Who may stand in: every other node, each shard beginning elsewhere so that they share the work. */
 function membersOf(
   { nodes }: Catalog,
-  { id, replicas, view }: CatalogGroup,
+  { id, replicas, view, acceptors }: CatalogGroup,
   { ack }: CatalogKeyspace,
 ): GroupMembers {
   const others = nodes.map((node) => node.id).filter((node) => !replicas.includes(node));
@@ -280,6 +282,7 @@ function membersOf(
     holders: replicas,
     fallbacks,
     ...(view === undefined ? {} : { view }),
+    ...(acceptors === undefined ? {} : { acceptors }),
     ...(ack === undefined ? {} : { ack }),
   };
 }

@@ -285,6 +285,7 @@ export class Running {
         onDeleted(replica);
       },
       onReady: () => this.router.retryParked(),
+      onMoved: (group, epoch) => this.controller.reportMoved(group, epoch),
       onRetired: (replica) => {
         this.controller.reportLeft(replica.group);
         this.replicas.onRetired(replica);

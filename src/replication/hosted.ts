@@ -16,8 +16,8 @@ export interface Hosted {
   /** Who decides for the group; null: not known, or nobody does alone. */
   readonly leader: NodeId | null;
   readonly isLeader: boolean;
-  /** Who says who the members are: their log, the views in the catalog, or each of them for itself, once it has everything. */
-  readonly membersBy: "log" | "views" | "themselves";
+  /** Who says who the members are: their log, the views or the acceptors in the catalog, or each of them for itself, once it has everything. */
+  readonly membersBy: "log" | "views" | "acceptors" | "themselves";
   /** Nothing is done for the group until somebody asks for it. */
   readonly isAsleep: boolean;
   /** The log before it is of no use to the others any more. */

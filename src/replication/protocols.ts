@@ -12,9 +12,11 @@ import { openChain } from "./log/open-chain.ts";
 import { openMerging } from "./merging/open-merging.ts";
 import { openOrdered } from "./log/open-ordered.ts";
 import { openPrimary } from "./log/open-primary.ts";
+import { PaxosReplica } from "./per-key/paxos-replica.ts";
 import {
   CHAIN_RECORDS,
   MERGING_RECORDS,
+  PAXOS_RECORDS,
   PRIMARY_RECORDS,
   RAFT_RECORDS,
   type RecordFormat,
@@ -46,6 +48,7 @@ export const PROTOCOLS: Readonly<Record<Replication, Protocol>> = {
   chain: { format: CHAIN_RECORDS, open: openChain },
   gossip: { format: MERGING_RECORDS, open: openMerging },
   quorum: { format: MERGING_RECORDS, open: openMerging },
+  paxos: { format: PAXOS_RECORDS, open: (host, opening) => new PaxosReplica(host, opening) },
 };
 
 /** The message asks a node that has no replica of the group to stand in for one that has. */

@@ -9,6 +9,8 @@ import { FIRST_MERGING_RECORD } from "../core/merging.ts";
 import { chainCodec, FIRST_CHAIN_RECORD, recover as recoverChain } from "../protocols/chain/index.ts";
 import { gossipCodec } from "../protocols/gossip/index.ts";
 import { recover as recoverMerging } from "../protocols/merging/index.ts";
+import { FIRST_PAXOS_RECORD, paxosCodec } from "../protocols/paxos/codec.ts";
+import { unapplied } from "../protocols/paxos/journal.ts";
 import { FIRST_PRIMARY_RECORD, primaryCodec, recover as recoverPrimary } from "../protocols/primary/index.ts";
 import type { RelayRecovered } from "../protocols/relay/recovery.ts";
 import { raftCodec } from "../protocols/raft/codec.ts";
@@ -98,7 +100,22 @@ export const MERGING_RECORDS: RecordFormat = {
   },
 };
 
-const FORMATS = [RAFT_RECORDS, PRIMARY_RECORDS, CHAIN_RECORDS, MERGING_RECORDS];
+export const PAXOS_RECORDS: RecordFormat = {
+  first: FIRST_PAXOS_RECORD,
+  last: FIRST_PAXOS_RECORD + 0x0f,
+  standsAlone: false,
+  gap(records, reached) {
+    const log = records.map((bytes) => paxosCodec.decodeRecord(bytes));
+    try {
+      unapplied(log, reached);
+      return null;
+    } catch (error) {
+      return { lost: log[0]?.type === "base" ? "writes" : "segments", why: problemOf(error) };
+    }
+  },
+};
+
+const FORMATS = [RAFT_RECORDS, PRIMARY_RECORDS, CHAIN_RECORDS, MERGING_RECORDS, PAXOS_RECORDS];
 
 /** Of a group's records, which are all of one format. */
 export function formatOf([first]: readonly Uint8Array[]): RecordFormat {

@@ -8,11 +8,12 @@ import type { Applier } from "./hosting/applier.ts";
 import type { Elections } from "./log/elections.ts";
 import type { MergingReplica } from "./merging/merging-replica.ts";
 import type { AdminOutcome, OrderedReplica } from "./log/ordered-replica.ts";
+import type { PaxosReplica } from "./per-key/paxos-replica.ts";
 import type { Persister } from "./hosting/persister.ts";
 import type { Pulse } from "./hosting/pulse.ts";
 import type { Sentry } from "./hosting/sentry.ts";
 
-export type Replica = OrderedReplica | MergingReplica;
+export type Replica = OrderedReplica | MergingReplica | PaxosReplica;
 
 export type ViewReport = Extract<Effect<OrderedVocabulary>, { readonly type: "synchronised" | "caught-up" }>;
 
@@ -46,6 +47,8 @@ export interface ReplicaHost {
   onRetired(replica: MergingReplica): void;
   /** Frees what is due in a merging replica. */
   expire(replica: MergingReplica, done: () => void): void;
+  /** The next acceptors of this epoch have every key: the system group has to know. */
+  onMoved(group: GroupId, epoch: number): void;
   onFailed(replica: Replica, error: Error): void;
   /**
    * The replica gives up writes that may have been acknowledged, and that the group does not have: these, and perhaps earlier ones. `applied`: its state shows

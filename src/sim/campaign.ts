@@ -2,7 +2,7 @@
 import type { Mesh } from "../core/mesh.ts";
 import { NODES_OF_MESH } from "./meshes.ts";
 import type { Ack } from "../core/machine.ts";
-import { type QuorumSpec, type Replication, promisesOf } from "../core/replications.ts";
+import { type QuorumSpec, type Replication } from "../core/replications.ts";
 import type { Strike } from "./faults/schedule.ts";
 import type { FaultName } from "./faults/table.ts";
 import type { CrashMoment } from "./simulated-host.ts";
@@ -33,7 +33,7 @@ export interface Chosen {
 export function optionsOfSeed(seed: number, chosen: Chosen): SimulationOptions {
   const random = new SimulatedRandom(seed).fork("campaign");
   const drawn = {
-    workload: random.pick(workloadsFor(!promisesOf(chosen.replication ?? "raft").ordered)),
+    workload: random.pick(workloadsFor(chosen.replication ?? "raft")),
     mix: random.pick(MIX_NAMES),
     nodes: random.pick([3, 3, 3, 4, 5]),
     clients: random.integer(2, 8),

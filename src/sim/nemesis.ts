@@ -284,11 +284,13 @@ export class Nemesis {
     );
   }
 
-  /** Where views say who takes part, a single member may have what nobody else has, until the others have caught up. */
+  /** Where the catalog says who takes part, a single member may have what nobody else has, until the others have caught up. */
   #isWhole(): boolean {
     return this.#cluster.hosts.every(({ node }) => {
       const { keyspaces, replicas } = node!.status();
-      const viewed = keyspaces.filter(({ replication }) => promisesOf(replication).views === true);
+      const viewed = keyspaces.filter(
+        ({ replication }) => promisesOf(replication).views ?? promisesOf(replication).perKey,
+      );
       const names = new Set(viewed.map(({ name }) => name));
       return replicas.every(({ keyspace, learners }) => !names.has(keyspace ?? "") || learners.length === 0);
     });

@@ -17,7 +17,7 @@ const options = (seed: number, changes: Partial<SimulationOptions>): SimulationO
   ...changes,
 });
 
-describe.each(workloadsFor(false).filter((workload) => workload !== "idle"))(
+describe.each(workloadsFor("chain").filter((workload) => workload !== "idle"))(
   "the workload %s",
   (workload) => {
     test.each(seeds(extent({ gate: 1, soak: 20 }), 31))("seed %i", (seed) =>

@@ -23,7 +23,7 @@ describe.each(MIX_NAMES)("registers in the mix %s", (mix) => {
   test.each(seeds(extent({ gate: 1, soak: 20 })))("seed %i", (seed) => check(options(seed, { mix })));
 });
 
-describe.each(workloadsFor(false))("the workload %s", (workload) => {
+describe.each(workloadsFor("raft"))("the workload %s", (workload) => {
   test.each(seeds(extent({ gate: 1, soak: 10 }), 11))("seed %i", (seed) =>
     check(options(seed, { workload }), 4),
   );

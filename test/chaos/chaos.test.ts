@@ -57,7 +57,7 @@ function spoiled(result: ChaosResult): ChaosResult["events"] {
 
 describe("a real cluster under chaos", () => {
   test.each(
-    (["raft", "primary", "chain"] as const).flatMap((replication) =>
+    (["raft", "primary", "chain", "paxos"] as const).flatMap((replication) =>
       extent({
         gate: [{ replication, seed: 6, seconds: 6 }],
         soak: seeds(4).map((seed) => ({ replication, seed, seconds: 30 })),

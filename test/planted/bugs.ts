@@ -13,6 +13,7 @@ import { POP_BUGS } from "./bugs/pops.ts";
 import { MEMBERSHIP_BUGS } from "./bugs/membership.ts";
 import { MERGING_BUGS } from "./bugs/merging.ts";
 import { NODE_BUGS } from "./bugs/node.ts";
+import { PAXOS_BUGS } from "./bugs/paxos.ts";
 import { PRIMARY_BUGS } from "./bugs/primary.ts";
 import { QUEUE_BUGS } from "./bugs/queues.ts";
 import { REPLICATION_BUGS } from "./bugs/replication.ts";
@@ -41,5 +42,6 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...CLIENT_BUGS,
   ...MEMBERSHIP_BUGS,
   ...MERGING_BUGS,
+  ...PAXOS_BUGS,
   ...DAMAGE_BUGS,
 ];

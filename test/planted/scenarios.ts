@@ -18,6 +18,7 @@ import {
 import type { MixName } from "../../src/sim/mixes.ts";
 import { type SimulationOptions, simulate } from "../../src/sim/simulate.ts";
 import { SimulatedRandom } from "../../src/sim/simulated-random.ts";
+import { PaxosFuzz } from "../../src/protocols/paxos/fuzz.testkit.ts";
 import type { WorkloadName } from "../../src/sim/workloads/workloads.ts";
 import { runPipelines } from "./pipelines.ts";
 import { runTwoLeaders, type TwoLeaders } from "./two-leaders.ts";
@@ -85,6 +86,22 @@ const SCENARIOS = {
     faults: PARTITIONS,
     interval: 700,
     lasts: 0.6,
+  },
+  "paxos-retries": {
+    ...USUAL,
+    meaning: "the typed client and rival proposers on a few keys, over uneven links",
+    replication: "paxos",
+    workload: "retries",
+    clients: 12,
+    faults: ["crash", "bridge"],
+    cluster: UNEVEN_LINKS,
+  },
+  "paxos-clocks": {
+    ...USUAL,
+    meaning: "values that expire, read through proposers whose clocks differ",
+    replication: "paxos",
+    workload: "expiry",
+    faults: ["clock-jump"],
   },
   elections: {
     ...USUAL,
@@ -424,7 +441,13 @@ export type ScenarioName =
   | "pipelines"
   | keyof typeof FUZZERS;
 
-const FUZZERS = { proofs: ProofFuzz, raft: RaftFuzz, primary: PrimaryFuzz, chain: ChainFuzz };
+const FUZZERS = {
+  proofs: ProofFuzz,
+  raft: RaftFuzz,
+  primary: PrimaryFuzz,
+  chain: ChainFuzz,
+  paxos: PaxosFuzz,
+};
 
 const isFuzzer = (name: ScenarioName): name is keyof typeof FUZZERS => Object.hasOwn(FUZZERS, name);
 

@@ -1,5 +1,5 @@
 /** `kvorum chaos`: a real cluster on this machine, hurt on purpose, and a verdict about what its clients saw. */
-import { promisesOf, REPLICATIONS } from "../../core/replications.ts";
+import { isMerging, REPLICATIONS } from "../../core/replications.ts";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
@@ -19,7 +19,7 @@ import type { CliContext } from "../context.ts";
 import { isEmpty } from "../dev/directory.ts";
 import { CliError, EXIT, messageOf, usage } from "../failure.ts";
 import { addHelp } from "../help.ts";
-import { numberOf } from "../sim/flags.ts";
+import { numberOf, refuseMisfit } from "../sim/flags.ts";
 import { table } from "../text/table.ts";
 
 interface ChaosFlags {
@@ -36,8 +36,8 @@ interface ChaosFlags {
   readonly list?: true;
 }
 
-/** What clients do here needs one order of all writes. */
-const PROTOCOLS = REPLICATIONS.filter((replication) => promisesOf(replication).ordered);
+/** What clients do here needs linearizable keys. */
+const PROTOCOLS = REPLICATIONS.filter((replication) => !isMerging(replication));
 
 const DEFAULTS = { nodes: 3, seconds: 60, clients: 8 };
 
@@ -83,6 +83,7 @@ async function run(flags: ChaosFlags, context: CliContext): Promise<void> {
       `--replication: there is no "${flags.replication}".`,
       `Choose one of ${PROTOCOLS.join(", ")}.`,
     );
+  refuseMisfit(workload, replication);
   const nodes = numberOf("--nodes", flags.nodes, { least: 3, most: 9, whole: true }) ?? DEFAULTS.nodes;
   const seconds =
     numberOf("--seconds", flags.seconds, { least: 1, most: 86_400, whole: false }) ?? DEFAULTS.seconds;

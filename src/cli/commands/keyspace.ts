@@ -309,7 +309,7 @@ async function describeText(
     .join("");
   const shards = view.shards.filter((shard) => shard.keyspace === info.name && shard.group !== 0);
   if (!promisesOf(info.replication).ordered)
-    return `${style.bold(info.name)}\n${lines}\n${mergingTable(shards, style)}`;
+    return `${style.bold(info.name)}\n${lines}\n${leaderlessTable(shards, style)}`;
   const rows = shards.map((shard) => [
     String(shard.shard),
     String(shard.group),
@@ -327,7 +327,7 @@ async function describeText(
   return `${style.bold(info.name)}\n${lines}\n${table(columns, rows, style)}`;
 }
 
-function mergingTable(shards: readonly ShardView[], style: Style): string {
+function leaderlessTable(shards: readonly ShardView[], style: Style): string {
   const columns = [
     { title: "SHARD", align: "right" },
     { title: "GROUP", align: "right" },
@@ -342,5 +342,11 @@ function mergingTable(shards: readonly ShardView[], style: Style): string {
     equal === null ? "-" : rootsText(equal, style),
     replicas.map(({ exchanged }) => (exchanged === null ? "-" : duration(exchanged))).join("  "),
   ]);
-  return table(columns, rows, style);
+  // Only replicas that merge have roots and exchanges.
+  const shown = shards.some(({ merging }) => merging) ? columns.length : -2;
+  return table(
+    columns.slice(0, shown),
+    rows.map((row) => row.slice(0, shown)),
+    style,
+  );
 }

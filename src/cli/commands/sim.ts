@@ -21,7 +21,7 @@ import type { CliContext } from "../context.ts";
 import { EXIT, CliError, oneOf, usage } from "../failure.ts";
 import { addHelp } from "../help.ts";
 import { explainFailure } from "../sim/explain.ts";
-import { crashOf, faultsOf, momentOf, numberOf, rangeOf, strikesOf } from "../sim/flags.ts";
+import { crashOf, faultsOf, momentOf, numberOf, refuseMisfit, rangeOf, strikesOf } from "../sim/flags.ts";
 import { SimulationPool } from "../sim/pool.ts";
 import type { Style } from "../text/style.ts";
 import { table } from "../text/table.ts";
@@ -134,6 +134,7 @@ function chosenFrom(flags: SimFlags): Chosen {
     throw usage("--mesh proxy needs at least 4 nodes.", "Every fourth node is a proxy.");
   if (!isReplication(flags.replication))
     throw usage(`There is no replication "${flags.replication}".`, `There are: ${REPLICATIONS.join(", ")}.`);
+  if (workload !== undefined) refuseMisfit(workload, flags.replication);
   return {
     replication: flags.replication,
     ...(ack === undefined ? {} : { ack }),

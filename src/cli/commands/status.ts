@@ -3,6 +3,7 @@ import type { Command } from "commander";
 import {
   clusterView,
   leadership,
+  needsLeader,
   whyUnavailable,
   type ClusterView,
   type NodeView,
@@ -117,7 +118,7 @@ export function statusText(view: ClusterView, style: Style): string {
   const paint =
     ready === view.nodes.length ? style.green : ready * 2 > view.nodes.length ? style.yellow : style.red;
   const head = `cluster ${style.bold(view.cluster?.slice(0, 8) ?? "(none yet)")}  ${paint(count)}  ${style.dim(`kvorum ${view.version}`)}`;
-  const leaderless = view.shards.filter(({ leader, merging }) => leader === null && !merging).length;
+  const leaderless = view.shards.filter((shard) => shard.leader === null && needsLeader(shard)).length;
   const trouble = leaderless === 0 ? "" : `  ${style.red(`${plural(leaderless, "group")} without a leader`)}`;
   const cases = view.quarantine.cases.filter(({ state }) => state === "quarantined");
   const quarantine = quarantineText({ ...view.quarantine, cases }, style);
@@ -214,7 +215,7 @@ function shardTable(shards: readonly ShardView[], style: Style): string {
     shard.group === 0 ? style.dim(shard.keyspace) : shard.keyspace,
     String(shard.shard),
     String(shard.group),
-    shard.leader === null ? (shard.merging ? "-" : style.red("none")) : style.bold(shard.leader),
+    shard.leader === null ? (needsLeader(shard) ? style.red("none") : "-") : style.bold(shard.leader),
     shard.term === null ? "-" : String(shard.term),
     shard.commitIndex === null ? "-" : String(shard.commitIndex),
     shard.replicas.map((replica) => replicaText(replica, shard.leader, style)).join("  ") +

@@ -1,4 +1,6 @@
 /** What the options of `kvorum sim` may be, and what is said about those that are wrong. */
+import { promisesOf, type Replication } from "../../core/replications.ts";
+import { type WorkloadName, workloadsFor } from "../../sim/workloads/workloads.ts";
 import { CRASH_MOMENTS, type CrashMoment } from "../../sim/simulated-host.ts";
 import { FAULT_NAMES, type FaultName, isFaultName } from "../../sim/faults/table.ts";
 import { ambiguity, parseNumber } from "../../server/notation.ts";
@@ -77,4 +79,14 @@ export function faultsOf(text: string | undefined): readonly FaultName[] | undef
       throw usage(`There is no fault "${name}".`, `There are: ${FAULT_NAMES.join(", ")}.`);
     return name;
   });
+}
+
+/** Nearly all operations would be refused, and nothing checked. */
+export function refuseMisfit(workload: WorkloadName, replication: Replication): void {
+  const fitting = workloadsFor(replication);
+  if (promisesOf(replication).perKey === true && !fitting.includes(workload))
+    throw usage(
+      `The workload "${workload}" needs more than the single keys of ${replication}.`,
+      `Choose one of ${fitting.join(", ")}.`,
+    );
 }

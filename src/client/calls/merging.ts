@@ -57,8 +57,8 @@ export function writeProblem(
 export const mergingRepetition = (kind: WriteKind, asked: Delivery | undefined): Repetition =>
   asked ?? (kind === "additive" ? "at-most-once" : "at-least-once");
 
-export const noWatching = (keyspace: Named): string =>
-  merges(keyspace, "changes have no common order and cannot be watched: read the keys from time to time");
+export const noWatching = ({ name, replication }: Named): string =>
+  `"${name}" is replicated by ${replication}: changes have no common order and cannot be watched: read the keys from time to time.`;
 
 const VERSIONED: ReadonlySet<string> = new Set([".version", ".entry"]);
 

@@ -12,7 +12,7 @@ export class Lane {
   replicas: readonly NodeId[] = [];
   leader: NodeId | null = null;
   /**
-   * Where sequential and stale reads go, and all calls to a shard that merges: one node as long as it answers, so that they do not
+   * Where sequential and stale reads go, and all calls to a shard without a leader: one node as long as it answers, so that they do not
    * jump between states.
    */
   reader: NodeId | null = null;

@@ -18,6 +18,7 @@ export class Routes {
   readonly #keyspaces: ReadonlyMap<string, KeyspaceInfo>;
   readonly #shards: ReadonlyMap<GroupId, ShardInfo>;
   readonly #merging: ReadonlySet<GroupId>;
+  readonly #leaderless: ReadonlySet<GroupId>;
   readonly #readingLocally: ReadonlySet<GroupId>;
   readonly nodes: readonly NodeId[];
 
@@ -32,6 +33,7 @@ export class Routes {
         topology.keyspaces.filter(which).flatMap(({ shardList }) => shardList.map(({ group }) => group)),
       );
     this.#merging = groupsOf(({ replication }) => isMerging(replication));
+    this.#leaderless = groupsOf(({ replication }) => !promisesOf(replication).leader);
     this.#readingLocally = groupsOf(({ replication }) => promisesOf(replication).localReads === true);
   }
 
@@ -42,6 +44,10 @@ export class Routes {
   /** Its replicas merge: it has no leader, and any of them takes writes. */
   merges(group: GroupId): boolean {
     return this.#merging.has(group);
+  }
+
+  isLeaderless(group: GroupId): boolean {
+    return this.#leaderless.has(group);
   }
 
   /** Any of its replicas answers linearizable reads by itself. */
@@ -142,7 +148,7 @@ export class Outages {
 
 /**
  * A node of the client's subset or zone, where it has one. Otherwise the leader for writes and linearizable reads, if one is known and answers; the lane's reader for other reads, and for everything
- * in a shard that merges; else another replica, else any node: all of them can forward. Null without any node at all.
+ * in a shard without a leader; else another replica, else any node: all of them can forward. Null without any node at all.
  */
 export function chooseNode(
   call: Call,
@@ -156,7 +162,7 @@ export function chooseNode(
   const isUsable = (node: NodeId | null): node is NodeId =>
     node !== null && node !== call.avoid && outages.isUp(node, now);
   const anyReplica =
-    routes.merges(lane.group) || (!call.spec.write && call.spec.consistency !== "linearizable");
+    routes.isLeaderless(lane.group) || (!call.spec.write && call.spec.consistency !== "linearizable");
   const close = reach.choose(call, lane, anyReplica || (!call.spec.write && routes.readsLocally(lane.group)));
   if (close !== undefined) return close;
   const preferred = anyReplica ? lane.reader : lane.leader;

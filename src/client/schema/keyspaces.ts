@@ -46,7 +46,10 @@ export type MergingOptions = CommonOptions & {
     | { readonly replication: "quorum"; readonly quorum?: Partial<QuorumSpec> }
   );
 
-export type KeyspaceOptions = OrderedOptions | MergingOptions;
+/** Each key is linearizable by itself, and no node's failure makes anybody wait. For registers and counters. */
+export type PerKeyOptions = InOrder & { readonly replication: "paxos"; readonly ack?: never };
+
+export type KeyspaceOptions = OrderedOptions | MergingOptions | PerKeyOptions;
 
 /** Options of values whose type is given: `register<Account>({ … })`. */
 export type TypedOptions<T, O = OrderedOptions> = O & { readonly codec?: Codec<T>; readonly schema?: never };
@@ -99,6 +102,24 @@ export interface MergingBigintCounter {
   readonly bigint: true;
 }
 
+export interface PerKeyRegister<In, Out = In> {
+  readonly kind: "register";
+  readonly options: PerKeyOptions;
+  readonly values: Values<In, Out>;
+}
+
+export interface PerKeyCounter {
+  readonly kind: "counter";
+  readonly options: PerKeyOptions;
+  readonly bigint?: false;
+}
+
+export interface PerKeyBigintCounter {
+  readonly kind: "counter";
+  readonly options: PerKeyOptions;
+  readonly bigint: true;
+}
+
 export interface SetOf<In, Out = In> {
   readonly kind: "set";
   readonly options: OrderedOptions;
@@ -135,6 +156,7 @@ type Merging =
   | MergingBigintCounter
   | MergingSetOf<never, unknown>
   | MergingMapOf<never, unknown>;
+type PerKey = PerKeyRegister<never, unknown> | PerKeyCounter | PerKeyBigintCounter;
 
 /** A kind of keyspace that brings its own code, so that programs which do not declare it do not bundle it. */
 export interface Opened<Handle> {
@@ -145,7 +167,7 @@ export interface Opened<Handle> {
   open(caller: Caller, names: Names): Handle;
 }
 
-export type Descriptor = Ordered | Merging | Opened<object>;
+export type Descriptor = Ordered | Merging | PerKey | Opened<object>;
 
 type AnyValueOptions = KeyspaceOptions & {
   readonly schema?: StandardSchema;
@@ -186,6 +208,11 @@ export function register<S extends StandardSchema>(
 export function register<T>(options: EncodedOptions<T>): Register<T>;
 export function register<T>(options: EncodedOptions<T, MergingOptions>): MergingRegister<T>;
 export function register<T>(options: TypedOptions<T, MergingOptions>): MergingRegister<NoInfer<T>>;
+export function register<S extends StandardSchema>(
+  options: CheckedOptions<S, PerKeyOptions>,
+): PerKeyRegister<InputOf<S>, OutputOf<S>>;
+export function register<T>(options: EncodedOptions<T, PerKeyOptions>): PerKeyRegister<T>;
+export function register<T>(options: TypedOptions<T, PerKeyOptions>): PerKeyRegister<NoInfer<T>>;
 export function register<T>(options?: TypedOptions<T>): Register<NoInfer<T>>;
 export function register(options: AnyValueOptions = {}): Descriptor {
   return described("register", options);
@@ -202,6 +229,8 @@ export function counter(options: AckedOptions): Counter & Acked;
 export function counter(options: MergingOptions & AsBigint): MergingBigintCounter;
 export function counter(options: OrderedOptions & AsBigint): BigintCounter;
 export function counter(options: MergingOptions): MergingCounter;
+export function counter(options: PerKeyOptions & AsBigint): PerKeyBigintCounter;
+export function counter(options: PerKeyOptions): PerKeyCounter;
 export function counter(options?: OrderedOptions): Counter;
 export function counter({ bigint, ...options }: KeyspaceOptions & Partial<AsBigint> = {}): Descriptor {
   return { kind: "counter", options, ...(bigint === true ? { bigint } : {}) } as Descriptor;

@@ -6,9 +6,11 @@ import { unreachable } from "../../core/assert.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import type { Ack } from "../../core/machine.ts";
 import { type GroupId, type NodeId, groupId, nodeId } from "../../core/ids.ts";
+import { firstAcceptors } from "../../core/per-key.ts";
 import { promisesOf } from "../../core/replications.ts";
 import type { Load } from "../../placement/spread.ts";
 import type { KeyspaceDeclaration, KeyspaceLimits } from "../api.ts";
+import { type AcceptorsMoved, withMoveEnded, withMovesBegun } from "./acceptors.ts";
 import { type ChannelCommand, changeChannels, withMembersOnly } from "./channels.ts";
 import { ackOf, checkLimits, keyspaceSpec, summaryOf } from "./keyspace.ts";
 import { placer, rehashed, respread, substituteFor, systemVoters } from "./placement.ts";
@@ -56,6 +58,7 @@ export type CatalogCommand =
   | ChannelCommand
   | QuarantineCommand
   | ViewCommand
+  | AcceptorsMoved
   /** Proposed by a group's leader: its configuration now has exactly these voters and no learners. */
   | { readonly type: "group-settled"; readonly group: GroupId; readonly replicas: readonly NodeId[] }
   /** Proposed by a replica of a merging shard: it has what the others have, or has handed over all that it had. */
@@ -86,8 +89,9 @@ function accept(
   detail: string,
   extra: { node?: NodeId } = {},
 ): CatalogChange {
+  const groups = changes.groups === undefined ? catalog.groups : withMovesBegun(changes.groups);
   return {
-    catalog: withMembersOnly({ ...catalog, ...changes, version: catalog.version + 1 }),
+    catalog: withMembersOnly({ ...catalog, ...changes, groups, version: catalog.version + 1 }),
     result: { ok: true, detail, ...extra },
   };
 }
@@ -135,6 +139,8 @@ export function applyCatalogCommand(catalog: Catalog, command: CatalogCommand): 
     case "view-established":
     case "view-join":
       return accept(catalog, { groups: changeViews(catalog, command) }, "the views of groups");
+    case "acceptors-moved":
+      return accept(catalog, { groups: withMoveEnded(catalog.groups, command) }, "the acceptors of a group");
     case "group-settled":
       return settleGroup(catalog, command.group, () => command.replicas);
     case "group-held": {
@@ -303,6 +309,7 @@ export function createKeyspace(catalog: Catalog, wanted: KeyspaceDeclaration): C
       departed: [],
       replicas: placed,
       settled: placed,
+      ...(promisesOf(spec.replication).perKey === true ? { acceptors: firstAcceptors(placed) } : {}),
       ...(promisesOf(spec.replication).views === true ? { view: firstView(placed, spec.ack) } : {}),
     });
   }

@@ -102,6 +102,7 @@ const ACKNOWLEDGES: Readonly<Record<Exclude<Replication, "quorum">, string>> = {
   primary: "has ack for that",
   chain: "acknowledges a write when all replicas have it",
   gossip: "acknowledges a write when one replica has it and reads from one",
+  paxos: "acknowledges by majority, always",
 };
 
 function quorumSpec(
@@ -136,7 +137,7 @@ function conflictsOf(wanted: Conflicts | null, replication: Replication): Confli
   if (!isMerging(replication)) {
     if (wanted === null) return null;
     return contradiction(
-      `conflicts cannot be chosen with ${replication}, which puts all writes in one order and so has none: leave it out, or choose replication gossip or quorum.`,
+      `conflicts cannot be chosen with ${replication}, which puts all writes of a key in one order and so has none: leave it out, or choose replication gossip or quorum.`,
     );
   }
   if (wanted === null) return "latest";

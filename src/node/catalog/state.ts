@@ -1,6 +1,7 @@
 /** The catalog: who the nodes are, which keyspaces there are, and which nodes should hold each shard. The state of the system group. */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import { MESH_SINCE, type Site } from "../../core/mesh.ts";
+import type { Acceptors } from "../../core/per-key.ts";
 import type { Address } from "../../core/world.ts";
 import type { KeyspaceSpec } from "../api.ts";
 import { type ChannelMembership, NO_CHANNEL_MEMBERS } from "./channels.ts";
@@ -45,6 +46,8 @@ export interface CatalogGroup {
   readonly settled: readonly NodeId[];
   /** Only where the protocol does not elect: who is who, as far as the system group has decided. */
   readonly view?: GroupView;
+  /** Only where each key is agreed on by itself: they follow `replicas`, and `settled` follows them. */
+  readonly acceptors?: Acceptors;
 }
 
 export interface CatalogKeyspace extends KeyspaceSpec {

@@ -16,6 +16,8 @@
  * Merging shards. Each replica holds its records against each other, its Merkle tree among them; then the trees' roots are compared, until writes under way have
  * arrived everywhere.
  *
+ * Shards that agree on each key. Each replica checks its records against their checksums; then keys on which they differ are decided again.
+ *
  * Nodes of earlier versions drop these frames, and count as silent.
  */
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
@@ -26,7 +28,7 @@ import type { SnapshotHandle } from "../../storage/state/snapshot-export.ts";
 import type { Verification } from "../api.ts";
 import { encodeJsonFrame } from "../requests/frames.ts";
 import { askEach, Questions } from "../requests/questions.ts";
-import type { MergingReplica } from "../../replication/merging/merging-replica.ts";
+import { SlotCheck } from "../../replication/per-key/slot-store.ts";
 import type { OrderedReplica } from "../../replication/log/ordered-replica.ts";
 import { RecordDigest } from "./record-digest.ts";
 import type { Replica } from "../../replication/replica.ts";
@@ -50,6 +52,8 @@ export interface ComparisonHost {
   /** Replicas differ, and nobody knows which of them is right; null: they are equal again. */
   onDoubt(group: GroupId, problem: string | null): void;
 }
+
+type Leaderless = Exclude<Replica, OrderedReplica>;
 
 type Verdict = "equal" | "wrong" | "differs" | "unknown";
 
@@ -109,10 +113,18 @@ const ROOT_ATTEMPTS = 40;
 
 /** Another one after every change. */
 function stateOf(replica: Replica): string {
-  if (replica.kind === "ordered") return String(replica.appliedIndex);
+  if (replica.kind !== "merging") return String(replica.appliedIndex);
   const { high, low } = replica.state.summary.tree.root;
   return `${high}-${low}`;
 }
+
+/** Null: its records are compared with the others' instead. */
+function checkOf(replica: Replica): RecordCheck | SlotCheck | null {
+  if (replica.kind === "ordered") return null;
+  return replica.kind === "merging" ? new RecordCheck(replica.state.summary.tree) : new SlotCheck();
+}
+
+const NOT_LEVEL = "its records are intact, but comparing them takes all replicas";
 
 export class Comparisons {
   readonly #host: ComparisonHost;
@@ -192,7 +204,7 @@ export class Comparisons {
     else if (replica.leader !== null && replica.leader !== through)
       this.verify(group, replica.leader, share, done);
     else if (replica.kind === "ordered") this.#compareOrdered(replica, share, 1, done);
-    else this.#compareMerging(replica, share, done);
+    else this.#compareLeaderless(replica, share, done);
   }
 
   /** The replica at `node` lacks the entry at `index`, which it had acknowledged. */
@@ -279,7 +291,7 @@ export class Comparisons {
     return { group, equal: replicas.every(({ state }) => state === "equal"), replicas };
   }
 
-  #compareMerging(replica: MergingReplica, share: number, done: (result: Verification) => void): void {
+  #compareLeaderless(replica: Leaderless, share: number, done: (result: Verification) => void): void {
     const { group } = replica;
     const { holders } = replica.members;
     const take = (): Question => ({ type: "take", group, index: null });
@@ -288,25 +300,27 @@ export class Comparisons {
       this.#digestAll(ready, snapshots, share, (checked) => {
         for (const node of ready) this.#end(node, snapshots, "unknown");
         const sound = ready.filter((node) => this.#problemOf(checked.get(node)) === null);
-        this.#compareRoots(group, sound, 1, (roots) => {
-          const same = new Set(sound.map((node) => roots.get(node)?.digest)).size <= 1;
+        this.#converge(replica, sound, (verdict) => {
           const replicas = holders.map((node) => {
             const answer = checked.get(node) ?? taken.get(node);
-            const detail = this.#problemOf(answer);
+            const detail = this.#problemOf(answer) ?? (verdict === "unknown" ? NOT_LEVEL : null);
             const isWrong = answer?.again === false;
-            const state: Verdict = isWrong
-              ? "wrong"
-              : detail !== null
-                ? "unknown"
-                : same
-                  ? "equal"
-                  : "differs";
+            const state: Verdict = isWrong ? "wrong" : detail !== null ? "unknown" : verdict;
             return { node: this.#host.nameOf(node), state, records: answer?.records ?? null, detail };
           });
           done({ group, equal: replicas.every(({ state }) => state === "equal"), replicas });
         });
       });
     });
+  }
+
+  #converge(replica: Leaderless, sound: readonly NodeId[], done: (verdict: Verdict) => void): void {
+    if (replica.kind === "merging")
+      this.#compareRoots(replica.group, sound, 1, (roots) =>
+        done(new Set(sound.map((node) => roots.get(node)?.digest)).size <= 1 ? "equal" : "differs"),
+      );
+    else if (sound.length < replica.members.holders.length) done("unknown");
+    else replica.level((ok) => done(ok ? "equal" : "unknown"));
   }
 
   #compareRoots(
@@ -457,7 +471,7 @@ export class Comparisons {
           reply({ version });
         }
       });
-    if (index === null || replica.kind === "merging") take();
+    if (index === null || replica.kind !== "ordered") take();
     else
       replica.whenApplied(index, (exactly) => {
         if (exactly) take();
@@ -477,7 +491,7 @@ export class Comparisons {
     held.handle = null;
     held.patience.cancel();
     const digest = new RecordDigest();
-    const check = replica.kind === "merging" ? new RecordCheck(replica.state.summary.tree) : null;
+    const check = checkOf(replica);
     handle.scan(
       share,
       (...record) => (check === null ? digest : check).add(...record),
@@ -486,7 +500,7 @@ export class Comparisons {
         else if (check === null) reply({ digest: digest.toString(), records: digest.records });
         else if (check.fits) reply({ records: check.items });
         else {
-          const problem = `${this.#host.titleOf(held.group)}: the replica here has records that contradict each other`;
+          const problem = `${this.#host.titleOf(held.group)}: the replica here has records that contradict each other or their checksums`;
           reply({ problem, again: false });
           this.#host.onWrong(replica, new DiskError("corrupt", "state", problem));
         }

@@ -98,6 +98,7 @@ export class Controller {
     const catalog = this.#host.catalog();
     this.#leaderships.begin();
     for (const replica of this.#due(catalog)) {
+      if (replica.membersBy === "acceptors") continue;
       if (replica.membersBy === "themselves") {
         if (replica.isReady) this.#reportHeld(replica.group);
         continue;
@@ -188,6 +189,10 @@ export class Controller {
     const group = this.#host.group(id);
     if (group === undefined || !group.replicas.includes(self) || group.settled.includes(self)) return;
     this.#proposeOnce({ type: "group-held", group: id, node: self, held: true });
+  }
+
+  reportMoved(group: GroupId, epoch: number): void {
+    this.#proposeOnce({ type: "acceptors-moved", group, epoch });
   }
 
   /** A former holder has handed over everything. */

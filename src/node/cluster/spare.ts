@@ -4,6 +4,7 @@
  */
 import { promisesOf } from "../../core/replications.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
+import { electorates } from "../../core/per-key.ts";
 import { isVoter } from "../../protocols/raft/configuration.ts";
 import type { Catalog } from "../catalog/state.ts";
 import type { Replica } from "../../replication/replica.ts";
@@ -49,7 +50,7 @@ export function holdingsFor(
     return { group, keyspace, whole, voters: [voters, outgoing].filter(({ length }) => length > 0) };
   };
   const holdings = [ordered(SYSTEM_GROUP, "(system)")];
-  for (const { id, keyspace, replicas, settled } of catalog.groups) {
+  for (const { id, keyspace, replicas, settled, acceptors } of catalog.groups) {
     if (!replicas.includes(damaged) && !settled.includes(damaged)) continue;
     const { replication } = catalog.keyspaces.find(({ name }) => name === keyspace)!;
     if (promisesOf(replication).ordered) {
@@ -57,6 +58,15 @@ export function holdingsFor(
       continue;
     }
     const present = replica(id);
+    if (acceptors !== undefined) {
+      holdings.push({
+        group: id,
+        keyspace,
+        whole: present?.failure === null,
+        voters: electorates(acceptors),
+      });
+      continue;
+    }
     const whole =
       present?.kind === "merging" && present.failure === null && present.isReady && settled.includes(self);
     holdings.push({ group: id, keyspace, whole, voters: null });

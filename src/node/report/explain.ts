@@ -31,8 +31,8 @@ export interface MeasuredLegs {
 export interface Explanation {
   readonly keyspace: string;
   readonly replication: Replication;
-  /** Ordered: all replicas apply the same commands in one order. Merging: each takes writes, and they are joined. */
-  readonly kind: "ordered" | "merging";
+  /** Ordered: all replicas apply the same commands in one order. Merging: each takes writes, and they are joined. Per key: each key has an order of its own. */
+  readonly kind: "ordered" | "merging" | "per-key";
   readonly summary: string;
   readonly replicas: number;
   /** `replicas`: so many have a write on disk when it is acknowledged. */
@@ -99,6 +99,8 @@ export function explainKeyspace(spec: KeyspaceSpec, measured: MeasuredLegs | nul
   const { name: keyspace, replication, replicas } = spec;
   const particular = EXPLANATIONS[replication](spec, measured);
   const common = { keyspace, replication, replicas, risk: explainRisk(spec, []), ...particular };
+  if (promisesOf(replication).perKey === true)
+    return { ...common, kind: "per-key", refused: PER_KEY_REFUSES, conflicts: TAKING_TURNS };
   return promisesOf(replication).ordered
     ? { ...common, kind: "ordered", refused: ORDERED_REFUSES, conflicts: NO_CONFLICTS }
     : {
@@ -135,7 +137,7 @@ type Particular = Omit<
 
 const EXPLANATIONS: Readonly<
   Record<Replication, (spec: KeyspaceSpec, measured: MeasuredLegs | null) => Particular>
-> = { raft, primary, chain, gossip, quorum };
+> = { raft, primary, chain, gossip, quorum, paxos };
 
 const NO_CONFLICTS: Explanation["conflicts"] = {
   policy: null,
@@ -256,6 +258,22 @@ function raft({ replicas: n }: KeyspaceSpec): Particular {
             "Requests wait meanwhile. A node that is shut down hands its leaderships over first.",
     },
     staleness: null,
+  };
+}
+
+/** It acknowledges and survives as Raft does. */
+function paxos(spec: KeyspaceSpec): Particular {
+  const byMajority = raft(spec);
+  return {
+    ...byMajority,
+    summary:
+      "A majority agrees on each key by itself, and any replica proposes: two round trips for a change, one if the same node made the last.",
+    reads: {
+      replicas: majorityOf(spec.replicas),
+      consistency: promisesOf("paxos").consistency,
+      text: "Reads are linearizable, also where less is asked for: each asks a majority, and relies on no clock.",
+    },
+    failover: spec.replicas === 1 ? { ...byMajority.failover, electionTimeout: null } : NO_FAILOVER,
   };
 }
 
@@ -460,6 +478,18 @@ const ORDERED_REFUSES: readonly Refused[] = [
     why: "there is one order of all writes, and there are no conflicts",
   },
 ];
+
+const PER_KEY_REFUSES: readonly Refused[] = [
+  ORDERED_REFUSES[0]!,
+  { what: "collections, locks and queues", why: "every change sends the key's whole value" },
+  { what: "commands, transactions and fences over several keys", why: "each key is agreed on by itself" },
+  { what: "scripts and watching", why: "changes of different keys have no common order" },
+];
+
+const TAKING_TURNS: Explanation["conflicts"] = {
+  policy: null,
+  text: "None: nodes that change one key at the same time take turns, and each command takes effect once.",
+};
 
 const outlives = (disks: number): string =>
   disks === 0

@@ -1,6 +1,7 @@
 /** What a node counts, put together when somebody asks: its own numbers, and those of its replicas. */
 import type { NodeId } from "../../core/ids.ts";
 import type { MergingCounts } from "../../core/merging.ts";
+import type { PaxosCounts } from "../../protocols/paxos/site.ts";
 import type { MembershipInfo, NodeMetrics } from "../api.ts";
 import { membershipMetrics } from "../cluster/members.ts";
 import { ShardApplier } from "../shard-applier.ts";
@@ -14,26 +15,28 @@ interface MetricsParts {
   readonly gauges: Readonly<Record<string, number>>;
   readonly membership: MembershipInfo;
   readonly replicas: readonly Replica[];
-  /** Of the merging replicas that this node has deleted: a counter never goes back. */
-  readonly gone: MergingTotals;
+  /** Of the leaderless replicas that this node has deleted: a counter never goes back. */
+  readonly gone: LeaderlessTotals;
 }
 
-/** Of merging replicas: the sums of what they have counted. */
-export class MergingTotals {
-  readonly #sums = new Map<keyof MergingCounts | "behind", number>();
+type Counted = keyof MergingCounts | keyof PaxosCounts | "behind";
+
+/** Of replicas without a leader: the sums of what they have counted. */
+export class LeaderlessTotals {
+  readonly #sums = new Map<Counted, number>();
 
   add(replica: Replica): void {
-    if (replica.kind !== "merging") return;
-    for (const [name, count] of Object.entries(replica.machine.counts) as [keyof MergingCounts, number][])
+    if (replica.kind === "ordered") return;
+    for (const [name, count] of Object.entries(replica.machine.counts) as [Counted, number][])
       this.#add(name, count);
-    this.#add("behind", replica.readsBehind);
+    if (replica.kind === "merging") this.#add("behind", replica.readsBehind);
   }
 
-  of(name: keyof MergingCounts | "behind"): number {
+  of(name: Counted): number {
     return this.#sums.get(name) ?? 0;
   }
 
-  #add(name: keyof MergingCounts | "behind", count: number): void {
+  #add(name: Counted, count: number): void {
     this.#sums.set(name, this.of(name) + count);
   }
 }
@@ -47,12 +50,12 @@ export function describeMetrics({
   gone,
 }: MetricsParts): NodeMetrics {
   const members = membershipMetrics(membership);
-  const merging = describeMerging(self, replicas, gone);
+  const leaderless = describeLeaderless(self, replicas, gone);
   const open = replicas.flatMap((replica) =>
     replica.kind === "ordered" && replica.applier instanceof ShardApplier ? replica.applier.transactions : [],
   );
   return {
-    counters: { ...members.counters, ...counters, ...merging.counters },
+    counters: { ...members.counters, ...counters, ...leaderless.counters },
     gauges: {
       ...members.gauges,
       ...gauges,
@@ -61,17 +64,18 @@ export function describeMetrics({
       replicas_failed: replicas.filter((replica) => replica.failure !== null).length,
       transactions_prepared: open.reduce((sum, { prepared }) => sum + prepared.size, 0),
       transactions_decided: open.reduce((sum, { committed }) => sum + committed.size, 0),
-      ...merging.gauges,
+      ...leaderless.gauges,
     },
   };
 }
 
 /** `METRIC_HELP` in src/server/http says what each means. */
-function describeMerging(self: NodeId, replicas: readonly Replica[], gone: MergingTotals): NodeMetrics {
+function describeLeaderless(self: NodeId, replicas: readonly Replica[], gone: LeaderlessTotals): NodeMetrics {
   const merging = replicas.filter((replica) => replica.kind === "merging");
-  const now = new MergingTotals();
-  for (const replica of merging) now.add(replica);
-  const total = (name: Parameters<MergingTotals["of"]>[0]): number => now.of(name) + gone.of(name);
+  const stores = replicas.flatMap((replica) => (replica.kind === "per-key" ? [replica.store] : []));
+  const now = new LeaderlessTotals();
+  for (const replica of replicas) now.add(replica);
+  const total = (name: Counted): number => now.of(name) + gone.of(name);
   return {
     counters: {
       rumor_deltas_total: total("deltasByRumor"),
@@ -85,6 +89,11 @@ function describeMerging(self: NodeId, replicas: readonly Replica[], gone: Mergi
       writes_without_quorum_total: total("writesWithoutQuorum"),
       deltas_refused_total: total("deltasRefused"),
       reads_behind_total: total("behind"),
+      paxos_prepares_total: total("prepares"),
+      paxos_accepts_total: total("accepts"),
+      paxos_reads_total: total("reads"),
+      paxos_conflicts_total: total("conflicts"),
+      paxos_forgotten_total: total("forgotten"),
     },
     gauges: {
       replicas_merging: merging.length,
@@ -92,6 +101,8 @@ function describeMerging(self: NodeId, replicas: readonly Replica[], gone: Mergi
       replicas_standing_in: merging.filter(({ members }) => !members.holders.includes(self)).length,
       rumors_hot: now.of("hotRumors"),
       hint_bytes: now.of("hintBytes"),
+      paxos_keys: stores.reduce((sum, { keys }) => sum + keys, 0),
+      paxos_slots: stores.reduce((sum, { slots }) => sum + slots, 0),
     },
   };
 }

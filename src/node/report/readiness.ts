@@ -34,7 +34,7 @@ export function missingLeaders(replicas: Iterable<Replica>): Found | null {
   let shards = 0;
   let leaderless = 0;
   for (const replica of replicas) {
-    if (replica.kind === "merging" || replica.failure !== null) continue;
+    if (replica.kind !== "ordered" || replica.failure !== null) continue;
     if (replica.group === SYSTEM_GROUP) {
       if (replica.leader !== null) continue;
       return { problem: "no-leader", reason: "a majority of the nodes: the system group has no leader" };

@@ -23,7 +23,7 @@ import type { Watches } from "../requests/watches.ts";
 import type { Running } from "../running.ts";
 import type { MeasuredLegs } from "./explain.ts";
 import { legsOf } from "./measured-legs.ts";
-import { describeMetrics, MergingTotals } from "./metrics.ts";
+import { describeMetrics, LeaderlessTotals } from "./metrics.ts";
 import { missingLeaders, Readiness } from "./readiness.ts";
 import { describeKeyspaces, describeNodes, describeStatus } from "./status.ts";
 
@@ -58,7 +58,7 @@ const NO_USERS: Trouble = { problem: "no-users", reason: "the first administrato
 export class Report {
   readonly counters = { leaderChanges: 0, framesDropped: 0, writesLost: 0 };
   /** Of the replicas that this node has deleted. */
-  readonly gone = new MergingTotals();
+  readonly gone = new LeaderlessTotals();
   readonly #host: ReportHost;
   readonly #startedAt: Millis;
   readonly #readiness = new Readiness();

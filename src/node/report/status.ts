@@ -1,4 +1,5 @@
 /** What a node tells about itself and its cluster. */
+import { promisesOf } from "../../core/replications.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import { siteOf } from "../../core/mesh.ts";
 import type { KeyspaceInfo, MemberState, NodeInfo, NodeStatus, Obstacle, ReplicaStatus } from "../api.ts";
@@ -18,7 +19,7 @@ export function describeKeyspaces(
       keyspace: spec.name,
       shard,
       replicas: replicas.get(id) ?? [],
-      leader: leaderOf(id),
+      leader: promisesOf(spec.replication).leader ? leaderOf(id) : null,
     })),
   }));
 }

@@ -85,7 +85,7 @@ export class BlockedCalls {
     };
 
     const ended = (end: WaitEnd): void => {
-      // A keyspace that merges has refused the session: let it say what it has against the command.
+      // A keyspace without one order has refused the session or the line: let it say what it has against the command.
       if (!blocking.repeatable && failure?.code === "contradiction") {
         this.#node.execute(call, options, done);
         return;

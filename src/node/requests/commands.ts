@@ -2,13 +2,14 @@
  * From a command to requests: checks it, finds the shard of its keys, and takes a command whose keys lie in several shards
  * apart where its replies can be put together again.
  */
-import { ACKS, promisesOf } from "../../core/replications.ts";
+import { ACKS, isMerging, promisesOf } from "../../core/replications.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Args, CommandCall, WatchedKey } from "../../data/contract.ts";
 import { envelopeProblem } from "../../data/delivery.ts";
 import { refusalOf } from "../../data/merging/index.ts";
+import { SEVERAL_KEYS } from "../../data/per-key/refusals.ts";
 import { type CallOptions } from "../api.ts";
 import type { CatalogKeyspace } from "../catalog/state.ts";
 import { failureReply } from "../../data/failures.ts";
@@ -103,7 +104,9 @@ export function refuseContradiction(
     }
     const unacknowledged = refuseAck(keyspace, call.spec.access, options);
     if (unacknowledged !== null) return unacknowledged;
-    if (promisesOf(replication).ordered) continue;
+    // What else such a keyspace refuses, its replica says.
+    if (parts.length > 1 && table.isPerKey(group)) return SEVERAL_KEYS;
+    if (!isMerging(replication)) continue;
     if (envelope !== undefined)
       return contradicts("its replicas agree on no order, so nothing can be done exactly once there.");
     if (consistency === "linearizable")
@@ -121,7 +124,7 @@ export function groupOfOneKey(table: RoutingTable, call: CommandCall): GroupId |
   const key = call.args[keys[0]!]!;
   const keyspace = table.keyspaceOfKey(key);
   // Those that merge may have more to refuse.
-  if (keyspace === undefined || !promisesOf(keyspace.replication).ordered) return null;
+  if (keyspace === undefined || isMerging(keyspace.replication)) return null;
   return refuseTooLarge(keyspace, call, keys) === null ? table.groupOfKey(keyspace, key) : null;
 }
 
@@ -227,6 +230,7 @@ export function groupsOfTransaction(
     return failureReply("bad-request", "A transaction needs at least one command with a key.");
   const sorted = [...groups].sort((a, b) => a - b);
   if (sorted.some((group) => table.merges(group))) return groups.size > 1 ? MERGING_SHARDS : NO_TRANSACTIONS;
+  if (groups.size > 1 && sorted.some((group) => table.isPerKey(group))) return SEVERAL_KEYS;
   if (groups.size > 1 && calls.some(({ spec }) => spec.task !== undefined)) return SCRIPT_ACROSS_SHARDS;
   if (groups.size > 1 && (hasKeyless || options.mode === "rehearsal")) return failureReply("cross-shard");
   const keyspaces = sorted.map((group) => table.keyspaceOfGroup(group)!);

@@ -329,7 +329,7 @@ export class Requests {
 
   /** A write that the node itself needs (expiry), at this replica only and without another attempt elsewhere. */
   internalWrite(
-    replica: Replica,
+    replica: Exclude<Replica, { readonly kind: "per-key" }>,
     wanted: Pick<RequestSpec, "group" | "operation" | "quorum">,
     done: (reply: Reply | null) => void,
   ): void {

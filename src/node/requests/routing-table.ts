@@ -69,6 +69,16 @@ export class RoutingTable {
     );
   }
 
+  isLeaderless(id: GroupId): boolean {
+    const keyspace = this.keyspaceOfGroup(id);
+    return keyspace !== undefined && !promisesOf(keyspace.replication).leader;
+  }
+
+  /** The group's replicas agree on each key by itself. */
+  isPerKey(id: GroupId): boolean {
+    return this.#groups.get(id)?.acceptors !== undefined;
+  }
+
   /** The keyspace whose name stands before the first `:` where there is such a keyspace, else the default one. */
   keyspaceOfKey(key: Uint8Array): CatalogKeyspace | undefined {
     if (this.#keyspaces.size > 1) {

@@ -46,6 +46,18 @@ export const METRIC_HELP: Readonly<Record<string, string>> = {
   replicas_standing_in:
     "Replicas that stand in for a holder that cannot be reached. They are handed over and removed when it returns.",
 
+  // Paxos
+  paxos_prepares_total:
+    "First phases that this node has begun. Close to paxos_accepts_total: keys are new, or written through changing nodes.",
+  paxos_accepts_total:
+    "Second phases that this node has begun, each for all commands that waited for one key.",
+  paxos_reads_total: "Rounds that answered reads without writing anything.",
+  paxos_conflicts_total: "Phases that were lost to another proposer and repeated.",
+  paxos_forgotten_total: "Deleted and expired keys whose last record was removed from this node.",
+  paxos_keys: "Keys of paxos keyspaces on this node.",
+  paxos_slots:
+    "The same with deleted keys that are not forgotten yet. The difference grows while a replica is down.",
+
   // Disk
   log_bytes:
     "Size of the write-ahead log on disk. It grows to about storage.logRetainBytes and stays there; far more is a fault.",

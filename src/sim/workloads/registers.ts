@@ -16,7 +16,7 @@ export function writeRegister(key: string, value: string): PlannedOperation {
   return { f: "write", key, value, calls: [commandCall("set", key, value)], output: () => null };
 }
 
-function deleteRegister(key: string): PlannedOperation {
+export function deleteRegister(key: string): PlannedOperation {
   return {
     f: "delete",
     key,

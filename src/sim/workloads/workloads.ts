@@ -1,4 +1,5 @@
 /** Every workload, by name. */
+import { promisesOf, type Replication } from "../../core/replications.ts";
 import { appends } from "./appends.ts";
 import { bank } from "./bank.ts";
 import { counters } from "./counters.ts";
@@ -19,6 +20,7 @@ import { sets } from "./sets.ts";
 import { staleReads } from "./stale-reads.ts";
 import { streams } from "./streams.ts";
 import { transactions } from "./transactions.ts";
+import { vanishing } from "./vanishing.ts";
 import { mergingSessions } from "./merging-sessions.ts";
 import {
   mergingCounters,
@@ -124,6 +126,7 @@ export const WORKLOADS = {
     meaning: "the typed client counts through any node, and sees what it has added and read before",
     make: mergingSessions,
   },
+  vanishing: { meaning: "registers that are deleted, forgotten, and used again", make: vanishing },
   idle: {
     meaning: "a few operations a minute: what goes wrong when nothing happens",
     make: (prefix) => registers(prefix, { keys: 2, pause: 4000 }),
@@ -145,10 +148,26 @@ export type WorkloadName = keyof typeof WORKLOADS;
 
 export const WORKLOAD_NAMES = Object.keys(WORKLOADS) as readonly WorkloadName[];
 
-/** What a campaign draws from for a keyspace of this kind. */
-export const workloadsFor = (merging: boolean): readonly WorkloadName[] =>
-  merging
-    ? MERGING_WORKLOAD_NAMES
-    : WORKLOAD_NAMES.filter((name) => !(MERGING_WORKLOAD_NAMES as readonly string[]).includes(name));
+/** Those whose operations name one string each. */
+const PER_KEY_WORKLOAD_NAMES: readonly WorkloadName[] = [
+  "registers",
+  "counters",
+  "appends",
+  "retries",
+  "expiry",
+  "large-values",
+  "many-keys",
+  "vanishing",
+  "idle",
+];
+
+/** What a campaign draws from for a keyspace of this protocol. */
+export function workloadsFor(replication: Replication): readonly WorkloadName[] {
+  const { merges, perKey } = promisesOf(replication);
+  if (merges === true) return MERGING_WORKLOAD_NAMES;
+  if (perKey === true) return PER_KEY_WORKLOAD_NAMES;
+  const forOthers: readonly WorkloadName[] = [...MERGING_WORKLOAD_NAMES, "vanishing"];
+  return WORKLOAD_NAMES.filter((name) => !forOthers.includes(name));
+}
 
 export const isWorkloadName = (name: string): name is WorkloadName => Object.hasOwn(WORKLOADS, name);

@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { problem } from "../problems.ts";
 import { bytes } from "./inputs.ts";
-import { type Incoming, refuseMerging } from "./route.ts";
+import { type Incoming, refuseUnordered } from "./route.ts";
 
 export const fence = z.strictObject({ key: bytes, token: z.int().min(1) }).meta({
   description:
@@ -21,8 +21,8 @@ export function fencesOf(incoming: Incoming, inBody: Fence | undefined): readonl
   for (const { key } of fences) {
     const keyspace = incoming.node.keyspaceSpec(key)!;
     incoming.demand(keyspace.name, "read");
-    refuseMerging(keyspace);
-    refuseMerging(incoming.keyspace);
+    refuseUnordered(keyspace);
+    refuseUnordered(incoming.keyspace);
   }
   return fences;
 }

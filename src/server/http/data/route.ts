@@ -164,15 +164,15 @@ export function keyIn(
 ): Uint8Array {
   incoming.demand(keyspace, "read");
   const inside = insideOrRefuse(incoming.addressingOf(keyspace), key);
-  refuseMerging(incoming.node.keyspaceSpec(inside)!);
+  refuseUnordered(incoming.node.keyspaceSpec(inside)!);
   return inside;
 }
 
-export function refuseMerging({ name, replication }: KeyspaceSpec): void {
+export function refuseUnordered({ name, replication }: KeyspaceSpec): void {
   if (promisesOf(replication).ordered) return;
   throw problem(
     "contradiction",
-    `'${name}' is a ${replication} keyspace: keyspaces that merge have no transactions and no fences.`,
+    `'${name}' is a ${replication} keyspace: its keys have no common order, so it has no transactions and no fences.`,
   );
 }
 

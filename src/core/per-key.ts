@@ -1,0 +1,83 @@
+/** What a protocol that agrees on each key by itself (paxos) shares with the commands that it runs, and with the catalog. */
+import type { NodeId } from "./ids.ts";
+
+/** Of a wall-clock time. */
+export const NEVER = Number.MAX_SAFE_INTEGER;
+
+/** What outlives a forgotten key. A shard keeps the highest of each, and a new key starts from there. */
+export interface Legacy {
+  /** The last version that was given out. */
+  readonly version: number;
+  /** Writes of sessions up to this token may have been forgotten. */
+  readonly session: number;
+}
+
+/** What the replicas agree on for one key. Times are wall-clock milliseconds. */
+export interface Content extends Legacy {
+  /** Opaque to the protocol. Empty: nothing is left, and the key may be forgotten. */
+  readonly bytes: Uint8Array;
+  /** Clients see the key until then; 0: they do not. */
+  readonly expires: number;
+  /** From then on `run` frees something, also without commands. */
+  readonly due: number;
+}
+
+/** The change functions of CASPaxos. */
+export interface Interpreter<Command, Result> {
+  isRead(command: Command): boolean;
+  /** Has no side effects, since it is repeated after a conflict. Returns `content` itself if nothing has changed. */
+  run(
+    key: string,
+    content: Content,
+    commands: readonly Command[],
+    wall: number,
+  ): { readonly content: Content; readonly results: readonly Result[] };
+}
+
+/** Who decides for a shard. The catalog holds it. */
+export interface Acceptors {
+  readonly epoch: number;
+  readonly members: readonly NodeId[];
+  /** While the shard moves: a quorum needs a majority of these as well. */
+  readonly next: readonly NodeId[] | null;
+  /** By node: since which epoch it has taken part without a break. */
+  readonly joined: Readonly<Record<number, number>>;
+}
+
+export const everyAcceptor = ({ members, next }: Pick<Acceptors, "members" | "next">): readonly NodeId[] =>
+  next === null ? members : [...new Set([...members, ...next])];
+
+/** Of each of these a quorum has a majority. */
+export const electorates = ({ members, next }: Acceptors): readonly (readonly NodeId[])[] =>
+  next === null ? [members] : [members, next];
+
+export const newcomers = ({ members, next }: Acceptors): readonly NodeId[] =>
+  next?.filter((node) => !members.includes(node)) ?? [];
+
+export const firstAcceptors = (members: readonly NodeId[]): Acceptors =>
+  following({ epoch: 0, joined: {} }, members, null);
+
+/** Starts, redirects or calls off a move. The same object if `wanted` is the goal already. */
+export function aimedAt(acceptors: Acceptors, wanted: readonly NodeId[]): Acceptors {
+  const { members, next } = acceptors;
+  const isWanted = (nodes: readonly NodeId[]): boolean =>
+    nodes.length === wanted.length && nodes.every((node) => wanted.includes(node));
+  if (isWanted(next ?? members)) return acceptors;
+  return following(acceptors, members, isWanted(members) ? null : wanted);
+}
+
+/** Every key has been decided again in `epoch`. A report of another epoch changes nothing. */
+export const moved = (acceptors: Acceptors, epoch: number): Acceptors =>
+  acceptors.epoch === epoch && acceptors.next !== null
+    ? following(acceptors, acceptors.next, null)
+    : acceptors;
+
+function following(
+  before: Pick<Acceptors, "epoch" | "joined">,
+  members: readonly NodeId[],
+  next: readonly NodeId[] | null,
+): Acceptors {
+  const epoch = before.epoch + 1;
+  const since = everyAcceptor({ members, next }).map((node) => [node, before.joined[node] ?? epoch] as const);
+  return { epoch, members, next, joined: Object.fromEntries(since) };
+}

@@ -1,0 +1,37 @@
+/** Proposal numbers. A `prepare` asks for an even round; an `accept` reserves the next odd one for the same proposer. */
+import { type NodeId, nodeId } from "../../core/ids.ts";
+
+export interface Ballot {
+  readonly round: number;
+  readonly node: NodeId;
+  /** Drawn when the proposer starts, so that it need not store which ballots it has used. */
+  readonly life: number;
+}
+
+/** Below all others. */
+export const NO_BALLOT: Ballot = { round: 0, node: nodeId(0), life: 0 };
+
+export const compare = (a: Ballot, b: Ballot): number =>
+  a.round - b.round || a.node - b.node || a.life - b.life;
+
+export const isSame = (a: Ballot, b: Ballot): boolean => compare(a, b) === 0;
+
+export const higher = (a: Ballot, b: Ballot): Ballot => (compare(a, b) < 0 ? b : a);
+
+/** What accepting `ballot` promises: the proposer's next change needs no `prepare`. */
+export const successor = ({ round, node, life }: Ballot): Ballot => ({
+  round: round + 1 + (round % 2),
+  node,
+  life,
+});
+
+/** Of a promise: its proposer is between its two phases. */
+export const isPrepared = ({ round }: Ballot): boolean => round > 0 && round % 2 === 0;
+
+/** Beyond the few accepts of a rival that may be under way. */
+const LEAD = 8;
+const MOST_DOUBLINGS = 7;
+
+/** The more often a proposer has lost, the further it goes beyond the others. */
+export const roundAbove = (round: number, losses: number): number =>
+  round - (round % 2) + LEAD * 2 ** Math.min(losses, MOST_DOUBLINGS);

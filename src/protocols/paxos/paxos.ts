@@ -1,0 +1,218 @@
+/**
+ * CASPaxos (Rystsov 2018) for the keys of one shard: each key is a register, and each replica both proposer and acceptor. SPEC.md has
+ * the rules; the host follows H1 to H4, H6 and H7 of core/machine.ts.
+ *
+ * ```
+ *   propose ─▶ proposer ─┐                       ┌─▶ acceptor ─▶ journal ─▶ persist, apply
+ *              ▲  ▲      ├─▶ polls ─ questions ──┤
+ *          sweeps walks ─┘     ▲                 └─▶ the other acceptors
+ *                              └──── answers, once what they tell is durable
+ * ```
+ */
+import { unreachable } from "../../core/assert.ts";
+import type { NodeId } from "../../core/ids.ts";
+import type { LogIndex, Millis, PlainData } from "../../core/machine.ts";
+import type { Acceptors, Interpreter } from "../../core/per-key.ts";
+import { Acceptor } from "./acceptor.ts";
+import {
+  type Effect,
+  type Entry,
+  type Heap,
+  heapOf,
+  type Input,
+  type Message,
+  type SlotReader,
+  type Timer,
+} from "./messages.ts";
+import { Polls } from "./polls.ts";
+import { Proposer } from "./proposer.ts";
+import { type PaxosCounts, type PaxosOptions, Site } from "./site.ts";
+import { Sweep } from "./sweep.ts";
+import { Walks } from "./walks.ts";
+
+/** Runs only while something waits. Its jitter keeps rivals from retrying in step. */
+const TICK_MS = [5, 10] as const;
+
+export class Paxos<Command, Result> {
+  readonly #site: Site;
+  readonly #acceptor: Acceptor;
+  readonly #polls: Polls;
+  readonly #proposer: Proposer<Command, Result>;
+  readonly #sweeps: Readonly<Record<Heap, Sweep>>;
+  readonly #walks: Walks;
+  #effects: Effect<Result>[] = [];
+  #isTicking = false;
+
+  /** `store` has all of `log`. */
+  constructor(
+    options: PaxosOptions,
+    log: readonly Entry[],
+    store: SlotReader,
+    interpreter: Interpreter<Command, Result>,
+  ) {
+    const site = (this.#site = new Site(options, log, store, (effect) => this.#effects.push(effect)));
+    this.#acceptor = new Acceptor(site, (key, { value, due }) => {
+      this.#sweeps[heapOf(value)].note(due);
+      if (value !== null) this.#proposer.onAccepted(key);
+    });
+    this.#polls = new Polls(site, this.#acceptor);
+    this.#proposer = new Proposer(site, this.#polls, interpreter);
+    const sweep = (heap: Heap): Sweep => new Sweep(heap, site, this.#polls, this.#proposer);
+    this.#sweeps = { expiring: sweep("expiring"), empty: sweep("empty") };
+    this.#walks = new Walks(site, this.#polls, this.#proposer);
+  }
+
+  get acceptors(): Acceptors {
+    return this.#site.journal.acceptors;
+  }
+
+  get counts(): Readonly<PaxosCounts> {
+    return this.#site.counts;
+  }
+
+  get lastIndex(): LogIndex {
+    return this.#site.journal.lastIndex;
+  }
+
+  get logBytes(): number {
+    return this.#site.journal.logBytes;
+  }
+
+  get isCatchingUp(): boolean {
+    return this.#walks.isCatchingUp;
+  }
+
+  /** Records that, with the store, rebuild the durable state. */
+  checkpoint(): readonly Entry[] {
+    return this.#site.journal.log;
+  }
+
+  status(): Readonly<Record<string, PlainData>> {
+    const { acceptors, round, floor } = this.#site.journal;
+    return {
+      epoch: acceptors.epoch,
+      round,
+      floor: floor.round,
+      busyKeys: this.#proposer.size,
+      ...this.counts,
+    };
+  }
+
+  step(now: Millis, input: Input<Command>): readonly Effect<Result>[] {
+    this.#site.now = now;
+    this.#take(input);
+    const effects = this.#effects;
+    this.#effects = [];
+    return effects;
+  }
+
+  #take(input: Input<Command>): void {
+    const site = this.#site;
+    switch (input.type) {
+      case "start":
+        for (const sweep of Object.values(this.#sweeps)) sweep.look();
+        this.#walks.fellBehind();
+        return this.#walks.tend();
+      case "flush":
+        return this.#flush(input.wall);
+      case "message":
+        return this.#onMessage(input.from, input.message);
+      case "acceptors":
+        return this.#enter(input.acceptors);
+      case "propose": {
+        const { id, key, command, deadline } = input;
+        return this.#proposer.propose(key, {
+          command,
+          deadline,
+          attempts: [],
+          exposed: () => this.#effects.push({ type: "exposed", id }),
+          done: (outcome) => this.#effects.push({ type: "reply", id, outcome }),
+        });
+      }
+      case "list":
+        return this.#list(input);
+      case "level":
+        return this.#walks.level((ok) => site.emit({ type: "levelled", id: input.id, ok }));
+      case "slots-loaded":
+        return this.#acceptor.onLoaded(input.id, input.listing);
+      case "due-loaded":
+        return this.#sweeps[input.heap].onLoaded(input.first);
+      case "timer":
+        return this.#onTimer(input.timer);
+      case "persisted":
+        return site.journal.persisted(input.upTo);
+      case "compact":
+        return site.journal.compact(input.upTo);
+      case "reachable":
+        site.unreachable.delete(input.peer);
+        this.#polls.onReachable(input.peer);
+        return this.#walks.tend();
+      case "unreachable":
+        site.unreachable.add(input.peer);
+        if (!site.isQuorum(site.isUp)) this.#walks.fellBehind();
+        this.#review();
+        return this.#walks.tend();
+      default:
+        unreachable(input);
+    }
+  }
+
+  #flush(wall: number): void {
+    const site = this.#site;
+    site.wallOffset = wall - site.now;
+    this.#proposer.beginRounds();
+    site.flush();
+    if (this.#isTicking || this.#proposer.size + this.#polls.size === 0) return;
+    this.#isTicking = true;
+    site.setTimer("tick", ...TICK_MS);
+  }
+
+  #onMessage(from: NodeId, { epoch, floor, parts }: Message): void {
+    const { journal, options } = this.#site;
+    // Whoever is behind hears from the catalog soon, and questions are repeated.
+    if (epoch !== journal.acceptors.epoch) return;
+    journal.raiseFloor(floor);
+    for (const part of parts) {
+      const { body } = part;
+      if ("key" in body || body.type === "list") this.#acceptor.take(from, part, body);
+      else if (part.life === options.life) this.#polls.onAnswer(from, part.id, body);
+    }
+  }
+
+  #enter(acceptors: Acceptors): void {
+    const site = this.#site;
+    const { epoch } = site.journal.acceptors;
+    if (acceptors.epoch <= epoch) return;
+    // What was said in the old epoch leaves under its number.
+    site.flush();
+    // While it was no acceptor, keys may have been forgotten of which it still has values.
+    const wasLeftOut = (acceptors.joined[site.options.id] ?? Infinity) > epoch;
+    site.journal.enter(acceptors, wasLeftOut);
+    if (wasLeftOut) this.#walks.fellBehind();
+    this.#proposer.dropReservations();
+    this.#polls.failAll();
+    this.#walks.tend();
+  }
+
+  #list(input: Extract<Input<Command>, { readonly type: "list" }>): void {
+    const { id, from, limit, deadline } = input;
+    this.#walks.page(from, limit, "quorum", deadline, (page) => {
+      if (page === null && this.#site.now < deadline) this.#list(input);
+      else this.#site.emit({ type: "page", id, page });
+    });
+  }
+
+  #onTimer(timer: Timer): void {
+    if (timer === "walk") this.#walks.tend();
+    else if (timer !== "tick") this.#sweeps[timer].look();
+    else {
+      this.#isTicking = false;
+      this.#review();
+    }
+  }
+
+  #review(): void {
+    this.#proposer.review();
+    this.#polls.review();
+  }
+}

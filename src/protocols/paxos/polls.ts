@@ -1,0 +1,175 @@
+/** One question to all acceptors, repeated until enough of them have answered. */
+import type { NodeId } from "../../core/ids.ts";
+import type { Millis } from "../../core/machine.ts";
+import type { Acceptor } from "./acceptor.ts";
+import { type Ballot, higher, NO_BALLOT } from "./ballot.ts";
+import type { Answer, Holding, Listing, Question } from "./messages.ts";
+import { type Site, sizeOf } from "./site.ts";
+
+export type Need = "quorum" | "quorum-with-self" | "all";
+
+type AnswerTo<Q extends Question> = Q["type"] extends "list"
+  ? Listing
+  : Q["type"] extends "accept"
+    ? Answer
+    : Holding;
+
+/** Null: it has failed; `refusedFor` is the highest promise that stood against it. */
+type Done<A> = (answers: readonly A[] | null, refusedFor: Ballot) => void;
+
+interface Poll {
+  readonly id: number;
+  readonly question: Question;
+  readonly need: Need;
+  readonly done: Done<Answer>;
+  readonly openedAt: Millis;
+  readonly agreeing: NodeId[];
+  readonly answers: Answer[];
+  readonly refusing: NodeId[];
+  refusedFor: Ballot;
+  until: Millis;
+  repeatAt: Millis;
+}
+
+const LEAST_PATIENCE_MS = 10;
+const MOST_PATIENCE_MS = 1000;
+/** In units of patience. */
+const FIRST_REPETITION = 4;
+const LONGEST_SILENCE_MS = 1000;
+/** A large value is given time to arrive before it is sent again. */
+const BYTES_PER_MS = 10_000;
+
+export class Polls {
+  readonly #site: Site;
+  readonly #acceptor: Acceptor;
+  readonly #open = new Map<number, Poll>();
+  #last = 0;
+  /** Of an `accept`, with the disks; smoothed. */
+  #roundTrip: Millis = 0;
+
+  constructor(site: Site, acceptor: Acceptor) {
+    this.#site = site;
+    this.#acceptor = acceptor;
+  }
+
+  get size(): number {
+    return this.#open.size;
+  }
+
+  /** Long enough for one phase of a healthy proposer. */
+  get patience(): Millis {
+    return Math.min(MOST_PATIENCE_MS, Math.max(LEAST_PATIENCE_MS, 2 * this.#roundTrip));
+  }
+
+  /** Never calls back before it returns. */
+  open<Q extends Question>(question: Q, need: Need, until: Millis, done: Done<AnswerTo<Q>>): number {
+    const poll: Poll = {
+      id: ++this.#last,
+      question,
+      need,
+      done: done as Done<Answer>,
+      openedAt: this.#site.now,
+      agreeing: [],
+      answers: [],
+      refusing: [],
+      refusedFor: NO_BALLOT,
+      until,
+      repeatAt: 0,
+    };
+    this.#open.set(poll.id, poll);
+    this.#askSilent(poll);
+    return poll.id;
+  }
+
+  cancel(id: number): void {
+    this.#open.delete(id);
+  }
+
+  /** Once, and without an answer. */
+  tell(question: Question): void {
+    for (const node of this.#site.everyone) this.#ask(node, 0, question);
+  }
+
+  onAnswer(from: NodeId, id: number, answer: Answer): void {
+    const poll = this.#open.get(id);
+    if (poll === undefined || hasAnswered(poll, from)) return;
+    if (answer.type === "refused") {
+      poll.refusing.push(from);
+      poll.refusedFor = higher(poll.refusedFor, answer.promised);
+      // The acceptor that would tip the balance may be dead without anybody knowing.
+      poll.until = Math.min(poll.until, this.#site.now + this.patience);
+    } else {
+      poll.agreeing.push(from);
+      poll.answers.push(answer);
+    }
+    this.#judge(poll);
+  }
+
+  onReachable(peer: NodeId): void {
+    if (!this.#site.everyone.includes(peer)) return;
+    for (const poll of this.#open.values())
+      if (!hasAnswered(poll, peer)) this.#ask(peer, poll.id, poll.question);
+  }
+
+  /** Time has passed, or a peer is gone. */
+  review(): void {
+    for (const poll of Array.from(this.#open.values())) {
+      if (this.#open.has(poll.id)) this.#judge(poll);
+      if (this.#open.has(poll.id) && this.#site.now >= poll.repeatAt) this.#askSilent(poll);
+    }
+  }
+
+  /** Answers of two epochs do not add up. */
+  failAll(): void {
+    for (const poll of Array.from(this.#open.values())) this.#close(poll, null);
+  }
+
+  #judge(poll: Poll): void {
+    const site = this.#site;
+    const { need, agreeing, refusing } = poll;
+    if (this.#suffice(need, (node) => agreeing.includes(node))) {
+      if (poll.question.type === "accept") this.#measure(site.now - poll.openedAt);
+      this.#close(poll, poll.answers);
+      return;
+    }
+    const isHopeless =
+      (refusing.length > 0 || need === "all") &&
+      !this.#suffice(
+        need,
+        (node) => agreeing.includes(node) || (site.isUp(node) && !refusing.includes(node)),
+      );
+    if (isHopeless || site.now >= poll.until) this.#close(poll, null);
+  }
+
+  #suffice(need: Need, counts: (node: NodeId) => boolean): boolean {
+    const site = this.#site;
+    if (need === "all") return site.everyone.every(counts);
+    return site.isQuorum(counts) && (need === "quorum" || counts(site.options.id));
+  }
+
+  #close(poll: Poll, answers: readonly Answer[] | null): void {
+    if (this.#open.delete(poll.id)) poll.done(answers, poll.refusedFor);
+  }
+
+  /** The time that a partition lasted says little about the network. */
+  #measure(took: Millis): void {
+    this.#roundTrip += (Math.min(took, 4 * this.patience) - this.#roundTrip) / 8;
+  }
+
+  #askSilent(poll: Poll): void {
+    const { now, everyone } = this.#site;
+    const silence = Math.min(LONGEST_SILENCE_MS, FIRST_REPETITION * this.patience + now - poll.openedAt);
+    poll.repeatAt = now + silence + sizeOf(poll.question) / BYTES_PER_MS;
+    for (const node of everyone) if (!hasAnswered(poll, node)) this.#ask(node, poll.id, poll.question);
+  }
+
+  #ask(node: NodeId, id: number, body: Question): void {
+    const site = this.#site;
+    const part = { life: site.options.life, id, body };
+    if (node === site.options.id) this.#acceptor.take(node, part, body);
+    else if (site.isUp(node)) site.send(node, part, false);
+  }
+}
+
+const hasAnswered = ({ agreeing, refusing }: Poll, node: NodeId): boolean =>
+  agreeing.includes(node) || refusing.includes(node);

@@ -1,0 +1,324 @@
+/**
+ * Takes the commands of each key through rounds, one at a time: rules P1 to P7 of SPEC.md.
+ *
+ * ```
+ *             only reads            a quorum has the same
+ *   ready ──────────────▶ reading ───────────────────────────────────────▶ answered
+ *    │ ▲ ▲                   │ it differs, or has expired                     ▲
+ *    │ │ └───────────────────┘                                                │ a quorum
+ *    │ ├─▶ yielding   a rival is between its phases                           │
+ *    │ └───────────── refused ◀──────┬────────────────────────┐               │
+ *    ├─────────────────────────▶ preparing ── a quorum ──▶ accepting ─────────┘
+ *    └── the last change was this proposer's ─────────────────▲
+ * ```
+ */
+import type { Millis } from "../../core/machine.ts";
+import { type Interpreter, NEVER } from "../../core/per-key.ts";
+import {
+  type Ballot,
+  compare,
+  higher,
+  isPrepared,
+  isSame,
+  NO_BALLOT,
+  roundAbove,
+  successor,
+} from "./ballot.ts";
+import { heapOf, type Holding, type Outcome, type Slot, type Value } from "./messages.ts";
+import type { Polls } from "./polls.ts";
+import type { Site } from "./site.ts";
+
+export interface Job<Command, Result> {
+  readonly command: Command;
+  readonly deadline: Millis;
+  /** What it answers if the proposal of that round has gone into the key's history. */
+  readonly attempts: { readonly round: number; readonly result: Result }[];
+  exposed(): void;
+  done(outcome: Outcome<Result>): void;
+}
+
+interface Refresh {
+  readonly deadline: Millis;
+  readonly done: (decided: Ballot | null) => void;
+}
+
+export interface Refresher {
+  /** Decides the key again, without what has expired: the paper's identity transition. Null: not in time. */
+  refresh(key: string, done: Refresh["done"]): void;
+}
+
+/** All that waits for one key. */
+interface Lane<Command, Result> {
+  readonly key: string;
+  readonly jobs: Set<Job<Command, Result>>;
+  readonly refreshes: Set<Refresh>;
+  poll: number | null;
+  yieldsUntil: Millis | null;
+  /** Since its last `prepare`. */
+  yields: number;
+  /** Rounds lost or yielded since its last success. */
+  losses: number;
+  rival: Ballot;
+  /** Reading alone has not been enough. */
+  mustWrite: boolean;
+}
+
+const MOST_JOBS_IN_ROUND = 1024;
+const MOST_YIELDS = 2;
+/** In units of patience. */
+const LONGEST_YIELD = 4;
+export const CHORE_TIMEOUT_MS = 10_000;
+/** Proposals that were given up, and are remembered one by one. */
+const MOST_UNDECIDED = 1024;
+const NOTHING = new Uint8Array(0);
+
+export class Proposer<Command, Result> implements Refresher {
+  readonly #site: Site;
+  readonly #polls: Polls;
+  readonly #interpreter: Interpreter<Command, Result>;
+  readonly #lanes = new Map<string, Lane<Command, Result>>();
+  readonly #ready = new Set<Lane<Command, Result>>();
+  /** Keys whose last `accept` from here has not reached a quorum. Every other one has, so no memory is needed for keys at rest. */
+  readonly #undecided = new Set<string>();
+  /** The same is not known of rounds up to this one. */
+  #trustedAbove = 0;
+
+  constructor(site: Site, polls: Polls, interpreter: Interpreter<Command, Result>) {
+    this.#site = site;
+    this.#polls = polls;
+    this.#interpreter = interpreter;
+  }
+
+  /** Keys for which something waits. */
+  get size(): number {
+    return this.#lanes.size;
+  }
+
+  propose(key: string, job: Job<Command, Result>): void {
+    this.#laneOf(key).jobs.add(job);
+  }
+
+  refresh(key: string, done: Refresh["done"]): void {
+    this.#laneOf(key).refreshes.add({ deadline: this.#site.now + CHORE_TIMEOUT_MS, done });
+  }
+
+  /** This node's acceptor has accepted a value: whoever was given way to has had its turn. */
+  onAccepted(key: string): void {
+    const lane = this.#lanes.get(key);
+    if (lane !== undefined && lane.yieldsUntil !== null) this.#again(lane);
+  }
+
+  /** The next change of every key begins with a `prepare`. */
+  dropReservations(): void {
+    this.#trustedAbove = this.#site.journal.round;
+    this.#undecided.clear();
+  }
+
+  /** Time has passed, or a peer is gone. */
+  review(): void {
+    const site = this.#site;
+    for (const lane of this.#lanes.values()) {
+      if (!this.#dropOverdue(lane) || lane.yieldsUntil === null) continue;
+      if (site.now >= lane.yieldsUntil || !site.isUp(lane.rival.node)) {
+        lane.yields = MOST_YIELDS;
+        this.#again(lane);
+      }
+    }
+    if (this.#undecided.size > this.#lanes.size + MOST_UNDECIDED) this.dropReservations();
+  }
+
+  beginRounds(): void {
+    const { round } = this.#site.journal;
+    for (const lane of this.#ready) {
+      this.#ready.delete(lane);
+      if (this.#dropOverdue(lane)) this.#begin(lane, round);
+    }
+  }
+
+  #begin(lane: Lane<Command, Result>, highestRound: number): void {
+    const site = this.#site;
+    const slot = site.journal.get(lane.key);
+    if (lane.refreshes.size === 0) {
+      const jobs = firstJobs(lane);
+      if (!lane.mustWrite && jobs.every(({ command }) => this.#interpreter.isRead(command)))
+        return this.#read(lane, jobs, slot);
+      if (slot !== undefined && this.#isReserved(lane.key, slot))
+        return this.#accept(lane, slot.promised, slot.value!);
+    }
+    const rival = (lane.rival = higher(lane.rival, slot?.promised ?? NO_BALLOT));
+    const isBusy = isPrepared(rival) && rival.node !== site.options.id && site.isUp(rival.node);
+    if (isBusy && lane.yields < MOST_YIELDS) {
+      lane.yields++;
+      lane.yieldsUntil = site.now + this.#polls.patience * Math.min(++lane.losses, LONGEST_YIELD);
+    } else this.#prepare(lane, roundAbove(Math.max(highestRound, rival.round), lane.losses), slot);
+  }
+
+  /** A quorum has accepted the slot's value from this proposer, and with it promised the next ballot. */
+  #isReserved(key: string, { promised, accepted, value }: Slot): boolean {
+    const site = this.#site;
+    const isDecided = accepted.round > this.#trustedAbove && !this.#undecided.has(key);
+    if (!this.#isOwn(accepted) || !isDecided || !isSame(promised, successor(accepted))) return false;
+    // Both would be safe, but could leave the outcome unknown where a `prepare` does not.
+    return heapOf(value) !== "empty" && site.isQuorum(site.isUp);
+  }
+
+  #read(lane: Lane<Command, Result>, jobs: readonly Job<Command, Result>[], own: Slot | undefined): void {
+    const { key } = lane;
+    const question = { type: "read", key, have: own?.accepted ?? NO_BALLOT } as const;
+    lane.poll = this.#polls.open(question, "quorum", Infinity, (answers) => {
+      this.#again(lane);
+      if (answers === null) return;
+      lane.mustWrite = !answers.every(({ accepted }) => isSame(accepted, answers[0]!.accepted));
+      if (lane.mustWrite) return;
+      const { content } = this.#latest(answers, own);
+      const commands = jobs.map(({ command }) => command);
+      const after = this.#interpreter.run(key, content, commands, this.#site.wall);
+      lane.mustWrite = after.content !== content;
+      if (lane.mustWrite) return;
+      this.#site.counts.reads++;
+      jobs.forEach((job, at) => settle(lane, job, { ok: true, result: after.results[at]! }));
+    });
+  }
+
+  #prepare(lane: Lane<Command, Result>, round: number, own: Slot | undefined): void {
+    const { options, counts } = this.#site;
+    const ballot = { round, node: options.id, life: options.life };
+    const question = { type: "prepare", key: lane.key, ballot, have: own?.accepted ?? NO_BALLOT } as const;
+    counts.prepares++;
+    lane.yields = 0;
+    lane.poll = this.#polls.open(question, "quorum", Infinity, (answers, refusedFor) => {
+      if (answers === null) this.#lost(lane, refusedFor);
+      else if (this.#dropOverdue(lane)) this.#accept(lane, ballot, this.#latest(answers, own));
+    });
+  }
+
+  /** The value of the highest ballot; that of `own` was not sent. */
+  #latest(answers: readonly Holding[], own: Slot | undefined): Value {
+    const latest = answers.reduce((a, b) => (compare(a.accepted, b.accepted) < 0 ? b : a));
+    if (!isSame(latest.accepted, NO_BALLOT)) return latest.value ?? own!.value!;
+    const { round, version, session } = this.#site.journal.floor;
+    return {
+      content: { bytes: NOTHING, expires: 0, due: NEVER, version, session },
+      marks: [],
+      horizon: round,
+    };
+  }
+
+  #accept(lane: Lane<Command, Result>, ballot: Ballot, before: Value): void {
+    const { key } = lane;
+    const jobs = firstJobs(lane);
+    const refreshes = [...lane.refreshes];
+    const question = {
+      type: "accept",
+      key,
+      ballot,
+      value: this.#change(lane, jobs, ballot, before),
+    } as const;
+    this.#site.counts.accepts++;
+    this.#undecided.add(key);
+    lane.poll = this.#polls.open(question, "quorum", Infinity, (answers, refusedFor) => {
+      if (answers === null) return this.#lost(lane, refusedFor);
+      this.#undecided.delete(key);
+      lane.losses = 0;
+      lane.mustWrite = false;
+      this.#again(lane);
+      for (const job of jobs) settle(lane, job, { ok: true, result: job.attempts.at(-1)!.result });
+      for (const refresh of refreshes) if (lane.refreshes.delete(refresh)) refresh.done(ballot);
+    });
+  }
+
+  /** Runs the commands that are not in the value yet: a rival may have adopted an attempt that seemed lost. */
+  #change(
+    lane: Lane<Command, Result>,
+    jobs: readonly Job<Command, Result>[],
+    ballot: Ballot,
+    before: Value,
+  ): Value {
+    const { wall, options } = this.#site;
+    const mark = before.marks.find((each) => this.#isOwn(each));
+    const fresh: Job<Command, Result>[] = [];
+    for (const job of jobs) {
+      const adopted = job.attempts.find(({ round }) => round === mark?.round);
+      if (adopted !== undefined) job.attempts.push({ round: ballot.round, result: adopted.result });
+      else if (job.attempts.some(({ round }) => round <= before.horizon))
+        settle(lane, job, { ok: false, error: "unknown" });
+      else fresh.push(job);
+    }
+    const commands = fresh.map(({ command }) => command);
+    const { content, results } = this.#interpreter.run(lane.key, before.content, commands, wall);
+    fresh.forEach((job, at) => {
+      if (job.attempts.push({ round: ballot.round, result: results[at]! }) === 1) job.exposed();
+    });
+    if (jobs.length === 0) return { ...before, content };
+    const marks = [...before.marks.filter(({ node }) => node !== ballot.node), ballot];
+    const dropped = marks.length > options.mostMarks ? marks.shift()! : NO_BALLOT;
+    return { content, marks, horizon: Math.max(before.horizon, dropped.round) };
+  }
+
+  #lost(lane: Lane<Command, Result>, refusedFor: Ballot): void {
+    this.#site.counts.conflicts++;
+    lane.losses++;
+    lane.rival = higher(lane.rival, refusedFor);
+    this.#again(lane);
+  }
+
+  #again(lane: Lane<Command, Result>): void {
+    lane.poll = null;
+    lane.yieldsUntil = null;
+    this.#ready.add(lane);
+  }
+
+  /** False: nothing is left, and the lane is gone. */
+  #dropOverdue(lane: Lane<Command, Result>): boolean {
+    const { now } = this.#site;
+    for (const job of lane.jobs)
+      if (now >= job.deadline)
+        settle(lane, job, { ok: false, error: job.attempts.length === 0 ? "no-quorum" : "timeout" });
+    for (const refresh of lane.refreshes)
+      if (now >= refresh.deadline && lane.refreshes.delete(refresh)) refresh.done(null);
+    if (lane.jobs.size + lane.refreshes.size > 0) return true;
+    if (lane.poll !== null) this.#polls.cancel(lane.poll);
+    this.#lanes.delete(lane.key);
+    this.#ready.delete(lane);
+    return false;
+  }
+
+  #isOwn({ node, life }: Ballot): boolean {
+    return node === this.#site.options.id && life === this.#site.options.life;
+  }
+
+  #laneOf(key: string): Lane<Command, Result> {
+    let lane = this.#lanes.get(key);
+    if (lane === undefined) {
+      lane = {
+        key,
+        jobs: new Set(),
+        refreshes: new Set(),
+        poll: null,
+        yieldsUntil: null,
+        yields: 0,
+        losses: 0,
+        rival: NO_BALLOT,
+        mustWrite: false,
+      };
+      this.#lanes.set(key, lane);
+      this.#ready.add(lane);
+    }
+    return lane;
+  }
+}
+
+/** Those of earlier attempts are always among them. */
+function firstJobs<Command, Result>({ jobs }: Lane<Command, Result>): readonly Job<Command, Result>[] {
+  const first: Job<Command, Result>[] = [];
+  for (const job of jobs) if (first.push(job) === MOST_JOBS_IN_ROUND) break;
+  return first;
+}
+
+function settle<Command, Result>(
+  lane: Lane<Command, Result>,
+  job: Job<Command, Result>,
+  outcome: Outcome<Result>,
+): void {
+  if (lane.jobs.delete(job)) job.done(outcome);
+}

@@ -1,0 +1,103 @@
+/** Frees what is due in one heap: removes what has expired, or forgets empty slots. Rules F1 to F3 of SPEC.md. */
+import { NEVER } from "../../core/per-key.ts";
+import { MAX_GATHERED_BYTES } from "../../core/sizes.ts";
+import { isSame, successor } from "./ballot.ts";
+import { type Due, type Heap, heapOf, type Slot } from "./messages.ts";
+import type { Polls } from "./polls.ts";
+import { CHORE_TIMEOUT_MS, type Refresher } from "./proposer.ts";
+import type { Site } from "./site.ts";
+import { together } from "./together.ts";
+
+/** What falls due within this time shares a sweep. */
+const SHORTEST_REST_MS = 50;
+/** The wall clock may be set meanwhile. */
+const LONGEST_REST_MS = 60_000;
+
+export class Sweep {
+  readonly #heap: Heap;
+  readonly #site: Site;
+  readonly #polls: Polls;
+  readonly #proposer: Refresher;
+  /** The earliest that was noted since the last look at the heap. */
+  #due = NEVER;
+  /** At work, or resting after a failure. */
+  #isBusy = false;
+
+  constructor(heap: Heap, site: Site, polls: Polls, proposer: Refresher) {
+    this.#heap = heap;
+    this.#site = site;
+    this.#polls = polls;
+    this.#proposer = proposer;
+  }
+
+  note(due: number): void {
+    if (due >= this.#due) return;
+    this.#due = due;
+    if (!this.#isBusy) this.#rest();
+  }
+
+  look(): void {
+    this.#isBusy = true;
+    this.#due = NEVER;
+    this.#site.load({ type: "load-due", heap: this.#heap, limit: this.#site.options.pageKeys });
+  }
+
+  onLoaded(first: readonly Due[]): void {
+    const site = this.#site;
+    const cutoff = this.#cutoff;
+    const ripe = first.filter(({ due }) => due <= cutoff);
+    const finished = (ok: boolean): void =>
+      ok ? this.look() : site.setTimer(this.#heap, site.options.grace);
+    if (ripe.length === 0) {
+      this.#isBusy = false;
+      this.#due = Math.min(this.#due, first[0]?.due ?? NEVER);
+      if (this.#due !== NEVER) this.#rest();
+    } else if (!this.#isPossible()) finished(false);
+    else together(this.#slotsOf(ripe), ([key, slot], done) => this.#free(key, slot, done), finished);
+  }
+
+  /** Every acceptor sweeps, as it may be the only one with a slot; one after the other, so that mostly the first does it all. */
+  get #cutoff(): number {
+    const { wall, everyone, options, isUp } = this.#site;
+    return wall - (everyone.filter(isUp).indexOf(options.id) * options.grace) / 2;
+  }
+
+  #rest(): void {
+    const delay = Math.min(LONGEST_REST_MS, Math.max(SHORTEST_REST_MS, this.#due - this.#cutoff));
+    this.#site.setTimer(this.#heap, delay);
+  }
+
+  #isPossible(): boolean {
+    const site = this.#site;
+    if (this.#heap === "expiring") return site.isQuorum(site.isUp);
+    return site.journal.acceptors.next === null && site.everyone.every(site.isUp);
+  }
+
+  /** Those that have not changed since they were loaded, as far as they fit into memory. */
+  #slotsOf(ripe: readonly Due[]): readonly (readonly [string, Slot])[] {
+    const slots: [string, Slot][] = [];
+    let bytes = 0;
+    for (const { key, due } of ripe) {
+      const slot = this.#site.journal.get(key);
+      if (slot?.due !== due || heapOf(slot.value) !== this.#heap) continue;
+      slots.push([key, slot]);
+      bytes += slot.value?.content.bytes.length ?? 0;
+      if (bytes > MAX_GATHERED_BYTES) break;
+    }
+    return slots;
+  }
+
+  #free(key: string, { promised, accepted }: Slot, done: (ok: boolean) => void): void {
+    const site = this.#site;
+    const refresh = (): void => this.#proposer.refresh(key, (decided) => done(decided !== null));
+    if (this.#heap === "expiring" || !isSame(promised, successor(accepted))) return refresh();
+    this.#polls.open({ type: "inspect", key }, "all", site.now + CHORE_TIMEOUT_MS, (answers) => {
+      if (answers === null) done(false);
+      else if (answers.every((answer) => isSame(answer.accepted, accepted))) {
+        this.#polls.tell({ type: "forget", key, ballot: accepted });
+        done(true);
+      } else if (site.journal.get(key) === undefined) done(true);
+      else refresh();
+    });
+  }
+}

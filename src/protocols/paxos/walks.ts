@@ -1,0 +1,138 @@
+/** Going through all keys of a shard, page by page: to list them, to catch up, and to move to other acceptors (M1 to M4 of SPEC.md). */
+import type { Millis } from "../../core/machine.ts";
+import { newcomers } from "../../core/per-key.ts";
+import { compare, isSame, NO_BALLOT } from "./ballot.ts";
+import type { Listed, Listing, Page } from "./messages.ts";
+import type { Need, Polls } from "./polls.ts";
+import { CHORE_TIMEOUT_MS, type Refresher } from "./proposer.ts";
+import type { Site } from "./site.ts";
+import { together } from "./together.ts";
+
+/** A move decides every key again; the others only those on which the acceptors differ. */
+type Purpose = "move" | "catch-up" | "level";
+
+const RETRY_MS = 200;
+const MOST_TRIES = 3;
+
+/** Up to where all listings are complete. */
+function pageOf(listings: readonly Listing[]): Page {
+  const [last] = listings.flatMap(({ slots, more }) => (more ? [slots.at(-1)!.key] : [])).sort();
+  const found = new Map<string, Listed[]>();
+  for (const slot of listings.flatMap(({ slots }) => slots)) {
+    if (last !== undefined && slot.key > last) continue;
+    if (found.get(slot.key)?.push(slot) === undefined) found.set(slot.key, [slot]);
+  }
+  const keys = [...found.keys()].sort().map((key) => {
+    const slots = found.get(key)!;
+    const expected = slots.length < listings.length ? NO_BALLOT : slots[0]!.accepted;
+    return {
+      key,
+      expires: slots.every(({ accepted }) => isSame(accepted, expected)) ? slots[0]!.expires : null,
+    };
+  });
+  return { keys, next: last === undefined ? null : `${last}\0` };
+}
+
+export class Walks {
+  readonly #site: Site;
+  readonly #polls: Polls;
+  readonly #proposer: Refresher;
+  #isWalking = false;
+  #isBehind = false;
+  #movedIn = 0;
+
+  constructor(site: Site, polls: Polls, proposer: Refresher) {
+    this.#site = site;
+    this.#polls = polls;
+    this.#proposer = proposer;
+  }
+
+  get isCatchingUp(): boolean {
+    return this.#isBehind || this.#isWalking;
+  }
+
+  page(from: string, limit: number, need: Need, until: Millis, done: (page: Page | null) => void): void {
+    this.#polls.open({ type: "list", from, limit }, need, until, (listings) =>
+      done(listings === null ? null : pageOf(listings)),
+    );
+  }
+
+  level(done: (ok: boolean) => void): void {
+    this.#walk("level", this.#site.journal.acceptors.epoch, "", 1, done);
+  }
+
+  /** Others may have decided without this acceptor. */
+  fellBehind(): void {
+    this.#isBehind = true;
+  }
+
+  /** Begins what is to be done, if it can be. */
+  tend(): void {
+    const site = this.#site;
+    if (this.#isWalking || !site.isQuorum(site.isUp)) return;
+    const { epoch } = site.journal.acceptors;
+    if (this.#movedIn === epoch) {
+      site.emit({ type: "moved", epoch });
+      site.setTimer("walk", RETRY_MS);
+    } else if (this.#isMover()) this.#move(epoch);
+    else if (this.#isBehind) {
+      this.#isWalking = true;
+      this.#isBehind = false;
+      this.#walk("catch-up", epoch, "", 1, (ok) => this.#ended(ok));
+    }
+  }
+
+  /** A newcomer where there is one: the move does not end while it is down, or before it has everything. */
+  #isMover(): boolean {
+    const { journal, options, isUp } = this.#site;
+    const joining = newcomers(journal.acceptors);
+    return (joining.length > 0 ? joining : journal.acceptors.next)?.find(isUp) === options.id;
+  }
+
+  #move(epoch: number): void {
+    this.#isWalking = true;
+    this.#isBehind = false;
+    // The answers to this bring the floor of the old acceptors, and the first page takes it to the new ones.
+    this.page("", 1, "quorum", this.#site.now + CHORE_TIMEOUT_MS, (page) => {
+      if (page === null) return this.#ended(false);
+      this.#walk("move", epoch, "", 1, (ok) => {
+        if (ok) this.#movedIn = epoch;
+        this.#ended(ok);
+      });
+    });
+  }
+
+  #ended(ok: boolean): void {
+    this.#isWalking = false;
+    this.#isBehind ||= !ok;
+    if (ok) this.tend();
+    else this.#site.setTimer("walk", RETRY_MS);
+  }
+
+  #walk(purpose: Purpose, epoch: number, from: string, tries: number, done: (ok: boolean) => void): void {
+    const { journal, options, now } = this.#site;
+    if (journal.acceptors.epoch !== epoch || tries > MOST_TRIES) return done(false);
+    const need = purpose === "level" ? "all" : "quorum-with-self";
+    this.page(from, options.pageKeys, need, now + CHORE_TIMEOUT_MS, (page) => {
+      if (page === null) return this.#walk(purpose, epoch, from, tries + 1, done);
+      together(
+        page.keys.filter(({ expires }) => purpose === "move" || expires === null),
+        ({ key }, refreshed) => this.#refresh(key, need, refreshed),
+        (ok) => {
+          if (!ok) this.#walk(purpose, epoch, from, tries + 1, done);
+          else if (page.next === null) done(true);
+          else this.#walk(purpose, epoch, page.next, 1, done);
+        },
+      );
+    });
+  }
+
+  #refresh(key: string, need: Need, done: (ok: boolean) => void): void {
+    this.#proposer.refresh(key, (decided) => {
+      if (decided === null || need !== "all") return done(decided !== null);
+      this.#polls.open({ type: "inspect", key }, "all", this.#site.now + CHORE_TIMEOUT_MS, (answers) =>
+        done(answers?.every(({ accepted }) => compare(accepted, decided) >= 0) ?? false),
+      );
+    });
+  }
+}
