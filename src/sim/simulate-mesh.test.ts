@@ -7,7 +7,7 @@ import { optionsOfSeed } from "./campaign.ts";
 import { compareReplicas } from "./compare-replicas.ts";
 import { ClientTrial, keysOf } from "./experiments/client-trial.ts";
 import { measureMesh } from "./experiments/mesh.ts";
-import { Regions } from "./experiments/regions.ts";
+import { measureRegions, Regions } from "./experiments/regions.ts";
 import { check } from "./simulate.testkit.ts";
 import { Story } from "./stories.testkit.ts";
 
@@ -103,8 +103,8 @@ test("a proxy gets no replicas, a node that becomes one loses none, and one that
   expect(holders("b")).toBe(4);
 });
 
-test("the experiment's page has a figure in every cell", () => {
+test("the experiments' pages have a figure in every cell", () => {
   const { page } = measureMesh(() => undefined, [10]);
   expect(page).toContain("| 10 | full | 9.0 (9) | 1.0 (1) |");
-  expect(page).not.toMatch(/NaN|Infinity|undefined/);
+  expect(page + measureRegions(() => undefined).page).not.toMatch(/NaN|Infinity|undefined/);
 });
