@@ -66,12 +66,15 @@ function definitionOf(name: string, descriptor: Descriptor): KeyspaceDefinition 
   };
 }
 
-/** All shards are there, and each has a leader, where it needs one, as far as the nodes know. */
-export const isServed = (declared: Declarations, { keyspaces }: Topology): boolean =>
+/** All shards are there, and each has a leader, where it needs one, as far as the node can tell: it knows only of those that it holds. */
+export const isServed = (declared: Declarations, { keyspaces, toldBy }: Topology): boolean =>
   keyspaces
     .filter(({ name }) => Object.hasOwn(declared, name))
     .every(
       ({ replication, shards, shardList }) =>
         shardList.length >= shards &&
-        (!promisesOf(replication).leader || shardList.every(({ leader }) => leader !== null)),
+        (!promisesOf(replication).leader ||
+          shardList.every(
+            ({ leader, replicas }) => leader !== null || (toldBy !== undefined && !replicas.includes(toldBy)),
+          )),
     );

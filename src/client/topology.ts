@@ -7,6 +7,6 @@ export function topologyFrom({ self, nodes, keyspaces }: WireTopology): Topology
     nodes: nodes.map(({ id }) => id),
     keyspaces,
     sites: new Map(nodes.map((node) => [node.id, node])),
-    zone: nodes.find(({ id }) => id === self)?.zone,
+    ...(self !== null && { toldBy: self }),
   };
 }

@@ -68,8 +68,7 @@ export interface Topology {
   readonly nodes: readonly NodeId[];
   readonly keyspaces: readonly KeyspaceInfo[];
   readonly sites?: ReadonlyMap<NodeId, Site>;
-  /** Of the node that told. */
-  readonly zone?: string | undefined;
+  readonly toldBy?: NodeId;
 }
 
 /**

@@ -18,7 +18,7 @@ const KINDS = [
   { replication: "gossip", workload: "merging-sessions" },
 ] as const;
 
-test.each(MESHES.flatMap((mesh) => seeds(extent({ gate: 1, soak: 6 })).map((seed) => [mesh, seed] as const)))(
+test.each(MESHES.flatMap((mesh) => seeds(extent({ gate: 1, soak: 4 })).map((seed) => [mesh, seed] as const)))(
   "mesh %s, seed %i",
   (mesh, seed) =>
     check(

@@ -54,9 +54,10 @@ test.each([
   [{ zone: 1 }, "zone"],
 ])("%o is refused", (options, message) => expect(open(options as ReachOptions)).rejects.toThrow(message));
 
-test("a client is told its zone by the node that it reaches", async () => {
-  const db = await open({}, `kvorum://127.0.0.1:${cluster.nodes[2]!.ports.resp}`);
-  expect(db.status().zone).toBe("z2");
+test("a client that knows only the proxy creates its keyspace there, and is told its zone", async () => {
+  const db = await open({}, `kvorum://127.0.0.1:${cluster.nodes[0]!.ports.resp}`);
+  expect(db.status().zone).toBe("z0");
+  expect(await db.hits.increment("first")).toBe(1);
 });
 
 test("increments through a subset and a proxy count once while a node is killed", async () => {

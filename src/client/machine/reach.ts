@@ -72,9 +72,9 @@ export class Reach {
     this.zone = options.zone;
   }
 
-  follow({ nodes, sites, zone: told }: Topology): void {
+  follow({ nodes, sites, toldBy }: Topology): void {
     const { mesh = "full", subsetSize = 3, zone: given } = this.#options;
-    if (this.zone === undefined) this.zone = told;
+    if (this.zone === undefined && toldBy !== undefined) this.zone = sites?.get(toldBy)?.zone;
     const zone = this.zone?.toLowerCase() ?? null;
     this.#near = new Set(nodes.filter((node) => sites?.get(node)?.zone?.toLowerCase() === zone));
     for (const node of this.#shunned.keys()) if (!nodes.includes(node)) this.#shunned.delete(node);
