@@ -18,6 +18,9 @@ const KEYSPACES = {
   "primary, ack all": { replication: "primary", ack: "all" },
   "primary, ack primary": { replication: "primary", ack: "primary" },
   chain: { replication: "chain" },
+  "active, answer first": { replication: "active" },
+  "active, answer uniform": { replication: "active", answer: "uniform" },
+  "active, order agreed": { replication: "active", order: "agreed" },
   paxos: { replication: "paxos" },
 };
 const LOADS = {

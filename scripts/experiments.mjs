@@ -15,6 +15,7 @@ const EXPERIMENTS = {
   rings: "measureRings",
   staleness: "measureStaleness",
   swim: "measureSwim",
+  tails: "measureTails",
 };
 
 const wanted = process.argv.slice(2);

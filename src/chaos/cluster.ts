@@ -1,5 +1,5 @@
 /** The processes of a real cluster that is there to be hurt. Signals go only to processes that were started here. */
-import type { Replication } from "../core/replications.ts";
+import type { CheckedChoice } from "../sim/checked-choice.ts";
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -158,10 +158,10 @@ export class ChaosCluster {
     }
   }
 
-  async createKeyspace(name: string, replication: Replication, shards: number): Promise<void> {
+  async createKeyspace(name: string, choice: CheckedChoice, shards: number): Promise<void> {
     const [first] = this.nodes;
     const url = `http://${hostOf(first!)}:${first!.http}`;
-    await administer(url, { type: "keyspace-create", spec: { name, replication, shards } });
+    await administer(url, { type: "keyspace-create", spec: { name, ...choice, shards } });
   }
 
   /** Kills everything, at once. */

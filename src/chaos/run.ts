@@ -1,5 +1,6 @@
 /** One run: a real cluster, clients, faults, the way back, the last reads, and the verdicts about all that. */
-import type { Replication } from "../core/replications.ts";
+import type { Answer, Ordering, Replication } from "../core/replications.ts";
+import { checkedChoice } from "../sim/checked-choice.ts";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -27,6 +28,8 @@ export interface ChaosOptions {
   readonly workload: WorkloadName;
   /** An ordered one. */
   readonly replication: Replication;
+  readonly answer?: Answer;
+  readonly order?: Ordering;
   readonly faults: readonly ChaosFault[];
   readonly clients: number;
   /** Empty or not there. Data, logs and, unless `out` says otherwise, the history go there. */
@@ -104,7 +107,7 @@ async function observe(
   cluster.startAll();
   const missing = await cluster.untilWhole(START_LIMIT_MS, signal);
   if (missing !== null) throw new Error(`the cluster did not start: ${[...problems, missing].join("; ")}`);
-  await cluster.createKeyspace(KEYSPACE, options.replication, SHARDS);
+  await cluster.createKeyspace(KEYSPACE, checkedChoice(options), SHARDS);
   const incomplete = await cluster.untilWhole(START_LIMIT_MS, signal);
   if (incomplete !== null) throw new Error(`the keyspace did not come to life: ${incomplete}`);
 

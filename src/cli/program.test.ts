@@ -75,7 +75,7 @@ describe("a wrong command line is refused with what is wrong and what to do", ()
     [["keyspace", "create", "a", "--max-value-bytes", "huge"], /--max-value-bytes: "huge" is not a size/],
     [
       ["keyspace", "create", "a", "--replication", "hope"],
-      /there is no "hope"[^]*raft, primary, chain, gossip, quorum/,
+      /there is no "hope"[^]*raft, primary, chain, active, gossip, quorum/,
     ],
     [["keyspace", "alter", "a"], /nothing to change/],
     [["node", "transfer-leader", "1"], /required option '--to <node>' not specified/],

@@ -59,7 +59,7 @@ const COMMANDS: readonly (readonly [usage: string, description: string, load: ()
   ],
   [
     "lost",
-    "Print writes that were lost with a primary, as commands that can be done again.",
+    "Print writes that were lost with a replica, as commands that can be done again.",
     async () => (await import("./commands/lost.ts")).defineLost,
   ],
   [

@@ -35,6 +35,8 @@ function differencesOf(options: KeyspaceOptions, actual: KeyspaceInfo): string[]
     conflicts: [conflicts, actual.conflicts],
     placement: [placement, actual.placement],
     ack: [ack, actual.ack],
+    answer: [options.answer, actual.answer],
+    order: [options.order, actual.order],
   };
   return Object.entries(pairs)
     .filter(([, [wanted, found]]) => wanted !== undefined && wanted !== found)
@@ -50,7 +52,8 @@ export function missing(declared: Declarations, { keyspaces }: Topology): Keyspa
 
 /** Without what a JavaScript caller may have put there besides. */
 function definitionOf(name: string, descriptor: Descriptor): KeyspaceDefinition {
-  const { replication, replicas, limits, quorum, conflicts, placement, ack } = descriptor.options;
+  const { replication, replicas, limits, quorum, conflicts, placement, ack, answer, order } =
+    descriptor.options;
   const shards =
     descriptor.options.shards ?? (descriptor.kind === "opened" ? descriptor.defaultShards : undefined);
   return {
@@ -63,6 +66,8 @@ function definitionOf(name: string, descriptor: Descriptor): KeyspaceDefinition 
     ...(conflicts === undefined ? {} : { conflicts }),
     ...(placement === undefined ? {} : { placement }),
     ...(ack === undefined ? {} : { ack }),
+    ...(answer === undefined ? {} : { answer }),
+    ...(order === undefined ? {} : { order }),
   };
 }
 

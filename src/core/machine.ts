@@ -65,9 +65,18 @@ export type Input<V extends Vocabulary> =
   | { readonly type: "message"; readonly from: NodeId; readonly message: V["message"] }
   /**
    * A command to be ordered. The host batches: one proposal a turn and group, holding many clients' commands. `ack` is for protocols that
-   * offer the choice; without it an option of the machine decides.
+   * offer the choice; without it an option of the machine decides. `barrier`, where several replicas propose: what the others have proposed without
+   * knowing of this command is refused, unless it comes before it.
    */
-  | { readonly type: "propose"; readonly id: RequestId; readonly command: Uint8Array; readonly ack?: Ack }
+  | {
+      readonly type: "propose";
+      readonly id: RequestId;
+      readonly command: Uint8Array;
+      readonly ack?: Ack;
+      readonly barrier?: boolean;
+    }
+  /** What came of an applied entry that names a `frontEnd`. Opaque, and optional: the front end applies the entry too. */
+  | { readonly type: "executed"; readonly index: LogIndex; readonly result: Uint8Array }
   /**
    * Asks when a linearizable read may be served from this replica's state. One request serves a whole batch of reads. `lease`: it may rest on one; needed:
    * the lease is what the host wants to know, also where reads do without. `clean`: no entry up to there that was not applied yet changes what is read.
@@ -122,6 +131,8 @@ export type Committed<V extends Vocabulary> =
       readonly index: LogIndex;
       readonly command: Uint8Array;
       readonly request: RequestId | null;
+      /** Another node proposed it, and waits for the result: see the input `executed`. */
+      readonly frontEnd?: NodeId;
     }
   | { readonly kind: "noop"; readonly index: LogIndex }
   | {
@@ -135,6 +146,13 @@ export type Effect<V extends Vocabulary> =
   | { readonly type: "persist"; readonly id: WriteId; readonly records: readonly V["record"][] }
   | { readonly type: "send"; readonly to: NodeId; readonly message: V["message"]; readonly after?: WriteId }
   | { readonly type: "apply"; readonly entries: readonly Committed<V>[] }
+  /** Another replica has applied the proposal before this one, with this result. At most once; the proposal still ends in an `apply` or a `reply`. */
+  | {
+      readonly type: "answered";
+      readonly id: RequestId;
+      readonly index: LogIndex;
+      readonly result: Uint8Array;
+    }
   /**
    * The reads under `ids` may be served once this replica has applied `index`. With `validUntil` they rest on a lease:
    * the host re-reads its clock **after** it has executed them, and asks again without a lease if the time has passed.

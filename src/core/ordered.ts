@@ -22,9 +22,22 @@ export type GroupRequest =
   /** Hands leadership to a voter. Answered when it leads. */
   | { readonly type: "transfer"; readonly to: NodeId };
 
+/** Where several replicas propose: with the entry's term, the unique id of a request. */
+export interface Ticket {
+  readonly frontEnd: NodeId;
+  readonly number: number;
+  /** Nobody applies it before a majority has it durably. */
+  readonly uniform: boolean;
+}
+
 /** One place in the log. Its index is implied by where it stands. `term`: of the leader that put it there. */
 export type LogEntry =
-  | { readonly kind: "command"; readonly term: number; readonly command: Uint8Array }
+  | {
+      readonly kind: "command";
+      readonly term: number;
+      readonly command: Uint8Array;
+      readonly ticket?: Ticket;
+    }
   /** Says only that its leader leads. */
   | { readonly kind: "noop"; readonly term: number }
   | { readonly kind: "configuration"; readonly term: number; readonly configuration: Members };
@@ -73,6 +86,8 @@ export interface OrderedMachine<V extends OrderedVocabulary = OrderedVocabulary>
   peersLag(): ReadonlyMap<NodeId, number>;
   /** At a leader whose writes need not be anywhere else. Null: nothing was written lately. */
   timeAlone?(): TimeAlone | null;
+  /** Only where every member proposes: the index of the last barrier, which its host has to apply first. Null: it takes no requests now. */
+  readonly frontEndFrom?: LogIndex | null;
 }
 
 /** A machine, and what its host has to know of its messages and records. */
@@ -81,6 +96,8 @@ export interface OrderedProtocol {
   readonly codec: Codec<OrderedVocabulary>;
   /** Only where there is a choice: what proposals wait for that do not say. May be changed at any time. */
   ack?: Ack;
+  /** So many entries others may well have ordered before the leader has. Default 0. */
+  readonly othersAhead?: number;
   /** By this message another node asks the leader for what its own clients want to read. */
   asksToRead(message: unknown): boolean;
   /** Also a replica that does not lead can serve linearizable reads. */

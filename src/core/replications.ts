@@ -21,6 +21,8 @@ interface Promises {
   readonly consistency: readonly Consistency[];
   /** What a write waits for can be chosen: for a keyspace, and for a single write (`ACKS`). */
   readonly acks?: true;
+  /** Every replica multicasts the requests that reach it: a keyspace chooses `answer` and `order`. */
+  readonly frontEnds?: true;
   /** The system group decides which replicas take part, and in which order (views.ts); otherwise they do so themselves. */
   readonly views?: true;
   /** Every replica answers linearizable reads, as a rule without asking another. */
@@ -48,6 +50,14 @@ const PROMISES = {
     consistency: ["linearizable", "sequential", "stale"],
     views: true,
     since: 3,
+  },
+  active: {
+    ordered: true,
+    leader: true,
+    consistency: ["linearizable", "sequential", "stale"],
+    frontEnds: true,
+    views: true,
+    since: 4,
   },
   gossip: MERGING,
   quorum: MERGING,
@@ -96,6 +106,16 @@ export const ACKS = ["primary", "majority", "all"] as const satisfies readonly A
 /** What asks for more. */
 export const strongerAck = (a: Ack, b: Ack): Ack => (ACKS.indexOf(a) < ACKS.indexOf(b) ? b : a);
 
+/** When a replica behind a front end executes a write and answers: once it has it on its own disk, or once a majority has. */
+export const ANSWERS = ["first", "uniform"] as const;
+
+export type Answer = (typeof ANSWERS)[number];
+
+/** What puts the writes of all front ends into one order: the view's first member, or priorities that a majority proposes. */
+export const ORDERINGS = ["sequencer", "agreed"] as const;
+
+export type Ordering = (typeof ORDERINGS)[number];
+
 /** What a keyspace has chosen. */
 export interface ReplicationChoice {
   readonly replication: Replication;
@@ -105,4 +125,7 @@ export interface ReplicationChoice {
   readonly conflicts: Conflicts | null;
   /** Only where it can be chosen. */
   readonly ack?: Ack;
+  /** Only where there are front ends. */
+  readonly answer?: Answer;
+  readonly order?: Ordering;
 }

@@ -210,3 +210,14 @@ function decodeNested(reader: ByteReader, depth: number): number {
   if (depth <= 0) throw new CodecError(`reply nested more than ${MAX_DEPTH} levels deep`);
   return decodeCount(reader);
 }
+
+/** About what a reply takes in its encoded form. */
+export function replyBytes(reply: Reply): number {
+  if (reply instanceof Uint8Array) return reply.length + 8;
+  const parts =
+    reply instanceof SetReply ? reply.members : reply instanceof MapReply ? reply.pairs.flat() : reply;
+  if (!Array.isArray(parts)) return 16;
+  let bytes = 8;
+  for (const part of parts as readonly Reply[]) bytes += replyBytes(part);
+  return bytes;
+}

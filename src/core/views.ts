@@ -6,6 +6,7 @@
  *        machine may skip views, and never goes back, also not after a restart.
  *  - V2. A member of the next view is a member of the present one, or a learner of it that was reported by `caught-up`. Who reports a
  *        learner commits nothing from then on that the learner does not have durably, until there is another view: if it is lost, there has to be one.
+ *        A protocol that compares the logs of all members in every new view need not wait for it.
  *  - V3. Nothing is acknowledged in a view before it is established. Its first member brings all members to the same state, which has everything
  *        that was acknowledged in earlier views, and asks for that by `synchronised`; the system group notes it, and says the same view again
  *        with `established`. If the view ends before that, the next one is made from the last established view, as if there had been none in between.

@@ -53,7 +53,7 @@ The commands that read and write keys. [REDIS.md](REDIS.md) has those of connect
 | read, write | the role that it needs in the keyspaces of its keys |
 | per shard | with keys in several shards, each shard does its part on its own; between \`MULTI\` and \`EXEC\` it is atomic |
 | frees | taken also when the disk is nearly full |
-| lasting | never acknowledged by a primary alone, whatever \`ack\` says |
+| lasting | never acknowledged in a way that can be lost, whatever \`ack\` or \`answer\` says |
 | guard | if it fails between \`MULTI\` and \`EXEC\`, nothing of the transaction happens |`;
 
 function rowsOf(spec: CommandSpec): readonly string[] {

@@ -83,7 +83,7 @@ export interface KeyspaceSpec extends ReplicationChoice {
 
 /** A keyspace that is to be created: the catalog has defaults for what is left out, and refuses what contradicts itself. */
 export interface KeyspaceDeclaration extends Partial<
-  Pick<KeyspaceSpec, "replication" | "replicas" | "shards" | "conflicts" | "placement">
+  Pick<KeyspaceSpec, "replication" | "replicas" | "shards" | "conflicts" | "placement" | "answer" | "order">
 > {
   readonly name: string;
   readonly limits?: Partial<KeyspaceLimits>;

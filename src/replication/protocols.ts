@@ -8,12 +8,14 @@ import type { Replication, ReplicationChoice } from "../core/replications.ts";
 import { quorumCodec } from "../protocols/quorum/index.ts";
 import type { ShardRecords } from "../storage/state/records.ts";
 import type { StateStore } from "../storage/state/state-store.ts";
+import { openActive } from "./log/open-active.ts";
 import { openChain } from "./log/open-chain.ts";
 import { openMerging } from "./merging/open-merging.ts";
 import { openOrdered } from "./log/open-ordered.ts";
 import { openPrimary } from "./log/open-primary.ts";
 import { PaxosReplica } from "./per-key/paxos-replica.ts";
 import {
+  ACTIVE_RECORDS,
   CHAIN_RECORDS,
   MERGING_RECORDS,
   PAXOS_RECORDS,
@@ -46,6 +48,7 @@ export const PROTOCOLS: Readonly<Record<Replication, Protocol>> = {
   raft: { format: RAFT_RECORDS, open: openOrdered },
   primary: { format: PRIMARY_RECORDS, open: openPrimary },
   chain: { format: CHAIN_RECORDS, open: openChain },
+  active: { format: ACTIVE_RECORDS, open: openActive },
   gossip: { format: MERGING_RECORDS, open: openMerging },
   quorum: { format: MERGING_RECORDS, open: openMerging },
   paxos: { format: PAXOS_RECORDS, open: (host, opening) => new PaxosReplica(host, opening) },

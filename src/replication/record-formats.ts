@@ -6,6 +6,7 @@ import { InvariantError } from "../core/assert.ts";
 import { CodecError } from "../core/bytes.ts";
 import type { LogIndex } from "../core/machine.ts";
 import { FIRST_MERGING_RECORD } from "../core/merging.ts";
+import { activeCodec, FIRST_ACTIVE_RECORD, recover as recoverActive } from "../protocols/active/index.ts";
 import { chainCodec, FIRST_CHAIN_RECORD, recover as recoverChain } from "../protocols/chain/index.ts";
 import { gossipCodec } from "../protocols/gossip/index.ts";
 import { recover as recoverMerging } from "../protocols/merging/index.ts";
@@ -83,6 +84,13 @@ export const CHAIN_RECORDS = viewedRecords(FIRST_CHAIN_RECORD, (records, reached
   ),
 );
 
+export const ACTIVE_RECORDS = viewedRecords(FIRST_ACTIVE_RECORD, (records, reached) =>
+  recoverActive(
+    records.map((bytes) => activeCodec.decodeRecord(bytes)),
+    reached,
+  ),
+);
+
 export const MERGING_RECORDS: RecordFormat = {
   first: FIRST_MERGING_RECORD,
   last: FIRST_MERGING_RECORD + 0x0f,
@@ -115,7 +123,14 @@ export const PAXOS_RECORDS: RecordFormat = {
   },
 };
 
-const FORMATS = [RAFT_RECORDS, PRIMARY_RECORDS, CHAIN_RECORDS, MERGING_RECORDS, PAXOS_RECORDS];
+const FORMATS = [
+  RAFT_RECORDS,
+  PRIMARY_RECORDS,
+  CHAIN_RECORDS,
+  ACTIVE_RECORDS,
+  MERGING_RECORDS,
+  PAXOS_RECORDS,
+];
 
 /** Of a group's records, which are all of one format. */
 export function formatOf([first]: readonly Uint8Array[]): RecordFormat {

@@ -42,8 +42,8 @@ export interface ReplicaHost {
   onViewReport(replica: OrderedReplica, report: ViewReport): void;
   /** Where views say who leads: another member should, in the next one. `done` hears whether it does. */
   handOver(replica: OrderedReplica, to: NodeId, done: (outcome: AdminOutcome) => void): void;
-  /** A merging replica may be asked now, or has nothing more to do here. */
-  onReady(replica: MergingReplica): void;
+  /** A replica may be asked now; a merging one has nothing more to do here. */
+  onReady(replica: Replica): void;
   onRetired(replica: MergingReplica): void;
   /** Frees what is due in a merging replica. */
   expire(replica: MergingReplica, done: () => void): void;

@@ -2,7 +2,7 @@
 import type { Mesh } from "../core/mesh.ts";
 import { NODES_OF_MESH } from "./meshes.ts";
 import type { Ack } from "../core/machine.ts";
-import { type QuorumSpec, type Replication } from "../core/replications.ts";
+import type { Answer, Ordering, QuorumSpec, Replication } from "../core/replications.ts";
 import type { Strike } from "./faults/schedule.ts";
 import type { FaultName } from "./faults/table.ts";
 import type { CrashMoment } from "./simulated-host.ts";
@@ -22,6 +22,8 @@ export interface Chosen {
   readonly quorum?: Partial<QuorumSpec>;
   readonly ack?: Ack;
   readonly callAck?: Ack;
+  readonly answer?: Answer;
+  readonly order?: Ordering;
   readonly mesh?: Mesh;
   readonly shards?: number;
   readonly keep?: readonly number[];

@@ -22,6 +22,8 @@ export function describeReplay(options: SimulationOptions): string {
     if (sloppy === false) parts.push("--strict");
   }
   if (options.ack !== undefined) parts.push(`--ack ${options.ack}`);
+  if (options.answer !== undefined) parts.push(`--answer ${options.answer}`);
+  if (options.order !== undefined) parts.push(`--order ${options.order}`);
   if (options.callAck !== undefined) parts.push(`--call-ack ${options.callAck}`);
   if (options.mesh !== undefined) parts.push(`--mesh ${options.mesh}`);
   if (options.faults !== undefined) parts.push(`--faults ${options.faults.join(",")}`);

@@ -31,7 +31,7 @@ test.each(["crashes", "partitions", "lossy", "membership"] as const)(
   (mix) => check(options(41, { ack: "all", mix, nodes: 4 })),
 );
 
-test.each(["registers", "transactions", "retries", "sessions"] as const)(
+test.each(["registers", "transactions", "retries", "sessions", "expiry"] as const)(
   "what writes ask for themselves holds where their keyspace waits for the primary alone, workload %s",
   (workload) => {
     for (const seed of seeds(extent({ gate: 1, soak: 20 }), 51))

@@ -1,6 +1,12 @@
 /** One simulated history: a safety phase under faults, a liveness phase after everything has healed, then the verdicts. */
 import type { Ack } from "../core/machine.ts";
-import { type QuorumSpec, type Replication, promisesOf } from "../core/replications.ts";
+import {
+  type Answer,
+  type Ordering,
+  type QuorumSpec,
+  type Replication,
+  promisesOf,
+} from "../core/replications.ts";
 import { invariant } from "../core/assert.ts";
 import { binaryBytes } from "../core/bytes.ts";
 import type { GroupId } from "../core/ids.ts";
@@ -28,6 +34,7 @@ import type { TimelineEvent } from "./timeline.ts";
 import { Watchers } from "./watchers.ts";
 import { WORKLOADS, type WorkloadName } from "./workloads/workloads.ts";
 import type { Circumstances, Workload } from "./workloads/workload.ts";
+import { checkedChoice } from "./checked-choice.ts";
 import { compareReplicas } from "./compare-replicas.ts";
 import { PEER_VERSION } from "../core/world.ts";
 
@@ -53,6 +60,9 @@ export interface SimulationOptions {
   readonly ack?: Ack;
   /** Likewise: what each write of a client asks for. */
   readonly callAck?: Ack;
+  /** Only with front ends. Default: uniform, by a sequencer. */
+  readonly answer?: Answer;
+  readonly order?: Ordering;
   readonly shards: number;
   /** Also puts nodes and typed clients into zones. */
   readonly mesh?: Mesh;
@@ -248,7 +258,7 @@ function createKeyspace(
     type: "keyspace-create",
     spec: {
       name: KEYSPACE,
-      replication,
+      ...checkedChoice(options),
       shards,
       ...(quorum === undefined ? {} : { quorum }),
       ...(ack === undefined ? {} : { ack }),

@@ -9,6 +9,7 @@ import type { ChaosFault } from "../../src/chaos/faults.ts";
 import { whyNoNamespaces } from "../../src/chaos/network.ts";
 import { runChaos, type ChaosOptions, type ChaosResult } from "../../src/chaos/run.ts";
 import { exitCodeOf, judgeChaos } from "../../src/chaos/verdict.ts";
+import type { Ordering } from "../../src/core/replications.ts";
 import { extent, seeds } from "../extent.ts";
 import { parseHistory } from "../../src/sim/history/parse.ts";
 import { WORKLOADS } from "../../src/sim/workloads/workloads.ts";
@@ -83,6 +84,20 @@ describe("a real cluster under chaos", () => {
         problems: [],
       });
       expect(exitCodeOf(judgements.map(({ verdict }) => verdict))).toBe(1);
+    },
+  );
+
+  test.each(extent<Ordering[]>({ gate: ["agreed"], soak: ["agreed", "sequencer"] }))(
+    "active replication holds: order %s",
+    async (order) => {
+      const result = await chaos({
+        replication: "active",
+        order,
+        seed: 6,
+        seconds: extent({ gate: 5, soak: 10 }),
+      });
+      expect(problemsOf(result)).toEqual([]);
+      expect(result.events.filter(({ type }) => type === "ok").length).toBeGreaterThan(100);
     },
   );
 

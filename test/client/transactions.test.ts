@@ -5,7 +5,12 @@ import { afterAll, expect, expectTypeOf, test } from "vitest";
 import { counter, createNode, map, register, set, type Transaction } from "../../src/index.ts";
 
 const keyspaces = {
-  orders: register<{ state: string }>(),
+  orders: register<{ state: string }>({
+    replication: "active",
+    answer: "uniform",
+    order: "agreed",
+    shards: 2,
+  }),
   stock: counter(),
   tags: set<string>({ replication: "chain", shards: 2 }),
   carts: map<number>({ replication: "primary", shards: 2 }),

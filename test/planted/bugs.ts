@@ -1,5 +1,6 @@
 /** All planted bugs. */
 import type { PlantedBug } from "./bug.ts";
+import { ACTIVE_BUGS } from "./bugs/active.ts";
 import { CHAIN_BUGS } from "./bugs/chain.ts";
 import { CLIENT_BUGS } from "./bugs/client.ts";
 import { DAMAGE_BUGS } from "./bugs/damage.ts";
@@ -27,6 +28,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...REPLICATION_BUGS,
   ...PRIMARY_BUGS,
   ...CHAIN_BUGS,
+  ...ACTIVE_BUGS,
   ...STORAGE_BUGS,
   ...VIEW_BUGS,
   ...NODE_BUGS,

@@ -2,6 +2,7 @@
  * Where planted bugs are caught: simulated histories as data. Each is made for a kind of bug: shorter than those of a
  * soak, with faults that come thick and fast.
  */
+import { FuzzCluster as ActiveFuzz } from "../../src/protocols/active/fuzz.testkit.ts";
 import { FuzzCluster as ChainFuzz } from "../../src/protocols/chain/fuzz.testkit.ts";
 import { FuzzCluster as PrimaryFuzz } from "../../src/protocols/primary/fuzz.testkit.ts";
 import { FuzzCluster as RaftFuzz } from "../../src/protocols/raft/fuzz.testkit.ts";
@@ -432,7 +433,7 @@ type TwoLeadersName = keyof typeof TWO_LEADERS;
 
 const isTwoLeaders = (name: ScenarioName): name is TwoLeadersName => Object.hasOwn(TWO_LEADERS, name);
 
-/** `raft`, `primary`, `chain`: the fuzzer of the protocol. */
+/** `raft`, `primary`, `chain`, `active`: the fuzzer of the protocol. */
 export type ScenarioName =
   | keyof typeof SCENARIOS
   | TwoLeadersName
@@ -446,6 +447,7 @@ const FUZZERS = {
   raft: RaftFuzz,
   primary: PrimaryFuzz,
   chain: ChainFuzz,
+  active: ActiveFuzz,
   paxos: PaxosFuzz,
 };
 

@@ -26,6 +26,7 @@ import {
 const PAGES = [
   "README.md",
   "docs/CHOOSING.md",
+  "docs/ACTIVE.md",
   "docs/PAXOS.md",
   "docs/REDIS.md",
   "docs/CHANNELS.md",

@@ -18,11 +18,12 @@ import { WORKLOADS, WORKLOAD_NAMES, isWorkloadName } from "../../sim/workloads/w
 import type { CliContext } from "../context.ts";
 import { isEmpty } from "../dev/directory.ts";
 import { CliError, EXIT, messageOf, usage } from "../failure.ts";
+import { answerOption, frontEndChoice, type FrontEndFlags, ORDER_OPTION } from "../front-end-flags.ts";
 import { addHelp } from "../help.ts";
 import { numberOf, refuseMisfit } from "../sim/flags.ts";
 import { table } from "../text/table.ts";
 
-interface ChaosFlags {
+interface ChaosFlags extends FrontEndFlags {
   readonly nodes?: string;
   readonly seconds?: string;
   readonly seed?: string;
@@ -51,6 +52,8 @@ export function defineChaos(chaos: Command, context: CliContext): void {
     .option("--seed <number>", "repeats the plan of faults (default: a random one)")
     .option("--workload <name>", "what clients do", "registers")
     .option("--replication <protocol>", `of the keyspace that they use: ${PROTOCOLS.join(", ")}`, "raft")
+    .option(...answerOption("uniform"))
+    .option(...ORDER_OPTION)
     .option("--faults <names>", `of ${CHAOS_FAULT_NAMES.join(",")}; or all, or none`, "all")
     .option("--clients <count>", `clients (default: ${DEFAULTS.clients})`)
     .option("--directory <path>", "for data, logs and the history; stays (default: a temporary one)")
@@ -111,6 +114,7 @@ async function run(flags: ChaosFlags, context: CliContext): Promise<void> {
       seconds,
       workload,
       replication,
+      ...frontEndChoice(flags),
       faults,
       clients,
       directory,

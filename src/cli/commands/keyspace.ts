@@ -9,6 +9,7 @@ import { ambiguity, parseBytes, parseNumber } from "../../server/notation.ts";
 import type { CliContext } from "../context.ts";
 import { clusterView, type ShardView } from "../cluster-status.ts";
 import { CliError, usage, oneOf } from "../failure.ts";
+import { answerOption, frontEndChoice, type FrontEndFlags, ORDER_OPTION } from "../front-end-flags.ts";
 import { administer, nodeUrls, reachNode } from "../http-client.ts";
 import { addHelp, command, URL_OPTION } from "../help.ts";
 import type { Style } from "../text/style.ts";
@@ -27,7 +28,7 @@ interface LimitFlags extends UrlFlag {
   readonly maxKeyBytes?: string;
 }
 
-interface CreateFlags extends LimitFlags {
+interface CreateFlags extends LimitFlags, FrontEndFlags {
   readonly replication: string;
   readonly replicas?: string;
   readonly n?: string;
@@ -67,6 +68,8 @@ function addCreate(keyspace: Command, context: CliContext): void {
     )
     .option("--strict", "quorum: no other nodes stand in for replicas that cannot be reached")
     .option("--ack <who>", ACK_HELP)
+    .option(...answerOption("first"))
+    .option(...ORDER_OPTION)
     .option(
       "--conflicts <policy>",
       `gossip, quorum: what concurrent writes become: ${CONFLICTS.join(", ")} (default: latest)`,
@@ -131,6 +134,7 @@ function declarationOf(name: string, flags: CreateFlags): KeyspaceDeclaration {
     ...(conflicts === undefined ? {} : { conflicts }),
     ...(placement === undefined ? {} : { placement }),
     ...(ack === undefined ? {} : { ack }),
+    ...frontEndChoice(flags),
   };
 }
 

@@ -76,7 +76,7 @@ export function defineLost(lost: Command, context: CliContext): void {
       ["kvorum lost --done > again.txt", "to look through, and to do again with `kvorum shell < again.txt`"],
       ["kvorum lost --json | jq 'select(.keyspace == \"carts\")'", "for scripts"],
     ],
-    "Only keyspaces with a primary can lose acknowledged writes, and only those that did not wait for enough replicas.",
+    "Only primary and active keyspaces can lose acknowledged writes, and only those that did not wait for enough replicas.",
   );
 }
 

@@ -19,6 +19,7 @@ import { CRASH_MOMENTS, type CrashMoment } from "../../sim/simulated-host.ts";
 import { WORKLOAD_NAMES, WORKLOADS, isWorkloadName } from "../../sim/workloads/workloads.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT, CliError, oneOf, usage } from "../failure.ts";
+import { answerOption, frontEndChoice, type FrontEndFlags, ORDER_OPTION } from "../front-end-flags.ts";
 import { addHelp } from "../help.ts";
 import { explainFailure } from "../sim/explain.ts";
 import { crashOf, faultsOf, momentOf, numberOf, refuseMisfit, rangeOf, strikesOf } from "../sim/flags.ts";
@@ -26,7 +27,7 @@ import { SimulationPool } from "../sim/pool.ts";
 import type { Style } from "../text/style.ts";
 import { table } from "../text/table.ts";
 
-interface SimFlags {
+interface SimFlags extends FrontEndFlags {
   readonly seed?: string;
   readonly seeds?: string;
   readonly minutes?: string;
@@ -87,6 +88,8 @@ export function defineSim(sim: Command, context: CliContext): void {
     )
     .option("--ack <who>", "with primary: majority, all, or primary, which may lose acknowledged writes")
     .option("--call-ack <who>", "with primary: what each write of a client asks for itself")
+    .option(...answerOption("uniform"))
+    .option(...ORDER_OPTION)
     .option("--strict", "with quorum: no stand-ins for replicas that cannot be reached")
     .option("--shards <count>", "of that keyspace (default: drawn from the seed)")
     .option("--mesh <mesh>", "full, subset or proxy: how nodes and typed clients connect, in three zones")
@@ -138,6 +141,7 @@ function chosenFrom(flags: SimFlags): Chosen {
   return {
     replication: flags.replication,
     ...(ack === undefined ? {} : { ack }),
+    ...frontEndChoice(flags),
     ...(callAck === undefined ? {} : { callAck }),
     ...(r === undefined && w === undefined && flags.strict === undefined ? {} : { quorum }),
     ...(mesh === undefined ? {} : { mesh }),

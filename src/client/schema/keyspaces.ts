@@ -3,7 +3,7 @@
  * replication and limits. Only what is declared is compared with the cluster's catalog.
  */
 import type { Ack } from "../../core/machine.ts";
-import type { AckedReplication, Conflicts, QuorumSpec } from "../../core/replications.ts";
+import type { AckedReplication, Answer, Conflicts, Ordering, QuorumSpec } from "../../core/replications.ts";
 import type { KeyspaceLimits, Placement } from "../../node/api.ts";
 import type { Caller } from "../calls/caller.ts";
 import type { Names } from "../keyspaces/names.ts";
@@ -18,6 +18,8 @@ interface CommonOptions {
   readonly limits?: Partial<KeyspaceLimits>;
   /** Which nodes hold a shard. Default: `spread`. */
   readonly placement?: Placement;
+  readonly answer?: never;
+  readonly order?: never;
 }
 
 interface InOrder extends CommonOptions {
@@ -28,10 +30,21 @@ interface InOrder extends CommonOptions {
 /** A write is done when those have it on disk for whom it waits: by default a majority. Single writes can choose as well. */
 export type AckedOptions = InOrder & { readonly replication: AckedReplication; readonly ack?: Ack };
 
+/** All replicas execute a write and answer, and the first answer counts. */
+interface ActiveOptions extends Omit<InOrder, "answer" | "order"> {
+  readonly replication: "active";
+  /** `first`, the default: one replica has it on disk, and it can be lost with that one. `uniform`: a majority has. */
+  readonly answer?: Answer;
+  /** Default: `sequencer`. */
+  readonly order?: Ordering;
+  readonly ack?: never;
+}
+
 /** Linearizable. With `raft`, the default, a write is done when a majority of the replicas has it on disk; with `primary` that can be chosen, with `chain` all have it. */
 export type OrderedOptions =
   | (InOrder & { readonly replication?: "raft" | "chain"; readonly ack?: never })
-  | AckedOptions;
+  | AckedOptions
+  | ActiveOptions;
 
 /**
  * Writable on every side of a partition, and equal on all of them once it has healed. By protocol, what can be chosen with it: one member of

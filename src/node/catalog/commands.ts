@@ -26,7 +26,7 @@ import {
   storingNodes,
   withoutProxies,
 } from "./state.ts";
-import { changeView, firstView, type ViewCommand, viewAnew } from "./views.ts";
+import { changeView, firstView, preservedAck, type ViewCommand, viewAnew } from "./views.ts";
 import { deleteUser, setUser, type UserDelete, type UserSet } from "./users.ts";
 import { awaitedVersion } from "./known-everywhere.ts";
 import { changeDocket, EMPTY_DOCKET, type QuarantineCommand } from "./quarantine.ts";
@@ -310,7 +310,7 @@ export function createKeyspace(catalog: Catalog, wanted: KeyspaceDeclaration): C
       replicas: placed,
       settled: placed,
       ...(promisesOf(spec.replication).perKey === true ? { acceptors: firstAcceptors(placed) } : {}),
-      ...(promisesOf(spec.replication).views === true ? { view: firstView(placed, spec.ack) } : {}),
+      ...(promisesOf(spec.replication).views === true ? { view: firstView(placed, preservedAck(spec)) } : {}),
     });
   }
   const keyspace: CatalogKeyspace = { ...spec, groups: groups.map((group) => group.id) };
@@ -393,7 +393,7 @@ function spreadKeyspace(catalog: Catalog, name: string): CatalogChange {
 }
 
 function changeViews({ groups, keyspaces }: Catalog, command: ViewCommand): readonly CatalogGroup[] {
-  const acks = new Map(keyspaces.map(({ name, ack }) => [name, ack]));
+  const acks = new Map(keyspaces.map((keyspace) => [keyspace.name, preservedAck(keyspace)]));
   return groups.map((group) => {
     if (group.view === undefined) return group;
     const view = changeView(group.id, group.view, command, acks.get(group.keyspace));

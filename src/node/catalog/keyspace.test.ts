@@ -52,7 +52,11 @@ describe("what contradicts itself is refused, and the refusal says what to do", 
     [{ replication: "quorum", quorum: { r: 4 } }, /r = 4 .* choose r up to 3, or 4 replicas/],
     [{ replication: "quorum", replicas: 2, quorum: { w: 3 } }, /w = 3 .* choose w up to 2/],
     [{ replication: "quorum", replicas: 6 }, /6 nodes, and the cluster has 5/],
-    [{ replication: "hope" as "raft" }, /choose one of raft, primary, chain, gossip, quorum/],
+    [{ answer: "first" }, /answer cannot be chosen with raft.*replication active/],
+    [{ replication: "chain", order: "agreed" }, /order cannot be chosen with chain/],
+    [{ replication: "active", ack: "all" }, /ack cannot be chosen with active/],
+    [{ replication: "active", quorum: { w: 2 } }, /has answer for that/],
+    [{ replication: "hope" as "raft" }, /choose one of raft, primary, chain, active, gossip, quorum/],
   ])("%o", (declared, message) => {
     expect(refusal(declared)).toEqual({
       code: "contradiction",

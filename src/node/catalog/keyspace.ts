@@ -2,6 +2,8 @@
 import type { Ack } from "../../core/machine.ts";
 import {
   ACKS,
+  ANSWERS,
+  ORDERINGS,
   type Conflicts,
   type QuorumSpec,
   type Replication,
@@ -61,7 +63,9 @@ export function keyspaceSpec(wanted: KeyspaceDeclaration, nodes: number): Keyspa
   if (!PLACEMENTS.includes(placement)) return bad(`placement must be one of ${PLACEMENTS.join(", ")}.`);
   const ack = ackOf(wanted.ack, replication);
   if (typeof ack === "object") return ack;
-  const spec = { name, replication, replicas, shards, limits, quorum, conflicts, placement };
+  const frontEnds = frontEndsOf(wanted, replication);
+  if ("code" in frontEnds) return frontEnds;
+  const spec = { name, replication, replicas, shards, limits, quorum, conflicts, placement, ...frontEnds };
   return ack === undefined ? spec : { ...spec, ack };
 }
 
@@ -86,11 +90,14 @@ export function summaryOf({
   shards,
   placement,
   ack,
+  answer,
+  order,
 }: KeyspaceSpec): string {
   const choices = [
     ...(quorum === null ? [] : [`r ${quorum.r}`, `w ${quorum.w}`, quorum.sloppy ? "sloppy" : "strict"]),
     ...(conflicts === null || conflicts === "latest" ? [] : [conflicts]),
     ...(ack === undefined ? [] : [`ack ${ack}`]),
+    ...(answer === undefined ? [] : [`answer ${answer}`, `order ${order}`]),
   ];
   const protocol = choices.length === 0 ? replication : `${replication} (${choices.join(", ")})`;
   const placed = placement === "spread" ? "" : `, placed by ${placement}`;
@@ -101,6 +108,7 @@ const ACKNOWLEDGES: Readonly<Record<Exclude<Replication, "quorum">, string>> = {
   raft: "acknowledges by majority, always",
   primary: "has ack for that",
   chain: "acknowledges a write when all replicas have it",
+  active: "has answer for that",
   gossip: "acknowledges a write when one replica has it and reads from one",
   paxos: "acknowledges by majority, always",
 };
@@ -155,6 +163,22 @@ export function ackOf(wanted: Ack | undefined, replication: Replication): Ack | 
   }
   if (wanted === undefined) return "majority";
   return ACKS.includes(wanted) ? wanted : bad(`ack must be one of ${ACKS.join(", ")}.`);
+}
+
+function frontEndsOf(
+  wanted: KeyspaceDeclaration,
+  replication: Replication,
+): Pick<KeyspaceSpec, "answer" | "order"> | Refusal {
+  if (promisesOf(replication).frontEnds !== true) {
+    const given = (["answer", "order"] as const).find((name) => wanted[name] !== undefined);
+    if (given === undefined) return {};
+    return contradiction(
+      `${given} cannot be chosen with ${replication}: leave it out, or choose replication active.`,
+    );
+  }
+  const { answer = "first", order = "sequencer" } = wanted;
+  if (!ANSWERS.includes(answer)) return bad(`answer must be one of ${ANSWERS.join(", ")}.`);
+  return ORDERINGS.includes(order) ? { answer, order } : bad(`order must be one of ${ORDERINGS.join(", ")}.`);
 }
 
 const isCount = (value: number): boolean => Number.isInteger(value) && value >= 1;

@@ -1,6 +1,7 @@
 /** The views of groups whose protocol does not elect (src/core/views.ts): all nodes apply the same changes in the same order, so one epoch is one view. */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Ack } from "../../core/machine.ts";
+import type { ReplicationChoice } from "../../core/replications.ts";
 import type { View } from "../../core/views.ts";
 
 export interface GroupView extends View {
@@ -13,6 +14,10 @@ export interface GroupView extends View {
 /** Every majority of so many members has one in common with any so many of them. Where a write waits for all, or only for the primary, one is enough. */
 export const enoughOf = (members: number, ack: Ack | undefined): number =>
   ack === "majority" ? Math.ceil(members / 2) : 1;
+
+/** What the views of a keyspace have to preserve. Behind front ends that is always what a majority has: locks and transactions ask for one. */
+export const preservedAck = ({ ack, answer }: ReplicationChoice): Ack | undefined =>
+  answer === undefined ? ack : "majority";
 
 export type ViewCommand =
   /** Proposed by the system group's leader: each is the next one of its group. Others have been overtaken, and change nothing. */

@@ -68,7 +68,7 @@ function load(story: Story, host: string, command: "incr" | "get" = "incr") {
   return counted;
 }
 
-describe.each(["primary", "chain"] as const)("where views say who leads: %s", (replication) => {
+describe.each(["primary", "chain", "active"] as const)("where views say who leads: %s", (replication) => {
   const GROUPS = 6;
   const keys = Array.from({ length: 60 }, (_, i) => `k:${i}`);
 

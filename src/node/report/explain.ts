@@ -111,20 +111,21 @@ export function explainKeyspace(spec: KeyspaceSpec, measured: MeasuredLegs | nul
       };
 }
 
-/** What a failure of its primary costs a keyspace whose writes need not be anywhere else, as measured. Null for others. */
-export function explainRisk({ ack }: KeyspaceSpec, times: readonly TimeAlone[]): Explanation["risk"] {
-  if (ack !== "primary") return null;
+/** What a failure of one replica costs a keyspace whose writes need not be anywhere else, as measured. Null for others. */
+export function explainRisk({ ack, answer }: KeyspaceSpec, times: readonly TimeAlone[]): Explanation["risk"] {
+  if (ack !== "primary" && answer !== "first") return null;
+  const who = answer === "first" ? "the replica that answered first" : "the primary";
   if (times.length === 0)
     return {
       measured: null,
-      text: "What a failure of the primary would lose is not measured yet: nothing was written lately.",
+      text: `What a failure of ${who} would lose is not measured yet: nothing was written lately.`,
     };
   const median = Math.max(...times.map((time) => time.median));
   const longest = Math.max(...times.map((time) => time.longest));
   return {
     measured: { median, longest },
     text:
-      `A failure of the primary loses what was acknowledged in the last moment, until another replica has it: lately within ${millis(median)} for half of the ` +
+      `A failure of ${who} loses what was acknowledged in the last moment, until another replica has it: lately within ${millis(median)} for half of the ` +
       `writes, and ${millis(longest)} at worst. While the others cannot be reached, it is everything since.`,
   };
 }
@@ -137,7 +138,7 @@ type Particular = Omit<
 
 const EXPLANATIONS: Readonly<
   Record<Replication, (spec: KeyspaceSpec, measured: MeasuredLegs | null) => Particular>
-> = { raft, primary, chain, gossip, quorum, paxos };
+> = { raft, primary, chain, active, gossip, quorum, paxos };
 
 const NO_CONFLICTS: Explanation["conflicts"] = {
   policy: null,
@@ -218,6 +219,52 @@ function chain({ replicas: n }: KeyspaceSpec): Particular {
         n === 1
           ? "There is one replica: while its node is down, the shard is unavailable."
           : "When a replica fails, wherever it stands, writes wait until the chain is closed without it: until it can have no assurance any more that it belongs there, after at most 300 ms.",
+    },
+    staleness: null,
+  };
+}
+
+function active({ replicas: n, answer, order }: KeyspaceSpec): Particular {
+  const needed = answer === "first" ? 1 : majorityOf(n);
+  const spared = Math.floor(n / 2);
+  const ordering =
+    order === "agreed"
+      ? "by priorities that a majority of them proposes"
+      : "which one of them, the sequencer, decides";
+  return {
+    summary: `The replica that is asked, the front end, sends a write to all replicas. They execute all writes in one order, ${ordering}; all answer, and the first answer counts.`,
+    acknowledged: {
+      replicas: needed,
+      text:
+        answer === "first"
+          ? "A write is acknowledged once the quickest replica has it on disk. Opening a session, taking a lock or a job, and transactions over several shards wait for a majority."
+          : `A write is acknowledged once the quickest ${needed} of ${plural(n, "replica")} ${has(needed)} it on disk.`,
+    },
+    reads: {
+      replicas: order === "agreed" ? majorityOf(n) : 1,
+      consistency: promisesOf("active").consistency,
+      text:
+        "Reads are linearizable: a read gets a place in the order, and the front end answers it from its own state once it has executed all writes before it. " +
+        "Sequential and stale reads wait for nobody: sequential ones see at least what this client has seen, stale ones can have a bound.",
+    },
+    survives: {
+      writes: spared,
+      reads: spared,
+      lostDisks: needed - 1,
+      text:
+        `Reads and writes continue when ${atMost(spared, "replica")} of a shard ${are(spared)} lost at once, or all but one in turn, while a majority of all nodes is in touch: ` +
+        `a replica that cannot be reached is dropped, and taken in again when it has caught up. ${outlives(needed - 1)}` +
+        (answer === "first"
+          ? " The first answer can be lost with its replica: if that one is dropped, and none of the remaining ones has the write. --answer uniform rules that out."
+          : ""),
+    },
+    quorum: null,
+    failover: {
+      electionTimeout: null,
+      text:
+        n === 1
+          ? "There is one replica: while its node is down, the shard is unavailable."
+          : `While a majority answers, nobody waits for a replica that is slow or has failed, unless it ${order === "agreed" ? "has requests of its own under way" : "is the sequencer"}: then requests wait until it goes on, or is dropped after about 300 ms.`,
     },
     staleness: null,
   };

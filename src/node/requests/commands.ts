@@ -75,6 +75,7 @@ function refuseAck(
  * out again; other shards rely on a step of a transaction.
  */
 export function lastingAck(keyspace: CatalogKeyspace | undefined, asked: Ack | undefined): Ack | null {
+  if (keyspace?.answer !== undefined) return "majority";
   if (keyspace?.ack === undefined) return null;
   return keyspace.ack === "majority" && asked !== "all" ? "majority" : "all";
 }

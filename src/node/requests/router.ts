@@ -7,7 +7,8 @@ import type { Operation } from "../../data/batch.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Seen } from "../../core/seen.ts";
-import { MapReply, type Reply, SetReply } from "../../core/reply.ts";
+import { replyBytes } from "../../core/reply-codec.ts";
+import type { Reply } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
 import {
   type ForwardedOutcome,
@@ -451,15 +452,4 @@ function outcomeOf(reply: Reply, write: boolean, seen: Seen): ForwardedOutcome {
   if (bytes <= MAX_OPERATION_BYTES) return { ok: true, reply, seen };
   const detail = `The reply has ${bytes} bytes, over the ${MAX_OPERATION_BYTES} that nodes pass on.`;
   return { ok: false, error: write ? "unknown" : "too-large", detail, leader: null };
-}
-
-/** About what a reply takes in its encoded form. */
-function replyBytes(reply: Reply): number {
-  if (reply instanceof Uint8Array) return reply.length + 8;
-  const parts =
-    reply instanceof SetReply ? reply.members : reply instanceof MapReply ? reply.pairs.flat() : reply;
-  if (!Array.isArray(parts)) return 16;
-  let bytes = 8;
-  for (const part of parts as readonly Reply[]) bytes += replyBytes(part);
-  return bytes;
 }

@@ -98,6 +98,7 @@ test("while the decider is down its keys are refused by name, others are served,
 describe.each([
   { replication: "raft" },
   { replication: "chain" },
+  { replication: "active", order: "agreed" },
   { replication: "primary", ack: "primary" },
 ] as const)("with $replication", (how) => {
   test("what is acknowledged is read at every node", () => {

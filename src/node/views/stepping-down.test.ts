@@ -5,7 +5,7 @@ import { Story } from "../../sim/stories.testkit.ts";
 import { partitions } from "../../transport/network-faults.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";
 
-const PROTOCOLS = ["primary", "chain"] as const;
+const PROTOCOLS = ["primary", "chain", "active"] as const;
 type Protocol = (typeof PROTOCOLS)[number] | "raft";
 
 /** Three nodes, and one counter in a keyspace of the protocol. */

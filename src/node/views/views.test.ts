@@ -214,6 +214,28 @@ test("a session is opened on all replicas where writes may be lost: nobody else 
   expect(lost.token).not.toBeTypeOf("number");
 });
 
+test("where writes ask for all, a key that a read has shown as expired does not come back with another primary", () => {
+  const story = withPrimary("primary");
+  const primary = story.leaderOf("c:a");
+  const others = othersOf(story, primary);
+  for (const { clock } of others) clock!.jumpWall(-60_000);
+  expect(story.do(primary.name, "set c:a brief px 50", { ack: "all" })).toBe("OK");
+  cutOff(story, primary);
+  story.pass(60);
+  // The next primary, whose clock is behind, still has it: so this one must not say that it is gone.
+  expect(story.do(primary.name, "get c:a")).toMatch(/^(CLUSTERDOWN|TIMEOUT)/);
+  expect(story.do(others[0]!.name, "get c:a")).toBe("brief");
+});
+
+test("where writes wait for the primary alone, so does expiry", () => {
+  const story = withPrimary("primary");
+  const primary = story.leaderOf("c:a");
+  story.do(primary.name, "set c:a brief px 50");
+  cutOff(story, primary);
+  story.pass(60);
+  expect(story.do(primary.name, "get c:a")).toBeNull();
+});
+
 test("what a write waits for is refused where it cannot be chosen, and of a read", () => {
   const story = withPrimary("majority");
   const ack = "all";

@@ -51,6 +51,11 @@ export class Broadcast {
     return this.#participant.self !== null && this.#participant.joined;
   }
 
+  /** Every member has delivered this one's messages up to here. */
+  get stable(): number {
+    return this.#participant.own("data")?.stable ?? 0;
+  }
+
   /** The hold-back queue: what came and is not delivered yet, and what each waits for. */
   heldBack(): readonly HeldBack[] {
     return heldBack(this.#participant);

@@ -43,11 +43,11 @@ export function receive(p: Participant, from: Peer, item: Item): void {
     sequence.begin(item.number - 1);
   }
   if (p.isReliable) {
-    sequence.stable = Math.max(sequence.stable, Math.min(item.stable, sequence.delivered));
+    sequence.stabilise(Math.min(item.stable, sequence.delivered));
     if (sequence.end !== null || item.number > sequence.stable + p.options.maxUnstable) return;
   }
   if (sequence.has(item.number)) return;
-  if (p.isReliable) passOn(p, from, item);
+  if (p.isReliable && p.options.lazy !== true) passOn(p, from, item);
   keep(p, sequence, item);
 }
 

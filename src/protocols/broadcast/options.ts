@@ -10,6 +10,8 @@ export interface BroadcastOptions {
   readonly id: NodeId;
   readonly reliability: Reliability;
   readonly order: Order;
+  /** Reliable: a message is not passed on when it comes, only to those who turn out to lack it. Default: eager. */
+  readonly lazy?: boolean;
   /**
    * Reliable: so many messages of one publisher may be under way, that is, not known to be delivered by all. Further ones are refused as
    * `overloaded`. Bounds what every member keeps: this many messages of each member, and of each that has left and is not settled.

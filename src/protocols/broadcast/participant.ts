@@ -86,10 +86,11 @@ export class Participant {
   // What it says
 
   sendItems(to: readonly Peer[], item: Item): void {
+    const message = this.items([item]);
     for (const { member, unreachable: isCutOff } of to) {
       // A reliable one gets it by repair; for the other this is the only chance.
       if (isCutOff && this.isReliable) continue;
-      this.effects.push({ type: "send", to: member.node, message: this.items([item]) });
+      this.effects.push({ type: "send", to: member.node, message });
     }
   }
 

@@ -60,16 +60,20 @@ function hear(p: Participant, peer: Peer): void {
 function repair(p: Participant, peer: Peer): void {
   const items: Item[] = [];
   let bytes = 0;
+  const { lazy = false, roundMin } = p.options;
   for (const [key, sequence] of p.sequences) {
     const receipt = peer.receipts.get(key);
     const earlier = peer.earlier.get(key);
     if (receipt === undefined) continue;
-    const isStuck = earlier?.have === receipt.have && earlier.beyond.length === receipt.beyond.length;
+    const isStuck =
+      earlier?.have === receipt.have && (lazy || earlier.beyond.length === receipt.beyond.length);
     if (!isStuck && !sequence.departed && !sameMember(sequence.origin, p.self!)) continue;
     const has = new Set(receipt.beyond);
     for (const number of [...sequence.kept.keys()].sort((a, b) => a - b)) {
       if (number <= receipt.have || has.has(number)) continue;
-      const { item } = sequence.kept.get(number)!;
+      const { item, at } = sequence.kept.get(number)!;
+      // It is probably on its way.
+      if (lazy && p.now - at < roundMin / 2) continue;
       bytes += item.lane === "data" ? item.payload.length : 16 * item.places.length;
       if (items.length > 0 && bytes > p.options.maxRepairBytes) break;
       items.push(item);
@@ -89,7 +93,6 @@ export function forget(p: Participant): void {
       if (receipt === undefined && sequence.departed && peer.epoch === epoch) continue;
       stable = Math.min(stable, receipt?.delivered ?? 0);
     }
-    sequence.stable = Math.max(sequence.stable, stable);
-    for (const number of sequence.kept.keys()) if (number <= sequence.stable) sequence.kept.delete(number);
+    sequence.stabilise(stable);
   }
 }

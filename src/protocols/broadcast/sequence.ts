@@ -51,6 +51,11 @@ export class Sequence {
     for (const one of this.kept.keys()) if (one <= number) this.kept.delete(one);
   }
 
+  /** Every member has delivered them up to `number`: nobody will need them. */
+  stabilise(number: number): void {
+    while (this.stable < number) this.kept.delete(++this.stable);
+  }
+
   has(number: number): boolean {
     return number <= this.have || this.beyond.has(number);
   }

@@ -32,6 +32,8 @@ export function describeInput<V extends OrderedVocabulary>(input: Input<V>, word
       return `propose #${input.id} ${text(input.command)}${input.ack === undefined ? "" : ` for ${input.ack}`}`;
     case "read":
       return `read #${input.id}${input.lease ? " by lease" : ""}`;
+    case "executed":
+      return `executed ${input.index}`;
     case "admin":
       return `${input.request.type} #${input.id}`;
     case "timer":
@@ -62,6 +64,8 @@ export function describeEffect<V extends OrderedVocabulary>(effect: Effect<V>, w
       return `-> ${effect.to} ${words.message(effect.message)}${after}`;
     case "apply":
       return `apply ${effect.entries.map((entry) => appliedWord(entry, words)).join(" ")}`;
+    case "answered":
+      return `answered #${effect.id} at ${effect.index}: ${text(effect.result)}`;
     case "read-ready":
       return `read-ready #${effect.ids.join(" #")} at ${effect.index}${until(effect.validUntil)}`;
     case "reply":

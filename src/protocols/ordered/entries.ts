@@ -3,12 +3,13 @@ import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.t
 import type { NodeId } from "../../core/ids.ts";
 import type { LogEntry, Members } from "../../core/ordered.ts";
 import { membersProblem } from "./members.ts";
-import { checkedNodeId } from "./wire.ts";
+import { checkedNodeId, readFlag, writeFlag } from "./wire.ts";
 
 /** Never reused for something else. */
 const COMMAND = 0;
 const NOOP = 1;
 const CONFIGURATION = 2;
+const TICKETED = 3;
 
 /** The least an entry takes: term and kind. Bounds a count before anything is made of it. */
 const MIN_ENTRY_BYTES = 2;
@@ -18,7 +19,13 @@ export function writeEntries(w: ByteWriter, entries: readonly LogEntry[]): void 
   for (const entry of entries) {
     w.varint(entry.term);
     if (entry.kind === "command") {
-      w.u8(COMMAND);
+      const { ticket } = entry;
+      w.u8(ticket === undefined ? COMMAND : TICKETED);
+      if (ticket !== undefined) {
+        w.varint(ticket.frontEnd);
+        w.varint(ticket.number);
+        writeFlag(w, ticket.uniform);
+      }
       w.bytes(entry.command);
     } else if (entry.kind === "noop") {
       w.u8(NOOP);
@@ -50,6 +57,10 @@ function readEntry(r: ByteReader): LogEntry {
   const term = r.varint();
   const kind = r.u8();
   if (kind === COMMAND) return { kind: "command", term, command: r.bytes() };
+  if (kind === TICKETED) {
+    const ticket = { frontEnd: checkedNodeId(r.varint()), number: r.varint(), uniform: readFlag(r) };
+    return { kind: "command", term, command: r.bytes(), ticket };
+  }
   if (kind === NOOP) return { kind: "noop", term };
   if (kind === CONFIGURATION) return { kind: "configuration", term, configuration: readMembers(r) };
   throw new CodecError(`no kind of entry: ${kind}`);

@@ -40,6 +40,8 @@ export interface HostEvents<V extends OrderedVocabulary> {
     validUntil: Millis | null,
   ): void;
   leader(host: OrderedHost<V>, leader: NodeId | null, epoch: number): void;
+  /** Of protocols with front ends. */
+  answered?(host: OrderedHost<V>, id: RequestId, index: LogIndex, result: string): void;
   /** Of protocols whose members do not elect. */
   synchronised?(host: OrderedHost<V>, epoch: number): void;
   caughtUp?(host: OrderedHost<V>, peer: NodeId): void;
@@ -84,6 +86,7 @@ export class OrderedHost<V extends OrderedVocabulary> {
   >();
   #staged: { readonly snapshot: SnapshotId; lines: string[] } | null = null;
   #snapshotCount = 0;
+  readonly #toAnswer: { readonly index: LogIndex; readonly command: Uint8Array }[] = [];
   /** The state is not the group's, and may be replaced by that of an earlier index. */
   #mayGoBack = false;
 
@@ -149,6 +152,9 @@ export class OrderedHost<V extends OrderedVocabulary> {
       if (after === undefined) this.#run(effect);
       else this.#held.push({ after, effect });
     }
+    // The result of a command is the command.
+    for (const { index, command } of this.#toAnswer.splice(0))
+      this.step(now, { type: "executed", index, result: command });
   }
 
   receive(now: Millis, from: NodeId, frame: Uint8Array): void {
@@ -201,6 +207,9 @@ export class OrderedHost<V extends OrderedVocabulary> {
         return;
       case "apply":
         for (const entry of effect.entries) this.#apply(entry);
+        return;
+      case "answered":
+        events.answered?.(this, effect.id, effect.index, text(effect.result));
         return;
       case "read-ready":
         events.readReady(this, effect.ids, effect.index, effect.validUntil ?? null);
@@ -256,6 +265,7 @@ export class OrderedHost<V extends OrderedVocabulary> {
       throw new InvariantError(`applied again ${entry.index}: ${line}, was ${this.state[entry.index - 1]}`);
     }
     this.#events.applied(this, entry, line);
+    if (entry.kind === "command" && entry.frontEnd !== undefined) this.#toAnswer.push(entry);
   }
 
   /** Answers a `snapshot-load` effect. */

@@ -138,9 +138,18 @@ export abstract class LogReplica<
               this.reply(id, { ok: false, error: "overwritten" }),
             );
       this.onApply(index, entry);
-      entries.push(committedEntry(index, entry, request));
+      entries.push(this.handOut(index, entry, request));
     }
     this.out.emit({ type: "apply", entries });
+  }
+
+  /** The entry as the host gets it. */
+  protected handOut(
+    index: LogIndex,
+    entry: LogEntry,
+    request: RequestId | null,
+  ): Committed<CommonVocabulary> {
+    return committedEntry(index, entry, request);
   }
 
   /** For protocols that wait for entries. */

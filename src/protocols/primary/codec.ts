@@ -12,21 +12,26 @@ import {
 } from "../relay/codec.ts";
 import type { PrimaryMessage, PrimaryVocabulary } from "./messages.ts";
 
-const MESSAGES = { ...RELAY_MESSAGES, ask: 1, tell: 2, fetch: 3 } as const satisfies Kinds<PrimaryMessage>;
+export const PRIMARY_MESSAGES = {
+  ...RELAY_MESSAGES,
+  ask: 1,
+  tell: 2,
+  fetch: 3,
+} as const satisfies Kinds<PrimaryMessage>;
 
 /** The first byte of a record says whose it is: 0x10 to 0x1f are of this protocol. */
 export const FIRST_PRIMARY_RECORD = 0x10;
 
 export const primaryCodec: Codec<PrimaryVocabulary> = codecOf({
-  messageKinds: MESSAGES,
+  messageKinds: PRIMARY_MESSAGES,
   recordKinds: relayRecords(FIRST_PRIMARY_RECORD),
-  writeMessage,
-  readMessage,
+  writeMessage: writePrimaryMessage,
+  readMessage: readPrimaryMessage,
   writeRecord: writeRelayRecord,
   readRecord: (r, kind) => readRelayRecord(r, kind, FIRST_PRIMARY_RECORD),
 });
 
-function writeMessage(w: ByteWriter, m: PrimaryMessage): void {
+export function writePrimaryMessage(w: ByteWriter, m: PrimaryMessage): void {
   switch (m.type) {
     case "ask":
     case "fetch":
@@ -40,13 +45,13 @@ function writeMessage(w: ByteWriter, m: PrimaryMessage): void {
   }
 }
 
-function readMessage(r: ByteReader, kind: number, term: number): PrimaryMessage {
+export function readPrimaryMessage(r: ByteReader, kind: number, term: number): PrimaryMessage {
   switch (kind) {
-    case MESSAGES.ask:
+    case PRIMARY_MESSAGES.ask:
       return { type: "ask", term };
-    case MESSAGES.tell:
+    case PRIMARY_MESSAGES.tell:
       return { type: "tell", term, lastIndex: r.varint(), lastTerm: r.varint() };
-    case MESSAGES.fetch:
+    case PRIMARY_MESSAGES.fetch:
       return { type: "fetch", term };
     default:
       return readRelayMessage(r, kind, term);

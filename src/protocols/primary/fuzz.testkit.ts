@@ -102,14 +102,7 @@ export class FuzzCluster extends FuzzViews<PrimaryVocabulary, TestHost> implemen
 
   #schedule(): void {
     const { mix } = this;
-    this.every(mix.crashEvery, () => this.crash(this.target(0.5)));
-    this.every(mix.partitionEvery, () => this.partition(() => this.first()));
-    this.every(mix.pauseEvery, () => this.pause(this.anyNode(), 500));
-    this.every(mix.aloneEvery, () => this.isolate(this.target(0.6), this.random() < 0.5));
-    this.every(mix.disturbEvery, () =>
-      this.service.disturb(this.random() < 0.4, Math.floor(this.random() * 10)),
-    );
-    this.every(mix.compactEvery, () => this.compact(this.anyNode()));
+    this.scheduleFaults();
     this.every(mix.writeEvery, () => this.#write(this.pick(mix.acks)));
     this.every(mix.readEvery, () => this.#read());
     this.makeViews();

@@ -12,6 +12,7 @@ import type { NodeId } from "../../core/ids.ts";
 import type { Ack, PlainData } from "../../core/machine.ts";
 import type { TimeAlone } from "../../core/ordered.ts";
 import type { View } from "../../core/views.ts";
+import { Outbox } from "../ordered/outbox.ts";
 import { checkpointOf } from "../relay/checkpoint.ts";
 import { askTheSilent, lacks, onHave, onLost, spreadCommit, spreadCommitSoon } from "../relay/feeding.ts";
 import { onAppend, onFollow } from "../relay/following.ts";
@@ -36,10 +37,10 @@ import { greet, onView, retreat, waitsForPrimary } from "./view.ts";
  * One replica of a group whose members are told who is who (core/views.ts). What was acknowledged by a majority or by all survives as long as the views keep
  * their rules; what only the primary had may be lost with it, and then is reported (`diverged`).
  */
-export class Primary extends RelayMachine<PrimaryVocabulary, Replica> {
+export class Primary extends RelayMachine<PrimaryVocabulary, Replica<Outbox<PrimaryVocabulary>>> {
   constructor(options: PrimaryOptions, recovered: RelayRecovered) {
     checkOptions(options);
-    super(new Replica(options, recovered));
+    super(new Replica(options, recovered, new Outbox()));
   }
 
   protected take(input: PrimaryInput): void {
@@ -109,7 +110,7 @@ function take(r: Replica, input: PrimaryInput): void {
   }
 }
 
-function onMessage(r: Replica, from: NodeId, m: PrimaryMessage): void {
+export function onMessage(r: Replica, from: NodeId, m: PrimaryMessage): void {
   if (epochOf(m.term) < r.epoch) {
     if (m.type !== "stale") r.out.sendAfterState(from, { type: "stale", term: r.term });
     return;
@@ -177,7 +178,7 @@ function onReigning(
 }
 
 /** Something should have been answered by now. */
-function retry(r: Replica): void {
+export function retry(r: Replica): void {
   if (r.takeover !== null) askOthers(r, r.takeover);
   r.reportedSynchronised = false;
   greet(r);
@@ -196,18 +197,21 @@ function settle(r: Replica): void {
     if (r.ready) tendLearners(r, reign, r.commitIndex);
     spreadCommitSoon(r);
   }
-  if (isNew(r.view) && !r.reportedSynchronised && isSynchronised(r)) {
-    r.reportedSynchronised = true;
-    r.out.emit({ type: "synchronised", epoch: r.epoch });
-  }
+  reportSynchronised(r);
   serveReads(r);
   r.announceLeader();
   if (waitsForAnswer(r)) r.setTimer("retry", r.options.retryInterval);
 }
 
+export function reportSynchronised(r: Replica): void {
+  if (!isNew(r.view) || r.reportedSynchronised || !isSynchronised(r)) return;
+  r.reportedSynchronised = true;
+  r.out.emit({ type: "synchronised", epoch: r.epoch });
+}
+
 const isNew = (view: View | null): boolean => view !== null && !view.established;
 
-function waitsForAnswer(r: Replica): boolean {
+export function waitsForAnswer(r: Replica): boolean {
   if (r.takeover !== null || waitsForPrimary(r) || r.questions.areOpen) return true;
   if (r.reign !== null && (isNew(r.view) || r.reign.reported.size > 0)) return true;
   for (const progress of r.peers.values()) if (lacks(r, progress)) return true;

@@ -1,7 +1,7 @@
 /** The state of one replica: a relay that may reign, or be about to. The rules of the protocol are in the files around it; `primary.ts` is the door. */
 import type { NodeId } from "../../core/ids.ts";
 import type { Ack } from "../../core/machine.ts";
-import { Outbox } from "../ordered/outbox.ts";
+import type { Outlet } from "../ordered/outbox.ts";
 import type { Learners } from "../relay/learners.ts";
 import type { RelayRecovered } from "../relay/recovery.ts";
 import { Relay } from "../relay/relay.ts";
@@ -11,7 +11,7 @@ import type { PrimaryOptions } from "./options.ts";
 import type { Reign } from "./reign.ts";
 import type { Takeover } from "./takeover.ts";
 
-export class Replica extends Relay<Outbox<PrimaryVocabulary>> {
+export class Replica<Out extends Outlet<PrimaryVocabulary> = Outlet<PrimaryVocabulary>> extends Relay<Out> {
   /** Set while we are about to reign. */
   takeover: Takeover | null = null;
   /** Set while we reign. Then everybody else gets our log; otherwise only the one that takes over, when it needs what we have. */
@@ -20,8 +20,8 @@ export class Replica extends Relay<Outbox<PrimaryVocabulary>> {
   ack: Ack;
   readonly alone = new Alone();
 
-  constructor(options: PrimaryOptions, recovered: RelayRecovered) {
-    super(options, recovered, new Outbox());
+  constructor(options: PrimaryOptions, recovered: RelayRecovered, out: Out) {
+    super(options, recovered, out);
     this.ack = options.ack;
   }
 

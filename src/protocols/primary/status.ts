@@ -18,7 +18,7 @@ export function roleOf(r: Replica): Role {
 }
 
 /** Keys in a fixed order: transcripts compare it. */
-export function replicaStatus(r: Replica): PlainData {
+export function replicaStatus(r: Replica): Readonly<Record<string, PlainData>> {
   return {
     id: r.id,
     role: roleOf(r),

@@ -148,6 +148,7 @@ function start(r: Replica): void {
 function take(r: Replica, input: RaftInput): void {
   switch (input.type) {
     case "start":
+    case "executed":
     // Its members elect: nobody tells them who leads.
     case "view":
       return;

@@ -48,6 +48,19 @@ export abstract class FuzzViews<V extends OrderedVocabulary, H extends OrderedHo
     this.service = new ViewService(mix.policy, this.ids.slice(0, founders), this.ids.slice(founders));
   }
 
+  /** With a liking for the first member. */
+  protected scheduleFaults(): void {
+    const mix = this.#faults;
+    this.every(mix.crashEvery, () => this.crash(this.target(0.5)));
+    this.every(mix.partitionEvery, () => this.partition(() => this.first()));
+    this.every(mix.pauseEvery, () => this.pause(this.anyNode(), 500));
+    this.every(mix.aloneEvery, () => this.isolate(this.target(0.6), this.random() < 0.5));
+    this.every(mix.disturbEvery, () =>
+      this.service.disturb(this.random() < 0.4, Math.floor(this.random() * 10)),
+    );
+    this.every(mix.compactEvery, () => this.compact(this.anyNode()));
+  }
+
   /** It loses touch with the service, and perhaps with everybody. Clients still reach it. */
   protected isolate({ host: { id } }: FuzzNode<V, H>, wholly: boolean): void {
     this.log(`alone ${id}${wholly ? ", wholly" : ""}`);

@@ -11,6 +11,7 @@ type OfProtocol = { readonly type: "view" | "message" | "propose" | "read" | "ti
 export function takeCommon(r: Relay, input: Exclude<Input<RelayVocabulary>, OfProtocol>): void {
   switch (input.type) {
     case "start":
+    case "executed":
     case "wake":
     // What a broken connection has lost is asked for like anything else that was lost.
     case "unreachable":

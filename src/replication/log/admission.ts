@@ -52,7 +52,7 @@ export function operationsAfter({ log }: OrderedMachine, applied: LogIndex): Ope
     .flatMap((entry) => (entry.kind === "command" ? decodeBatch(entry.command).operations : []));
 }
 
-const stepOf = (operation: Operation): Step | undefined =>
+export const stepOf = (operation: Operation): Step | undefined =>
   operation.kind === "transaction" ? operation.step : undefined;
 
 export class Admission {

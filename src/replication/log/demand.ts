@@ -18,8 +18,8 @@ export class Demand {
     this.#readsCount = readsCount;
   }
 
-  write(origin: NodeId): void {
-    this.#counts[origin] = (this.#counts[origin] ?? 0) + 1;
+  write(origin: NodeId, count = 1): void {
+    this.#counts[origin] = (this.#counts[origin] ?? 0) + count;
   }
 
   /** `turn`: grows with each turn of the event loop. */

@@ -42,9 +42,9 @@ export class LeaseGate {
     for (const read of reads) readAnew(read);
   }
 
-  /** Who was first, and is not any more, cannot know what the others have of what it has done without a lease. */
-  onView({ members }: View): void {
-    if (members[0] === this.#self) return;
+  /** Who took writes, and does not any more, cannot know what the others have of what it has done without a lease. */
+  onView({ members }: View, allTakeWrites: boolean): void {
+    if (allTakeWrites ? members.includes(this.#self) : members[0] === this.#self) return;
     for (const { requests } of this.#writes.splice(0))
       for (const request of requests) request.fail("unknown");
     for (const read of this.#reads.splice(0)) read.fail("not-leader", "", members[0]);

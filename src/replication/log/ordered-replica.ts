@@ -34,6 +34,7 @@ import { Admission, operationsAfter } from "./admission.ts";
 import { ApplyQueue, type CommandEntry } from "./apply-queue.ts";
 import { Demand } from "./demand.ts";
 import { Drain } from "./drain.ts";
+import { decodeResult, encodeResult, FrontEnd, isBarrier } from "./front-end.ts";
 import { LeaseGate } from "./lease-gate.ts";
 import type { PeerSnapshots } from "./peer-snapshots.ts";
 import { Proposals } from "./proposals.ts";
@@ -65,6 +66,8 @@ export class OrderedReplica implements Hosted {
   readonly #gate: LeaseGate;
   readonly #proposals = new Proposals();
   readonly #admission: Admission;
+  /** Null where only the leader proposes. */
+  readonly #frontEnd: FrontEnd | null;
   readonly #queue: ApplyQueue;
   readonly #reads: Reads;
   readonly #snapshots: SnapshotTransfers;
@@ -127,10 +130,16 @@ export class OrderedReplica implements Hosted {
       records,
       runs,
     );
+    this.#frontEnd = machine.frontEndFrom === undefined ? null : this.#createFrontEnd();
     this.#admission = new Admission({
       ...parts,
       prepared: () => applier.prepared,
-      unapplied: () => [...operationsAfter(machine, this.appliedIndex), ...this.#proposals.batch],
+      unapplied: () => [
+        ...operationsAfter(machine, this.appliedIndex),
+        // A proposal of a front end may not have its place in the log yet.
+        ...(this.#frontEnd === null ? [] : this.#proposals.underWay),
+        ...this.#proposals.batch,
+      ],
       order: (request) => this.#collect(request),
     });
     this.#reads = new Reads(
@@ -166,6 +175,21 @@ export class OrderedReplica implements Hosted {
       },
       snapshots,
     );
+  }
+
+  #createFrontEnd(): FrontEnd {
+    return new FrontEnd({
+      clock: this.#host.clock,
+      leads: () => this.isLeader,
+      isCurrent: () =>
+        this.#failure === null &&
+        !this.#isRetiring &&
+        this.appliedIndex >= (this.#machine.frontEndFrom ?? Infinity),
+      holdsKeys: () => this.#applier.prepared.size > 0,
+      hasLease: () => this.#mayAnswer(),
+      isIdle: () => this.#proposals.areAnswered,
+      onReady: () => this.#host.onReady(this),
+    });
   }
 
   // What the node asks -------------------------------------------------------------------------------------------
@@ -226,7 +250,7 @@ export class OrderedReplica implements Hosted {
 
   /** It can serve linearizable reads. */
   get servesReads(): boolean {
-    return this.#protocol.followersRead || this.isLeader;
+    return (this.#protocol.followersRead && this.#machine.frontEndFrom !== null) || this.isLeader;
   }
 
   /** The system group says who is who in it; otherwise its members do. */
@@ -265,7 +289,7 @@ export class OrderedReplica implements Hosted {
   }
 
   placeOf(request: Request, canLog: boolean): Place {
-    if (request.write) return this.isLeader ? "here" : "leader";
+    if (request.write) return this.#frontEnd?.placeOf(request, canLog) ?? (this.isLeader ? "here" : "leader");
     if (this.#failure !== null || (request.leaderOnly && !this.isLeader)) return "leader";
     if (!this.#asksGroup(request)) return this.appliedIndex > 0 ? "here" : "leader";
     // A follower asks its leader for the read index and then serves the read from its own state.
@@ -331,9 +355,10 @@ export class OrderedReplica implements Hosted {
     this.step({ type: "message", from, message });
   }
 
-  /** A write, to be ordered with everything else of this turn. Only at the leader. */
+  /** A write, to be ordered with everything else of this turn. Only at the leader, or at a front end. */
   propose(request: Request): void {
-    this.#admission.take(request);
+    if (this.#frontEnd !== null && !this.isLeader) this.#collect(request);
+    else this.#admission.take(request);
   }
 
   #collect(request: Request): void {
@@ -360,14 +385,18 @@ export class OrderedReplica implements Hosted {
     this.step({ type: "propose", id, command });
   }
 
-  /** Orders an entry that changes nothing. `announce` hears its index before anybody hears of the entry. Only at the leader. */
+  /** Orders entries that change nothing, up to an index that `announce` hears before anybody has reached it. Only at the leader. */
   mark(announce: (index: LogIndex) => void): void {
-    announce(this.#machine.lastIndex + 1);
-    const id = this.#newRequest();
-    this.#proposals.add(id, { requests: [], operations: [] });
+    const { othersAhead = 0, ack } = this.#protocol;
+    announce(this.#machine.lastIndex + othersAhead + 1);
     const time = this.#host.proposalTime();
     const command = new BatchBuilder().finish({ time, seed: 0, maxValueBytes: 0 });
-    this.step({ type: "propose", id, command });
+    const choice = ack === undefined ? {} : { ack: this.#proposals.housekeepingAck(ack) };
+    for (let count = 0; count <= othersAhead; count++) {
+      const id = this.#newRequest();
+      this.#proposals.add(id, { requests: [], operations: [] });
+      this.step({ type: "propose", id, command, ...choice });
+    }
   }
 
   /**
@@ -404,11 +433,12 @@ export class OrderedReplica implements Hosted {
   }
 
   /** Without views its own log says who they are. */
-  onMembers({ view, ack }: GroupMembers): void {
+  onMembers({ view, ack, holders }: GroupMembers): void {
+    if (this.#frontEnd !== null) this.#frontEnd.isWanted = holders.includes(this.#host.self);
     if (ack !== undefined && this.#protocol.ack !== undefined) this.#protocol.ack = ack;
     if (view === undefined) return;
     this.#drain.onView(view);
-    this.#gate.onView(view);
+    this.#gate.onView(view, this.#frontEnd !== null);
     this.step({ type: "view", view });
   }
 
@@ -487,6 +517,13 @@ export class OrderedReplica implements Hosted {
       case "apply":
         this.#queue.add(effect.entries);
         break;
+      case "answered":
+        this.#answer(
+          this.#proposals.get(effect.id)?.requests ?? [],
+          decodeResult(effect.result),
+          effect.index,
+        );
+        break;
       case "read-ready":
         for (const id of effect.ids) {
           const { index, validUntil = null } = effect;
@@ -498,6 +535,7 @@ export class OrderedReplica implements Hosted {
         break;
       case "leader":
         this.#admission.onLeaderChange();
+        this.#proposals.onLeaderChange();
         if (!this.isLeader) this.#dismissWaiting();
         this.#host.onLeaderChange(this);
         break;
@@ -570,6 +608,7 @@ export class OrderedReplica implements Hosted {
     this.#needLease();
     const { ack } = this.#protocol;
     const choice = ack === undefined ? {} : { ack: this.#proposals.batchAck(ack) };
+    const barrier = this.#frontEnd !== null && this.#proposals.batch.some(isBarrier);
     const id = this.#newRequest();
     const command = this.#proposals.finishBatch(id, {
       time: this.#host.proposalTime(),
@@ -577,7 +616,10 @@ export class OrderedReplica implements Hosted {
       maxValueBytes: this.#host.maxValueBytes(this.group),
       upgraded: this.#host.isUpgraded(),
     });
-    this.step({ type: "propose", id, command, ...choice });
+    // A barrier may have come since the batch was begun.
+    if (this.#frontEnd?.isOpen === false)
+      this.#settle(id, { ok: false, error: "not-leader", leader: this.leader });
+    else this.step({ type: "propose", id, command, barrier, ...choice });
   }
 
   #settle(
@@ -591,9 +633,11 @@ export class OrderedReplica implements Hosted {
       return;
     }
     this.#answerLeadership(id, null);
+    const isProposal = this.#proposals.get(id) !== undefined;
     const requests = this.#proposals.get(id)?.requests ?? this.#reads.takeAsked(id);
     this.#proposals.delete(id);
     if (outcome.ok) return;
+    if (isProposal) this.#frontEnd?.onRefused();
     this.#admission.review();
     for (const request of requests) request.fail(outcome.error, "", outcome.leader ?? null);
   }
@@ -632,10 +676,13 @@ export class OrderedReplica implements Hosted {
     this.#stepper.guard(() => this.#pumpQueue());
     this.#pumping = false;
     this.#drain.tend(() => this.#isDrained());
+    this.#frontEnd?.tend();
   }
 
   #isDrained(): boolean {
     if (!this.#proposals.isBatchEmpty || !this.#proposals.isEmpty || this.#gate.holdsWrites) return false;
+    // Other front ends go on writing.
+    if (this.#frontEnd !== null) return true;
     for (const [peer, lag] of this.#machine.peersLag()) if (lag > 0 && this.#host.isUp(peer)) return false;
     return true;
   }
@@ -656,12 +703,24 @@ export class OrderedReplica implements Hosted {
     this.#snapshots.storeWhatWaited();
     const proposal = entry.request === null ? undefined : this.#proposals.get(entry.request);
     this.#admission.onApplied(proposal?.operations ?? null);
+    this.#frontEnd?.onApplied();
+    if (entry.frontEnd !== undefined) this.#answerFrontEnd(entry.frontEnd, entry.index, replies);
     if (entry.request === null) return;
     const requests = proposal?.requests ?? [];
     this.#proposals.delete(entry.request);
+    this.#answer(requests, replies, entry.index);
+  }
+
+  #answer(requests: readonly Request[], replies: readonly Reply[], index: LogIndex): void {
     this.#gate.answerWrites(requests, () =>
-      requests.forEach((request, i) => request.succeed(replies[i]!, entry.index)),
+      requests.forEach((request, i) => request.succeed(replies[i]!, index)),
     );
+  }
+
+  #answerFrontEnd(frontEnd: NodeId, index: LogIndex, replies: readonly Reply[]): void {
+    if (this.isLeader) this.demand.write(frontEnd, replies.length);
+    const result = encodeResult(replies);
+    if (result !== null) this.step({ type: "executed", index, result });
   }
 
   /** Something has gone on in a turn of its own. */

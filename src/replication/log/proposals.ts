@@ -18,6 +18,7 @@ export class Proposals {
   #requests: Request[] = [];
   /** What is in the batch: a request forgets its own when its time is up. */
   #operations: Operation[] = [];
+  #clientsAck: Ack = "all";
 
   get isBatchEmpty(): boolean {
     return this.#requests.length === 0;
@@ -37,7 +38,40 @@ export class Proposals {
 
   /** The batch is one entry: it waits for the most that one of its requests asks for. `usual`: what is waited for where they do not say. */
   batchAck(usual: Ack): Ack {
-    return this.#requests.reduce<Ack>((most, { ack }) => strongerAck(most, ack ?? usual), "primary");
+    let most: Ack = "primary";
+    let isOfClients = false;
+    for (const { ack, operation } of this.#requests) {
+      most = strongerAck(most, ack ?? usual);
+      isOfClients ||= operation.kind !== "command" || !operation.spec.housekeeping;
+    }
+    if (!isOfClients) return strongerAck(most, this.housekeepingAck(usual));
+    this.#clientsAck = most;
+    return most;
+  }
+
+  /**
+   * Entries of the node's own move the log time, and so expire keys. Where one disk is usually enough they wait for as much as clients did last: who always
+   * asks for more never sees an expired key come back, and who does not is not held up.
+   */
+  housekeepingAck(usual: Ack): Ack {
+    return usual === "primary" ? this.#clientsAck : usual;
+  }
+
+  /** What clients asked of another leader is not known. */
+  onLeaderChange(): void {
+    this.#clientsAck = "all";
+  }
+
+  /** Nobody waits, though some proposals may not be applied here yet. */
+  get areAnswered(): boolean {
+    for (const { requests } of this.#proposed.values())
+      if (requests.some(({ settled }) => !settled)) return false;
+    return this.isBatchEmpty;
+  }
+
+  /** Proposed, and not applied here yet. */
+  get underWay(): readonly Operation[] {
+    return [...this.#proposed.values()].flatMap(({ operations }) => operations ?? []);
   }
 
   collect(request: Request): void {

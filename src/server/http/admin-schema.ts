@@ -1,5 +1,5 @@
 /** What POST /v1/admin accepts. The node decides whether a request makes sense; this only keeps malformed ones out. */
-import { ACKS, CONFLICTS, REPLICATIONS } from "../../core/replications.ts";
+import { ACKS, ANSWERS, ORDERINGS, CONFLICTS, REPLICATIONS } from "../../core/replications.ts";
 import { z } from "zod";
 import { groupId } from "../../core/ids.ts";
 import { PLACEMENTS } from "../../node/api.ts";
@@ -36,6 +36,8 @@ export const adminSchema = z.discriminatedUnion("type", [
       conflicts: z.enum(CONFLICTS).nullable().exactOptional(),
       placement: z.enum(PLACEMENTS).exactOptional(),
       ack: z.enum(ACKS).exactOptional(),
+      answer: z.enum(ANSWERS).exactOptional(),
+      order: z.enum(ORDERINGS).exactOptional(),
     }),
   }),
   z.strictObject({

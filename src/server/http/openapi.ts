@@ -80,6 +80,8 @@ const keyspaceInfo = z.looseObject({
   shards: z.int(),
   quorum: z.looseObject({ r: z.int(), w: z.int(), sloppy: z.boolean() }).nullable(),
   conflicts: z.string().nullable(),
+  answer: z.string().optional(),
+  order: z.string().optional(),
   placement: z.string(),
   limits: z.looseObject({ maxKeyBytes: z.int(), maxValueBytes: z.int() }),
   shardList: z.array(z.looseObject({ group: z.int(), shard: z.int(), leader: z.int().nullable() })),

@@ -46,19 +46,19 @@ export const NODE_BUGS: readonly PlantedBug[] = [
     name: "replies-shifted",
     breaks: "When commands of one batch are answered, each gets the reply of its neighbour.",
     file: "src/replication/log/ordered-replica.ts",
-    find: `request.succeed(replies[i]!, entry.index)`,
-    replace: `request.succeed(replies[(i + 1) % replies.length]!, entry.index)`,
+    find: `request.succeed(replies[i]!, index)`,
+    replace: `request.succeed(replies[(i + 1) % replies.length]!, index)`,
     scenarios: ["counters"],
   },
   {
     name: "acknowledged-when-proposed",
     breaks: "A write is answered as soon as the leader has proposed it.",
     file: "src/replication/log/ordered-replica.ts",
-    find: `this.step({ type: "propose", id, command, ...choice });
+    find: `this.step({ type: "propose", id, command, barrier, ...choice });
   }
 
   #settle(`,
-    replace: `this.step({ type: "propose", id, command, ...choice });
+    replace: `this.step({ type: "propose", id, command, barrier, ...choice });
     for (const request of this.#proposals.get(id)?.requests ?? []) request.succeed(null);
   }
 

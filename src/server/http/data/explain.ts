@@ -72,8 +72,8 @@ const explain = route(
   }),
 );
 
-const timesOf = (node: KvorumNode, { ack, shardList }: KeyspaceInfo): Promise<readonly TimeAlone[]> =>
-  ack === "primary"
+const timesOf = (node: KvorumNode, { ack, answer, shardList }: KeyspaceInfo): Promise<readonly TimeAlone[]> =>
+  ack === "primary" || answer === "first"
     ? new Promise((done) =>
         node.timesAlone(
           shardList.map(({ group }) => group),

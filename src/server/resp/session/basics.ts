@@ -136,9 +136,9 @@ export const BASIC_COMMANDS: readonly SessionCommand[] = [
       else if (timeout < 0) done(new Failure("ERR timeout is negative"));
       else {
         // What is surely true for every key: the smallest majority of all shards, less the one that Redis calls the primary. That one alone may be enough.
-        const sizes = session.server.node.keyspaces().flatMap(({ replication, ack, shardList }) => {
+        const sizes = session.server.node.keyspaces().flatMap(({ replication, ack, answer, shardList }) => {
           const isAlone = promisesOf(replication).acks === true && (session.ack ?? ack) === "primary";
-          return isAlone ? 1 : shardList.map(({ replicas }) => replicas.length);
+          return isAlone || answer === "first" ? 1 : shardList.map(({ replicas }) => replicas.length);
         });
         done(sizes.length === 0 ? 0 : Math.floor(Math.min(...sizes) / 2));
       }

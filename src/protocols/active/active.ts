@@ -1,0 +1,169 @@
+/**
+ * Active replication. SPEC.md has the rules, what each answer survives, and the tests that hold them.
+ *
+ *                                    ┌─▶ member: hold back ─▶ log ─▶ disk ─▶ execute ─┐
+ *   front end: ticket ─▶ multicast ──┼─▶ member: hold back ─▶ log ─▶ disk ─▶ execute ─┼─▶ front end: the first answer counts
+ *                                    └─▶ member: hold back ─▶ log ─▶ disk ─▶ execute ─┘
+ */
+import { invariant } from "../../core/assert.ts";
+import type { NodeId } from "../../core/ids.ts";
+import type { LogIndex, PlainData } from "../../core/machine.ts";
+import type { TimeAlone } from "../../core/ordered.ts";
+import { onMessage as onLogMessage, reportSynchronised, retry, waitsForAnswer } from "../primary/primary.ts";
+import { copiedUpTo } from "../primary/reign.ts";
+import { replicaStatus, roleOf } from "../primary/status.ts";
+import { continueTakeover } from "../primary/takeover.ts";
+import { checkpointOf } from "../relay/checkpoint.ts";
+import { spreadCommit } from "../relay/feeding.ts";
+import { takeCommon } from "../relay/inputs.ts";
+import { tendLearners } from "../relay/learners.ts";
+import { RelayMachine } from "../relay/machine.ts";
+import type { RelayRecord } from "../relay/messages.ts";
+import { checkOptions } from "../relay/options.ts";
+import type { RelayRecovered } from "../relay/recovery.ts";
+import { checkRelay } from "../relay/status.ts";
+import { advanceCommit, announceDurable } from "./commit.ts";
+import { appendDelivered, isSwamped } from "./delivery.ts";
+import { markReads, onExecuted, onResult, propose, serveReads } from "./front-end.ts";
+import { Member } from "./member.ts";
+import type { ActiveInput, ActiveMessage, ActiveVocabulary } from "./messages.ts";
+import type { ActiveOptions } from "./options.ts";
+import { enterView, joinMulticast, onRejoin } from "./terms.ts";
+
+/** One replica of a group under views (core/views.ts) whose members all take requests, execute them, and answer. */
+export class Active extends RelayMachine<ActiveVocabulary, Member> {
+  constructor(options: ActiveOptions, recovered: RelayRecovered) {
+    checkOptions(options);
+    super(new Member(options, recovered));
+  }
+
+  protected take(input: ActiveInput): void {
+    take(this.replica, input);
+    settle(this.replica);
+  }
+
+  /** The view's first member is the `leader`: hosts leave to it what only one should do. */
+  get role(): string {
+    const role = roleOf(this.replica);
+    if (role === "leader" && !this.isReady) return "successor";
+    return role === "backup" ? "member" : role;
+  }
+
+  get frontEndFrom(): LogIndex | null {
+    const r = this.replica;
+    return r.isFrontEnd ? r.start! + r.present.lastBarrier : null;
+  }
+
+  peersLag(): ReadonlyMap<NodeId, number> {
+    const { reign, peers, log } = this.replica;
+    if (reign === null) return new Map();
+    return new Map([...peers].map(([peer, { match }]) => [peer, Math.max(0, log.lastIndex - match)]));
+  }
+
+  timeAlone(): TimeAlone | null {
+    return this.isReady ? this.replica.alone.describe(this.replica.now) : null;
+  }
+
+  status(): PlainData {
+    const r = this.replica;
+    const heldBack = r.present.multicast?.heldBack ?? 0;
+    return { ...replicaStatus(r), role: this.role, heldBack, openRequests: r.requests.size };
+  }
+
+  check(): void {
+    const r = this.replica;
+    const { present, requests } = r;
+    checkRelay(r);
+    invariant(present.multicast === null || r.isMember, "M1: only members multicast");
+    invariant(
+      !r.isFrontEnd || requests.size === 0 || requests.term === r.term,
+      "M2: open requests of two terms",
+    );
+    invariant(
+      r.reign === null || r.log.lastIndex === r.reign.start + present.delivered,
+      "M3: the first member's log is not the order",
+    );
+    invariant(present.backlogBytes <= r.options.maxInflightBytes, "M4: the backlog is over its bound");
+  }
+
+  checkpoint(): readonly RelayRecord[] {
+    return checkpointOf(this.replica);
+  }
+}
+
+function take(r: Member, input: ActiveInput): void {
+  switch (input.type) {
+    case "view":
+      enterView(r, input.view);
+      return;
+    case "message":
+      onMessage(r, input.from, input.message);
+      return;
+    case "propose":
+      propose(r, input);
+      return;
+    case "executed":
+      onExecuted(r, input.index, input.result);
+      return;
+    case "read":
+      r.questions.add(input.id);
+      return;
+    case "timer":
+      r.timers.delete(input.timer);
+      r.present.askedToRejoin = false;
+      r.present.multicast?.round();
+      retry(r);
+      return;
+    default:
+      takeCommon(r, input);
+  }
+}
+
+function onMessage(r: Member, from: NodeId, m: ActiveMessage): void {
+  switch (m.type) {
+    case "cast":
+      // Nobody could feed the first member what it drops from the order: it leaves it with the senders, who repeat it.
+      if (r.reign !== null && isSwamped(r)) return;
+      if (m.term === r.term) r.present.multicast?.receive(from, m.message);
+      return;
+    case "result":
+      if (m.term === r.term) onResult(r, m);
+      return;
+    case "rejoin":
+      if (m.term === r.term) onRejoin(r);
+      return;
+    default: {
+      onLogMessage(r, from, m);
+      const { durable } = r.present;
+      if (m.type === "have" && m.term === r.term)
+        durable.set(from, Math.max(m.match, durable.get(from) ?? 0));
+    }
+  }
+}
+
+/** Ends every step: what has become possible by it, and whether somebody has to look again later. */
+function settle(r: Member): void {
+  if (r.takeover !== null) continueTakeover(r, r.takeover);
+  joinMulticast(r);
+  const { present, reign, start } = r;
+  present.unsynced.acknowledge(r.out.durableIndex);
+  appendDelivered(r);
+  if (start !== null && present.multicast !== null) {
+    advanceCommit(r, start);
+    announceDurable(r, start);
+  }
+  markReads(r);
+  // Sending a mark can make the priorities of others stable.
+  appendDelivered(r);
+  serveReads(r);
+  if (reign !== null) {
+    r.alone.look(r.now, r.commitIndex, copiedUpTo(r));
+    // No write waits for a learner: it gets the rest in the takeover of the view that it joins.
+    if (r.ready) tendLearners(r, reign, reign.start);
+    spreadCommit(r);
+  }
+  reportSynchronised(r);
+  r.announceLeader();
+  if (present.multicast?.needsRound === true || present.askedToRejoin || waitsForAnswer(r))
+    r.setTimer("retry", r.options.retryInterval);
+}

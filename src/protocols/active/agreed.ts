@@ -1,0 +1,121 @@
+/**
+ * Total order without a sequencer, by agreed priorities (ISIS), on top of reliable FIFO broadcast.
+ *
+ *   offer ──▶ each member proposes a priority above all that it has said ──▶ the highest of a majority is agreed ──▶ held back until it is stable
+ *
+ * ISIS waits for the proposals of all members, and so for the slowest. Here a majority is enough, and in return all hear all proposals: a priority is
+ * stable when a majority has passed it, and has proposed nothing up to it that is still open. Whatever else is agreed has a proposer among those.
+ */
+import { reachedByMajority } from "./majority.ts";
+import type { Note, Request, Seat } from "./messages.ts";
+
+/** What one member has said. */
+class Voice {
+  /** It proposes only higher priorities from now on. */
+  clock = 0;
+  offers = 0;
+  /** So many of its offers have an agreed priority. */
+  agreed = 0;
+  /** Its proposals from the first open one on, ascending. */
+  readonly proposals: { readonly priority: number; readonly seat: Seat; readonly offer: number }[] = [];
+  /** The hold-back queue: its requests, and the agreed priorities of the first of them, which never decrease. */
+  readonly requests: Request[] = [];
+  readonly priorities: number[] = [];
+}
+
+export interface AgreedHost {
+  /** To all members, this one included. Does not call back. */
+  say(note: Note): void;
+  deliver(seat: Seat, request: Request): void;
+}
+
+export class AgreedOrder {
+  readonly #seat: Seat;
+  readonly #voices: readonly Voice[];
+  readonly #host: AgreedHost;
+  #clock = 0;
+  /** The proposals for our own open offers. */
+  readonly #polls = new Map<number, number[]>();
+  #decided = 0;
+  #lastAgreed = 0;
+
+  constructor(seat: Seat, members: number, host: AgreedHost) {
+    this.#seat = seat;
+    this.#voices = Array.from({ length: members }, () => new Voice());
+    this.#host = host;
+  }
+
+  get heldBack(): number {
+    return this.#voices.reduce((sum, { requests }) => sum + requests.length, 0);
+  }
+
+  /** An offer carries its sender's own proposal. */
+  offer(request: Request): void {
+    this.#host.say({ type: "offer", priority: ++this.#clock, request });
+  }
+
+  hear(from: Seat, note: Note): void {
+    const voice = this.#voices[from - 1]!;
+    const { priority } = note;
+    voice.clock = Math.max(voice.clock, priority);
+    switch (note.type) {
+      case "offer":
+        voice.requests.push(note.request);
+        this.#onProposal(voice, priority, from, ++voice.offers);
+        if (from === this.#seat) break;
+        this.#clock = Math.max(this.#clock + 1, priority);
+        this.#host.say({ type: "proposal", priority: this.#clock, seat: from, offer: voice.offers });
+        break;
+      case "proposal":
+        this.#onProposal(voice, priority, note.seat, note.offer);
+        break;
+      case "agreed":
+        voice.agreed++;
+        voice.priorities.push(priority);
+        if (priority <= this.#clock) break;
+        this.#clock = priority;
+        this.#host.say({ type: "clock", priority });
+        break;
+      case "clock":
+        break;
+    }
+    this.#deliverStable();
+  }
+
+  #onProposal(voice: Voice, priority: number, seat: Seat, offer: number): void {
+    voice.proposals.push({ priority, seat, offer });
+    if (seat !== this.#seat || offer <= this.#decided) return;
+    const poll = [...(this.#polls.get(offer) ?? []), priority];
+    this.#polls.set(offer, poll);
+    // Everybody proposes in the order of our offers, so they get their majorities in that order.
+    if (poll.length * 2 <= this.#voices.length) return;
+    this.#polls.delete(++this.#decided);
+    // Not below the one before it, which another majority may have raised: a front end's requests keep their order.
+    this.#lastAgreed = Math.max(this.#lastAgreed, ...poll);
+    this.#clock = Math.max(this.#clock, this.#lastAgreed);
+    this.#host.say({ type: "agreed", priority: this.#lastAgreed });
+  }
+
+  /** We know the agreed priority of everything for which this member proposes, or will propose, up to here. */
+  #closedUpTo({ proposals, clock }: Voice): number {
+    for (let first = proposals[0]; first !== undefined; first = proposals[0]) {
+      if (first.offer > this.#voices[first.seat - 1]!.agreed) return first.priority - 1;
+      proposals.shift();
+    }
+    return clock;
+  }
+
+  /** By priority, and among equals by seat. */
+  #deliverStable(): void {
+    const stable = reachedByMajority(this.#voices.map((voice) => this.#closedUpTo(voice)));
+    for (;;) {
+      const heads = this.#voices.map(({ priorities }) => priorities[0] ?? Infinity);
+      const lowest = Math.min(...heads);
+      if (lowest > stable) return;
+      const at = heads.indexOf(lowest);
+      const voice = this.#voices[at]!;
+      voice.priorities.shift();
+      this.#host.deliver(at + 1, voice.requests.shift()!);
+    }
+  }
+}

@@ -1,0 +1,117 @@
+/** Messages and records as bytes, in the frame of ../ordered/codec.ts; and notes, which are the payloads of the broadcast. */
+import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
+import type { Codec } from "../../core/machine.ts";
+import { decodeBroadcastMessage, encodeBroadcastMessage } from "../broadcast/index.ts";
+import { codecOf, type Kinds } from "../ordered/codec.ts";
+import { readFlag, writeFlag } from "../ordered/wire.ts";
+import { PRIMARY_MESSAGES, readPrimaryMessage, writePrimaryMessage } from "../primary/codec.ts";
+import { readRelayRecord, relayRecords, writeRelayRecord } from "../relay/codec.ts";
+import type { ActiveMessage, ActiveVocabulary, Note, Request } from "./messages.ts";
+
+const MESSAGES = {
+  ...PRIMARY_MESSAGES,
+  cast: 0x50,
+  result: 0x51,
+  rejoin: 0x52,
+} as const satisfies Kinds<ActiveMessage>;
+
+const NOTES = { offer: 1, proposal: 2, agreed: 3, clock: 4 } as const satisfies Kinds<Note>;
+
+/** The first byte of a record says whose it is: 0x30 to 0x3f are of this protocol. */
+export const FIRST_ACTIVE_RECORD = 0x30;
+
+export const activeCodec: Codec<ActiveVocabulary> = codecOf({
+  messageKinds: MESSAGES,
+  recordKinds: relayRecords(FIRST_ACTIVE_RECORD),
+  writeMessage,
+  readMessage,
+  writeRecord: writeRelayRecord,
+  readRecord: (r, kind) => readRelayRecord(r, kind, FIRST_ACTIVE_RECORD),
+});
+
+function writeMessage(w: ByteWriter, m: ActiveMessage): void {
+  switch (m.type) {
+    case "cast":
+      w.bytes(encodeBroadcastMessage(m.message));
+      return;
+    case "result":
+      w.varint(m.number);
+      w.varint(m.index);
+      w.bytes(m.result);
+      return;
+    case "rejoin":
+      return;
+    default:
+      writePrimaryMessage(w, m);
+  }
+}
+
+function readMessage(r: ByteReader, kind: number, term: number): ActiveMessage {
+  switch (kind) {
+    case MESSAGES.cast:
+      return { type: "cast", term, message: decodeBroadcastMessage(r.bytes()) };
+    case MESSAGES.result:
+      return { type: "result", term, number: r.varint(), index: r.varint(), result: r.bytes() };
+    case MESSAGES.rejoin:
+      return { type: "rejoin", term };
+    default:
+      return readPrimaryMessage(r, kind, term);
+  }
+}
+
+const notes = new ByteWriter(1024);
+
+export function encodeNote(note: Note): Uint8Array {
+  notes.u8(NOTES[note.type]);
+  notes.varint(note.priority);
+  if (note.type === "offer") writeRequest(notes, note.request);
+  else if (note.type === "proposal") {
+    notes.varint(note.seat);
+    notes.varint(note.offer);
+  }
+  return notes.finish();
+}
+
+export function decodeNote(bytes: Uint8Array): Note {
+  const r = new ByteReader(bytes);
+  const note = readNote(r, r.u8(), r.varint());
+  r.end();
+  return note;
+}
+
+function readNote(r: ByteReader, kind: number, priority: number): Note {
+  switch (kind) {
+    case NOTES.offer:
+      return { type: "offer", priority, request: readRequest(r) };
+    case NOTES.proposal:
+      return { type: "proposal", priority, seat: r.varint(), offer: r.varint() };
+    case NOTES.agreed:
+      return { type: "agreed", priority };
+    case NOTES.clock:
+      return { type: "clock", priority };
+    default:
+      throw new CodecError(`no kind of note: ${kind}`);
+  }
+}
+
+function writeRequest(w: ByteWriter, request: Request): void {
+  writeFlag(w, request.type === "write");
+  if (request.type === "read") return;
+  w.varint(request.number);
+  writeFlag(w, request.uniform);
+  writeFlag(w, request.isBarrier);
+  w.varint(request.barriers);
+  w.bytes(request.command);
+}
+
+function readRequest(r: ByteReader): Request {
+  if (!readFlag(r)) return { type: "read" };
+  return {
+    type: "write",
+    number: r.varint(),
+    uniform: readFlag(r),
+    isBarrier: readFlag(r),
+    barriers: r.varint(),
+    command: r.bytes(),
+  };
+}

@@ -1,0 +1,65 @@
+/** From the total order into the log: every member appends for itself. */
+import type { NodeId } from "../../core/ids.ts";
+import type { LogEntry } from "../../core/ordered.ts";
+import { entryBytes } from "../ordered/log.ts";
+import { feedAll } from "../relay/feeding.ts";
+import { refuse } from "./front-end.ts";
+import type { Member } from "./member.ts";
+import type { Request, Write } from "./messages.ts";
+
+export function deliver(r: Member, from: NodeId, request: Request): void {
+  const { present } = r;
+  if (request.type === "write") place(r, from, request);
+  else if (from === r.id) {
+    present.marked.push({ place: present.delivered, ids: present.marking });
+    present.marking = [];
+  }
+}
+
+function place(r: Member, frontEnd: NodeId, { number, uniform, isBarrier, barriers, command }: Write): void {
+  const { present } = r;
+  // A barrier has overtaken it. All members see that alike, and its front end has refused it.
+  if (barriers < present.barriers && frontEnd !== r.view!.members[0]) return;
+  const entry: LogEntry = { kind: "command", term: r.term, command, ticket: { frontEnd, number, uniform } };
+  present.delivered++;
+  present.backlog.push(entry);
+  present.backlogBytes += entryBytes(entry);
+  if (frontEnd === r.id) present.lastOwn = number;
+  if (!isBarrier) return;
+  present.barriers++;
+  present.lastBarrier = present.delivered;
+  if (frontEnd !== r.id && r.requests.term === r.term) refuse(r, r.requests.takeAfter(present.lastOwn));
+}
+
+/** Our disk does not keep up with the order. */
+export const isSwamped = (r: Member): boolean => r.present.unsynced.bytes > r.options.maxUncommittedBytes;
+
+export function appendDelivered(r: Member): void {
+  const { present, start } = r;
+  const { backlog } = present;
+  if (backlog.length === 0) return;
+  // The first member may have fed us some of them already.
+  const lacking = start === null ? Infinity : start + present.delivered - r.log.lastIndex;
+  if (lacking > backlog.length || r.installing || (r.reign === null && isSwamped(r))) {
+    // Nobody waits for us: what is dropped here comes from the first member's log, at our own pace.
+    while (present.backlogBytes > r.options.maxInflightBytes)
+      present.backlogBytes -= entryBytes(backlog.shift()!);
+    return;
+  }
+  if (lacking > 0) append(r, backlog.slice(-lacking));
+  backlog.length = 0;
+  present.backlogBytes = 0;
+}
+
+function append(r: Member, entries: readonly LogEntry[]): void {
+  const before = r.log.lastIndex;
+  r.append(entries);
+  if (r.reign === null) return;
+  // To members that keep up they count as sent. One that turns out to lack them is fed like a learner.
+  for (const member of r.view!.members) {
+    const progress = r.peers.get(member);
+    if (progress?.state === "replicate" && progress.next > before)
+      progress.next = Math.max(progress.next, r.log.lastIndex + 1);
+  }
+  feedAll(r);
+}

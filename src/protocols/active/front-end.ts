@@ -1,0 +1,73 @@
+/** A member as the front end of the requests that reach it: multicasts them, and takes the first answer. */
+import type { RequestId } from "../../core/ids.ts";
+import type { LogIndex } from "../../core/machine.ts";
+import type { Member } from "./member.ts";
+import type { ActiveInput, Result } from "./messages.ts";
+
+/** The host turns to the first member. */
+export function refuse(r: Member, ids: readonly RequestId[]): void {
+  const leader = r.reign === null ? r.leader : null;
+  for (const id of ids) r.reply(id, { ok: false, error: "not-leader", leader });
+}
+
+export function propose(r: Member, input: Extract<ActiveInput, { readonly type: "propose" }>): void {
+  const { id, command, ack = "primary", barrier: isBarrier = false } = input;
+  const { requests, options } = r;
+  const { multicast, barriers } = r.present;
+  if (!r.isFrontEnd || (isBarrier && r.reign === null)) {
+    refuse(r, [id]);
+    return;
+  }
+  if (
+    multicast!.isFull ||
+    (requests.size > 0 && requests.bytes + command.length > options.maxUncommittedBytes)
+  ) {
+    r.reply(id, { ok: false, error: "overloaded" });
+    return;
+  }
+  const number = requests.add(r.term, id, command.length);
+  const uniform = options.answer === "uniform" || ack !== "primary";
+  multicast!.send({ type: "write", number, uniform, isBarrier, barriers, command });
+}
+
+/** Every member answers the front end of what it has executed. */
+export function onExecuted(r: Member, index: LogIndex, result: Uint8Array): void {
+  if (index <= r.log.startIndex || r.log.termAt(index) !== r.term) return;
+  const entry = r.log.at(index);
+  if (entry.kind !== "command") return;
+  const { frontEnd, number } = entry.ticket!;
+  r.out.sendAfterState(frontEnd, { type: "result", term: r.term, number, index, result });
+}
+
+export function onResult(r: Member, { number, index, result }: Result): void {
+  const id = r.requests.answer(number);
+  if (id !== null) r.out.emit({ type: "answered", id, index, result });
+}
+
+/**
+ * Linearizable reads go through the order: whatever anybody has executed comes before a mark that is sent now. One mark is under way at a time, and reads
+ * that come meanwhile share the next one.
+ */
+export function markReads(r: Member): void {
+  const { present, questions } = r;
+  if (!questions.areAny || !r.isFrontEnd || present.marking.length > 0) return;
+  const ids = questions.takeAll();
+  // Nobody is ahead of the sequencer.
+  if (r.reign !== null && r.options.order === "sequencer")
+    present.marked.push({ place: present.delivered, ids });
+  else if (present.multicast!.isFull) for (const id of ids) r.reply(id, { ok: false, error: "overloaded" });
+  else {
+    present.marking = ids;
+    present.multicast!.send({ type: "read" });
+  }
+}
+
+/** The host hears of a read only when the writes before its mark are applied: until then, another term may give their indexes to others. */
+export function serveReads(r: Member): void {
+  const { marked } = r.present;
+  if (!r.isFrontEnd) refuse(r, [...marked.splice(0).flatMap(({ ids }) => ids), ...r.questions.takeAll()]);
+  while (marked.length > 0 && r.start! + marked[0]!.place <= r.appliedIndex) {
+    const { place, ids } = marked.shift()!;
+    r.out.emit({ type: "read-ready", ids, index: r.start! + place });
+  }
+}

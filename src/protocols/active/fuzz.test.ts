@@ -1,0 +1,21 @@
+import { expect, test } from "vitest";
+import { extent, seeds } from "../../../test/extent.ts";
+import { FuzzCluster } from "./fuzz.testkit.ts";
+
+const HISTORIES = extent({ gate: 40, soak: 400 });
+
+test(`${HISTORIES} histories with faults keep every invariant and recover`, () => {
+  const sum = new Map<string, number>();
+  for (const seed of seeds(HISTORIES)) {
+    for (const [what, times] of Object.entries(new FuzzCluster(seed).run().counts))
+      sum.set(what, (sum.get(what) ?? 0) + times);
+  }
+  // What never happens cannot be wrong: every kind of event must have taken place.
+  expect([...sum].filter(([, times]) => times < HISTORIES / 50)).toEqual([]);
+});
+
+test("one seed replays one history", () => {
+  const once = new FuzzCluster(7).run();
+  expect(new FuzzCluster(7).run()).toEqual(once);
+  expect(new FuzzCluster(8).run().hash).not.toBe(once.hash);
+});

@@ -1,0 +1,17 @@
+/** The machine on the host for tests. */
+import type { LogIndex } from "../../core/machine.ts";
+import { type HostEvents, OrderedHost } from "../ordered/host.testkit.ts";
+import type { RelayRecord } from "../relay/messages.ts";
+import { recover } from "../relay/recovery.ts";
+import { Active } from "./active.ts";
+import { activeCodec } from "./codec.ts";
+import type { ActiveVocabulary } from "./messages.ts";
+import type { ActiveOptions } from "./options.ts";
+
+export class TestHost extends OrderedHost<ActiveVocabulary> {
+  constructor(options: ActiveOptions, events: HostEvents<ActiveVocabulary>) {
+    const open = (records: readonly RelayRecord[], applied: LogIndex): Active =>
+      new Active(options, recover(records, applied));
+    super(options.id, { codec: activeCodec, open }, [], events, 8);
+  }
+}

@@ -1,0 +1,110 @@
+/** The state of one replica. The rules of the protocol are in the files around it; `active.ts` is the door. */
+import type { NodeId, RequestId } from "../../core/ids.ts";
+import type { Committed, LogIndex } from "../../core/machine.ts";
+import type { LogEntry } from "../../core/ordered.ts";
+import { Inflight } from "../ordered/inflight.ts";
+import { Outbox } from "../ordered/outbox.ts";
+import { Replica } from "../primary/replica.ts";
+import type { Run } from "../relay/history.ts";
+import type { RelayRecovered } from "../relay/recovery.ts";
+import type { ActiveVocabulary } from "./messages.ts";
+import type { Multicast } from "./multicast.ts";
+import { OpenRequests } from "./open-requests.ts";
+import type { ActiveOptions } from "./options.ts";
+
+/** What a member knows of the present term. The `n`th write of its order has *place* `n`, and is the `n`th entry behind the term's first. */
+export class TermState {
+  /** Null until the term's view is known, and for those who take no part. */
+  multicast: Multicast | null = null;
+  /** The place of the last write that was delivered. */
+  delivered = 0;
+  /** The last delivered ones, which are not in the log yet. */
+  readonly backlog: LogEntry[] = [];
+  backlogBytes = 0;
+  /** In the log, and not on our disk yet. */
+  readonly unsynced = new Inflight();
+  barriers = 0;
+  /** The place of the last barrier. */
+  lastBarrier = 0;
+  /** The number of our own last request that has a place. */
+  lastOwn = 0;
+  /** How far the others have the log durably, and what we have told them. */
+  readonly durable = new Map<NodeId, LogIndex>();
+  announced: LogIndex = 0;
+  /** The last entry that needs a majority. */
+  lastUniform: LogIndex = 0;
+  /** Reads whose mark is on its way through the order, and those that wait for the writes before their mark. */
+  marking: readonly RequestId[] = [];
+  readonly marked: { readonly place: number; readonly ids: readonly RequestId[] }[] = [];
+  askedToRejoin = false;
+}
+
+/** A term's first entry is, and with it everything of earlier terms. */
+export const isUniform = (entry: LogEntry): boolean => entry.kind !== "command" || entry.ticket!.uniform;
+
+/** Its `reign` is that of the view's first member, who begins terms and feeds those who lag. */
+export class Member extends Replica<Outbox<ActiveVocabulary>> {
+  declare readonly options: ActiveOptions;
+  /** An earlier process may have spoken in the multicasts of terms up to this one. */
+  readonly forgottenTerm: number;
+  readonly requests = new OpenRequests();
+  present = new TermState();
+
+  constructor(options: ActiveOptions, recovered: RelayRecovered) {
+    super({ ...options, ack: "majority" }, recovered, new Outbox());
+    this.forgottenTerm = recovered.term;
+  }
+
+  get isMember(): boolean {
+    return this.view?.epoch === this.epoch && this.view.members.includes(this.id);
+  }
+
+  /** The index of the term's first entry; null: we do not have it yet. */
+  get start(): LogIndex | null {
+    return this.log.lastTerm === this.term ? (this.history.runs.at(-2)?.last ?? 0) + 1 : null;
+  }
+
+  /** It takes part in the multicast, knows what became of its requests of earlier terms, and its log keeps up with the order. */
+  get isFrontEnd(): boolean {
+    const { start, present } = this;
+    if (start === null || present.multicast === null) return false;
+    return this.appliedIndex >= start && this.log.lastIndex >= start + present.delivered;
+  }
+
+  override get ready(): boolean {
+    return this.reign !== null && this.appliedIndex >= this.reign.start;
+  }
+
+  override enterTerm(term: number): void {
+    super.enterTerm(term);
+    // A place in the order of a term that is over says nothing about what has been acknowledged since.
+    const { marking, marked } = this.present;
+    for (const id of [...marked.flatMap(({ ids }) => ids), ...marking]) this.questions.add(id);
+    this.present = new TermState();
+  }
+
+  override append(entries: readonly LogEntry[]): void {
+    const before = this.log.bytes;
+    super.append(entries);
+    this.present.unsynced.add(this.log.lastIndex, this.log.bytes - before);
+    if (entries.some(isUniform)) this.present.lastUniform = this.log.lastIndex;
+  }
+
+  override installSnapshot(index: LogIndex, runs: readonly Run[]): void {
+    super.installSnapshot(index, runs);
+    for (const id of this.requests.takeAfter(0)) this.reply(id, { ok: false, error: "unknown" });
+  }
+
+  /** A request is known by its ticket, however the entry got here. Terms do not decrease along a log: what has not come before a later one never will. */
+  protected override handOut(index: LogIndex, entry: LogEntry): Committed<ActiveVocabulary> {
+    const { requests } = this;
+    if (requests.size > 0 && entry.term > requests.term)
+      for (const id of requests.takeAfter(0)) this.reply(id, { ok: false, error: "overwritten" });
+    if (entry.kind !== "command") return super.handOut(index, entry, null);
+    const { frontEnd, number } = entry.ticket!;
+    if (frontEnd === this.id)
+      return super.handOut(index, entry, entry.term === requests.term ? requests.take(number) : null);
+    if (entry.term !== this.term || this.present.multicast === null) return super.handOut(index, entry, null);
+    return { kind: "command", index, command: entry.command, request: null, frontEnd };
+  }
+}

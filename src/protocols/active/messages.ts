@@ -1,0 +1,64 @@
+/** The words of the protocol: those with which a term begins and logs are repaired (../primary, ../relay), and those of the multicast. */
+import type { Input, LogIndex } from "../../core/machine.ts";
+import type { OrderedVocabulary } from "../../core/ordered.ts";
+import type { BroadcastMessage } from "../broadcast/index.ts";
+import type { PrimaryMessage } from "../primary/messages.ts";
+import type { RelayRecord, RelayTimer } from "../relay/messages.ts";
+
+/** A message of the term's group broadcast. */
+interface Cast {
+  readonly type: "cast";
+  readonly term: number;
+  readonly message: BroadcastMessage;
+}
+
+/** To a front end: the sender has executed its request `number`, which is the entry at `index`. */
+export interface Result {
+  readonly type: "result";
+  readonly term: number;
+  readonly number: number;
+  readonly index: LogIndex;
+  readonly result: Uint8Array;
+}
+
+/** To the first member: the sender has restarted, and forgotten what it said in this term's multicast. It needs a new term. */
+interface Rejoin {
+  readonly type: "rejoin";
+  readonly term: number;
+}
+
+export type ActiveMessage = PrimaryMessage | Cast | Result | Rejoin;
+
+export interface Write {
+  readonly type: "write";
+  readonly number: number;
+  readonly uniform: boolean;
+  readonly isBarrier: boolean;
+  /** How many barriers of this term its front end knew of. */
+  readonly barriers: number;
+  readonly command: Uint8Array;
+}
+
+/** What is put into the total order. A read only marks a place in it, and leaves nothing in the log. */
+export type Request = Write | { readonly type: "read" };
+
+/** A member's place in the view, from 1. The multicast knows members by it, so that the first one is its sequencer. */
+export type Seat = number;
+
+/** What members broadcast. Under a sequencer there are only offers, whose priority is 0; agreed.ts explains the others. */
+export type Note =
+  | { readonly type: "offer"; readonly priority: number; readonly request: Request }
+  /** For the `offer`th offer of `seat`. */
+  | { readonly type: "proposal"; readonly priority: number; readonly seat: Seat; readonly offer: number }
+  /** For the sender's oldest offer that has no agreed priority yet. */
+  | { readonly type: "agreed"; readonly priority: number }
+  /** The sender proposes only higher ones from now on. */
+  | { readonly type: "clock"; readonly priority: number };
+
+export interface ActiveVocabulary extends OrderedVocabulary {
+  readonly message: ActiveMessage;
+  readonly record: RelayRecord;
+  readonly timer: RelayTimer;
+}
+
+export type ActiveInput = Input<ActiveVocabulary>;

@@ -1,0 +1,48 @@
+/** Beginning terms. Any member may be ahead of the first one, so each term begins with a takeover (../primary/takeover.ts). */
+import type { View } from "../../core/views.ts";
+import type { BroadcastMessage } from "../broadcast/index.ts";
+import { beginTakeover } from "../primary/takeover.ts";
+import { onView, retreat } from "../primary/view.ts";
+import { firstTermOf, nextReign } from "../relay/terms.ts";
+import { deliver } from "./delivery.ts";
+import type { Member } from "./member.ts";
+import { Multicast } from "./multicast.ts";
+
+export function enterView(r: Member, view: View): void {
+  if (view.epoch > r.epoch) r.reign = null;
+  onView(r, view);
+}
+
+/** As soon as the term and its members are known, which is before anybody sends requests in it. */
+export function joinMulticast(r: Member): void {
+  const { present, term } = r;
+  if (present.multicast !== null || !r.isMember || term === firstTermOf(r.epoch)) return;
+  if (term === r.forgottenTerm) {
+    askToRejoin(r);
+    return;
+  }
+  // The host encodes a message once if it is the same object for all.
+  let cast: { readonly type: "cast"; readonly term: number; readonly message: BroadcastMessage } | null =
+    null;
+  present.multicast = new Multicast(r.options, r.view!.members, {
+    now: () => r.now,
+    send: (to, message) => {
+      if (cast?.message !== message) cast = { type: "cast", term, message };
+      r.out.sendAfterState(to, cast);
+    },
+    deliver: (from, request) => deliver(r, from, request),
+  });
+}
+
+/** Only after the first member has heard what we have: in a new term it could not tell whether our disk has gone back in time. */
+function askToRejoin(r: Member): void {
+  if (!r.follows || r.present.askedToRejoin) return;
+  r.present.askedToRejoin = true;
+  r.out.sendAfterState(r.view!.members[0]!, { type: "rejoin", term: r.term });
+}
+
+export function onRejoin(r: Member): void {
+  if (r.reign === null && r.takeover === null) return;
+  retreat(r, nextReign(r.term, r.epoch));
+  beginTakeover(r);
+}
