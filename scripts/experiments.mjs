@@ -12,6 +12,7 @@ const EXPERIMENTS = {
   merkle: "measureMerkle",
   mesh: "measureMesh",
   regions: "measureRegions",
+  quarantine: "measureQuarantine",
   rings: "measureRings",
   staleness: "measureStaleness",
   swim: "measureSwim",

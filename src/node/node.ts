@@ -249,6 +249,7 @@ export class Node implements KvorumNode {
         const novelty = clusterVersion >= ownVersion ? null : noveltyOf(operation, shards, clusterVersion);
         return novelty && refuseNovelty(catalog, novelty, (node) => this.#running!.versionOf(node));
       },
+      quarantine: () => this.#running?.quarantine,
       commit: (commit, done) => this.#running!.coordinator.commit(commit, done),
       get table() {
         return table();

@@ -1,5 +1,5 @@
 import type { Millis } from "../core/machine.ts";
-import type { Clock, TimerHandle } from "../core/world.ts";
+import { type Clock, DiskError, type TimerHandle } from "../core/world.ts";
 import { invariant } from "../core/assert.ts";
 import type { Scheduler } from "./scheduler.ts";
 
@@ -19,6 +19,13 @@ export class PlantedException extends Error {
   constructor(onUncaught: () => void) {
     super("a planted exception");
     this.onUncaught = onUncaught;
+  }
+}
+
+/** Ends what a process was doing when it died. No request is blamed for an error of this class. */
+export class Unwinding extends DiskError {
+  constructor() {
+    super("io", "process", "it has died");
   }
 }
 
@@ -91,8 +98,8 @@ export class SimulatedClock implements Clock {
     try {
       if (this.#state !== "killed") task();
     } catch (error) {
-      if (!(error instanceof PlantedException)) throw error;
-      error.onUncaught();
+      if (error instanceof PlantedException) error.onUncaught();
+      else if (!(error instanceof Unwinding)) throw error;
     }
   }
 

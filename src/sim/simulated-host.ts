@@ -182,7 +182,11 @@ export class SimulatedHost {
     const die = (): void => {
       if (this.#clock === clock) this.crash("process");
     };
-    const box = this.#box.forProcess(clock, (operation) => this.#options.killer(operation, this.name), die);
+    const box = this.#box.forProcess(
+      clock,
+      (operation, stage) => this.#options.killer(operation, this.name, stage),
+      die,
+    );
     const refuse = (error: Error): void => {
       this.refusal = error.message;
       this.#log.error({ node: this.name, problem: error.message }, "the node refuses to start");

@@ -11,9 +11,12 @@ export interface Interrupts {
   onExit(): void;
 }
 
+/** `check`: of its arguments, at the node where it came in. `run`: at a replica. */
+export type Stage = "check" | "run";
+
 export interface BlackBox {
   /** An operation, or a piece of one, runs from now on. No system call. */
-  enter(operation: Operation, interrupts: Interrupts): void;
+  enter(operation: Operation, interrupts: Interrupts, stage: Stage): void;
   leave(): void;
   /** Replaces the note, which outlives a killed process, but neither an orderly stop nor a reboot. */
   note(text: string): void;

@@ -39,6 +39,7 @@ export class Clerk {
   /** When the next case ends, by the wall clock. */
   #nextEnd: Millis = Infinity;
   #isFiling = false;
+  #keptContent = "";
   readonly #accepted = new WeakSet<Testimony>();
 
   constructor(host: ClerkHost) {
@@ -73,7 +74,7 @@ export class Clerk {
   }
 
   follow({ quarantine = EMPTY_DOCKET }: Catalog): void {
-    if (quarantine.version <= this.docket.version) return;
+    if (quarantine === this.docket || quarantine.version < this.docket.version) return;
     this.docket = quarantine;
     this.#update();
   }
@@ -98,8 +99,14 @@ export class Clerk {
 
   #update(): void {
     this.#derive();
-    const kept: Kept = { docket: this.docket, unfiled: this.unfiled };
-    this.isKept = this.#host.box.keep(this.#host.instance, JSON.stringify(kept));
+    // What proxies find is not worth a sync.
+    const cases = this.docket.cases.filter(({ service }) => service === null);
+    const content = JSON.stringify([cases, this.docket.holds, this.unfiled]);
+    if (content !== this.#keptContent || !this.isKept) {
+      const kept: Kept = { docket: { ...this.docket, cases }, unfiled: this.unfiled };
+      this.isKept = this.#host.box.keep(this.#host.instance, JSON.stringify(kept));
+      this.#keptContent = content;
+    }
     this.#host.onChange();
   }
 

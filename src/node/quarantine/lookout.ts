@@ -11,7 +11,7 @@ import { Recent } from "../../quarantine/recent.ts";
 import { type Clock, DiskError, type Logger } from "../../core/world.ts";
 import type { Operation } from "../../data/batch.ts";
 import type { Testimony } from "../catalog/quarantine.ts";
-import type { BlackBox, Interrupts, QuarantineOptions } from "./black-box.ts";
+import type { BlackBox, Interrupts, QuarantineOptions, Stage } from "./black-box.ts";
 import type { Clerk } from "./clerk.ts";
 import type { QuarantineMessage } from "./messages.ts";
 import { describeOperation, identify, isRefusable, partsOf } from "./operations.ts";
@@ -76,6 +76,9 @@ export class Lookout implements Interrupts {
   readonly #host: LookoutHost;
   readonly #box: BlackBox;
   readonly #slowButHarmless = new Recent<Fingerprint>(1024);
+  /** Their check was noted once, and survived. */
+  readonly #checked = new Recent<Fingerprint>(1024);
+  #stage: Stage = "run";
   #operation: Operation | null = null;
   #applying: Applying | null = null;
   #care: Care | null = null;
@@ -117,16 +120,17 @@ export class Lookout implements Interrupts {
     this.#note();
   }
 
-  enter(operation: Operation, applying: Applying | null): void {
+  enter(operation: Operation, applying: Applying | null, stage: Stage = "run"): void {
+    this.#stage = stage;
     this.#operation = operation;
     this.#applying = applying;
     const { suspicions, clerk } = this.#host;
     if (suspicions.isAlert || !suspicions.hinted.isEmpty || !clerk.suspected.isEmpty)
       this.#consider(operation);
-    this.#box.enter(operation, this);
+    this.#box.enter(operation, this, stage);
   }
 
-  /** `isDone`: false if it only pauses. */
+  /** `isDone`: false if it only pauses, or was only checked. */
   leave(isDone: boolean): void {
     const operation = this.#operation;
     if (operation === null) return;
@@ -179,9 +183,14 @@ export class Lookout implements Interrupts {
 
   #consider(operation: Operation): void {
     const { suspicions, clerk } = this.#host;
-    const isSuspect = (suspicions.hinted.find(operation) ?? clerk.suspected.find(operation)) !== undefined;
-    if (!isSuspect && (!suspicions.takesNote(operation) || suspicions.harmless.has(identify(operation))))
+    const isCheck = this.#stage === "check";
+    const isSuspect = (this.#hintAt(operation) ?? clerk.suspected.find(operation)) !== undefined;
+    if (
+      !isSuspect &&
+      (!suspicions.takesNote(operation, this.#stage) || suspicions.harmless.has(identify(operation)))
+    )
       return;
+    if (isCheck && this.#checked.has(identify(operation))) return;
     const care = this.#beginCare();
     if (care === null) return;
     if (isSuspect) this.#announce(care);
@@ -189,15 +198,21 @@ export class Lookout implements Interrupts {
     this.#note(care);
   }
 
+  #hintAt(operation: Operation): Incident | undefined {
+    const hint = this.#host.suspicions.hinted.find(operation);
+    // What was forwarded had passed its check.
+    return this.#stage === "check" && hint?.evidence === "bystander" ? undefined : hint;
+  }
+
   /** Null: nothing runs that could be accused. */
   #beginCare(): Care | null {
     const operation = this.#operation;
-    const { options, suspicions, clock, name, life } = this.#host;
+    const { options, clock, name, life } = this.#host;
     if (this.#care !== null) return this.#care;
     if (operation === null || !options.enabled || !isRefusable(operation)) return null;
     const fingerprint = identify(operation);
     const at = Math.floor(clock.wall());
-    const earlier = suspicions.hinted.get(fingerprint);
+    const earlier = this.#hintAt(operation);
     const own: Incident = {
       victim: name,
       event: `${life}.${++this.notes}`,
@@ -220,7 +235,10 @@ export class Lookout implements Interrupts {
     const { fingerprint, incidents } = care.accusation;
     const isDecisive = incidents.length > 1 || this.#host.clerk.suspected.get(fingerprint) !== undefined;
     care.isAnnounced = true;
-    this.#host.tell({ type: "trial", trial: { fingerprint, incident: incidents.at(-1)!, isDecisive } });
+    this.#host.tell({
+      type: "trial",
+      trial: { fingerprint, stage: this.#stage, incident: incidents.at(-1)!, isDecisive },
+    });
   }
 
   #endCare({ accusation, isAnnounced, isSlow, isProven }: Care, isDone: boolean): void {
@@ -231,6 +249,7 @@ export class Lookout implements Interrupts {
     const hasSurvived = isDone && !isProven;
     if (isAnnounced)
       this.#host.tell(hasSurvived ? { type: "survived", fingerprint } : { type: "trial", trial: null });
+    if (this.#stage === "check") this.#checked.add(fingerprint);
     if (!hasSurvived) return;
     if (isSlow) this.#slowButHarmless.add(fingerprint);
     suspicions.harmless.add(fingerprint);

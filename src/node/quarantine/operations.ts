@@ -4,6 +4,7 @@ import { MOST_REQUEST_CHARACTERS } from "../../quarantine/cases.ts";
 import { type Fingerprint, fingerprintOf, outlineIn, outlineOf } from "../../quarantine/fingerprint.ts";
 import { callsOf, type Operation } from "../../data/batch.ts";
 import type { CommandCall } from "../../data/contract.ts";
+import { admitsArguments } from "../../data/arguments.ts";
 
 /** A shard cannot do without the others: expiry, sessions, the end of a transaction that is decided. */
 export const isRefusable = (operation: Operation): boolean =>
@@ -21,6 +22,7 @@ export const partsOf = (operation: Operation): readonly Uint8Array[] =>
         at === 0 ? args : [Uint8Array.of(0xff, id >> 8, id), ...args],
       );
 
+/** Rulings on log entries name writes so: it is part of the format on disk. */
 export const identify = (operation: Operation): Fingerprint =>
   fingerprintOf(kindOf(operation), partsOf(operation));
 
@@ -65,6 +67,7 @@ export function describeOperation(operation: Operation): string {
 }
 
 function describeCall({ spec, args }: CommandCall): string {
+  if (!admitsArguments(spec.arity, args.length)) return spec.name.toUpperCase();
   const name = (spec.name === ".script" ? binaryString(args[3]!) : spec.name).toUpperCase();
   const key = args[spec.keys(args)[0] ?? args.length];
   if (key === undefined) return name;

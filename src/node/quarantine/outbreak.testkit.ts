@@ -8,6 +8,7 @@ import type { Kill } from "../../sim/world/simulated-box.ts";
 import type { AdminResult, KeyspaceDeclaration } from "../api.ts";
 import type { QuarantineInfo } from "./describe.ts";
 import { compareReplicas } from "../../sim/compare-replicas.ts";
+import type { Stage } from "./black-box.ts";
 
 export class Outbreak {
   readonly story: Story;
@@ -17,6 +18,7 @@ export class Outbreak {
   readonly holders: readonly string[];
   /** A node that holds none of it. */
   readonly door: string;
+  stage: Stage = "run";
   kill: (host: string) => Kill | null;
 
   constructor(
@@ -30,11 +32,11 @@ export class Outbreak {
       defaultShards: 1,
       peerVersion: PEER_VERSION,
       quarantine: {},
-      killer: (operation, host) => {
+      killer: (operation, host, stage) => {
         const isKiller = callsOf(operation).some(({ args }) =>
           args.some((arg) => binaryString(arg).endsWith("killer")),
         );
-        const harm = isKiller ? this.kill(host) : null;
+        const harm = isKiller && stage === this.stage ? this.kill(host) : null;
         if (harm !== null) this.victims.push(host);
         return harm;
       },

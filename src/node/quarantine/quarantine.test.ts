@@ -59,6 +59,19 @@ describe("a killer read", () => {
   });
 });
 
+test.each(["throw", "loop"] as const)(
+  "a killer in the check of its arguments (%s) harms only the first node that is asked",
+  (kill) => {
+    const outbreak = new Outbreak(kill);
+    const { story } = outbreak;
+    outbreak.stage = "check";
+    story.host("n1").clock!.deliver(() => story.ask("n1", "set k:killer v"));
+    outbreak.supervise(2);
+    for (const { name } of story.cluster.hosts) expect(story.do(name, "set k:killer v")).toMatch(REFUSED);
+    expect(outbreak.victims).toEqual(["n1"]);
+  },
+);
+
 describe("a killer write in a log", () => {
   test.each([
     ["raft", "throw"],
@@ -135,7 +148,7 @@ describe("a killer write in a log", () => {
     outbreak.blackout();
     outbreak.supervise();
     expect(outbreak.info.held).toMatchObject([{ keyspace: "k", awaited: [] }]);
-    expect(outbreak.do("incr k:other")).toMatch(/^(NOLEADER|TIMEOUT|TRYAGAIN|CLUSTERDOWN)/);
+    expect(outbreak.do("incr k:other")).toMatch(/^CLUSTERDOWN/);
     expect(outbreak.do("incr elsewhere")).toBe(1);
     outbreak.kill = () => null;
     expect(outbreak.order(order).ok).toBe(true);

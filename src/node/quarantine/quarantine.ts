@@ -5,6 +5,8 @@
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import { type Incident, refusalOf } from "../../quarantine/cases.ts";
 import type { Logger, Transport } from "../../core/world.ts";
+import type { Failure } from "../../core/reply.ts";
+import type { CommandCall } from "../../data/contract.ts";
 import type { Operation } from "../../data/batch.ts";
 import type { Replica } from "../../replication/replica.ts";
 import type { Request } from "../../replication/request.ts";
@@ -19,6 +21,8 @@ import { QUARANTINE_VERSION, type QuarantineMessage } from "./messages.ts";
 import { identify, isRefusable } from "./operations.ts";
 import { type SentryHost, ShardSentry } from "./shard-sentry.ts";
 import { Suspicions } from "./suspicions.ts";
+import { watchedCheck } from "./watched-runs.ts";
+import { failureReply } from "../../data/failures.ts";
 
 export interface QuarantineHost extends Omit<ClerkHost, "onChange"> {
   readonly logger: Logger;
@@ -35,6 +39,11 @@ export interface QuarantineHost extends Omit<ClerkHost, "onChange"> {
 
 /** To be one of more requests that a lost peer left unanswered means nothing. */
 const MOST_UNANSWERED = 8;
+
+const AWAITING_VERDICT = failureReply(
+  "overloaded",
+  "Two nodes were lost while they checked the same request.",
+);
 
 export class Quarantine {
   readonly counters = { refused: 0 };
@@ -82,6 +91,13 @@ export class Quarantine {
   onDeleted(group: GroupId): void {
     this.#sentries.delete(group);
     if (this.#lookout.fellAt?.group === group) this.#lookout.fellAt = null;
+  }
+
+  check({ spec, args }: CommandCall): Failure | null {
+    const operation = { kind: "command", spec, args } as const;
+    // A check cannot wait, as a run does.
+    if (this.#suspicions.isAwaitingVerdict(operation)) return AWAITING_VERDICT;
+    return watchedCheck(this.#sentryHost, operation);
   }
 
   /** True: the request has its answer. */
@@ -151,7 +167,8 @@ export class Quarantine {
   sweep(): void {
     this.#suspicions.sweep();
     this.#lookout.sweep();
-    this.#reportApplied();
+    // A replica may have got past a hold, by completing the entry or by a snapshot.
+    if (this.#clerk.docket.holds.some(({ ruling }) => ruling === null)) this.#review();
     this.#clerk.sweep();
   }
 

@@ -1,6 +1,6 @@
 /**
- * Which requests get care, for deaths that leave no last words: out of memory, an abort, a signal. Nothing here refuses a request, and all
- * of it is forgotten within a minute.
+ * Which requests get care, for deaths that leave no last words: out of memory, an abort, a signal. Nothing here refuses a request, and every
+ * suspicion lapses within a minute.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -10,10 +10,12 @@ import { Recent } from "../../quarantine/recent.ts";
 import type { Clock } from "../../core/world.ts";
 import type { Operation } from "../../data/batch.ts";
 import { kindOf, WatchList } from "./operations.ts";
+import type { Stage } from "./black-box.ts";
 
 /** A peer runs a suspect: nobody else does meanwhile. */
 export interface Trial {
   readonly fingerprint: Fingerprint;
+  readonly stage: Stage;
   /** What its death would be. */
   readonly incident: Incident;
   /** Its death would be the second. */
@@ -22,6 +24,11 @@ export interface Trial {
 
 interface Lapsing {
   until: Millis;
+}
+
+interface KnownTrial extends Trial, Lapsing {
+  /** Its peer was lost. */
+  isLost: boolean;
 }
 
 const ALERT_MS = 60_000;
@@ -39,13 +46,13 @@ export class Suspicions {
   readonly #clock: Clock;
   readonly #onChange: () => void;
   readonly #hints = new Map<Fingerprint, Lapsing & { readonly incident: Incident }>();
-  readonly #trials = new Map<NodeId, Lapsing & Trial>();
+  readonly #trials = new Map<NodeId, KnownTrial>();
   #alert: (Lapsing & { readonly notes: number; readonly used: Map<number, number> }) | null = null;
   /** This process has survived them. */
   readonly harmless = new Recent<Fingerprint>(4096);
   /** They were unanswered, or running, at a peer that was lost. */
   hinted = new WatchList<Incident>();
-  onTrial = new WatchList<Trial>();
+  onTrial = new WatchList<KnownTrial>();
 
   constructor(clock: Clock, onChange: () => void) {
     this.#clock = clock;
@@ -62,13 +69,19 @@ export class Suspicions {
   }
 
   /** Whether the alert has a note left for the operation, which then is used. */
-  takesNote(operation: Operation): boolean {
+  takesNote(operation: Operation, stage: Stage): boolean {
     if (this.#alert === null) return false;
-    const kind = kindOf(operation);
+    const kind = stage === "run" ? kindOf(operation) : -1 - kindOf(operation);
     const used = this.#alert.used.get(kind) ?? 0;
     if (used >= this.#alert.notes) return false;
     this.#alert.used.set(kind, used + 1);
     return true;
+  }
+
+  /** Its check has been the end of two nodes, it seems. */
+  isAwaitingVerdict(operation: Operation): boolean {
+    const trial = this.onTrial.find(operation);
+    return trial?.stage === "check" && trial.isLost;
   }
 
   hint(fingerprints: readonly Fingerprint[], incident: Incident): void {
@@ -93,7 +106,7 @@ export class Suspicions {
   /** Null: it runs none any more. */
   onTrialAt(peer: NodeId, trial: Trial | null): void {
     if (trial === null) this.#trials.delete(peer);
-    else this.#trials.set(peer, { ...trial, until: this.#clock.now() + TRIAL_MS });
+    else this.#trials.set(peer, { ...trial, isLost: false, until: this.#clock.now() + TRIAL_MS });
     this.#changed();
   }
 
@@ -101,7 +114,9 @@ export class Suspicions {
   onPeerDown(peer: NodeId): void {
     this.alert();
     const trial = this.#trials.get(peer);
-    if (trial === undefined || trial.isDecisive) return;
+    if (trial === undefined) return;
+    trial.isLost = true;
+    if (trial.isDecisive) return;
     this.#trials.delete(peer);
     this.hint([trial.fingerprint], trial.incident);
   }

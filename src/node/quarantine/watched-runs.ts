@@ -1,4 +1,4 @@
-/** Reads and batches that tell the lookout which operation runs. */
+/** Checks, reads and batches that tell the lookout which operation runs. */
 import { InvariantError } from "../../core/assert.ts";
 import { type Accusation, refusalOf } from "../../quarantine/cases.ts";
 import type { Fingerprint } from "../../quarantine/fingerprint.ts";
@@ -10,11 +10,34 @@ import type { AnyStep, BatchState, Stepped } from "../../replication/hosting/sen
 import type { Clerk } from "./clerk.ts";
 import type { Applying, Lookout } from "./lookout.ts";
 import { identify } from "./operations.ts";
+import type { CommandCall } from "../../data/contract.ts";
+import { refuseMalformed } from "../requests/commands.ts";
 
 export interface RunsHost {
   readonly lookout: Lookout;
   readonly clerk: Clerk;
   readonly counters: { refused: number };
+}
+
+function refuse({ counters }: RunsHost, verdict: Accusation): Failure {
+  counters.refused++;
+  return failureReply("quarantined", refusalOf(verdict));
+}
+
+/** `refuseMalformed`. It runs wherever a client connects, so a killer in it could reach every node. */
+export function watchedCheck(host: RunsHost, operation: Operation & CommandCall): Failure | null {
+  const verdict = host.clerk.quarantined.find(operation);
+  if (verdict !== undefined) return refuse(host, verdict);
+  try {
+    host.lookout.enter(operation, null, "check");
+    const refusal = refuseMalformed(operation);
+    host.lookout.leave(false);
+    return refusal;
+  } catch (error) {
+    const accusation = host.lookout.threw(error);
+    if (accusation === null) throw error;
+    return refuse(host, accusation);
+  }
 }
 
 export class WatchedRead<Step extends AnyStep> implements Stepped<Step> {
@@ -49,8 +72,7 @@ export class WatchedRead<Step extends AnyStep> implements Stepped<Step> {
   }
 
   #refuse(verdict: Accusation): Step {
-    this.#host.counters.refused++;
-    return this.#refused(failureReply("quarantined", refusalOf(verdict)));
+    return this.#refused(refuse(this.#host, verdict));
   }
 }
 

@@ -35,6 +35,7 @@ import type { RoutingTable } from "./routing-table.ts";
 import { watchAnew } from "./watch-anew.ts";
 import type { Commit } from "../transactions/attempt.ts";
 import type { Shards } from "../transactions/shards.ts";
+import type { Quarantine } from "../quarantine/quarantine.ts";
 
 export interface RequestsHost {
   readonly clock: Clock;
@@ -49,6 +50,7 @@ export interface RequestsHost {
   readonly waitingFor: string;
   /** Null: the node has no storage yet. */
   readonly router: Router | null;
+  quarantine(): Quarantine | undefined;
   /** What is stored here is damaged, and nobody else has it: why, and what to do. Null otherwise. */
   readonly lost: string | null;
   /** Null: every member understands the operation, done in so many shards. Only while there is a router. */
@@ -86,7 +88,7 @@ export class Requests {
 
   execute(call: CommandCall, options: CallOptions, done: ReplyCallback): void {
     this.counters.commands++;
-    const refusal = this.#refuse() ?? refuseMalformed(call) ?? refuseEnvelope(call.spec.access, options);
+    const refusal = this.#refuse() ?? this.check(call) ?? refuseEnvelope(call.spec.access, options);
     if (refusal !== null) {
       this.#answer(refusal, done);
       return;
@@ -146,7 +148,7 @@ export class Requests {
     const refusal =
       this.#refuse() ??
       this.#refuseUnlessCurrent([{ group }]) ??
-      refuseMalformed(call) ??
+      this.check(call) ??
       refuseEnvelope(call.spec.access, options) ??
       refuseContradiction(this.#host.table, [{ group, call }], options);
     if (refusal !== null) {
@@ -249,6 +251,12 @@ export class Requests {
   refuseAny(): Failure | null {
     const { keyspaces } = this.#host.table.catalog;
     return this.#refuse() ?? this.#refuseUnlessCurrent([]) ?? (keyspaces.length === 0 ? NO_KEYSPACES : null);
+  }
+
+  /** Its arguments; where a command has code of its own for that, under the eyes of quarantine. */
+  check(call: CommandCall): Failure | null {
+    const quarantine = call.spec.validate === undefined ? undefined : this.#host.quarantine();
+    return quarantine === undefined ? refuseMalformed(call) : quarantine.check(call);
   }
 
   #refuse(): Failure | null {

@@ -13,7 +13,7 @@ import { NO_SCRIPT, type Outcome } from "../../data/scripts/commands.ts";
 import { encodeScope, HOME_KEY, routingKeyOf, runsAsScript } from "../../data/scripts/scope.ts";
 import type { CallOptions, Channels, ReplyCallback } from "../api.ts";
 import { DEFAULT_KEYSPACE } from "../catalog/state.ts";
-import { refuseContradiction, refuseMalformed, SCRIPT_ACROSS_SHARDS } from "./commands.ts";
+import { refuseContradiction, SCRIPT_ACROSS_SHARDS } from "./commands.ts";
 import { onEach } from "./on-each.ts";
 import type { Requests } from "./requests.ts";
 import type { RoutingTable } from "./routing-table.ts";
@@ -43,7 +43,7 @@ export class Scripts {
   }
 
   execute(call: CommandCall, options: CallOptions, done: ReplyCallback): void {
-    const group = refuseMalformed(call) ?? this.#groupOf(call);
+    const group = this.#host.requests.check(call) ?? this.#groupOf(call);
     if (group instanceof Failure) {
       done(group, null);
       return;

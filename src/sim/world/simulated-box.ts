@@ -1,8 +1,7 @@
 /** The black box of a simulated machine, and the place where killers are planted: requests that harm the process that runs them. */
-import { DiskError } from "../../core/world.ts";
 import type { Operation } from "../../data/batch.ts";
-import type { BlackBox, Interrupts } from "../../node/quarantine/black-box.ts";
-import { PlantedException, type SimulatedClock } from "../simulated-clock.ts";
+import type { BlackBox, Interrupts, Stage } from "../../node/quarantine/black-box.ts";
+import { PlantedException, type SimulatedClock, Unwinding } from "../simulated-clock.ts";
 
 /**
  * `throw`: an exception. `stall`: computes for five seconds, and is done. `loop`: computes for ever. `exhaust`: computes for a moment, and
@@ -13,7 +12,7 @@ export const KILLS = ["throw", "stall", "loop", "exhaust", "abort"] as const;
 export type Kill = (typeof KILLS)[number];
 
 /** Is asked before every operation that a host runs; null: it is harmless. */
-export type Killer = (operation: Operation, host: string) => Kill | null;
+export type Killer = (operation: Operation, host: string, stage: Stage) => Kill | null;
 
 const BUSY_MS = { stall: [100, 5000], loop: [100, 5000, 3_600_000], exhaust: [100], abort: [] } as const;
 
@@ -23,7 +22,7 @@ export class SimulatedBox {
 
   forProcess(
     clock: SimulatedClock,
-    killOf: (operation: Operation) => Kill | null,
+    killOf: (operation: Operation, stage: Stage) => Kill | null,
     die: () => void,
   ): BlackBox {
     let lastNote = this.note;
@@ -32,12 +31,11 @@ export class SimulatedBox {
       for (const milliseconds of BUSY_MS[kill]) interrupts.onBusy(milliseconds);
       if (kill === "stall") return;
       die();
-      // Ends what the dead process was doing, without an accusation.
-      throw new DiskError("io", "process", "it has died");
+      throw new Unwinding();
     };
     return {
-      enter: (operation, interrupts) => {
-        const kill = clock.killed ? null : killOf(operation);
+      enter: (operation, interrupts, stage) => {
+        const kill = clock.killed ? null : killOf(operation, stage);
         if (kill !== null) harm(kill, interrupts);
       },
       leave: () => undefined,
