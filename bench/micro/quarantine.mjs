@@ -4,7 +4,7 @@
  *   node bench/micro/quarantine.mjs [--json]
  *
  * Microseconds of processor time for all that quarantine does at a leader, with the real watchdog, around commands that do nothing. In the
- * second half a GET and a SET of the same lengths are quarantined, the worst case: then every command is hashed.
+ * second half a GET and a SET of a similar key are quarantined.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

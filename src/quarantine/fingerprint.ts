@@ -6,10 +6,17 @@ export type Fingerprint = string;
 
 export const FINGERPRINT = /^[0-9a-f]{20}$/;
 
-/** 16 bits of the kind and the lengths alone: tells most requests apart without reading them. */
+/** Keys that look alike mostly differ at their ends. */
+const OUTLINED_BYTES = 12;
+
+/** 16 bits of the kind, and of the length and end of each part: tells most requests apart at a fraction of the cost. */
 export function outlineOf(kind: number, parts: readonly Uint8Array[]): number {
   let outline = Math.imul(kind + 1, 0x9e37_79b1);
-  for (const { length } of parts) outline = Math.imul(outline ^ length, 0x9e37_79b1);
+  for (const part of parts) {
+    outline = Math.imul(outline ^ part.length, 0x9e37_79b1);
+    for (let at = Math.max(0, part.length - OUTLINED_BYTES); at < part.length; at++)
+      outline = Math.imul(outline ^ part[at]!, 0x9e37_79b1);
+  }
   return outline >>> 16;
 }
 
@@ -24,7 +31,8 @@ export function fingerprintOf(kind: number, parts: readonly Uint8Array[]): Finge
     high = hash.high ^ low;
     low = hash.low;
   }
-  return hex(outlineOf(kind, parts), 4) + hex(high, 8) + hex(low, 8);
+  return hex(outlineOf(kind, parts)) + hex(high >>> 16) + hex(high) + hex(low >>> 16) + hex(low);
 }
 
-const hex = (word: number, digits: number): string => (word >>> 0).toString(16).padStart(digits, "0");
+/** 16 bits at a time: V8 prints small integers many times faster. */
+const hex = (word: number): string => (word & 0xffff).toString(16).padStart(4, "0");

@@ -47,8 +47,12 @@ export class WatchList<T> {
   }
 
   find(operation: Operation): T | undefined {
-    if (this.isEmpty || !this.#outlines.has(outlineOf(kindOf(operation), partsOf(operation))))
-      return undefined;
+    return this.isEmpty ? undefined : this.#lookUp(operation);
+  }
+
+  /** Apart, so that the usual way through `find` is inlined. */
+  #lookUp(operation: Operation): T | undefined {
+    if (!this.#outlines.has(outlineOf(kindOf(operation), partsOf(operation)))) return undefined;
     return isRefusable(operation) ? this.#entries.get(identify(operation)) : undefined;
   }
 }

@@ -32,6 +32,7 @@ export class Outbreak {
       defaultShards: 1,
       peerVersion: PEER_VERSION,
       quarantine: {},
+      membership: { enabled: false },
       killer: (operation, host, stage) => {
         const isKiller = callsOf(operation).some(({ args }) =>
           args.some((arg) => binaryString(arg).endsWith("killer")),

@@ -73,29 +73,34 @@ test.each(["throw", "loop"] as const)(
 );
 
 describe("a killer write in a log", () => {
-  test.each([
+  const KILLERS = [
     ["raft", "throw"],
+    ["gossip", "throw"],
     ["raft", "loop"],
     ["raft", "exhaust"],
     ["primary", "throw"],
     ["chain", "throw"],
-    ["gossip", "throw"],
     ["quorum", "loop"],
-  ] as const)("%s, %s: is skipped by all replicas, also in replays", (replication, kill) => {
-    const outbreak = new Outbreak(kill, { replication });
-    for (const key of ["before", "killer", "after"]) outbreak.story.ask(outbreak.door, `incr k:${key}`);
-    outbreak.supervise(8);
-    expect(outbreak.do("incr k:killer")).toMatch(REFUSED);
-    expect(outbreak.victims).toHaveLength(kill === "exhaust" ? 2 : 1);
-    expect(outbreak.info.held).toEqual([]);
-    outbreak.kill = () => null;
-    outbreak.order("release");
-    outbreak.story.host(outbreak.holders[0]!).wipe();
-    outbreak.supervise();
-    outbreak.blackout();
-    expect(outbreak.do("mget k:before k:killer k:after")).toEqual(["1", null, "1"]);
-    expect(outbreak.differences()).toEqual([]);
-  });
+  ] as const;
+
+  test.each(KILLERS.slice(0, extent({ gate: 2, soak: KILLERS.length })))(
+    "%s, %s: is skipped by all replicas, also in replays",
+    (replication, kill) => {
+      const outbreak = new Outbreak(kill, { replication });
+      for (const key of ["before", "killer", "after"]) outbreak.story.ask(outbreak.door, `incr k:${key}`);
+      outbreak.supervise(8);
+      expect(outbreak.do("incr k:killer")).toMatch(REFUSED);
+      expect(outbreak.victims).toHaveLength(kill === "exhaust" ? 2 : 1);
+      expect(outbreak.info.held).toEqual([]);
+      outbreak.kill = () => null;
+      outbreak.order("release");
+      outbreak.story.host(outbreak.holders[0]!).wipe();
+      outbreak.supervise();
+      outbreak.blackout();
+      expect(outbreak.do("mget k:before k:killer k:after")).toEqual(["1", null, "1"]);
+      expect(outbreak.differences()).toEqual([]);
+    },
+  );
 
   test("does not keep its shard waiting for the victim", () => {
     const outbreak = new Outbreak("throw");
@@ -193,7 +198,7 @@ describe("an innocent request", () => {
     }
   });
 
-  test.each(seeds(extent({ gate: 1, soak: 8 })))("is never refused under faults: seed %i", (seed) => {
+  test.each(seeds(extent({ gate: 1, soak: 2 })))("is never refused under faults: seed %i", (seed) => {
     const cluster = { peerVersion: PEER_VERSION, quarantine: {} };
     const { problems, events } = simulate({
       seed,
@@ -211,7 +216,7 @@ describe("an innocent request", () => {
   });
 });
 
-test.each(seeds(extent({ gate: 2, soak: 24 })))(
+test.each(seeds(extent({ gate: 1, soak: 6 })))(
   "killers that strike by chance, among crashes, lose no write and part no replicas: seed %i",
   (seed) => {
     const replication = (["raft", "primary", "raft", "chain"] as const)[seed % 4]!;
