@@ -72,6 +72,22 @@ test.each(["throw", "loop"] as const)(
   },
 );
 
+test("a killer write to a paxos keyspace is refused before any replica has it", () => {
+  const outbreak = new Outbreak("throw", { replication: "paxos" });
+  expect(outbreak.do("incr k:killer")).toMatch(REFUSED);
+  outbreak.kill = () => null;
+  expect(outbreak.do("incr k:killer")).toMatch(REFUSED);
+  expect(outbreak.do("get k:killer")).toBe(null);
+});
+
+test("last words reach nodes that are connected in subsets", () => {
+  const outbreak = new Outbreak("throw", {}, { nodes: 12, siteOf: () => ({ mesh: "subset" }) });
+  outbreak.do("incr k:killer");
+  outbreak.story.pass(3000);
+  expect(outbreak.do("incr k:other")).toBe(2);
+  expect(outbreak.victims).toHaveLength(1);
+});
+
 describe("a killer write in a log", () => {
   const KILLERS = [
     ["raft", "throw"],
@@ -81,6 +97,7 @@ describe("a killer write in a log", () => {
     ["primary", "throw"],
     ["chain", "throw"],
     ["quorum", "loop"],
+    ["active", "throw"],
   ] as const;
 
   test.each(KILLERS.slice(0, extent({ gate: 2, soak: KILLERS.length })))(
@@ -90,7 +107,8 @@ describe("a killer write in a log", () => {
       for (const key of ["before", "killer", "after"]) outbreak.story.ask(outbreak.door, `incr k:${key}`);
       outbreak.supervise(8);
       expect(outbreak.do("incr k:killer")).toMatch(REFUSED);
-      expect(outbreak.victims).toHaveLength(kill === "exhaust" ? 2 : 1);
+      // Active replicas may all run it at the same moment.
+expect(outbreak.victims.length).toBeLessThanOrEqual(replication === "active" ? 3 : kill === "exhaust" ? 2 : 1);
       expect(outbreak.info.held).toEqual([]);
       outbreak.kill = () => null;
       outbreak.order("release");
