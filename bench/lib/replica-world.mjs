@@ -49,6 +49,12 @@ export function threeReplicas(sharedPulses, make) {
       },
       proposalTime: () => Math.floor(clock.wall()),
       maxValueBytes: () => 1 << 20,
+      isUpgraded: () => true,
+      sentry: () => ({
+        admits: () => true,
+        apply: (_index, batch, state) => state.start(batch),
+        read: (_read, run) => run,
+      }),
     };
     return { ...make(id, host), dirty, writes };
   });

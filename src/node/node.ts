@@ -63,7 +63,6 @@ import { BlockedCalls } from "./requests/blocked-calls.ts";
 import { Scripts } from "./requests/scripts.ts";
 import { Watches } from "./requests/watches.ts";
 import { runsAsScript } from "../data/scripts/scope.ts";
-import { warningsFirst } from "./requests/frames.ts";
 
 const SWEEP_REPLICAS_MS = 1000;
 const CURRENT_RETRY_MS = 100;
@@ -489,7 +488,7 @@ export class Node implements KvorumNode {
   #onFrames(from: NodeId, frames: readonly Uint8Array[]): void {
     const running = this.#running;
     if (running === null || this.#closing) return;
-    for (const bytes of warningsFirst(frames)) {
+    for (const bytes of frames) {
       try {
         running.onFrame(from, bytes);
       } catch (error) {

@@ -17,7 +17,7 @@ import type {
 } from "../../core/world.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 import { type Catalog, EMPTY_CATALOG } from "../catalog/state.ts";
-import { MESH_FRAME, toleratesLoss } from "../requests/frames.ts";
+import { MESH_FRAME, toleratesLoss, warningsFirst } from "../requests/frames.ts";
 import { Circuit } from "./circuit.ts";
 import { Layout } from "./layout.ts";
 import { decodePacket, encodePacket, type Packet, type Routed } from "./packet.ts";
@@ -73,7 +73,7 @@ export class MeshTransport implements Transport {
     let mesh: MeshTransport | undefined;
     const own: TransportHandlers = {
       ...handlers,
-      onFrames: (from, frames) => mesh!.#onFrames(from, frames),
+      onFrames: (from, frames) => mesh!.#onFrames(from, warningsFirst(frames)),
       onUp: (peer) => mesh!.#onLinkUp(peer),
       onDown: (peer) => mesh!.#onLinkDown(peer),
     };

@@ -108,7 +108,9 @@ describe("a killer write in a log", () => {
       outbreak.supervise(8);
       expect(outbreak.do("incr k:killer")).toMatch(REFUSED);
       // Active replicas may all run it at the same moment.
-expect(outbreak.victims.length).toBeLessThanOrEqual(replication === "active" ? 3 : kill === "exhaust" ? 2 : 1);
+      expect(outbreak.victims.length).toBeLessThanOrEqual(
+        replication === "active" ? 3 : kill === "exhaust" ? 2 : 1,
+      );
       expect(outbreak.info.held).toEqual([]);
       outbreak.kill = () => null;
       outbreak.order("release");

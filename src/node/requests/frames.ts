@@ -47,6 +47,8 @@ export const toleratesLoss = (frame: Uint8Array): boolean =>
   frame[0] === KIND.protocol ||
   frame[0] === KIND.membership ||
   frame[0] === KIND.load ||
+  // Last words cannot wait for a handshake.
+  frame[0] === KIND.quarantine ||
   frame[0] === KIND.lease;
 
 const CONSISTENCIES: readonly Consistency[] = ["linearizable", "sequential", "stale"];

@@ -1,0 +1,31 @@
+import { mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, expect, test } from "vitest";
+import { ProcessBox } from "./process-box.ts";
+
+const directory = mkdtempSync(join(tmpdir(), "kvorum-box-"));
+const open = (): ProcessBox => new ProcessBox(directory, console, false);
+
+afterAll(() => rmSync(directory, { recursive: true }));
+
+test("the latest note outlives a kill, but neither a reboot nor an orderly stop", () => {
+  const box = open();
+  box.note("a long one, über");
+  box.note("short");
+  expect(open().takeNote()).toBe("short");
+  utimesSync(join(directory, "running"), 1, 1);
+  expect(open().takeNote()).toBe(null);
+  box.note("again");
+  box.close();
+  expect(open().takeNote()).toBe(null);
+});
+
+test("damaged pledges are damage to the directory, and do not outlive its healing", () => {
+  expect(open().keep("a", "pledge")).toBe(true);
+  expect(open().kept("a")).toBe("pledge");
+  const path = join(directory, "quarantine-a");
+  writeFileSync(path, readFileSync(path, "utf8").replace("pl", "sl"));
+  expect(() => open().kept("a")).toThrow("checksum");
+  expect(open().kept("b")).toBe(null);
+});
