@@ -160,3 +160,11 @@ test("a script's first SCAN keeps to its COUNT, and later ones take long steps",
   const script = "local page = redis.call('scan', 0) return {#page[2], #redis.call('scan', page[1])[2]}";
   expect(evaluate(shard, script)).toEqual([10, 40]);
 });
+
+test("searching a long list does not make a script start over each time", () => {
+  const shard = new Shard();
+  shard.run("rpush", "l", ...Array.from({ length: 1500 }, (_, i) => i));
+  const script =
+    "for i = 1, 1e6 do end for i = 1, 80 do redis.call('lrem', 'l', 0, i) end return redis.call('llen', 'l')";
+  expect(evaluate(shard, script)).toBe(1420);
+});

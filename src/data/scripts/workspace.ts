@@ -107,10 +107,7 @@ export class Workspace implements RecordWriter {
   }
 
   *perform(spec: CommandSpec, args: Args): Task<Reply> {
-    if (this.#accesses > this.#nextPause) {
-      this.#nextPause = this.#accesses + ACCESSES_PER_TURN;
-      yield PAUSE;
-    }
+    if (this.#endsTurn()) yield PAUSE;
     const context = this.#context;
     context.beginUnder(this.conditions, ++context.shard.version);
     if (spec.ranges !== undefined) {
@@ -128,8 +125,15 @@ export class Workspace implements RecordWriter {
       if (done === true) return value;
       // Some pieces only compute.
       this.count(Math.max(0, before + PIECE - this.#accesses));
-      yield PAUSE;
+      if (this.#endsTurn()) yield PAUSE;
     }
+  }
+
+  /** Not after every piece of a command: each pause costs another pass through the Lua code. */
+  #endsTurn(): boolean {
+    if (this.#accesses <= this.#nextPause) return false;
+    this.#nextPause = this.#accesses + ACCESSES_PER_TURN;
+    return true;
   }
 
   /** `key`: whose elements these probably are. */
