@@ -125,7 +125,7 @@ export interface Page {
   readonly next: string | null;
 }
 
-export type Timer = "tick" | "walk" | Heap;
+export type Timer = "tick" | "walk" | "page" | Heap;
 
 export type Outcome<Result> =
   | { readonly ok: true; readonly result: Result }

@@ -204,6 +204,7 @@ export class Paxos<Command, Result> {
 
   #onTimer(timer: Timer): void {
     if (timer === "walk") this.#walks.tend();
+    else if (timer === "page") this.#walks.onRested();
     else if (timer !== "tick") this.#sweeps[timer].look();
     else {
       this.#isTicking = false;

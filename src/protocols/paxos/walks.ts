@@ -13,6 +13,8 @@ type Purpose = "move" | "catch-up" | "level";
 
 const RETRY_MS = 200;
 const MOST_TRIES = 3;
+/** Catching up is not urgent: after each page it rests twice as long as that took, up to this. */
+const LONGEST_REST_MS = 2000;
 
 /** Up to where all listings are complete. */
 function pageOf(listings: readonly Listing[]): Page {
@@ -40,6 +42,7 @@ export class Walks {
   #isWalking = false;
   #isBehind = false;
   #movedIn = 0;
+  #afterRest: (() => void) | null = null;
 
   constructor(site: Site, polls: Polls, proposer: Refresher) {
     this.#site = site;
@@ -64,6 +67,12 @@ export class Walks {
   /** Others may have decided without this acceptor. */
   fellBehind(): void {
     this.#isBehind = true;
+  }
+
+  onRested(): void {
+    const goOn = this.#afterRest;
+    this.#afterRest = null;
+    goOn?.();
   }
 
   /** Begins what is to be done, if it can be. */
@@ -121,7 +130,11 @@ export class Walks {
         (ok) => {
           if (!ok) this.#walk(purpose, epoch, from, tries + 1, done);
           else if (page.next === null) done(true);
-          else this.#walk(purpose, epoch, page.next, 1, done);
+          else if (purpose !== "catch-up") this.#walk(purpose, epoch, page.next, 1, done);
+          else {
+            this.#afterRest = () => this.#walk(purpose, epoch, page.next!, 1, done);
+            this.#site.setTimer("page", Math.min(LONGEST_REST_MS, 2 * (this.#site.now - now)));
+          }
         },
       );
     });

@@ -15,7 +15,7 @@ export interface Contention {
   readonly clients: number;
   readonly keys: number;
   /** Strikes the leader, or else the first node, once the clients are at work. Only the other nodes' answers count. */
-  readonly fault?: "process" | "power";
+  readonly fault?: "kill" | "pause";
 }
 
 export interface ContentionResult {
@@ -81,7 +81,8 @@ export function runContentionTrial(setting: Contention, duration: Millis, seed: 
   const proposers = hosts.slice(0, setting.proposers);
   for (const host of proposers) for (let i = 0; i < setting.clients; i++) increment(host);
   scheduler.run(from);
-  victim?.crash(setting.fault);
+  if (setting.fault === "kill") victim!.crash("process");
+  else victim?.clock!.pause();
   scheduler.run(until + 1000);
   if (victim === null && failed === 0)
     invariant(

@@ -5,7 +5,8 @@ import { quantile, sample } from "./statistics.ts";
 import { percent, table } from "./table.ts";
 
 const DURATION_MS = 1000;
-const KILLS = 5;
+const FAILURE_MS = 700;
+const KILLS = 9;
 const CLIENTS = [1, 4, 16];
 
 const WAYS = [
@@ -54,10 +55,10 @@ export function measureContention(say: (line: string) => void): {
   );
   say("failures");
   const gaps = table(
-    ["", "killed: its connections close", "power cut: it falls silent"],
+    ["", "killed: its connections close", "frozen: it falls silent"],
     (["paxos", "raft"] as const).map((replication) => [
       replication,
-      ...(["process", "power"] as const).map((fault) =>
+      ...(["kill", "pause"] as const).map((fault) =>
         gapOf({ replication, fault, proposers: 3, clients: 1, keys: 1 }),
       ),
     ]),
@@ -78,7 +79,7 @@ export function measureContention(say: (line: string) => void): {
 
 function gapOf(setting: Contention): string {
   const gaps = sample(
-    Array.from({ length: KILLS }, (_, i) => runContentionTrial(setting, DURATION_MS, i + 1).gap),
+    Array.from({ length: KILLS }, (_, i) => runContentionTrial(setting, FAILURE_MS, i + 1).gap),
   );
   return `${quantile(gaps, 0.5).toFixed(0)} (${quantile(gaps, 1).toFixed(0)})`;
 }
