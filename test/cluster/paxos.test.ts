@@ -85,6 +85,7 @@ test("HTTP compares and sets with entity tags", async () => {
   expect((await put(1, { "if-match": etag })).status).toBe(204);
   expect((await put(2, { "if-match": etag })).status).toBe(412);
   expect(await (await fetch(`${url(2)}/keys/h`)).text()).toBe("by 1");
+  expect(await (await fetch(`${url(2)}/watch`)).text()).toMatch(/cannot be watched/);
   expect(await (await fetch(`${url(2)}/explain`)).json()).toMatchObject({ kind: "per-key", leaders: null });
 });
 

@@ -3,6 +3,7 @@ import type { ServerResponse } from "node:http";
 import { z } from "zod";
 import { ERRORS, type ErrorCode } from "../../../core/errors.ts";
 import type { GroupId } from "../../../core/ids.ts";
+import { promisesOf } from "../../../core/replications.ts";
 import type { KeyspaceInfo, KvorumNode, WatchEvent, WatchHandle } from "../../../node/api.ts";
 import { type ErrorBody, errorAnswer } from "../errors.ts";
 import { type HttpProblem, problem } from "../problems.ts";
@@ -85,6 +86,9 @@ export const refusedStream = (error: ErrorBody["error"]): string =>
 /** Answers once every shard is being watched; throws an `HttpProblem` where that cannot be. */
 export function openWatch(request: WatchRequest): Promise<WatchStream> {
   const { prefix, from } = check(query, request.query, "the query");
+  const { name, replication } = request.keyspace;
+  if (!promisesOf(replication).ordered)
+    throw problem("contradiction", `'${name}' is a ${replication} keyspace: its changes have no common order and cannot be watched.`);
   const resumed = request.lastEventId ?? from;
   const positions = resumed === undefined || resumed === "" ? null : parsePositions(resumed);
   if (resumed !== undefined && resumed !== "" && positions === null)
