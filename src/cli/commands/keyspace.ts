@@ -101,6 +101,7 @@ function addCreate(keyspace: Command, context: CliContext): void {
       "kvorum keyspace create carts --replication quorum --n 3 --r 2 --w 2",
       "writable while 2 nodes can be reached",
     ],
+    ["kvorum keyspace create flags --replication paxos", "single keys that never wait for an election"],
     ["kvorum keyspace create likes --replication gossip", "writable on any node, whatever is cut off"],
     ["kvorum explain likes", "what it promises"],
     ["kvorum keyspace create tiny --max-value-bytes 4KiB", ""],

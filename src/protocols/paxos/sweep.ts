@@ -52,8 +52,11 @@ export class Sweep {
       this.#isBusy = false;
       this.#due = Math.min(this.#due, first[0]?.due ?? NEVER);
       if (this.#due !== NEVER) this.#rest();
-    } else if (!this.#isPossible()) finished(false);
-    else together(this.#slotsOf(ripe), ([key, slot], done) => this.#free(key, slot, done), finished);
+      return;
+    }
+    const slots = this.#isPossible() ? this.#slotsOf(ripe) : [];
+    if (slots.length === 0) finished(false);
+    else together(slots, ([key, slot], done) => this.#free(key, slot, done), finished);
   }
 
   /** Every acceptor sweeps, as it may be the only one with a slot; one after the other, so that mostly the first does it all. */

@@ -10,11 +10,8 @@ test("three proposers of one key all make progress, and no increment fails", () 
   expect(perSecond).toBeGreaterThan(300);
 });
 
-test.each(["kill", "pause"] as const)(
-  "the others go on within 50 virtual ms when one fails: %s",
-  (fault) => {
-    const { failed, gap } = runContentionTrial({ ...HOT, fault }, 200, 1);
-    expect(failed).toBe(0);
-    expect(gap).toBeLessThan(50);
-  },
-);
+test.each(["kill", "pause"] as const)("the others go on within 50 virtual ms when one fails: %s", (fault) => {
+  const { failed, gap } = runContentionTrial({ ...HOT, fault }, 200, 1);
+  expect(failed).toBe(0);
+  expect(gap).toBeLessThan(50);
+});

@@ -88,7 +88,10 @@ export function openWatch(request: WatchRequest): Promise<WatchStream> {
   const { prefix, from } = check(query, request.query, "the query");
   const { name, replication } = request.keyspace;
   if (!promisesOf(replication).ordered)
-    throw problem("contradiction", `'${name}' is a ${replication} keyspace: its changes have no common order and cannot be watched.`);
+    throw problem(
+      "contradiction",
+      `'${name}' is a ${replication} keyspace: its changes have no common order and cannot be watched.`,
+    );
   const resumed = request.lastEventId ?? from;
   const positions = resumed === undefined || resumed === "" ? null : parsePositions(resumed);
   if (resumed !== undefined && resumed !== "" && positions === null)
