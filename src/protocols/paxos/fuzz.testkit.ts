@@ -86,7 +86,13 @@ export class PaxosFuzz {
   #ask(key: string, command: string, timeout: number): void {
     const host = this.#hosts.get(this.#pick([...this.#hosts.keys()]));
     const id = requestId(++this.#count);
-    this.#open.set(id, this.#judges.get(key)!.begin(command));
+    const ended = this.#judges.get(key)!.begin(command);
+    this.#open.set(id, (outcome) => {
+      ended(outcome);
+      // With a grace as short as a sync, a sweep can overtake a proposer without any fault (P5).
+      if (this.#now >= STORM_MS + CALM_MS && !outcome.ok && outcome.error === "unknown")
+        this.#within(1, () => this.#ask(key, command, timeout));
+    });
     host?.turn({ type: "propose", id, key, command, deadline: this.#now + timeout });
   }
 
