@@ -136,7 +136,8 @@ export function simulate(options: SimulationOptions): SimulationResult {
     ? turnKnobs(random.fork("knobs"), mix.world ?? {})
     : { turned: [], options: mix.world ?? {} };
   const workload: Workload = WORKLOADS[options.workload].make(`${KEYSPACE}:`);
-  const upgraded = workload.conflicts !== undefined && { peerVersion: PEER_VERSION };
+  const isNew = workload.conflicts !== undefined || promisesOf(options.replication).since === PEER_VERSION;
+  const upgraded = isNew && { peerVersion: PEER_VERSION };
   // Nobody uses the default keyspace: one shard of it costs least.
   const clusterOptions = {
     defaultShards: 1,

@@ -291,8 +291,9 @@ export function createKeyspace(catalog: Catalog, wanted: KeyspaceDeclaration): C
   const spec = keyspaceSpec(wanted, nodes.length);
   if ("code" in spec) return refuse(catalog, spec.code, spec.message);
   // A leader of an older version logs this unchecked and then refuses it: so must every replica of the catalog.
-  if (awaitedVersion(catalog, spec) !== null)
-    return refuse(catalog, "upgrade-pending", `conflicts ${spec.conflicts} needs all nodes upgraded.`);
+  const awaited = awaitedVersion(catalog, spec);
+  if (awaited !== null)
+    return refuse(catalog, "upgrade-pending", `${awaited.what} needs all nodes upgraded.`);
   const { name, replicas, shards, placement } = spec;
 
   const loads = currentLoads(catalog).filter((load) => nodes.some((node) => node.id === load.node));

@@ -21,9 +21,15 @@ export function unknownTo(
   return `All nodes have to know the replication "${replication}", and ${names} cannot be asked or runs an older version: start or upgrade it, or remove it.`;
 }
 
-/** The version that all nodes have yet to commit to for the keyspace's `conflicts`; null: none. */
-export function awaitedVersion(catalog: Catalog, { conflicts }: KeyspaceDeclaration): number | null {
+/** Which choice of the keyspace needs a version that all nodes have yet to commit to; null: none. */
+export function awaitedVersion(
+  catalog: Catalog,
+  { conflicts, replication = "raft" }: KeyspaceDeclaration,
+): { readonly version: number; readonly what: string } | null {
+  const version = 4;
+  if (clusterVersion(catalog) >= version) return null;
+  if (promisesOf(replication).since === version) return { version, what: `replication ${replication}` };
   const isNew =
     conflicts !== "latest" && conflicts !== "siblings" && CONFLICTS.some((known) => known === conflicts);
-  return isNew && clusterVersion(catalog) < 4 ? 4 : null;
+  return isNew ? { version, what: `conflicts ${conflicts}` } : null;
 }

@@ -270,13 +270,9 @@ export class Administration {
     const { command } = remote;
     if (command.type === "keyspace-create" && command.spec.name !== DEFAULT_KEYSPACE) {
       const { catalog } = this.#host.table();
-      const version = awaitedVersion(catalog, command.spec);
-      if (version !== null) {
-        const novelty = {
-          version,
-          what: `conflicts ${command.spec.conflicts}`,
-          code: "upgrade-pending",
-        } as const;
+      const awaited = awaitedVersion(catalog, command.spec);
+      if (awaited !== null) {
+        const novelty = { ...awaited, code: "upgrade-pending" } as const;
         done(failed(...whyNotYet(catalog, novelty, (node) => this.#host.versionOf(node))));
         return;
       }

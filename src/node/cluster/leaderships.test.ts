@@ -1,5 +1,6 @@
 /** Leaderships find the node through which the requests come: stories of whole clusters, in virtual time. */
 import { describe, expect, test } from "vitest";
+import { PEER_VERSION } from "../../core/world.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { LeadershipInfo } from "../api.ts";
 import { type ExplainedLeader, explainLeaders } from "../report/explain-leader.ts";
@@ -73,7 +74,7 @@ describe.each(["primary", "chain", "active"] as const)("where views say who lead
   const keys = Array.from({ length: 60 }, (_, i) => `k:${i}`);
 
   function withKeyspace(): Story {
-    const story = new Story({ defaultShards: 1 });
+    const story = new Story({ defaultShards: 1, peerVersion: PEER_VERSION });
     const spec = { name: "k", replication, shards: GROUPS, replicas: 3 } as const;
     expect(story.admin("n1", { type: "keyspace-create", spec })).toMatchObject({ ok: true });
     story.pass(3000);

@@ -1,4 +1,5 @@
 /** Stories about transactions over several shards. */
+import { PEER_VERSION } from "../../core/world.ts";
 import { binaryBytes } from "../../core/bytes.ts";
 import type { WatchedKey } from "../../data/contract.ts";
 import { type Asked, plain, Story } from "../../sim/stories.testkit.ts";
@@ -8,7 +9,7 @@ import type { CallOptions, KeyspaceDeclaration } from "../api.ts";
 export class TransactionStory extends Story {
   /** Keyspaces `a`, `b` and `c`, of one shard each. */
   constructor(how: Omit<KeyspaceDeclaration, "name"> = {}, seed = 1) {
-    super({ seed, defaultShards: 1 });
+    super({ seed, peerVersion: PEER_VERSION, defaultShards: 1 });
     for (const name of ["a", "b", "c"])
       this.admin("n1", { type: "keyspace-create", spec: { name, shards: 1, ...how } });
     this.pass(1500);

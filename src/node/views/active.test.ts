@@ -1,5 +1,6 @@
 /** Keyspaces behind front ends: stories of whole clusters, in virtual time. */
 import { describe, expect, test } from "vitest";
+import { PEER_VERSION } from "../../core/world.ts";
 import { type Answer, ANSWERS, type Ordering, ORDERINGS } from "../../core/replications.ts";
 import { call } from "../../data/data.testkit.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
@@ -14,7 +15,12 @@ class ActiveStory extends Story {
   readonly third: SimulatedHost;
 
   constructor(answer: Answer, order: Ordering = "sequencer", nodes = 3) {
-    super({ nodes, defaultShards: 1, limits: { compactAtBytes: 2000, compactForcedAtBytes: 4000 } });
+    super({
+      nodes,
+      peerVersion: PEER_VERSION,
+      defaultShards: 1,
+      limits: { compactAtBytes: 2000, compactForcedAtBytes: 4000 },
+    });
     const spec = { name: "c", replication: "active", answer, order, shards: 1 } as const;
     expect(this.admin("n1", { type: "keyspace-create", spec })).toMatchObject({ ok: true });
     expect(this.do("n1", "set c:a 0")).toBe("OK");

@@ -1,5 +1,6 @@
 /** Members that give their places up: stories of whole clusters, in virtual time. */
 import { expect, test } from "vitest";
+import { PEER_VERSION } from "../../core/world.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { partitions } from "../../transport/network-faults.ts";
@@ -10,7 +11,7 @@ type Protocol = (typeof PROTOCOLS)[number] | "raft";
 
 /** Three nodes, and one counter in a keyspace of the protocol. */
 function withCounter(replication: Protocol, seed = 1, nodes = 3): Story {
-  const story = new Story({ nodes, seed, defaultShards: 1 });
+  const story = new Story({ nodes, seed, peerVersion: PEER_VERSION, defaultShards: 1 });
   const spec = { name: "k", replication, shards: 1, replicas: 3 } as const;
   expect(story.admin("n1", { type: "keyspace-create", spec })).toMatchObject({ ok: true });
   expect(story.do("n1", "set k:a 0")).toBe("OK");

@@ -193,3 +193,9 @@ test("a key remembers a bounded number of idempotency keys, for their lifetime",
   story.pass(2100);
   expect(story.do("n2", "incr p:n", keyed(4))).toBe(MOST_RECEIPTS + 1);
 });
+
+test("it cannot be chosen before all nodes have committed to a version that knows it", () => {
+  const spec = { name: "p", replication: "paxos" } as const;
+  const result = new Story({ defaultShards: 1 }).admin("n1", { type: "keyspace-create", spec });
+  expect(!result.ok && result.message).toMatch(/replication paxos has to wait .* upgrade/);
+});

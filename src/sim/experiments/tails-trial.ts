@@ -1,4 +1,5 @@
 /** One trial of the experiment with tail latency: three whole nodes, one shard, and writes that come at a steady rate whatever became of those before. */
+import { PEER_VERSION } from "../../core/world.ts";
 import { invariant } from "../../core/assert.ts";
 import type { Millis } from "../../core/machine.ts";
 import { Failure } from "../../core/reply.ts";
@@ -64,6 +65,7 @@ const leads = ({ node }: SimulatedHost): boolean =>
 function startCluster(protocol: Protocol): SimulatedCluster {
   const cluster = new SimulatedCluster({
     seed: 1,
+    peerVersion: PEER_VERSION,
     nodes: 3,
     defaultShards: 1,
     network: SETTINGS.oneWay,
