@@ -6,6 +6,7 @@ import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { extent } from "../extent.ts";
 import { sleep, TestCluster, type TestNode, until } from "./cluster.testkit.ts";
+import { Witness } from "../../src/quarantine/witness.ts";
 
 const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 
@@ -116,6 +117,22 @@ test("a read that throws is refused everywhere, shown, and released by hand", as
     .poll(() => kvorum("quarantine", "release", fingerprint.toUpperCase()))
     .toContain("is released");
   for (const node of cluster.nodes) await expect.poll(() => node.metric("quarantined_requests")).toBe(0);
+});
+
+test("what one witness tells a node, another learns from any other", async () => {
+  const [first, second] = [new Witness("rooms"), new Witness("rooms")];
+  const passage = { fingerprint: "a".repeat(20), request: "POST /rooms/1", server: "s1" };
+  for (const event of ["1", "2"]) {
+    first.admit(passage, Date.now());
+    first.probed(passage);
+    first.lost({ victim: "s1", event, at: Date.now(), harm: "death" });
+  }
+  for (const finding of first.unfiled)
+    await expect.poll(() => cluster.nodes[0]!.admin(finding)).toMatchObject({ ok: true });
+  await until(async () => {
+    second.follow((await cluster.nodes[1]!.status())?.quarantine?.cases ?? []);
+    return second.admit(passage, Date.now()).type === "refuse";
+  }, "the verdict");
 });
 
 const KILLERS = [

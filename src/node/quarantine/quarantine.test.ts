@@ -3,6 +3,8 @@ import { extent, seeds } from "../../../test/extent.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 import { simulate } from "../../sim/simulate.ts";
 import { Outbreak } from "./outbreak.testkit.ts";
+import { Access } from "../../server/security/access.ts";
+import { visibleStatus } from "../../server/security/visible.ts";
 
 const REFUSED = /^QUARANTINED .* It was not done/;
 
@@ -78,6 +80,15 @@ test("a killer write to a paxos keyspace is refused before any replica has it", 
   outbreak.kill = () => null;
   expect(outbreak.do("incr k:killer")).toMatch(REFUSED);
   expect(outbreak.do("get k:killer")).toBe(null);
+});
+
+test("requests are shown only to those who may read everywhere", () => {
+  const outbreak = new Outbreak("throw");
+  outbreak.do("get k:killer");
+  const status = outbreak.story.host(outbreak.door).node!.status();
+  const seenWith = (keyspace: string): unknown =>
+    visibleStatus(status, new Access("u", [{ keyspace, role: "read" }])).quarantine!.cases.length;
+  expect(["*", "default"].map(seenWith)).toEqual([1, 0]);
 });
 
 test("last words reach nodes that are connected in subsets", () => {

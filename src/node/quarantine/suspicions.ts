@@ -37,7 +37,9 @@ const NOTES = 64;
 /** After deaths of this node in quick succession there are up to `NOTES` to this power: the killer may be far down a log. */
 const MOST_ESCALATION = 3;
 /** How long a trial keeps others waiting if its peer does not return. */
-const TRIAL_MS = 30_000;
+const LOST_TRIAL_MS = 30_000;
+/** The same while its peer is up and does not repeat it: the message that ended it may have been dropped. */
+const TRIAL_MS = 4000;
 /** A peer that has returned tells within this time what it died of. */
 const TESTIFY_MS = 2000;
 const MOST_HINTS = 256;
@@ -116,6 +118,7 @@ export class Suspicions {
     const trial = this.#trials.get(peer);
     if (trial === undefined) return;
     trial.isLost = true;
+    trial.until = this.#clock.now() + LOST_TRIAL_MS;
     if (trial.isDecisive) return;
     this.#trials.delete(peer);
     this.hint([trial.fingerprint], trial.incident);
