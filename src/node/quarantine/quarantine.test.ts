@@ -206,13 +206,14 @@ describe("a killer write in a log", () => {
 });
 
 describe("an innocent request", () => {
-  test("is not even suspected when kill -9 hits it, as a hot one, on node after node", () => {
+  test("is not even suspected when kill -9 hits it, as a hot one, on two nodes in a row", () => {
     const outbreak = new Outbreak(null);
-    for (let round = 0; round < 4; round++) {
+    for (let round = 0; round < 2; round++) {
       for (let i = 0; i < 600; i++) outbreak.story.ask(outbreak.door, "set k:killer v");
       outbreak.story.pass(500);
-      outbreak.kill = () => (outbreak.victims.length === round ? "abort" : null);
+      outbreak.kill = () => (outbreak.victims.length < 2 * (round + 1) ? "abort" : null);
       outbreak.do("set k:killer v");
+      outbreak.story.until("the next leader to die", () => outbreak.victims.length === 2 * (round + 1));
       outbreak.supervise(3);
       expect(outbreak.info.cases).toEqual([]);
     }
