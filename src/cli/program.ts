@@ -78,6 +78,11 @@ const COMMANDS: readonly (readonly [usage: string, description: string, load: ()
     async () => (await import("./commands/queue.ts")).defineQueue,
   ],
   [
+    "directory",
+    "See which server of a service owns which key; move keys, drain and rebalance.",
+    async () => (await import("./commands/directory.ts")).defineDirectory,
+  ],
+  [
     "explain <keyspace>",
     "Explain what a keyspace guarantees: when a write is acknowledged, what a read sees, which failures it survives.",
     async () => (await import("./commands/explain.ts")).defineExplain,

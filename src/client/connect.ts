@@ -99,7 +99,8 @@ type PerKeyKeyspaceOf<D> =
 
 export type ClientOptions<K extends Keyspaces> = CallDefaults &
   ReachOptions & {
-    readonly keyspaces: K & Reserved;
+    /** Default: none, which is enough for directories. */
+    readonly keyspaces?: K & Reserved;
     /** Creates the keyspaces that the cluster does not have. Default: false, and a definite `unknown-keyspace` lists them. */
     readonly ensure?: boolean;
     /** Milliseconds until the opening is given up. Default 10 000. */
@@ -150,12 +151,12 @@ const DEFAULT_OPEN_TIMEOUT_MS = 10_000;
  * Opens a client over a transport, which it owns from then on. Compares the cluster's catalog with what `keyspaces` declares:
  * every difference is named in a definite `contradiction`, and a cluster that cannot be reached is `unreachable`.
  */
-export async function openClient<const K extends Keyspaces>(
+export async function openClient<const K extends Keyspaces = Record<never, never>>(
   transport: ClientTransport,
   runtime: ClientRuntime,
   options: ClientOptions<K>,
 ): Promise<Database<K>> {
-  const { keyspaces, ensure = false, openTimeout: timeout = DEFAULT_OPEN_TIMEOUT_MS } = options;
+  const { keyspaces = {}, ensure = false, openTimeout: timeout = DEFAULT_OPEN_TIMEOUT_MS } = options;
   const problem = reachProblem(options);
   if (problem !== null) {
     transport.close();

@@ -88,7 +88,7 @@ export const ERRORS = {
     definite: true,
     status: 404,
     sentence: "The directory has no server of this name.",
-    hint: "`kvorum directory show` lists them; a server without a name goes by its URL.",
+    hint: "List them with `kvorum directory show`; a server without a name goes by its URL.",
   },
   "unknown-job": {
     definite: true,

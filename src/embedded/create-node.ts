@@ -28,7 +28,7 @@ export interface EmbeddedNode {
    */
   ready(timeout?: number): Promise<void>;
   /** The typed client, through this node. Waits until it is ready, for at most `openTimeout`. */
-  connect<const K extends Keyspaces>(options: ClientOptions<K>): Promise<Database<K>>;
+  connect<const K extends Keyspaces = Record<never, never>>(options: ClientOptions<K>): Promise<Database<K>>;
   /** What the node knows of itself and its cluster. */
   status(): NodeStatus;
   /** Called when the node can never serve from its directory again: corruption, a failed disk. It stays to be closed. */

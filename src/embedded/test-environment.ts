@@ -62,7 +62,7 @@ export async function createTestEnvironment(): Promise<TestEnvironment> {
   return {
     async connect<const K extends Keyspaces>(options?: ClientOptions<K>) {
       const own = new TestProcess(new NodeTransport(node, clock), clock);
-      const all = { keyspaces: {}, ensure: true, directories, ...options } as ClientOptions<K>;
+      const all = { ensure: true, directories, ...options } as ClientOptions<K>;
       const client = await openClient(own.transport, { clock: own.clock, random: createNodeRandom() }, all);
       processes.set(client, own);
       return client;

@@ -8,6 +8,7 @@ import { DATA_BUGS } from "./bugs/data.ts";
 import { DOOR_BUGS } from "./bugs/doors.ts";
 import { ELECTION_BUGS } from "./bugs/elections.ts";
 import { LEDGER_BUGS } from "./bugs/ledger.ts";
+import { DIRECTORY_BUGS } from "./bugs/directory.ts";
 import { LOCK_BUGS } from "./bugs/locks.ts";
 import { STREAM_BUGS } from "./bugs/streams.ts";
 import { POP_BUGS } from "./bugs/pops.ts";
@@ -37,6 +38,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...SCRIPT_BUGS,
   ...LEDGER_BUGS,
   ...LOCK_BUGS,
+  ...DIRECTORY_BUGS,
   ...POP_BUGS,
   ...STREAM_BUGS,
   ...DOOR_BUGS,

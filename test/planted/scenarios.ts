@@ -375,6 +375,13 @@ const SCENARIOS = {
     faults: ["pause", "isolate"],
     interval: 1500,
   },
+  directory: {
+    ...USUAL,
+    meaning: "servers of a directory that are paused, cut off and killed; leaders that stall",
+    workload: "directory",
+    faults: ["pause"],
+    interval: 4000,
+  },
   "leases-of-a-primary": {
     ...USUAL,
     meaning: "locks where a primary acknowledges alone, and is cut off or loses its power",

@@ -66,10 +66,10 @@ export class OwnerCache {
   /** A server's word for who owns a key. It is not kept unless it is newer, and the directory's next word replaces it. */
   correct(key: string, owner: Owner | null): void {
     const known = this.#found.get(key);
-    if (known === undefined) return;
-    if (owner === null || owner.shared) this.#drop(key);
-    else if (known.owners.every(({ token }) => token < owner.token))
-      this.#store(key, { owners: [owner], version: known.version });
+    if (known === undefined || known.owners.some(({ token }) => token === owner?.token)) return;
+    const isNewer = owner !== null && !owner.shared && known.owners.every(({ token }) => token < owner.token);
+    if (isNewer) this.#store(key, { owners: [owner], version: known.version });
+    else this.#drop(key);
   }
 
   follow(key: string, listener: Listener<readonly Owner[]>): () => void {

@@ -71,6 +71,44 @@ describe("look-ups", () => {
 
 describe("handovers", () => {
   test(
+    "wait for a next owner that is behind, while the old one serves on",
+    play(async (scene) => {
+      const a = await scene.serve("a");
+      await Promise.all(numbered(1500).map((key) => a.rooms.lookup(key)));
+      const b = await scene.serve("b");
+      await scene.sleep(200);
+      b.process.pause();
+      const drained = a.serving.drain();
+      await scene.sleep(500);
+      expect(a.serving.keys().length).toBeGreaterThan(400);
+      b.process.resume();
+      await drained;
+    }),
+  );
+
+  test(
+    "whose handlers compute for longer than a lease in all leave time for renewals",
+    play(async (scene) => {
+      let computed = 0;
+      const a = await scene.serve("a", {}, { released: () => (computed += 50) });
+      const now = a.process.now.bind(a.process);
+      a.process.now = () => now() + computed;
+      // Timers are due by the time that includes the computing.
+      const setTimer = a.process.setTimer.bind(a.process);
+      a.process.setTimer = (delay, fire) => {
+        const due = a.process.now() + delay;
+        const tick = (): void => (a.process.now() >= due ? fire() : void (timer = setTimer(5, tick)));
+        let timer = setTimer(5, tick);
+        return { cancel: () => timer.cancel() };
+      };
+      await Promise.all(numbered(100).map((key) => scene.send("a", key)));
+      await scene.sleep(TTL);
+      await a.serving.drain();
+      expect(await a.rooms.info()).toMatchObject({ parked: 100 });
+    }),
+  );
+
+  test(
     "lose no visit in a rolling restart under load, and keep none waiting for a second",
     play(async (scene) => {
       const servers = [await scene.serve("a"), await scene.serve("b")];
@@ -168,6 +206,24 @@ describe("handovers", () => {
 });
 
 describe("an owner", () => {
+  test(
+    "counts its lease from the request, however late the last answer comes",
+    play(async (scene) => {
+      const a = await scene.serve("a");
+      await scene.send("a", "k");
+      await scene.serve("b", {}, { acquired: () => a.log.push("b begins") });
+      const send = a.transport.send.bind(a.transport);
+      a.transport.send = (node, request, done) => {
+        if (request.write) a.transport.send = () => undefined;
+        send(node, request, (...answer) =>
+          a.process.setTimer(request.write ? TTL / 5 : 0, () => done(...answer)),
+        );
+      };
+      await scene.sleep(2 * TTL);
+      expect(a.log).toEqual(["k lost", "b begins"]);
+    }),
+  );
+
   test(
     "that was paused for twice its lease knows it at once, is fenced, and joins again",
     play(async (scene) => {

@@ -13,7 +13,7 @@ import type { Millis } from "../../core/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import { directoryCalls, type Joining } from "../../data/directory/calls.ts";
 import { BATCH, type ServerStatus } from "../../data/directory/limits.ts";
-import type { Lease, Orders } from "../../data/directory/replies.ts";
+import type { Lease, Order } from "../../data/directory/replies.ts";
 import { isPassing } from "../watch/waiting.ts";
 import { type Holding, Holdings, type Service } from "./holdings.ts";
 import { type Remote, RETRY_MS } from "./remote.ts";
@@ -31,7 +31,6 @@ export interface MemberTerms
   extends LeaseTimes, Pick<Joining, "url" | "name" | "zone" | "weight" | "shares"> {
   /** Nobody else may use it. */
   readonly instance: string;
-  readonly handover: Millis;
   readonly idle?: Millis | undefined;
   readonly hotKeys?: HotKeys | undefined;
   readonly load?: (requestsPerSecond: number) => number | undefined;
@@ -48,6 +47,8 @@ export interface MemberListener extends Service {
 
 /** Between attempts to join again that were refused. */
 const REFUSED_MS = 1000;
+/** Handlers that compute must not keep requests and renewals waiting for a whole batch of keys. */
+const SLICE_MS = 10;
 
 export class Member {
   readonly holdings: Holdings;
@@ -63,6 +64,9 @@ export class Member {
   #standing: ServerStatus = "up";
   #wantsToLeave = false;
   #failure: KvorumError | null = null;
+  /** Of the latest lease, and not yet obeyed. */
+  #orders: Order[] = [];
+  #obeyed: (() => void) | null = null;
   #advancing = false;
   #retry: TimerHandle | null = null;
   #forgetClient: (() => void) | null = null;
@@ -151,13 +155,18 @@ export class Member {
   }
 
   #joined(granted: Lease, sentAt: Millis): void {
-    const lease: ServerLease = new ServerLease(this.#remote, granted.lease, this.#terms, {
+    const lease = new ServerLease(this.#remote, granted.lease, this.#terms, {
       heartbeat: () => {
         const period = this.#usage.turn(this.#remote.driver.clock.now());
         this.#review(period);
         return { load: this.#terms.load?.(period.rate), hot: period.hot, drain: this.#wantsToLeave };
       },
-      onOrders: (orders) => this.#obey(lease, orders),
+      onOrders: ({ status, orders }, obeyed) => {
+        this.#standing = status;
+        this.#orders = [...orders];
+        this.#obeyed = obeyed;
+        this.#advance();
+      },
       onReleased: (keys) => {
         for (const key of keys) this.#listener.onSettled(key);
         this.#advance();
@@ -167,6 +176,7 @@ export class Member {
     const wasDraining = this.#standing === "draining";
     this.#phase = "leased";
     this.#lease = lease;
+    this.#orders = [];
     this.#standing = "up";
     lease.start(granted, sentAt);
     // An operator's drain outlasts the lease.
@@ -187,21 +197,13 @@ export class Member {
     this.#advance();
   }
 
-  #obey(lease: ServerLease, { status, orders }: Orders): void {
-    this.#standing = status;
-    this.#advancing = true;
-    for (const order of orders) {
-      // The handlers of the orders before may have taken long.
-      if (!lease.isHeld()) break;
-      const { action, key, token, state } = order;
-      if (action === "release") {
-        const holding = this.holdings.staying.get(token);
-        if (holding !== undefined) this.holdings.end(holding, "moved");
-      } else if (status === "up") this.holdings.add(lease, order);
-      else lease.release(key, { token, state: state ?? undefined });
-    }
-    this.#advancing = false;
-    this.#advance();
+  #obey(lease: ServerLease, order: Order): void {
+    const { action, key, token, state } = order;
+    if (action === "release") {
+      const holding = this.holdings.staying.get(token);
+      if (holding !== undefined) this.holdings.end(holding, "moved");
+    } else if (this.#standing === "up") this.holdings.add(lease, order);
+    else lease.release(key, { token, state: state ?? undefined });
   }
 
   /** Forgets idle keys, and asks for more or fewer owners of hot ones. */
@@ -224,31 +226,49 @@ export class Member {
     }
   }
 
-  /** After anything that may let a drain or the leaving go on. */
+  /** After anything that may let orders, a drain or the leaving go on. */
   #advance(): void {
     if (this.#advancing) return;
     const { staying, ending } = this.holdings;
+    this.#advancing = true;
+    if (this.#lease !== null && !this.#callHandlers(this.#lease)) {
+      this.#remote.driver.clock.setTimer(0, () => {
+        this.#advancing = false;
+        this.#advance();
+      });
+      return;
+    }
+    this.#advancing = false;
     const { lease } = this;
-    if (lease !== null && this.#standing === "up") this.#setStatus("up");
-    else if (lease !== null) {
-      this.#advancing = true;
-      // A batch at a time: the other keys are served until it is their turn.
-      for (const holding of ending.size + lease.releasing < BATCH ? staying.values() : []) {
-        this.holdings.end(holding, "drained");
-        if (ending.size + lease.releasing >= BATCH) break;
-      }
-      this.#advancing = false;
-      const isEmpty = staying.size + ending.size + lease.releasing === 0;
-      if (lease.isHeld())
-        this.#setStatus(isEmpty && this.#standing === "draining" ? "drained" : this.#standing);
-      if (isEmpty && (this.#wantsToLeave || this.#standing === "replaced")) this.#leaveDrained(lease);
+    if (lease !== null) {
+      // Leaving would lose the states that it is confirming.
+      const isDrained =
+        this.#standing !== "up" && staying.size + ending.size + lease.releasing === 0 && !lease.confirming;
+      this.#setStatus(isDrained && this.#standing === "draining" ? "drained" : this.#standing);
+      if (isDrained && (this.#wantsToLeave || this.#standing === "replaced")) this.close();
     }
     if (this.#phase === "leaving" && staying.size + ending.size === 0) this.#leave();
   }
 
-  /** States that it has confirmed, and not yet passed on, would be lost. */
-  #leaveDrained(lease: ServerLease): void {
-    if (!lease.confirming) this.close();
+  /** False: they have used up their slice, and there may be more to do. */
+  #callHandlers(lease: ServerLease): boolean {
+    const { clock } = this.#remote.driver;
+    const { staying, ending } = this.holdings;
+    const until = clock.now() + SLICE_MS;
+    const toDrain = staying.values();
+    while (lease.isHeld()) {
+      const order = this.#orders.shift();
+      if (order === undefined) {
+        this.#obeyed?.();
+        this.#obeyed = null;
+        if (this.#standing === "up" || staying.size === 0) break;
+        // A batch at a time: the other keys are served until it is their turn.
+        if (ending.size + lease.releasing >= BATCH || lease.isAhead) break;
+        this.holdings.end(toDrain.next().value!, "drained");
+      } else this.#obey(lease, order);
+      if (clock.now() >= until) return false;
+    }
+    return true;
   }
 
   #leave(): void {

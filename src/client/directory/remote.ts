@@ -27,9 +27,8 @@ export class Remote {
   }
 
   get #keyspace(): string {
-    return (
-      this.driver.topology?.keyspaces.find(({ name }) => this.name.startsWith(`${name}:`))?.name ?? "default"
-    );
+    const prefix = /^[^:]+(?=:)/.exec(this.name)?.[0] ?? "default";
+    return this.driver.topology?.keyspaces.every(({ name }) => name !== prefix) === true ? "default" : prefix;
   }
 
   get maxValueBytes(): number {

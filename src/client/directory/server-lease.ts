@@ -7,7 +7,7 @@ import type { Millis } from "../../core/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import type { Renewal } from "../../data/directory/arguments.ts";
 import { type DirectoryCall, directoryCalls } from "../../data/directory/calls.ts";
-import { BATCH, BATCH_BYTES } from "../../data/directory/limits.ts";
+import { BATCH, BATCH_BYTES, MOST_BACKLOG } from "../../data/directory/limits.ts";
 import type { Lease, Orders } from "../../data/directory/replies.ts";
 import type { Release } from "../../data/directory/tenures.ts";
 import { renewalPeriod } from "../../data/locks/limits.ts";
@@ -18,15 +18,20 @@ import { type Remote, RETRY_MS } from "./remote.ts";
 export interface LeaseTimes {
   readonly ttl: Millis;
   readonly margin: Millis;
+  readonly handover: Millis;
 }
+
+/** For each order of the backlog that is too much. */
+const PAUSE_PER_ORDER_MS = 1;
 
 type Heartbeat = Omit<Renewal, "lease" | "seen">;
 
 interface Listener {
   /** Once in each period: what its renewal is to say. */
   heartbeat(): Heartbeat;
-  onOrders(orders: Orders): void;
-  /** The directory has these releases. */
+  /** No more are fetched until it calls back. */
+  onOrders(orders: Orders, obeyed: () => void): void;
+  /** The directory has these releases, and more may follow. */
   onReleased(keys: readonly string[]): void;
   onLost(reason: KvorumError): void;
 }
@@ -44,6 +49,7 @@ export class ServerLease {
   readonly #releases: { readonly key: string; readonly release: Release }[] = [];
   #over = false;
   #validUntil: Millis = -Infinity;
+  #pauses = 0;
   #cursor = 0;
   #unconfirmed = 0;
 
@@ -71,6 +77,11 @@ export class ServerLease {
 
   get releasing(): number {
     return this.#releases.length;
+  }
+
+  /** The next owners are behind with the keys that they were given. */
+  get isAhead(): boolean {
+    return this.#pauses > 0;
   }
 
   hurry(): void {
@@ -122,8 +133,7 @@ export class ServerLease {
       this.confirming = true;
       const obey = (): void => {
         this.confirming = false;
-        this.#listener.onOrders(reply);
-        again(Math.max(PACE_MS, dueIn));
+        this.#listener.onOrders(reply, () => again(Math.max(PACE_MS, dueIn)));
       };
       // Until it is confirmed, a state would go to the next owner as it is now. A renewal also settles what is due, and tells of further orders.
       const hasState = orders.some(({ state }) => state !== null);
@@ -140,10 +150,21 @@ export class ServerLease {
       if (batch.length === BATCH || (batch.length > 0 && bytes > BATCH_BYTES)) break;
       batch.push(release);
     }
-    this.#insist(directoryCalls.release(this.id, batch), this.#remote.timeout, () => {
+    this.#insist(directoryCalls.release(this.id, batch), this.#remote.timeout, ({ backlog }) => {
+      if (backlog > MOST_BACKLOG) this.#holdBack(backlog);
       const done = this.#releases.splice(0, batch.length);
       if (this.#releases.length > 0) this.#sendReleases();
       this.#listener.onReleased(done.map(({ key }) => key));
+    });
+  }
+
+  /** Never for so long that the directory would take the drain for stalled. */
+  #holdBack(backlog: number): void {
+    const pause = Math.min(this.#times.handover / 4, (backlog - MOST_BACKLOG) * PAUSE_PER_ORDER_MS);
+    this.#pauses++;
+    this.#at(this.#now() + pause, () => {
+      this.#pauses--;
+      this.#listener.onReleased([]);
     });
   }
 

@@ -14,7 +14,7 @@ export type WebConnectOptions<K extends Keyspaces> = ClientOptions<K> & Common;
  *
  * Rejects as `connect` does outside of browsers.
  */
-export async function connectByWeb<const K extends Keyspaces>(
+export async function connectByWeb<const K extends Keyspaces = Record<never, never>>(
   url: string,
   options: WebConnectOptions<K>,
 ): Promise<Database<K>> {

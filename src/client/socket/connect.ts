@@ -25,9 +25,9 @@ export type ConnectOptions<K extends Keyspaces> = ClientOptions<K> &
  * Rejects with `unreachable` when no node answers within `openTimeout`, `unauthenticated` when user and password do not fit,
  * `unknown-keyspace` or `contradiction` when the cluster's keyspaces are others. All of these are definite.
  */
-export async function connect<const K extends Keyspaces>(
+export async function connect<const K extends Keyspaces = Record<never, never>>(
   url: string,
-  given: ConnectOptions<K>,
+  given: ConnectOptions<K> = {},
 ): Promise<Database<K>> {
   const options: ConnectOptions<K> = { directories, ...given };
   const target = parseTarget(url);

@@ -14,6 +14,7 @@ import {
   type Placement,
   type PlacementPage,
   type Placements,
+  type Released,
   type ServerInfo,
 } from "./replies.ts";
 import type { Release } from "./tenures.ts";
@@ -64,7 +65,7 @@ export const directoryCalls = {
   orders: (lease: number, cursor: number, wait?: number) =>
     call<Orders>("directory.orders", "read", [lease, cursor], { block: whole(wait) || undefined }),
   release: (lease: number, releases: readonly Release[]) =>
-    call<number>("directory.release", "repeatable", [
+    call<Released>("directory.release", "repeatable", [
       lease,
       ...releases.flatMap(({ token, ...how }) => withOptions([token], how)),
     ]),

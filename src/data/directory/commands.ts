@@ -184,7 +184,11 @@ const ofServers: readonly CommandSpec[] = [
     parse: (words) => ({ lease: serial(words, "a lease"), releases: batch(words, parseRelease) }),
     run(directory, { lease, releases }) {
       const server = holderOf(directory, lease);
-      return releases.filter((one) => release(directory, server, one)).length;
+      const released = releases.filter((one) => release(directory, server, one)).length;
+      return {
+        released,
+        backlog: Math.max(0, ...directory.up().map((other) => directory.orders.count(other.lease))),
+      };
     },
   }),
   write({

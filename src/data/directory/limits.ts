@@ -8,6 +8,8 @@ export const MOST_NAME_BYTES = 256;
 export const MOST_OWNERS = 8;
 /** Keys in one command or reply; also the handovers that a drain or a rebalancing has under way. */
 export const BATCH = 256;
+/** Drains and rebalancings hold back while a server has more unconfirmed orders: nobody serves the keys that wait there. */
+export const MOST_BACKLOG = 2 * BATCH;
 /** A batch ends once it carries so much state. */
 export const BATCH_BYTES = 1024 * 1024;
 /** The busiest keys of a server, which it reports one by one. */

@@ -1,6 +1,6 @@
 /** Evens out load by weight. The whole plan is made from one set of figures: reported load lags behind moves, and would overshoot. */
 import type { Directory } from "./directory.ts";
-import { BATCH } from "./limits.ts";
+import { BATCH, MOST_BACKLOG } from "./limits.ts";
 import type { Server, Tenure, Transfer } from "./records.ts";
 import { recall } from "./tenures.ts";
 
@@ -116,6 +116,7 @@ export function advanceTransfers(directory: Directory): void {
       transfers.shift();
       continue;
     }
+    if (directory.orders.count(transfer.to) > MOST_BACKLOG) return;
     transfer.after = next.token;
     const tenure = directory.tenures.get(next.token);
     if (!isMovable(tenure) || (from.load > 0 && from.hot.some(([token]) => token === next.token))) continue;

@@ -66,6 +66,13 @@ export interface Lease {
   readonly latest: number;
 }
 
+export interface Released {
+  /** How many of the keys the server still had. */
+  readonly released: number;
+  /** The most orders that any server which is up has yet to confirm. */
+  readonly backlog: number;
+}
+
 export interface Order {
   readonly action: "acquire" | "release";
   readonly key: string;

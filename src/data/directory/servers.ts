@@ -24,6 +24,14 @@ export function setStatus(directory: Directory, server: Server, status: ServerSt
   server.status = status;
   server.latest = directory.nextSerial();
   directory.noteServers();
+  if (status === "draining") keepSomeUp(directory);
+}
+
+/** A server that some clients reach is better than none. */
+function keepSomeUp(directory: Directory): void {
+  if (directory.up().length > 0) return;
+  for (const server of directory.members())
+    if (server.status === "shunned") setStatus(directory, server, "up");
 }
 
 /** `lost`: the lease that this instance has given up on. */
@@ -88,6 +96,7 @@ export function endLeases(directory: Directory, servers: readonly Server[]): voi
   root.leases = root.leases.filter((lease) => !leases.has(lease));
   root.ended.push(...leases);
   directory.noteServers();
+  keepSomeUp(directory);
   // After an outage of all servers, the first one back must not inherit every key.
   for (const server of servers) server.ended = directory.up().length > 0 ? "reassign" : "forget";
 }

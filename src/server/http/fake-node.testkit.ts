@@ -125,7 +125,7 @@ export function fakeNode(changes: Partial<NodeStatus> = {}): FakeNode {
     },
     tellWatchers: () => undefined,
     executeOn: (_group, { spec }, _options, done) =>
-      [".queues", ".ledgers"].includes(spec.name) ? done([null, []], null) : answer(done),
+      [".queues", ".ledgers", ".directories"].includes(spec.name) ? done([null, []], null) : answer(done),
     transaction: (_calls, _watched, _options, done) => answer(done),
     groupOfKey: () => groupId(1),
     leaderOf: () => null,

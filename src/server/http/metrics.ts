@@ -5,9 +5,10 @@ import type { LoopDelays } from "../../world/loop-lag.ts";
 import type { Access } from "../security/access.ts";
 import { visibleStatus } from "../security/visible.ts";
 import { METRIC_HELP } from "./metric-help.ts";
+import { directoryMetrics } from "./directory-metrics.ts";
 import { ledgerMetrics } from "./ledger-metrics.ts";
 import { queueMetrics } from "./queue-metrics.ts";
-import { LEDGERS, QUEUES, survey } from "./survey.ts";
+import { DIRECTORIES, LEDGERS, QUEUES, survey } from "./survey.ts";
 
 const PREFIX = "kvorum_";
 
@@ -145,7 +146,9 @@ export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null): Me
 
   const updateQueues = queueMetrics(registry);
   const updateLedgers = ledgerMetrics(registry);
-  const surveyAll = () => Promise.all([survey(QUEUES, node), survey(LEDGERS, node)]);
+  const updateDirectories = directoryMetrics(registry);
+  const surveyAll = () =>
+    Promise.all([survey(QUEUES, node), survey(LEDGERS, node), survey(DIRECTORIES, node)]);
   // Scrapes at the same time share one.
   let surveys: ReturnType<typeof surveyAll> | null = null;
 
@@ -155,11 +158,12 @@ export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null): Me
     contentType: registry.contentType,
     async render(access) {
       surveys ??= surveyAll().finally(() => (surveys = null));
-      const [queues, ledgers] = await surveys;
+      const [queues, ledgers, directories] = await surveys;
       const page = previous.then(() => {
         update(access);
         updateQueues(queues, access);
         updateLedgers(ledgers, access);
+        updateDirectories(directories, access);
         return registry.metrics();
       });
       previous = page.catch(() => undefined);

@@ -45,6 +45,7 @@ const GROUPS: Readonly<Record<string, string>> = {
   Streams: "Logs of entries, read alone or shared by the consumers of a group.",
   Ledgers: "Append-only histories, with the proofs of RFC 6962.",
   Queues: "Jobs, each leased to one worker at a time: for producers, workers and operators.",
+  Directories: "Which server of a service owns which key: for its servers, its clients and operators.",
   Batches: "Several operations in one atomic step: within a shard, or as a transaction over any.",
   Watching: "Changes as they happen.",
   Cluster: "State and administration of the cluster.",

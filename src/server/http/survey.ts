@@ -1,9 +1,10 @@
 /**
- * The queues or ledgers in the shards that this node leads, for a scrape. It reads the replicas here as they are: that needs no majority and wakes
+ * The queues, ledgers or directories in the shards that this node leads, for a scrape. It reads the replicas here as they are: that needs no majority and wakes
  * no group.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Failure, type Reply } from "../../core/reply.ts";
+import { directoryCalls } from "../../data/directory/calls.ts";
 import { headOf } from "../../data/ledger/replies.ts";
 import { statsOf } from "../../data/queues/replies.ts";
 import type { KvorumNode, ReplicaStatus } from "../../node/api.ts";
@@ -37,6 +38,11 @@ interface Kind<Stats> {
 }
 
 export const QUEUES = { list: ".queues", describe: "queue.stats", decode: statsOf };
+export const DIRECTORIES = {
+  list: ".directories",
+  describe: "directory.info",
+  decode: directoryCalls.info().decode,
+};
 export const LEDGERS = { list: ".ledgers", describe: "ledger.head", decode: headOf };
 
 export async function survey<Stats>(

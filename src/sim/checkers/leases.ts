@@ -20,7 +20,7 @@ import { ACCEPTED, refused, undecided, type Verdict, worst } from "./verdict.ts"
 export const SHORTEST_TTL_MS = 500;
 
 /** What is wrong, and the operations that show it. */
-type Finding = readonly [string, ...Operation[]] | null;
+export type Finding = readonly [string, ...Operation[]] | null;
 
 /** A sign that a token held its lock, at a time or at a place in the list. */
 interface Sign extends Tokened {
@@ -72,7 +72,11 @@ function checkTokens(of: Of, grants: readonly Tokened[]): Finding {
   return found("who asked later has the smaller token", firstBehind(all, grants));
 }
 
-function checkWrites(writes: readonly Operation[], lastRead: Operation, grants: readonly Tokened[]): Finding {
+export function checkWrites(
+  writes: readonly Operation[],
+  lastRead: Operation,
+  grants: readonly Tokened[],
+): Finding {
   const open = new Map(writes.map((write) => [write.input, write]));
   const landed: Sign[] = [];
   for (const [at, entry] of (lastRead.output as readonly string[]).entries()) {
@@ -93,7 +97,7 @@ function checkWrites(writes: readonly Operation[], lastRead: Operation, grants: 
   );
 }
 
-function checkBeliefs(
+export function checkBeliefs(
   beliefs: readonly Operation[],
   grants: readonly Tokened[],
   clocksApart: (at: Millis) => Millis,

@@ -14,7 +14,7 @@ import {
   textOf,
 } from "./workload.ts";
 
-const read = (key: HistoryKey): PlannedOperation => ({
+export const readList = (key: HistoryKey): PlannedOperation => ({
   f: "read",
   key,
   value: null,
@@ -47,7 +47,7 @@ export const leases: MakeWorkload = (prefix) => {
       const key = pick(dice, keys);
       const recent = granted.get(key)!.slice(-3);
       const roll = dice.next();
-      if (roll < 0.2) return read(key);
+      if (roll < 0.2) return readList(key);
       if (roll < 0.5 || recent.length === 0) return acquire(key, `o${unique}`, pick(dice, PERMITS));
       const token = pick(dice, recent);
       if (roll < 0.9) return fencedWrite(key, token, unique);
@@ -56,7 +56,7 @@ export const leases: MakeWorkload = (prefix) => {
     },
     // One lock is left to those who do not wait, and would hardly ever get it.
     actor: (stage) => new Contender(stage, keys.slice(1)),
-    lastRead: read,
+    lastRead: readList,
     verdicts: (operations, { clocksApart }) => [checkLeases(operations, clocksApart)],
   };
 };

@@ -3,6 +3,7 @@ import { promisesOf, type Replication } from "../../core/replications.ts";
 import { appends } from "./appends.ts";
 import { bank } from "./bank.ts";
 import { counters } from "./counters.ts";
+import { directory } from "./directory.ts";
 import { expiry } from "./expiry.ts";
 import { largeValues } from "./large-values.ts";
 import { leases } from "./leases.ts";
@@ -84,6 +85,10 @@ export const WORKLOADS = {
   leases: {
     meaning: "locks and semaphores with waiters, paused owners, and fenced writes to another shard",
     make: leases,
+  },
+  directory: {
+    meaning: "servers that own keys, and are paused, cut off, drained and killed: never two owners that act",
+    make: directory,
   },
   scripts: {
     meaning: "Lua scripts that count, wait for the disk and run into limits: replicas stay equal",

@@ -17,7 +17,15 @@ const TYPES = {
   lock: "lock",
   queue: "queue",
   ledger: "ledger",
+  directory: "directory",
 } as const;
+
+/** The commands that list the keys of a type without a scan. */
+const INDEXES: Readonly<Record<string, string>> = {
+  queue: ".queues",
+  ledger: ".ledgers",
+  directory: ".directories",
+};
 
 /** However sparse the keys are, one request takes no more steps than this; its page may then be short of its limit. */
 const MOST_STEPS = 16;
@@ -47,7 +55,7 @@ const list = route(
     query: {
       ...LISTING,
       type: z
-        .enum(["value", "map", "list", "set", "sorted-set", "stream", "lock", "queue", "ledger"])
+        .enum(["value", "map", "list", "set", "sorted-set", "stream", "lock", "queue", "ledger", "directory"])
         .optional()
         .meta({ description: "Only keys of this type." }),
     },
@@ -76,7 +84,7 @@ export async function keyPage(
   const { query, incoming } = request;
   const { addressing, keyspace } = incoming;
   const prefix = Buffer.from(addressing.insidePrefix(Buffer.from(query.prefix)));
-  const indexed = (type === "queue" || type === "ledger") && promisesOf(keyspace.replication).ordered;
+  const indexed = type in INDEXES && promisesOf(keyspace.replication).ordered;
   const filters = indexed ? [] : [new Uint8Array(0), Buffer.from(type)];
   const keys: Uint8Array[] = [];
   let position = query.cursor === undefined ? start(keyspace) : parseCursor(keyspace, query.cursor);
@@ -85,7 +93,7 @@ export async function keyPage(
     const count = query.limit - keys.length;
     const call = [from, Buffer.from(String(count)), ...filters];
     const shard = keyspace.shardList.find(({ group }) => group === position?.group)!;
-    const page = pageOf(await readShard(request, shard.group, indexed ? `.${type}s` : ".scan", call));
+    const page = pageOf(await readShard(request, shard.group, indexed ? INDEXES[type]! : ".scan", call));
     for (const element of page.elements) {
       const key = begins(element, prefix) ? addressing.outside(element) : null;
       if (key !== null) keys.push(key);

@@ -6,6 +6,7 @@ import { keyRoutes } from "./keys.ts";
 import { ledgerRoutes } from "./ledgers.ts";
 import { lockRoutes } from "./locks.ts";
 import { mapRoutes } from "./maps.ts";
+import { directoryRoutes } from "./directories/routes.ts";
 import { queueRoutes } from "./queues/queues.ts";
 import { jobRoutes } from "./queues/jobs.ts";
 import { workerRoutes } from "./queues/workers.ts";
@@ -34,6 +35,7 @@ export const DATA_ROUTES: readonly DataRoute[] = [
   ...jobRoutes,
   ...workerRoutes,
   ...queueRoutes,
+  ...directoryRoutes,
   ...batchRoutes,
   ...explainRoutes,
 ];

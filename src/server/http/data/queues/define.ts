@@ -10,14 +10,16 @@ import { type Checked, type DataRoute, route } from "../route.ts";
 
 export const group = "Queues";
 
-export const commandOf = (key: Uint8Array, { name, rest }: QueueCall<unknown>): CommandCall =>
+type Call<R> = Omit<QueueCall<R>, "name"> & { readonly name: string };
+
+export const commandOf = (key: Uint8Array, { name, rest }: Call<unknown>): CommandCall =>
   commandCall(name, key, rest);
 
-/** Asks the queue in the path, by `read`, `write` or `block`. */
+/** Asks the key in the path, by `read`, `write` or `block`. */
 export async function ask<Request extends { readonly key: Uint8Array }, R>(
   send: (request: Request, call: CommandCall) => Promise<Reply>,
   request: Request,
-  call: QueueCall<R>,
+  call: Call<R>,
 ): Promise<R> {
   return call.decode(await send(request, commandOf(request.key, call)));
 }

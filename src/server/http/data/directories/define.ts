@@ -1,0 +1,55 @@
+/** What the routes of directories share. */
+import { z } from "zod";
+import type { DirectoryCall } from "../../../../data/directory/calls.ts";
+import { write } from "../calls.ts";
+import { COMMON, wait, WRITING } from "../inputs.ts";
+import { ask } from "../queues/define.ts";
+import { type DataRoute, route } from "../route.ts";
+
+export const group = "Directories";
+
+export const serialInQuery = z
+  .string()
+  .regex(/^\d{1,16}$/, "expected a whole number")
+  .transform(Number);
+
+/** Of long polls. */
+export const FOLLOWING = {
+  ...COMMON,
+  cursor: serialInQuery.default(0).describe("From the previous answer."),
+  wait: wait.optional(),
+};
+
+interface Action<Body extends z.ZodType, R> {
+  readonly id: string;
+  readonly summary: string;
+  readonly description?: string;
+  readonly body: Body;
+  readonly call: (body: z.infer<Body>) => DirectoryCall<R>;
+  readonly answer: readonly [description: string, schema: z.ZodType];
+  /** For a reply that is no object. */
+  readonly wrap?: (reply: R) => object;
+}
+
+/** `POST /directories/{key}/verb`: one write. */
+export function action<Body extends z.ZodType, R>(
+  verb: string,
+  { call, answer: [description, schema], wrap, ...about }: Action<Body, R>,
+): DataRoute {
+  const path = `/directories/{key}/${verb}`;
+  return route(
+    {
+      ...about,
+      method: "POST",
+      path,
+      group,
+      query: WRITING,
+      headers: ["idempotency-key"],
+      answers: { 200: { description, schema } },
+    },
+    async (request) => {
+      const reply = await ask(write, request, call(request.body as z.infer<Body>));
+      return { body: wrap?.(reply) ?? reply };
+    },
+  );
+}

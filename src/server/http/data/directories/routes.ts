@@ -1,0 +1,201 @@
+/** For the clients of a service, and those who look after it. */
+import { z } from "zod";
+import { directoryCalls } from "../../../../data/directory/calls.ts";
+import { BATCH } from "../../../../data/directory/limits.ts";
+import type { DirectoryInfo } from "../../../../data/directory/replies.ts";
+import { block, read } from "../calls.ts";
+import {
+  bounded,
+  bytesOut,
+  cursorOut,
+  type JsonBytes,
+  jsonDuration,
+  jsonOf,
+  PAGING,
+  READING,
+} from "../inputs.ts";
+import { keyPage, LISTING } from "../keys.ts";
+import { ask, optionalBody } from "../queues/define.ts";
+import { text } from "../queues/schemas.ts";
+import { type DataRoute, route } from "../route.ts";
+import { action, FOLLOWING, group } from "./define.ts";
+import { dueIn, info, placement, placements, serial, server, serverInfo, settings } from "./schemas.ts";
+import { directoryServerRoutes } from "./servers.ts";
+
+export interface ListedDirectory extends DirectoryInfo {
+  readonly key: JsonBytes;
+}
+
+const GET = { method: "GET", group, body: "none" } as const;
+
+const reads: readonly DataRoute[] = [
+  route(
+    {
+      ...GET,
+      path: "/directories",
+      id: "listDirectories",
+      summary: "List directories with their servers",
+      description: "Pages can be short or empty: only a null cursor marks the end.",
+      query: LISTING,
+      answers: {
+        200: {
+          description: "A page of directories.",
+          schema: z.strictObject({ directories: z.array(info.extend({ key: bytesOut })), cursor: cursorOut }),
+        },
+      },
+    },
+    async (request) => {
+      const { keys, cursor } = await keyPage(request, "directory");
+      const directories: ListedDirectory[] = [];
+      for (const key of keys)
+        directories.push({
+          key: jsonOf(key),
+          ...(await ask(read, { ...request, key: request.keyOf(key) }, directoryCalls.info())),
+        });
+      return { body: { directories, cursor } };
+    },
+  ),
+  route(
+    {
+      ...GET,
+      path: "/directories/{key}",
+      id: "getDirectory",
+      summary: "Get the servers, counts and settings of a directory",
+      query: READING,
+      answers: { 200: { description: "One that does not exist is empty.", schema: info } },
+    },
+    async (request) => ({ body: await ask(read, request, directoryCalls.info()) }),
+  ),
+  route(
+    {
+      ...GET,
+      path: "/directories/{key}/keys",
+      id: "listDirectoryKeys",
+      summary: "List keys with their owners",
+      query: { ...READING, ...PAGING, server: text.optional().describe("Only the keys of this one.") },
+      answers: {
+        200: {
+          description: `Up to ${BATCH} keys, server by server.`,
+          schema: z.strictObject({ keys: z.array(placement), cursor: cursorOut }),
+        },
+      },
+    },
+    async (request) => {
+      const { query } = request;
+      const call = directoryCalls.keys({
+        server: query.server,
+        after: query.cursor,
+        count: Math.min(BATCH, query.limit),
+      });
+      return { body: await ask(read, request, call) };
+    },
+  ),
+  route(
+    {
+      ...GET,
+      path: "/directories/{key}/owners",
+      id: "getDirectoryOwners",
+      summary: "Get the owners of a key without assigning one",
+      query: { ...READING, of: text.describe("The key.") },
+      answers: { 200: { description: "`owners` may be empty.", schema: placement } },
+    },
+    async (request) => ({
+      body: (await ask(read, request, directoryCalls.owners([request.query.of]))).keys[0],
+    }),
+  ),
+  route(
+    {
+      ...GET,
+      path: "/directories/{key}/changes",
+      id: "getDirectoryChanges",
+      summary: "Get, or wait for, what keeps a cache of look-ups current",
+      description: "Begin with the `version` of a look-up as the cursor.",
+      query: FOLLOWING,
+      answers: {
+        200: {
+          description: "The keys whose owners have changed, as they are at `version`.",
+          schema: placements.extend({
+            cursor: serial,
+            reset: z.boolean().describe("The cursor is too old: drop what is older than `version`."),
+            servers: z.array(server).nullable().describe("All of them, if they have changed."),
+            dueIn,
+          }),
+        },
+      },
+    },
+    async (request) => ({
+      body: await ask(block, request, directoryCalls.changes(request.query.cursor, request.query.wait)),
+    }),
+  ),
+];
+
+const switching = (verb: "drain" | "resume", summary: string): DataRoute =>
+  action(verb, {
+    id: `${verb}DirectoryServer`,
+    summary,
+    body: z.strictObject({ server: text }),
+    call: (body) => directoryCalls[verb](body.server),
+    answer: ["The server as it is now.", serverInfo],
+  });
+
+const UNDER_WAY = ["The key as it is now: `moving` until its owners have released it.", placement] as const;
+
+export const directoryRoutes: readonly DataRoute[] = [
+  ...reads,
+  action("lookup", {
+    id: "lookUpDirectoryKeys",
+    summary: "Get the owners of keys, and give one to each that has none",
+    body: z.strictObject({ keys: bounded(BATCH, z.array(text)) }),
+    call: ({ keys }) => directoryCalls.lookup(keys),
+    answer: ["`owners` is empty only if no server is up.", placements],
+  }),
+  action("report", {
+    id: "reportDirectoryServer",
+    summary: "Say that a client cannot reach a server",
+    body: z.strictObject({
+      server: text,
+      reporter: text.describe("Names the client, which counts once."),
+      zone: text.optional(),
+      reached: z.boolean().optional().describe("Takes the report back."),
+    }),
+    call: (body) => directoryCalls.report(body.server, body.reporter, body),
+    answer: ["Null if the server has left.", z.strictObject({ server: serverInfo.nullable() })],
+    wrap: (reported) => ({ server: reported }),
+  }),
+  action("move", {
+    id: "moveDirectoryKey",
+    summary: "Start moving a key to another server",
+    body: z.strictObject({ key: text, to: text.optional().describe("Default: any other.") }),
+    call: ({ key, to }) => directoryCalls.move(key, to),
+    answer: UNDER_WAY,
+  }),
+  action("share", {
+    id: "shareDirectoryKey",
+    summary: "Give a key that is only read several owners, or one again",
+    body: z.strictObject({ key: text, owners: z.int() }),
+    call: ({ key, owners }) => directoryCalls.share(key, owners),
+    answer: UNDER_WAY,
+  }),
+  switching("drain", "Make a server hand over all its keys"),
+  switching("resume", "Let a drained or shunned server take keys again"),
+  action("rebalance", {
+    id: "rebalanceDirectory",
+    summary: "Start evening out the load",
+    body: optionalBody({
+      budget: z.int().optional().describe("The most keys to move. Default: by `churn`."),
+    }),
+    call: ({ budget }) => directoryCalls.rebalance(budget),
+    answer: ["How many keys are to move: none while others are moving.", z.strictObject({ moves: z.int() })],
+    wrap: (moves) => ({ moves }),
+  }),
+  action("configure", {
+    id: "configureDirectory",
+    summary: "Change how a directory rebalances and weighs reports",
+    body: settings
+      .extend({ rebalanceEvery: z.union([z.literal(0), jsonDuration]), shunFor: jsonDuration })
+      .partial(),
+    call: directoryCalls.configure,
+    answer: ["All settings.", settings],
+  }),
+  ...directoryServerRoutes,
+];

@@ -1,0 +1,73 @@
+/**
+ * Keys of a directory are looked up, moved and shared, and servers drained and reported. These clients also join as servers that never renew, and
+ * write with tokens long after their end; in a simulation, servers with the typed client's real logic join them.
+ */
+import { commandNamed } from "../../data/commands.ts";
+import { binaryBytes } from "../../core/bytes.ts";
+import { type DirectoryCall, directoryCalls } from "../../data/directory/calls.ts";
+import { SHORTEST_TTL_MS } from "../checkers/leases.ts";
+import { checkOwners } from "../checkers/owners.ts";
+import type { HistoryValue } from "../history/event.ts";
+import { fencedWrite } from "../typed/contender.ts";
+import { KeyServer, SERVER_NAMES } from "../typed/key-server.ts";
+import { readList } from "./leases.ts";
+import { type MakeWorkload, numberedKeys, pick, type PlannedOperation } from "./workload.ts";
+
+export const directory: MakeWorkload = (prefix) => {
+  const name = `${prefix}rooms`;
+  const keys = numberedKeys(prefix, 4);
+  const tokens = new Map<string, number[]>(keys.map((key) => [key, []]));
+  let vacant = false;
+
+  const planned = <R>(
+    key: string,
+    call: DirectoryCall<R>,
+    output: (reply: R) => HistoryValue = () => null,
+  ): PlannedOperation => ({
+    f: call.name.split(".")[1]!,
+    key,
+    value: null,
+    calls: [{ spec: commandNamed(call.name), args: [binaryBytes(name), ...call.rest] }],
+    output: (replies) => output(call.decode(replies![0]!)),
+  });
+
+  const lookup = (key: string): PlannedOperation =>
+    planned(key, directoryCalls.lookup([key]), (found) => {
+      const { owners } = found.keys[0]!;
+      vacant = owners.length === 0;
+      tokens.get(key)!.push(...owners.map(({ token }) => token));
+      return owners.map(({ token, shared, lease }) => [token, shared, lease]);
+    });
+
+  return {
+    name: "directory",
+    model: null,
+    keys,
+    pause: 120,
+    plan(dice, unique) {
+      const [key, server, roll] = [pick(dice, keys), pick(dice, SERVER_NAMES), dice.next()];
+      const recent = tokens.get(key)!.slice(-4);
+      if (roll < (vacant ? 0.2 : 0.01))
+        return planned(
+          key,
+          directoryCalls.join({ url: `mute${unique}`, ttl: SHORTEST_TTL_MS, shares: true }),
+        );
+      if (roll < 0.5 || recent.length === 0) return lookup(key);
+      if (roll < 0.7) return fencedWrite(key, pick(dice, recent), unique, name);
+      // The first key is shared and never moved, which would be refused.
+      if (roll < 0.88)
+        return planned(
+          key,
+          key === keys[0] ? directoryCalls.share(key, pick(dice, [1, 1, 2, 3])) : directoryCalls.move(key),
+        );
+      if (roll < 0.92)
+        return planned(key, directoryCalls.report(server, `c${unique}`, { zone: `z${unique}` }));
+      if (roll < 0.97)
+        return planned(key, roll < 0.94 ? directoryCalls.drain(server) : directoryCalls.resume(server));
+      return planned(key, directoryCalls.rebalance());
+    },
+    actor: (stage) => new KeyServer(stage, name, keys),
+    lastRead: readList,
+    verdicts: (operations, { clocksApart }) => [checkOwners(operations, clocksApart)],
+  };
+};
