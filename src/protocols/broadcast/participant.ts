@@ -25,6 +25,8 @@ export interface Peer {
   /** What it had said before this round. */
   earlier: ReadonlyMap<string, Receipt>;
   unreachable: boolean;
+  /** Lazy: until then the last repair is probably on its way to it. */
+  repairedBy: Millis;
 }
 
 export type DataItem = Item & { readonly lane: "data" };

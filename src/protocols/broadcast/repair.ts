@@ -5,6 +5,12 @@ import { sameMember, sequenceKey } from "./sequence.ts";
 
 type Status = BroadcastMessage & { readonly type: "status" };
 
+/** Lazy: what a busy link is trusted to carry. Repeating large messages sooner would only congest it further. */
+const BYTES_PER_MS = 20_000;
+
+const bytesOf = (item: Item): number =>
+  item.lane === "data" ? item.payload.length : 16 * item.places.length;
+
 export function compare(p: Participant): void {
   for (const peer of p.peers.values()) {
     peer.earlier = peer.receipts;
@@ -61,6 +67,7 @@ function repair(p: Participant, peer: Peer): void {
   const items: Item[] = [];
   let bytes = 0;
   const { lazy = false, roundMin } = p.options;
+  if (lazy && p.now < peer.repairedBy) return;
   for (const [key, sequence] of p.sequences) {
     const receipt = peer.receipts.get(key);
     const earlier = peer.earlier.get(key);
@@ -73,10 +80,11 @@ function repair(p: Participant, peer: Peer): void {
       if (number <= receipt.have || has.has(number)) continue;
       const { item, at } = sequence.kept.get(number)!;
       // It is probably on its way.
-      if (lazy && p.now - at < roundMin / 2) continue;
-      bytes += item.lane === "data" ? item.payload.length : 16 * item.places.length;
+      if (lazy && p.now - at < roundMin / 2 + bytesOf(item) / BYTES_PER_MS) continue;
+      bytes += bytesOf(item);
       if (items.length > 0 && bytes > p.options.maxRepairBytes) break;
       items.push(item);
+      peer.repairedBy = p.now + bytes / BYTES_PER_MS;
     }
   }
   if (items.length > 0) p.effects.push({ type: "send", to: peer.member.node, message: p.items(items) });

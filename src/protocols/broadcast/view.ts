@@ -54,6 +54,7 @@ const newPeer = (member: Member): Peer => ({
   receipts: NO_RECEIPTS,
   earlier: NO_RECEIPTS,
   unreachable: false,
+  repairedBy: -Infinity,
 });
 
 /** This node was out of the group, or is: what it has is from another life. */
