@@ -73,6 +73,16 @@ const COMMANDS: readonly (readonly [usage: string, description: string, load: ()
     async () => (await import("./commands/ledger.ts")).defineLedger,
   ],
   [
+    "range",
+    "List, split, merge and move the ranges of a keyspace that is placed by range.",
+    async () => (await import("./commands/range.ts")).defineRange,
+  ],
+  [
+    "scan <keyspace>",
+    "Print the keys of a keyspace that is placed by range, in their order.",
+    async () => (await import("./commands/range.ts")).defineScan,
+  ],
+  [
     "queue",
     "List queues, look at their jobs, retry dead letters, drain, pause and resume.",
     async () => (await import("./commands/queue.ts")).defineQueue,

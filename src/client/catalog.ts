@@ -29,6 +29,8 @@ function differencesOf(options: KeyspaceOptions, actual: KeyspaceInfo): string[]
     shards: [shards, actual.shards],
     maxKeyBytes: [limits?.maxKeyBytes, actual.limits.maxKeyBytes],
     maxValueBytes: [limits?.maxValueBytes, actual.limits.maxValueBytes],
+    maxRangeBytes: [limits?.maxRangeBytes, actual.limits.maxRangeBytes],
+    maxRangeLoad: [limits?.maxRangeLoad, actual.limits.maxRangeLoad],
     r: [quorum?.r, actual.quorum?.r],
     w: [quorum?.w, actual.quorum?.w],
     sloppy: [quorum?.sloppy, actual.quorum?.sloppy],

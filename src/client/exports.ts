@@ -47,7 +47,7 @@ export type {
 } from "./keyspaces/merging.ts";
 export type { PerKeyCounterKeyspace, PerKeyRegisterKeyspace } from "./keyspaces/per-key.ts";
 export type { Entry, Expiry, RegisterKeyspace, RegisterOperations, Swap } from "./keyspaces/register.ts";
-export type { KeyPage, PageOptions, ScanOptions } from "./keyspaces/scan.ts";
+export type { EntryPage, KeyPage, PageOptions, ScanOptions } from "./keyspaces/scan.ts";
 export type { SetKeyspace, SetOperations } from "./keyspaces/set.ts";
 export { election, ephemeral, lock } from "./locks/descriptors.ts";
 export type { ElectionKeyspace, Leader, Leadership } from "./locks/election-keyspace.ts";

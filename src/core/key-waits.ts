@@ -49,6 +49,8 @@ interface ShardListener {
 export interface KeyWaitsHost {
   readonly clock: Pick<Clock, "now" | "setTimer">;
   groupOf(key: Uint8Array): GroupId | null;
+  /** Where keys move: all shards that those of this one may get to, itself included. */
+  reachOf?(group: GroupId): readonly GroupId[] | undefined;
   /** From the present on. Calls back neither before it returns nor after `close`. */
   watch(group: GroupId, prefix: Uint8Array, listener: ShardListener): { close(): void };
 }
@@ -260,8 +262,9 @@ export class KeyWaits {
   #watch(waited: WaitedKey): boolean {
     if (waited.watch !== null) return true;
     const { name } = waited;
-    const group = this.#host.groupOf(binaryBytes(name));
-    if (group === null) return false;
+    const own = this.#host.groupOf(binaryBytes(name));
+    if (own === null) return false;
+    const group = this.#watches.has(own) ? own : (this.#host.reachOf?.(own)?.[0] ?? own);
     let watch = this.#watches.get(group);
     if (watch === undefined) {
       watch = { group, keys: new Set(), prefix: name, since: 0, heard: false, handle: null, timer: null };
@@ -285,7 +288,7 @@ export class KeyWaits {
     };
     watch.handle?.close();
     watch.since = 0;
-    watch.handle = this.#host.watch(watch.group, binaryBytes(watch.prefix), {
+    watch.handle = this.#watchAll(watch.group, binaryBytes(watch.prefix), {
       onStart: wakeAll,
       onEvents: (events) => {
         watch.heard = true;
@@ -303,6 +306,19 @@ export class KeyWaits {
       },
     });
     this.#review(watch, LONGEST_SILENCE_MS);
+  }
+
+  /** As one watch, which ends with the first of them. */
+  #watchAll(group: GroupId, prefix: Uint8Array, listener: ShardListener): { close(): void } {
+    const groups = this.#host.reachOf?.(group);
+    if (groups === undefined) return this.#host.watch(group, prefix, listener);
+    const close = (): void => handles.forEach((handle) => handle.close());
+    const onEnd = (): void => {
+      close();
+      listener.onEnd();
+    };
+    const handles = groups.map((each) => this.#host.watch(each, prefix, { ...listener, onEnd }));
+    return { close };
   }
 
   /** A watch outlives its waiters until then: whoever takes one thing after the other does not open one for each. */

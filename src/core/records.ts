@@ -30,7 +30,13 @@ export interface RangeRequest {
   readonly space: string;
   /** Inclusive; the empty string is the start of the space. */
   readonly from: string;
+  /** Exclusive. Default: the end of the space. */
+  readonly to?: string;
+  /** From the last one downwards. */
+  readonly reverse?: boolean;
   readonly limit: number;
+  /** It ends with the record that exceeds so many bytes, if that is sooner than usual. */
+  readonly bytes?: number;
   /** All of it is needed: up to 64 MiB, where other ranges end after 8 MiB. */
   readonly whole?: true;
   /** All values in the space are empty, so that nobody has to read them. */
@@ -46,6 +52,6 @@ export interface LoadedRecord {
 
 export interface LoadedRange {
   readonly entries: readonly LoadedRecord[];
-  /** The space goes on beyond the last entry. */
+  /** The range goes on beyond the last entry. */
   readonly more: boolean;
 }

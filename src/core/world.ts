@@ -113,6 +113,8 @@ export interface StoreRange {
   /** At most this many entries, and no further entry once this many bytes of keys and values are exceeded. */
   readonly limit: number;
   readonly limitBytes: number;
+  /** From the last key downwards. */
+  readonly reverse?: boolean;
   /** Only keys are asked for: what comes as values means nothing. */
   readonly valueless?: boolean;
   readonly snapshot?: StoreSnapshot;

@@ -28,12 +28,13 @@ import { recall, remember } from "./remembered.ts";
 import { decodeShardState, encodeShardState, ShardState } from "./shard-state.ts";
 import { isWork, type LoadStep, PAUSE, type PauseStep, PIECE, type Task, type Work } from "./work.ts";
 import { failureReply } from "./failures.ts";
-import { claimOf, heldSentence, type Obstacle } from "./transactions/holds.ts";
+import { claimOf, heldSentence, namedKeys, type Obstacle } from "./transactions/holds.ts";
 import { obstaclesToRead, obstacleTo } from "./transactions/obstacles.ts";
 import type { OpenTransactions } from "./transactions/open.ts";
 import { isAllOrNothing } from "./transactions/perform.ts";
 import type { AttemptId } from "./transactions/steps.ts";
 import { transact } from "./transactions/transact.ts";
+import { NOT_HERE } from "./ranges/ownership.ts";
 
 export type RunStep =
   | LoadStep
@@ -143,6 +144,9 @@ export class ShardMachine {
   read({ spec, args }: CommandCall, loaded?: readonly LoadedRange[], now = 0): ReadStep {
     invariant(spec.access === "read", `${spec.name} is no read`);
     invariant(!this.busy, "a read was served in the middle of a batch");
+    const { ownership } = this.#state;
+    if (ownership !== null && !spec.keys(args).every((at) => ownership.owns(binaryString(args[at]!))))
+      return { type: "done", reply: NOT_HERE };
     const context = this.#reading;
     context.beginRead(now);
     if (loaded === undefined) {
@@ -234,6 +238,10 @@ export class BatchRun {
     const atStart =
       this.#collected.length === 0 && !this.#waiting && this.#work === null && this.#script === null;
     if (atStart && this.#answerFromMemory(operation)) return null;
+    if (atStart && this.#state.ownership?.admits(namedKeys(operation)) === false) {
+      this.#replies.push(NOT_HERE);
+      return null;
+    }
     if (atStart && this.#state.transactions.holds.size > 0 && this.#refuseHeld(operation)) return null;
     if (operation.kind === "command") {
       const step = this.#perform(operation);

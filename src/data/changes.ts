@@ -8,6 +8,8 @@ import { because } from "./cannot-merge.ts";
 import type { ChangeEvent, KeyChange } from "./history.ts";
 import { parseInteger } from "./numbers.ts";
 import type { ShardContext } from "./shard-state.ts";
+import type { Crossing } from "../core/crossings.ts";
+import { groupId } from "../core/ids.ts";
 
 /** About as much as one answer holds. */
 export const CHANGES_PAGE_BYTES = 64 * 1024;
@@ -29,7 +31,12 @@ export const changesCommand: CommandSpec = readCommand({
     // Before the start there may have been events: the asker sees by the start that it missed them.
     if (after < history.start) return [history.start, after, []];
     const { events, upTo } = history.after(Number(after), binaryString(args[1]!), CHANGES_PAGE_BYTES);
-    return [history.start, upTo, events.map(encode)];
+    const crossings = history
+      .crossings(Number(after), upTo)
+      .map(({ revision, follows }) =>
+        follows === undefined ? [revision] : [revision, follows.group, follows.revision],
+      );
+    return [history.start, upTo, events.map(encode), ...crossings];
   },
 });
 
@@ -50,13 +57,24 @@ export interface ChangesPage {
   readonly start: number;
   readonly upTo: number;
   readonly events: readonly ChangeEvent[];
+  readonly crossings: readonly Crossing[];
 }
 
 /** What `.changes` answered. */
 export function changesOf(reply: Reply): ChangesPage | Failure {
   if (reply instanceof Failure) return reply;
-  const [start, upTo, events] = reply as readonly [number, number, readonly Reply[]];
-  return { start, upTo, events: events.map((event) => decode(event as readonly Reply[])) };
+  const [start, upTo, events, ...rest] = reply as readonly [
+    number,
+    number,
+    readonly Reply[],
+    ...(readonly number[])[],
+  ];
+  const crossings = rest.map(([revision, group, left]) => ({
+    revision: revision!,
+    changes: [],
+    ...(group !== undefined && { follows: { group: groupId(group), revision: left! } }),
+  }));
+  return { start, upTo, crossings, events: events.map((event) => decode(event as readonly Reply[])) };
 }
 
 function decode([revision, ...rest]: readonly Reply[]): ChangeEvent {

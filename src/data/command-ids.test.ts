@@ -69,6 +69,10 @@ const GIVEN: Readonly<Record<number, string>> = {
   560: "directory.join directory.renew directory.orders directory.release directory.leave directory.lookup",
   566: "directory.owners directory.changes directory.report directory.move directory.share directory.drain",
   572: "directory.resume directory.rebalance directory.configure directory.info directory.keys .directories",
+
+  // Ranges
+  600: ".range-expect .range-freeze .range-release .range-adopt .range-flush .range-keys .range-elements",
+  607: ".range-import .range-purge .range-scan .range-sizes .range-sample .range-revisions",
 };
 
 test("every command keeps the number that it was given", () => {

@@ -101,6 +101,8 @@ const READS = {
   "directory.changes": 567,
   "directory.info": 575,
   "directory.keys": 576,
+  ".range-scan": 609,
+  ".range-revisions": 612,
 };
 
 const WRITES = {

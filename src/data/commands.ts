@@ -37,6 +37,9 @@ import { streamCommands } from "./streams/commands.ts";
 import { stringPartCommands } from "./string-parts.ts";
 import { stringCommands } from "./strings.ts";
 import { partCommand, transferCommands, versionedCommand } from "./transactions/commands.ts";
+import { stepCommands } from "./ranges/steps.ts";
+import { sliceCommands } from "./ranges/transfer.ts";
+import { spanCommands } from "./ranges/scans.ts";
 
 const all: readonly CommandSpec[] = [
   ...shardCommands,
@@ -77,6 +80,9 @@ const all: readonly CommandSpec[] = [
   ...transferCommands,
   ...scriptCommands(findCommand),
   ...siblingCommands,
+  ...stepCommands,
+  ...sliceCommands,
+  ...spanCommands,
 ];
 
 const byName: ReadonlyMap<string, CommandSpec> = new Map(all.map((spec) => [spec.name, spec]));

@@ -43,9 +43,12 @@ export class MapRecords implements RecordWriter {
     this.dropped.add(space);
   }
 
-  load({ space, from, limit }: RangeRequest): LoadedRange {
+  load({ space, from, to, reverse, limit }: RangeRequest): LoadedRange {
     this.#refuseDropped(space);
-    const ids = [...(this.spaces.get(space)?.keys() ?? [])].filter((id) => id >= from).sort();
+    const ids = [...(this.spaces.get(space)?.keys() ?? [])]
+      .filter((id) => id >= from && (to === undefined || id < to))
+      .sort();
+    if (reverse === true) ids.reverse();
     const entries = ids.slice(0, limit).map((id) => ({ id, value: this.spaces.get(space)!.get(id)! }));
     return { entries, more: ids.length > limit };
   }

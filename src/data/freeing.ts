@@ -25,7 +25,7 @@ const MOST_DUE = 200;
 /** Headers of a flushed epoch that one `.expire` walks over, and the keys that a flush deals with by itself. */
 const MOST_SWEPT = 1000;
 
-/** A key that a transaction holds stays as it is, and is looked at again after this time. */
+/** A key that a transaction holds, or that is moving, stays as it is, and is looked at again after this time. */
 const HELD_RETRY_MS = 50;
 
 const NOTHING_DUE = -1;
@@ -54,7 +54,8 @@ function expire(records: RecordWriter, _args: Args, context: ShardContext): Repl
     const { expiry, key } = splitExpiryId(id);
     if (expiry > context.time || (i === MOST_DUE && held < i))
       return nextExpiry(context, Math.min(next, expiry));
-    if (context.shard.transactions.holds.holderOf(key) === undefined)
+    const isMoving = context.shard.ownership?.isInTransit(key) === true;
+    if (!isMoving && context.shard.transactions.holds.holderOf(key) === undefined)
       removeDueKey(records, context, id, key, expiry);
     else if (++held === 1) next = Math.min(next, context.time + HELD_RETRY_MS);
   }
@@ -98,7 +99,7 @@ function sweepFirstGarbage(
   shard.garbage.shift();
 }
 
-function rangesOfFlush(
+export function rangesOfFlush(
   _records: RecordReader,
   _args: Args,
   { shard }: ShardContext,
@@ -108,7 +109,7 @@ function rangesOfFlush(
 }
 
 /** Removes every key of the shard, in constant time. */
-function flush(records: RecordWriter, _args: Args, context: ShardContext): Reply {
+export function flush(records: RecordWriter, _args: Args, context: ShardContext): Reply {
   const { shard } = context;
   const headers = context.loaded[0];
   if (shard.collections > 0 && headers === undefined) {

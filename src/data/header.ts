@@ -165,6 +165,13 @@ export function withNewCollectionId(header: Header, version: number): Header {
   return changed;
 }
 
+/** The header of a collection that has come from another shard: it keeps its version. */
+export function withCollectionId(header: Header, id: number): Header {
+  const changed = copyOf(header);
+  writeU64(changed, bodyOffset(changed), id);
+  return changed;
+}
+
 export function keySpaceOf(epoch: number): string {
   return `k${u32(epoch)}`;
 }
@@ -188,6 +195,9 @@ export function indexedTypeOf(header: Header | undefined): IndexedType | null {
   const type = header === undefined ? STRING : headerType(header);
   return type === QUEUE || type === LEDGER || type === DIRECTORY ? type : null;
 }
+
+export const indexedTypeNamed = (name: string): IndexedType | undefined =>
+  INDEXED_TYPES.find((type) => TYPE_NAMES[type] === name);
 
 /** The keys of an epoch that have this type. */
 export function indexSpaceOf(type: IndexedType, epoch: number): string {

@@ -17,6 +17,7 @@
  */
 import { binaryString } from "../core/bytes.ts";
 import { bodyOffset, type Header, isCollection, readU32, stringValue, writeU32 } from "./header.ts";
+import type { Crossing } from "../core/crossings.ts";
 
 /** How a key came to be changed, for those who ask for it. */
 export interface ChangeCause {
@@ -59,6 +60,8 @@ export const MOST_VALUE_BYTES = 64 * 1024;
 
 /** An event that would take more than this share of the history is remembered without values. */
 const LARGEST_SHARE = 1 / 4;
+
+const MOST_CROSSINGS = 1024;
 
 /** Events stand in blocks of at most so many bytes; those of a small history are smaller. */
 const LARGEST_BLOCK = 64 * 1024;
@@ -109,6 +112,7 @@ export class History {
   #overflows = false;
   /** The changes of a script that may yet be undone. */
   #heldBack: [key: string, state: Header | "delete" | "expire", cause: number][] | null = null;
+  readonly #crossings: Crossing[] = [];
   #start = 0;
   #revision = 0;
 
@@ -165,6 +169,16 @@ export class History {
     const changes = this.#heldBack ?? [];
     this.#heldBack = null;
     if (keeps) for (const [key, state, cause] of changes) this.#note(key, state, cause);
+  }
+
+  noteCrossing(crossing: Crossing): void {
+    if (this.#crossings.push(crossing) > MOST_CROSSINGS)
+      this.#start = Math.max(this.#start, this.#crossings.shift()!.revision);
+  }
+
+  crossings(after: number, upTo: number): readonly Crossing[] {
+    const first = this.#crossings.findLastIndex(({ revision }) => revision <= after) + 1;
+    return this.#crossings.slice(first).filter(({ revision }) => revision <= upTo);
   }
 
   noteFlush(): void {
@@ -290,7 +304,7 @@ export class History {
       const { bytes } = oldest;
       const end = this.#head + 4 + readU32(bytes, this.#head);
       // Read in place: for every operation that is remembered another one is forgotten.
-      this.#start = varintAt(bytes, this.#head + 4);
+      this.#start = Math.max(this.#start, varintAt(bytes, this.#head + 4));
       this.#changes -= varintAt(bytes, behindVarint);
       this.#bytes -= end - this.#head;
       this.#head = end;

@@ -84,13 +84,23 @@ export function removeKey(records: RecordWriter, context: ShardContext, key: str
 /** Removes the key but leaves the space of its elements: it is empty already, or now belongs to another key. */
 export function forgetKey(records: RecordWriter, context: ShardContext, key: string, header: Header): void {
   const { shard } = context;
+  shard.noteRemoval(key);
+  shard.history.noteRemoval(key, context.isDue(expireAt(header)) ? "expire" : "delete");
+  forgetKeyQuietly(records, context, key, header);
+}
+
+/** The same without telling watchers, for a key that lives on in another shard. */
+export function forgetKeyQuietly(
+  records: RecordWriter,
+  { shard }: ShardContext,
+  key: string,
+  header: Header,
+): void {
   const expiry = expireAt(header);
   if (expiry !== 0) records.delete(shard.expirySpace, expiryId(expiry, key));
   if (isCollection(header)) shard.collections--;
   reindex(records, shard.epoch, key, header, undefined);
   shard.keys--;
-  shard.noteRemoval(key);
-  shard.history.noteRemoval(key, context.isDue(expiry) ? "expire" : "delete");
   records.delete(shard.keySpace, key);
 }
 

@@ -140,7 +140,9 @@ function rangesOfRandomKey(
 }
 
 function randomKey(_records: RecordReader, _args: Args, context: ShardContext): Reply {
-  const live = sampleOf(context.loaded).filter(({ value }) => !context.isDue(expireAt(value)));
+  const live = sampleOf(context.loaded).filter(
+    ({ id, value }) => context.shard.ownership?.owns(id) !== false && !context.isDue(expireAt(value)),
+  );
   const chosen = chooseOne(live, () => context.random());
   return chosen === undefined ? null : binaryBytes(chosen.id);
 }

@@ -45,7 +45,7 @@ export const shardCommands: readonly CommandSpec[] = [
       ];
     },
   }),
-  /** Keys that are due and not yet freed do not count, as far as they were loaded. */
+  /** Keys that are due and not yet freed do not count, as far as they were loaded. Keys that have moved count where they were created. */
   readCommand({
     id: 18,
     name: ".dbsize",
@@ -55,7 +55,11 @@ export const shardCommands: readonly CommandSpec[] = [
     ranges: (_records, _args, { shard }) => [{ space: shard.expirySpace, from: "", limit: MOST_DUE_COUNTED }],
     run(_records, _args, context) {
       const expiring = context.loaded[0]?.entries ?? [];
-      return context.shard.keys - expiring.filter(({ id }) => context.isDue(splitExpiryId(id).expiry)).length;
+      const { keys, ownership } = context.shard;
+      const due = expiring
+        .map(({ id }) => splitExpiryId(id))
+        .filter(({ expiry, key }) => ownership?.owns(key) !== false && context.isDue(expiry));
+      return keys - due.length + (ownership === null ? 0 : ownership.purged - ownership.imported);
     },
   }),
   /** Answers the token of a new session (delivery.ts). */

@@ -10,9 +10,10 @@ import { Timeline } from "./timeline.ts";
 import type { RecordReader } from "../core/records.ts";
 import { OpenTransactions } from "./transactions/open.ts";
 import type { Scope } from "./scripts/scope.ts";
+import { Ownership } from "./ranges/ownership.ts";
 
-/** Format 1 had no removals, format 2 no sessions and idempotency keys. Format 3 has no transactions, and is written while there are none: older nodes read it. */
-const META_FORMAT = 4;
+/** Format 1 had no removals, format 2 no sessions and idempotency keys. Format 3 has no transactions, and is written while there are none: older nodes read it. Format 5 is for shards whose keys move. */
+const META_FORMAT = 5;
 
 const REMOVAL_CLASSES = 64;
 
@@ -39,6 +40,8 @@ export class ShardState {
   idempotencyKeys = 0;
   garbage: Garbage[] = [];
   readonly transactions = new OpenTransactions();
+  /** Null: no key has ever moved here or away. */
+  ownership: Ownership | null = null;
   #scratch: ShardState | null = null;
   /** For each class of keys: the number of the command that last removed one of them. */
   readonly #removals = new Float64Array(REMOVAL_CLASSES);
@@ -63,6 +66,7 @@ export class ShardState {
     copy.keys = this.keys;
     copy.collections = this.collections;
     copy.sessions = this.sessions;
+    copy.ownership = this.ownership;
     copy.#removals.set(this.#removals);
     if (copy.epoch !== this.epoch) copy.epoch = this.epoch;
     return copy;
@@ -131,8 +135,9 @@ export interface ShardContext extends CommandContext {
 
 export function encodeShardState(state: ShardState): Uint8Array {
   const writer = new ByteWriter(48);
-  const { transactions } = state;
-  writer.u8(transactions.isBlank ? 3 : META_FORMAT);
+  const { transactions, ownership } = state;
+  const format = ownership !== null ? META_FORMAT : transactions.isBlank ? 3 : 4;
+  writer.u8(format);
   writer.varint(state.logTime);
   writer.varint(state.version);
   writer.u32(state.epoch);
@@ -153,7 +158,8 @@ export function encodeShardState(state: ShardState): Uint8Array {
   }
   writer.varint(state.sessions);
   writer.varint(state.idempotencyKeys);
-  if (!transactions.isBlank) transactions.encodeMeta(writer);
+  if (format >= 4) transactions.encodeMeta(writer);
+  ownership?.encode(writer);
   return writer.finish();
 }
 
@@ -186,6 +192,7 @@ export function decodeShardState(
     state.idempotencyKeys = reader.varint();
   }
   if (format >= 4) state.transactions.decodeMeta(reader, records);
+  if (format >= 5) state.ownership = Ownership.decode(reader);
   reader.end();
   state.history.begin(state.version);
   state.timeline.note(state.version, state.logTime);

@@ -18,6 +18,9 @@ import type { TransactionMode } from "../data/batch.ts";
 import type { Finding } from "../quarantine/cases.ts";
 import type { QuarantineOrder } from "./catalog/quarantine.ts";
 import type { QuarantineInfo } from "./quarantine/describe.ts";
+import type { Crossing } from "../core/crossings.ts";
+import type { Layout } from "../placement/layout.ts";
+import type { RangeRequest } from "./catalog/ranges.ts";
 
 export interface CallOptions {
   /** Milliseconds until the caller gets `timeout`. Default: the node's `requestTimeout`. */
@@ -47,7 +50,7 @@ export interface CallOptions {
   readonly mayPublish?: boolean;
   /** For transactions. Default: as EXEC. */
   readonly mode?: TransactionMode;
-  /** For transactions: which of their shards decides, and remembers the envelope. Default: that of the first queue, else the last one. */
+  /** For transactions: which of their shards decides, and remembers the envelope. Default: that of the first queue, else the last one. Where keys move, also for commands: the shard that the caller takes for theirs. */
   readonly decider?: GroupId;
 }
 
@@ -62,14 +65,18 @@ export type ReplyCallback = (reply: Reply, seen: Seen | null) => void;
 /**
  * Which nodes hold a shard. `spread`: those that hold least when it is made, and it stays there. `ring` (consistent hashing) and
  * `rendezvous`: what hashes say of the nodes there are, so that one that joins takes over about its share by itself.
+ * With these, a hash assigns keys to shards. `range` places shards as `spread` does, and assigns ranges of neighbouring keys to them.
  */
-export const PLACEMENTS = ["spread", "ring", "rendezvous"] as const;
+export const PLACEMENTS = ["spread", "ring", "rendezvous", "range"] as const;
 
 export type Placement = (typeof PLACEMENTS)[number];
 
 export interface KeyspaceLimits {
   readonly maxKeyBytes: number;
   readonly maxValueBytes: number;
+  /** With placement `range`: a range splits beyond so many bytes, or requests a second. */
+  readonly maxRangeBytes?: number;
+  readonly maxRangeLoad?: number;
 }
 
 export interface KeyspaceSpec extends ReplicationChoice {
@@ -79,6 +86,8 @@ export interface KeyspaceSpec extends ReplicationChoice {
   readonly shards: number;
   readonly limits: KeyspaceLimits;
   readonly placement: Placement;
+  /** Only with placement `range`. */
+  readonly layout?: Layout;
 }
 
 /** A keyspace that is to be created: the catalog has defaults for what is left out, and refuses what contradicts itself. */
@@ -255,6 +264,7 @@ export type AdminRequest =
   | { readonly type: "keyspace-drop"; readonly name: string }
   /** Spreads its shards evenly over the nodes that there are now. */
   | { readonly type: "keyspace-spread"; readonly name: string }
+  | RangeRequest
   /** A user with a verifier in place of the password: see `src/server/security`. */
   | UserSet
   | UserDelete
@@ -313,7 +323,7 @@ export type WatchedChange =
   | { readonly kind: "flush" };
 
 /** What one operation changed, each key once. */
-export interface WatchEvent {
+export interface WatchEvent extends Pick<Crossing, "follows"> {
   /** The same on every replica, and growing; with gaps. A key's version is at most twice the revision that changed it last. */
   readonly revision: number;
   readonly changes: readonly WatchedChange[];
@@ -326,6 +336,8 @@ export interface WatchOptions {
   readonly prefix?: Uint8Array;
   /** With the cause of each change, as far as the replica here tells it; others do not. */
   readonly causes?: boolean;
+  /** With an event, which has no changes, whenever keys leave the shard or arrive. */
+  readonly crossings?: boolean;
 }
 
 export interface WatchListener {

@@ -249,6 +249,8 @@ export class Node implements KvorumNode {
         return novelty && refuseNovelty(catalog, novelty, (node) => this.#running!.versionOf(node));
       },
       quarantine: () => this.#running?.quarantine,
+      random: () => this.#world.random.next(),
+      change: (command, done) => this.#running!.administration.change(command, done),
       commit: (commit, done) => this.#running!.coordinator.commit(commit, done),
       get table() {
         return table();
@@ -482,6 +484,8 @@ export class Node implements KvorumNode {
       // After them: with a new lease they answer, and have to know in which view.
       views.follow(catalog);
       router.retryParked();
+      this.#requests.ranges.retry();
+      running.ranges.tend();
     });
   }
 

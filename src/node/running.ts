@@ -65,6 +65,7 @@ import { Coordinator } from "./transactions/coordinator.ts";
 import { Recovery } from "./transactions/recovery.ts";
 import type { QuarantineMessage } from "./quarantine/messages.ts";
 import { Quarantine } from "./quarantine/quarantine.ts";
+import { RangeKeeper } from "./ranges/keeper.ts";
 
 export interface RunningHost {
   readonly world: World;
@@ -115,6 +116,7 @@ export class Running {
   readonly coordinator: Coordinator;
   readonly recovery: Recovery;
   readonly quarantine: Quarantine;
+  readonly ranges: RangeKeeper;
   readonly #host: RunningHost;
   readonly #elections: Elections;
   /** Tells this life of the node from others. */
@@ -150,6 +152,7 @@ export class Running {
     this.router = this.#createRouter();
     this.coordinator = new Coordinator(host.requests.shards, identity.node, this.#epoch);
     this.recovery = this.#createRecovery();
+    this.ranges = this.#createRangeKeeper();
     this.#elections = new Elections(clock, random, () => this.#lateness());
     this.replicas = new ReplicaSet(this.#replicaSetHost(), log, state, recovered);
     this.administration = this.#createAdministration();
@@ -247,6 +250,22 @@ export class Running {
         return replica?.isReady === true && replica.applier instanceof ShardApplier
           ? replica.applier.transactions
           : null;
+      },
+    });
+  }
+
+  #createRangeKeeper(): RangeKeeper {
+    const { world, requests, table } = this.#host;
+    return new RangeKeeper({
+      clock: world.clock,
+      logger: world.log,
+      table,
+      decides: () => this.replicas.ordered(SYSTEM_GROUP)?.isReady ?? false,
+      isStopped: () => this.#stopped,
+      ask: (group, call, done) => requests.askShard(group, call, {}, done),
+      change: (command, done) => this.administration.change(command, done),
+      reportTraffic: () => {
+        for (const report of requests.ranges.traffic.take()) this.administration.reportTraffic(report);
       },
     });
   }
@@ -365,6 +384,7 @@ export class Running {
       versionOf: (node) => this.versionOf(node),
       maxShards: options.limits.maxShards,
       leadership: (group) => this.leaderships.describe(group),
+      onTraffic: (report) => this.ranges.onTraffic(report),
       send: (to, frame) => this.#send(to, frame),
     });
   }
@@ -621,6 +641,7 @@ export class Running {
       this.#host.options.observe?.({ type: "leader", node: this.identity.node, group, term: machine.term });
     this.router.retryParked();
     if (group === SYSTEM_GROUP) this.views.onSystemLeader();
+    if (group === SYSTEM_GROUP) this.ranges.tend();
     if (replica.isReady && replica.applier instanceof ShardApplier) replica.applier.onLead();
   }
 

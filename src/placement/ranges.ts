@@ -5,13 +5,15 @@
  */
 
 export interface RangeLoad {
-  /** The first key. The first range starts at "", and each where the one before it ends. */
+  /** The first key. Each range starts where the one before it ends. */
   readonly from: string;
   readonly bytes: number;
   /** Requests a second, smoothed by whoever counts them. */
   readonly load: number;
   /** The key that halves the bytes, and the one that halves the load, as far as they are known. */
   readonly middle: { readonly bytes: string | null; readonly load: string | null };
+  /** It is not merged into the one before it. */
+  readonly staysApart?: boolean;
 }
 
 export interface RangeLimits {
@@ -33,7 +35,7 @@ export type RangeAction =
   /** Over a limit, and no key within it to split at: one key is too large or too busy. */
   | { readonly type: "stuck"; readonly from: string; readonly reason: "size" | "load" };
 
-/** Which range a key is in. `ranges` are in order, and the first starts at "". */
+/** Which range a key is in. `ranges` are in order; a key before all of them counts to the first. */
 export function rangeOf(ranges: readonly { readonly from: string }[], key: string): number {
   let low = 0;
   let high = ranges.length - 1;
@@ -59,12 +61,49 @@ export function decideRanges(ranges: readonly RangeLoad[], limits: RangeLimits):
     const excess = splitOf(range, next?.from ?? null, limits);
     if (excess !== null) {
       actions.push(excess);
-    } else if (next !== undefined && isSmall(range, next, limits)) {
+    } else if (next !== undefined && next.staysApart !== true && isSmall(range, next, limits)) {
       actions.push({ type: "merge", from: range.from, next: next.from });
       at++;
     }
   }
   return actions;
+}
+
+interface PlacedRange extends Pick<RangeLoad, "from" | "bytes" | "load"> {
+  readonly shard: number;
+  readonly staysPut: boolean;
+}
+
+/** In weights: a range at one of its limits weighs 1. Lighter ones are not worth a move, and smaller gains are noise. */
+const LIGHTEST_MOVED = 0.1;
+const SMALLEST_GAIN = 0.25;
+
+/**
+ * The move to the lightest shard that evens the weights most; null: they are even enough. The target stays clearly lighter than the source
+ * was, so no move causes its opposite.
+ */
+export function chooseMove(
+  ranges: readonly PlacedRange[],
+  shards: number,
+  { maxBytes, maxLoad }: RangeLimits,
+): { readonly from: string; readonly shard: number } | null {
+  const weightOf = ({ bytes, load }: PlacedRange): number => bytes / maxBytes + load / maxLoad;
+  const weights = Array.from({ length: shards }, () => 0);
+  for (const range of ranges) weights[range.shard]! += weightOf(range);
+  const shard = weights.indexOf(Math.min(...weights));
+  let best = { from: "", worth: 0 };
+  for (const range of ranges) {
+    const weight = weightOf(range);
+    const gain = weights[range.shard]! - weights[shard]! - weight;
+    if (
+      range.staysPut ||
+      weight < LIGHTEST_MOVED ||
+      gain < Math.max(SMALLEST_GAIN, weights[range.shard]! / 5)
+    )
+      continue;
+    if (weight * gain > best.worth) best = { from: range.from, worth: weight * gain };
+  }
+  return best.worth === 0 ? null : { from: best.from, shard };
 }
 
 function splitOf(range: RangeLoad, end: string | null, limits: RangeLimits): RangeAction | null {

@@ -104,7 +104,10 @@ export class Request {
     if (
       this.doubtful &&
       reply instanceof Failure &&
-      (reply.code === "session-expired" || reply.code === "contended" || reply.code === "quarantined")
+      (reply.code === "session-expired" ||
+        reply.code === "contended" ||
+        reply.code === "quarantined" ||
+        reply.code === "wrong-shard")
     ) {
       this.giveUp("unknown");
       return;

@@ -25,6 +25,7 @@ export interface Chosen {
   readonly answer?: Answer;
   readonly order?: Ordering;
   readonly mesh?: Mesh;
+  readonly placement?: "range";
   readonly shards?: number;
   readonly keep?: readonly number[];
   readonly faults?: readonly FaultName[];

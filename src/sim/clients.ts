@@ -20,6 +20,7 @@ export interface ClientOptions {
   readonly pause: number;
   /** What each write waits for; null: what the keyspace says. */
   readonly ack: Ack | null;
+  readonly onPlanned?: (operation: PlannedOperation) => void;
 }
 
 /** The node died or hangs: its client gives up. Longer than any request may take. */
@@ -135,6 +136,7 @@ export class Clients {
     const { hosts } = this.#cluster;
     const host = hosts[Math.floor(this.#random.next() * hosts.length)]!;
     const operation = this.#workload.plan(this.#random, ++this.#unique);
+    this.#options.onPlanned?.(operation);
     const client = operation.repetition === undefined ? null : this.#typedClientOf(place);
     if (host.node === null && client === null) this.#think(place, process);
     else

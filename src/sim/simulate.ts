@@ -37,6 +37,7 @@ import type { Circumstances, Workload } from "./workloads/workload.ts";
 import { checkedChoice } from "./checked-choice.ts";
 import { compareReplicas } from "./compare-replicas.ts";
 import { PEER_VERSION } from "../core/world.ts";
+import { Reshaper, SMALL_RANGES } from "./reshaper.ts";
 
 export interface SimulationOptions {
   readonly seed: number;
@@ -64,6 +65,8 @@ export interface SimulationOptions {
   readonly answer?: Answer;
   readonly order?: Ordering;
   readonly shards: number;
+  /** Its ranges then split, merge and move all the time. */
+  readonly placement?: "range";
   /** Also puts nodes and typed clients into zones. */
   readonly mesh?: Mesh;
   /** On top of what the mix says. */
@@ -78,6 +81,8 @@ export interface SimulationResult {
   readonly events: readonly HistoryEvent[];
   readonly operations: readonly Operation[];
   readonly acknowledged: number;
+  /** Of a keyspace that is placed by range: how many ranges have moved. */
+  readonly moves?: number;
   /** What struck, in its order. */
   readonly strikes: readonly StrikeReport[];
   readonly knobs: readonly string[];
@@ -135,8 +140,10 @@ export function simulate(options: SimulationOptions): SimulationResult {
   const { turned, options: world } = mix.knobs
     ? turnKnobs(random.fork("knobs"), mix.world ?? {})
     : { turned: [], options: mix.world ?? {} };
-  const workload: Workload = WORKLOADS[options.workload].make(`${KEYSPACE}:`);
-  const isNew = workload.conflicts !== undefined || promisesOf(options.replication).since === PEER_VERSION;
+  const workload: Workload = placed(WORKLOADS[options.workload].make(`${KEYSPACE}:`), options);
+  const isNew =
+    (workload.conflicts ?? workload.placement) !== undefined ||
+    promisesOf(options.replication).since === PEER_VERSION;
   const upgraded = isNew && { peerVersion: PEER_VERSION };
   // Nobody uses the default keyspace: one shard of it costs least.
   const clusterOptions = {
@@ -151,10 +158,12 @@ export function simulate(options: SimulationOptions): SimulationResult {
   };
   const cluster = new SimulatedCluster(clusterOptions);
   const { scheduler } = cluster;
+  const reshaper = workload.placement && new Reshaper(cluster, KEYSPACE);
   const clients = new Clients(cluster, workload, {
     clients: options.clients,
     pause: workload.pause,
     ack: options.callAck ?? null,
+    onPlanned: (operation) => reshaper?.note(operation),
   });
   const schedule =
     options.schedule ??
@@ -184,6 +193,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
   watchers.start();
   clients.start();
   nemesis.start();
+  reshaper?.start();
   scheduler.run(scheduler.now() + options.duration);
 
   nemesis.heal();
@@ -198,6 +208,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
   scheduler.runUntil(() => nemesis.settled, deadline);
   const allReady = (): boolean => cluster.hosts.every((host) => host.node?.ready === true);
   if (!scheduler.runUntil(allReady, deadline)) problems.push(notReady(cluster));
+  problems.push(...(reshaper?.stop(HEAL_LIMIT_MS) ?? []));
   problems.push(...failedReplicas(cluster), ...cluster.violations());
   if (workload.settle !== undefined) scheduler.run(scheduler.now() + workload.settle);
 
@@ -237,6 +248,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
     events: clients.events,
     operations,
     acknowledged: clients.events.filter((event) => event.type === "ok").length,
+    ...(reshaper?.layout && { moves: reshaper.layout.totals.moves }),
     strikes: nemesis.done,
     knobs: turned,
     timeline: cluster.timeline.events,
@@ -247,10 +259,16 @@ export function simulate(options: SimulationOptions): SimulationResult {
   };
 }
 
+/** The checker of watchers takes each key to have one shard for good. */
+function placed(workload: Workload, { placement }: SimulationOptions): Workload {
+  const { watched: _watched, ...unwatched } = workload;
+  return placement === undefined ? workload : { ...unwatched, placement };
+}
+
 function createKeyspace(
   cluster: SimulatedCluster,
   options: SimulationOptions,
-  { conflicts }: Workload,
+  { conflicts, placement }: Workload,
   problems: string[],
 ): void {
   const { replication, quorum, ack, shards } = options;
@@ -264,6 +282,7 @@ function createKeyspace(
       ...(quorum === undefined ? {} : { quorum }),
       ...(ack === undefined ? {} : { ack }),
       ...(conflicts === undefined ? {} : { conflicts }),
+      ...(placement === undefined ? {} : { placement, limits: SMALL_RANGES }),
     },
   };
   const ask = (): AdminResult => {

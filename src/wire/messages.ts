@@ -50,6 +50,8 @@ export type ClientMessage<Call extends NumberedCall = CommandCall> =
       readonly from: number | null;
       /** As keys are inside: of keyspaces other than the default one, with their name. */
       readonly prefix: Uint8Array;
+      /** Only for keyspaces that are placed by range: older nodes do not know it. */
+      readonly crossings?: boolean;
     }
   /** A page of events has been taken: the next one may come. */
   | { readonly type: "watch-more"; readonly number: number }
@@ -113,6 +115,7 @@ export function encodeClientMessage(message: ClientMessage<NumberedCall>): Uint8
       writer.varint(message.group);
       writeOptional(writer, message.from);
       writer.bytes(message.prefix);
+      if (message.crossings === true) writer.u8(1);
       break;
     case "watch-more":
       writer.u8(CLIENT.watchMore);
@@ -147,7 +150,15 @@ function decodeClient(reader: ByteReader, kind: number): ClientMessage {
       const number = reader.varint();
       const group = groupId(reader.varint());
       const from = readOptional(reader);
-      return { type: "watch", number, group, from, prefix: reader.bytes() };
+      const prefix = reader.bytes();
+      return {
+        type: "watch",
+        number,
+        group,
+        from,
+        prefix,
+        ...(reader.remaining > 0 && { crossings: reader.u8() === 1 }),
+      };
     }
     case CLIENT.watchMore:
       return { type: "watch-more", number: reader.varint() };

@@ -1,6 +1,7 @@
 /** What a node tells a watching client, as bytes. */
 import { type ByteReader, type ByteWriter, CodecError } from "../core/bytes.ts";
 import type { WatchEvent, WatchedChange } from "../node/api.ts";
+import { groupId, SYSTEM_GROUP } from "../core/ids.ts";
 
 const KINDS = ["set", "delete", "expire", "flush"] as const;
 const NO_VALUE = 0;
@@ -8,10 +9,14 @@ const VALUE = 1;
 
 export function encodeEvents(writer: ByteWriter, events: readonly WatchEvent[]): void {
   writer.varint(events.length);
-  for (const { revision, changes } of events) {
+  for (const { revision, changes, follows } of events) {
     writer.varint(revision);
     writer.varint(changes.length);
     for (const change of changes) encodeChange(writer, change);
+    if (changes.length > 0) continue;
+    // A crossing, which only those get who ask for them. No keys come from the system group.
+    writer.varint(follows?.group ?? SYSTEM_GROUP);
+    if (follows !== undefined) writer.varint(follows.revision);
   }
 }
 
@@ -22,7 +27,12 @@ export function decodeEvents(reader: ByteReader): WatchEvent[] {
     const revision = reader.varint();
     const changes: WatchedChange[] = [];
     for (let more = reader.varint(); more > 0; more--) changes.push(decodeChange(reader));
-    events.push({ revision, changes });
+    const group = changes.length > 0 ? SYSTEM_GROUP : groupId(reader.varint());
+    events.push({
+      revision,
+      changes,
+      ...(group !== SYSTEM_GROUP && { follows: { group, revision: reader.varint() } }),
+    });
   }
   return events;
 }

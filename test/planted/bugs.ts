@@ -18,6 +18,7 @@ import { NODE_BUGS } from "./bugs/node.ts";
 import { PAXOS_BUGS } from "./bugs/paxos.ts";
 import { PRIMARY_BUGS } from "./bugs/primary.ts";
 import { QUEUE_BUGS } from "./bugs/queues.ts";
+import { RANGE_BUGS } from "./bugs/ranges.ts";
 import { REPLICATION_BUGS } from "./bugs/replication.ts";
 import { SCRIPT_BUGS } from "./bugs/scripts.ts";
 import { STORAGE_BUGS } from "./bugs/storage.ts";
@@ -37,6 +38,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...TRANSACTION_BUGS,
   ...SCRIPT_BUGS,
   ...LEDGER_BUGS,
+  ...RANGE_BUGS,
   ...LOCK_BUGS,
   ...DIRECTORY_BUGS,
   ...POP_BUGS,

@@ -25,6 +25,7 @@ const CHECKERS: readonly (readonly [RegExp, string])[] = [
   [/^violated: jobs:/, "what becomes of jobs"],
   [/^violated: streams:/, "each entry delivered once"],
   [/^violated: pops:/, "each element popped once"],
+  [/^violated: (a scan|\d+ keys were counted)/, "scans that miss nothing"],
   [/^violated: ledgers:/, "one history for each ledger"],
   [/^violated: leases:/, "what leases promise"],
   [/^damage:/, "what becomes of damaged data"],

@@ -42,6 +42,7 @@ interface Scenario {
   readonly replication?: SimulationOptions["replication"];
   readonly quorum?: NonNullable<SimulationOptions["quorum"]>;
   readonly ack?: NonNullable<SimulationOptions["ack"]>;
+  readonly placement?: "range";
   readonly callAck?: NonNullable<SimulationOptions["callAck"]>;
 }
 
@@ -69,6 +70,16 @@ const UNEVEN_LINKS = {
   network: { delayMin: 1, delayMax: 60, dropProbability: 0.01, reorderProbability: 0.05 },
 };
 const READS_SEE_ALL = { replication: "quorum", quorum: { r: 2, w: 2, sloppy: false } } as const;
+
+const MOVING = {
+  ...USUAL,
+  meaning: "ranges that move all the time; crashes, partitions",
+  placement: "range",
+  shards: 3,
+  faults: ["crash", "isolate", "pause"],
+  interval: 1000,
+  lasts: 0.2,
+} as const;
 
 const OVER_SHARDS = {
   ...USUAL,
@@ -196,6 +207,11 @@ const SCENARIOS = {
   bank: { ...OVER_SHARDS, meaning: "transfers between shards; crashes, partitions", workload: "bank" },
   lists: { ...OVER_SHARDS, meaning: "lists in several shards; crashes, partitions", workload: "lists" },
   moves: { ...OVER_SHARDS, meaning: "commands over several shards; crashes, partitions", workload: "moves" },
+  "moving-registers": { ...MOVING, workload: "registers" },
+  "moving-scans": { ...MOVING, workload: "scans" },
+  "moving-retries": { ...MOVING, workload: "retries" },
+  "moving-leases": { ...MOVING, workload: "leases" },
+  "moving-sets": { ...MOVING, workload: "sets" },
   "bank-with-resets": {
     ...OVER_SHARDS,
     meaning:
@@ -510,6 +526,7 @@ export function runScenario(name: ScenarioName, seed: number): readonly string[]
     ...(quorum === undefined ? {} : { quorum }),
     ...(ack === undefined ? {} : { ack }),
     ...(callAck === undefined ? {} : { callAck }),
+    ...(scenario.placement && { placement: scenario.placement }),
     shards,
     clients,
     duration,

@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import type { KeyspaceInfo } from "../../node/api.ts";
 import { summaryOf } from "../../node/catalog/keyspace.ts";
-import { hashSlot, shardOfSlot } from "../../placement/hash-slot.ts";
+import { shardOfKey } from "../../placement/layout.ts";
 import type { CliContext } from "../context.ts";
 import { addHelp, URL_OPTION } from "../help.ts";
 import { type ExplainedKeyspace, fetchExplanation, nodeUrls, reachNode } from "../http-client.ts";
@@ -43,12 +43,12 @@ export function defineExplain(explain: Command, context: CliContext): void {
 }
 
 function narrowed(
-  { shards }: KeyspaceInfo,
+  keyspace: KeyspaceInfo,
   explanation: ExplainedKeyspace,
   key: string | undefined,
 ): ExplainedKeyspace {
   if (key === undefined || explanation.leaders === null) return explanation;
-  const wanted = shardOfSlot(hashSlot(Buffer.from(key)), shards);
+  const wanted = shardOfKey(keyspace, Buffer.from(key));
   return { ...explanation, leaders: explanation.leaders.filter(({ shard }) => shard === wanted) };
 }
 
@@ -79,6 +79,7 @@ function explanationText(info: KeyspaceInfo, explanation: ExplainedKeyspace, sty
     ...(risk === null || risk === undefined ? [] : [["at risk", risk.text] as const]),
     ["failover", failover.text],
     ["conflicts", conflicts.text],
+    ...(explanation.ranges === undefined ? [] : [["ranges", explanation.ranges.text] as const]),
     ...(leaders ?? []).map(
       ({ shard, leader, text }, i) =>
         [i === 0 ? "leaders" : "", `Shard ${shard}: ${leader ?? "nobody"}. ${text}`] as const,

@@ -26,6 +26,8 @@ interface UrlFlag {
 interface LimitFlags extends UrlFlag {
   readonly maxValueBytes?: string;
   readonly maxKeyBytes?: string;
+  readonly maxRangeBytes?: string;
+  readonly maxRangeLoad?: string;
 }
 
 interface CreateFlags extends LimitFlags, FrontEndFlags {
@@ -55,6 +57,15 @@ export function defineKeyspace(keyspace: Command, context: CliContext): void {
 
 const ACK_HELP = `primary: which replicas store a write before it is acknowledged: ${ACKS.join(", ")} (default: majority)`;
 
+const RANGE_BYTES = [
+  "--max-range-bytes <bytes>",
+  "placement range: a larger range splits (default: 64MiB)",
+] as const;
+const RANGE_LOAD = [
+  "--max-range-load <count>",
+  "placement range: a range with more requests a second splits (default: 5000)",
+] as const;
+
 function addCreate(keyspace: Command, context: CliContext): void {
   const create = command(keyspace, "create <name>")
     .description("Create a keyspace. It contains all keys that start with NAME: from then on.")
@@ -76,11 +87,13 @@ function addCreate(keyspace: Command, context: CliContext): void {
     )
     .option(
       "--placement <rule>",
-      `which nodes hold a shard: ${PLACEMENTS.join(", ")} (default: spread; the others move shards to nodes that join)`,
+      `which nodes hold a shard: ${PLACEMENTS.join(", ")} (default: spread; ring and rendezvous move shards to nodes that join; range keeps keys in order)`,
     )
     .option("--shards <count>", "parts that work independently (default: 8)")
     .option("--max-value-bytes <bytes>", "largest value, such as 1048576 or 1MiB (default: 16MiB)")
     .option("--max-key-bytes <bytes>", "longest key, at most 64KiB (default: 64KiB)")
+    .option(...RANGE_BYTES)
+    .option(...RANGE_LOAD)
     .option(...URL_OPTION)
     .action(async (name: string, flags: CreateFlags) => {
       const changed = limitsOf(flags);
@@ -174,6 +187,8 @@ function addChange(keyspace: Command, context: CliContext): void {
     .option("--ack <who>", ACK_HELP)
     .option("--max-value-bytes <bytes>", "largest value, such as 1048576 or 1MiB")
     .option("--max-key-bytes <bytes>", "longest key, at most 64KiB")
+    .option(...RANGE_BYTES)
+    .option(...RANGE_LOAD)
     .option(...URL_OPTION)
     .action(async (name: string, flags: LimitFlags & { readonly ack?: string }) => {
       const limits = limitsOf(flags);
@@ -226,12 +241,16 @@ async function send(context: CliContext, url: string, request: AdminInput): Prom
   context.stdout.write(`${context.style.green("ok")}  ${detail}\n`);
 }
 
-function limitsOf(flags: LimitFlags): { maxValueBytes?: number; maxKeyBytes?: number } {
+function limitsOf(flags: LimitFlags): Partial<KeyspaceInfo["limits"]> {
+  const maxRangeBytes = size("--max-range-bytes", flags.maxRangeBytes);
+  const maxRangeLoad = count("--max-range-load", flags.maxRangeLoad);
   const maxValueBytes = size("--max-value-bytes", flags.maxValueBytes);
   const maxKeyBytes = size("--max-key-bytes", flags.maxKeyBytes);
   return {
     ...(maxValueBytes === undefined ? {} : { maxValueBytes }),
     ...(maxKeyBytes === undefined ? {} : { maxKeyBytes }),
+    ...(maxRangeBytes === undefined ? {} : { maxRangeBytes }),
+    ...(maxRangeLoad === undefined ? {} : { maxRangeLoad }),
   };
 }
 

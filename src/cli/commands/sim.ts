@@ -45,6 +45,7 @@ interface SimFlags extends FrontEndFlags {
   readonly r?: string;
   readonly w?: string;
   readonly strict?: true;
+  readonly placement?: string;
   readonly shards?: string;
   readonly crashAt?: string;
   readonly every?: string;
@@ -91,6 +92,7 @@ export function defineSim(sim: Command, context: CliContext): void {
     .option(...answerOption("uniform"))
     .option(...ORDER_OPTION)
     .option("--strict", "with quorum: no stand-ins for replicas that cannot be reached")
+    .option("--placement <rule>", "range: its ranges split, merge and move all the time")
     .option("--shards <count>", "of that keyspace (default: drawn from the seed)")
     .option("--mesh <mesh>", "full, subset or proxy: how nodes and typed clients connect, in three zones")
     .option("--jobs <count>", "simulations side by side (default: one for each core)")
@@ -131,6 +133,7 @@ function chosenFrom(flags: SimFlags): Chosen {
   const faults = faultsOf(flags.faults);
   const crash = crashOf(flags.crashAt);
   const ack = oneOf("--ack", ACKS, flags.ack);
+  const placement = oneOf("--placement", ["range"] as const, flags.placement);
   const callAck = oneOf("--call-ack", ACKS, flags.callAck);
   const mesh = oneOf("--mesh", MESHES, flags.mesh);
   if (mesh === "proxy" && nodes !== undefined && nodes < 4)
@@ -145,6 +148,7 @@ function chosenFrom(flags: SimFlags): Chosen {
     ...(callAck === undefined ? {} : { callAck }),
     ...(r === undefined && w === undefined && flags.strict === undefined ? {} : { quorum }),
     ...(mesh === undefined ? {} : { mesh }),
+    ...(placement === undefined ? {} : { placement }),
     ...(shards === undefined ? {} : { shards }),
     ...(workload === undefined ? {} : { workload }),
     ...(mix === undefined ? {} : { mix }),

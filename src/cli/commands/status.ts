@@ -20,6 +20,7 @@ import { table } from "../text/table.ts";
 import type { Style } from "../text/style.ts";
 import { bytes, duration, plural } from "../text/units.ts";
 import { quarantineText } from "../text/quarantine.ts";
+import { summaryOfLayout } from "../../node/report/explain-ranges.ts";
 
 interface StatusFlags {
   readonly url?: string;
@@ -129,7 +130,15 @@ export function statusText(view: ClusterView, style: Style): string {
     ...(remarks.length === 0 ? [] : [remarks.map((line) => `${line}\n`).join("")]),
     ...(quarantine === "" ? [] : [quarantine]),
     ...(view.shards.length === 0 ? [] : [shardTable(view.shards, style)]),
+    ...rangeLines(view),
   ].join("\n");
+}
+
+function rangeLines({ nodes }: ClusterView): string[] {
+  const keyspaces = nodes.find(({ status }) => status?.ready === true)?.status?.keyspaces ?? [];
+  return keyspaces.flatMap(({ name, layout }) =>
+    layout === undefined ? [] : `${name}: ${summaryOfLayout(layout)}\n`,
+  );
 }
 
 function nodeTable(view: ClusterView, style: Style): string {

@@ -8,6 +8,7 @@ import { KEY_READS, KEY_WRITES, Keyspace, KeyOperations } from "./keyspace.ts";
 import type { Watch, WatchOptions } from "../watch/watch.ts";
 import type { Names } from "./names.ts";
 import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
+import { type EntryPage, type PageOptions, type ScanOptions, scanned } from "./scan.ts";
 
 /** What transactions have of it. */
 const READS = [...KEY_READS, "get"] as const;
@@ -90,6 +91,16 @@ export class CounterKeyspace<N extends number | bigint = number, Choices = unkno
   /** Whether it was there. */
   delete(key: string, options?: WriteOptions & Choices): Promise<boolean> {
     return this.writing((at) => at.delete(key), options);
+  }
+
+  /** Like `keys`, with the counts. Needs placement `range`. */
+  entries(options: ScanOptions = {}): AsyncGenerator<readonly [string, N], void, undefined> {
+    return scanned(options, (page) => this.entryPage(page).then(({ entries, cursor }) => [entries, cursor]));
+  }
+
+  /** Like `keyPage`, with the values. */
+  entryPage(options: PageOptions = {}): Promise<EntryPage<N>> {
+    return this.orderedPage(options, (stored) => this.operations.stored(stored));
   }
 
   /** The changes from now on, or from an earlier revision, with the counts after them. */

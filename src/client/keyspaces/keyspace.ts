@@ -15,7 +15,16 @@ import { arrayOf, isOne, numberOf } from "../calls/replies.ts";
 import { type BatchOptions, type BatchResults, batchResults, watchedBy } from "./batch.ts";
 import { Watch, type WatchOptions } from "../watch/watch.ts";
 import type { Names } from "./names.ts";
-import { type KeyPage, type PageOptions, readPage, type ScanOptions, scanned } from "./scan.ts";
+import {
+  asksForOrder,
+  type EntryPage,
+  readOrderedPage,
+  type KeyPage,
+  type PageOptions,
+  readPage,
+  type ScanOptions,
+  scanned,
+} from "./scan.ts";
 
 /** Operations that every type of data has. */
 export class KeyOperations {
@@ -128,16 +137,31 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
   }
 
   /**
-   * All keys that begin with `prefix`, in byte order within each shard. A key that is there from the beginning to the end comes
+   * All keys that begin with `prefix`, in byte order: with placement `range` all of them, else within each shard. A key that is there from the beginning to the end comes
    * exactly once; one that comes or goes meanwhile may or may not. Many keys are fetched at a time.
    */
   keys(options: ScanOptions = {}): AsyncGenerator<string, void, undefined> {
-    return scanned((cursor) => this.keyPage({ ...options, cursor }));
+    return scanned(options, (page) => this.keyPage(page).then(({ keys, cursor }) => [keys, cursor]));
   }
 
   /** The same by hand: some keys, and the cursor to go on with, which stays good across clients and failovers. */
   async keyPage(options: PageOptions = {}): Promise<KeyPage> {
-    return readPage(this.#caller, this.#operations.names, this.#type, this.shards, options);
+    if (this.info?.layout === undefined && !asksForOrder(options))
+      return readPage(this.#caller, this.#operations.names, this.#type, this.shards, options);
+    const { entries, cursor } = await this.orderedPage(options);
+    return { keys: entries.map(([key]) => key), cursor };
+  }
+
+  protected async orderedPage<T>(
+    options: PageOptions,
+    decode?: (value: Uint8Array) => T,
+  ): Promise<EntryPage<T>> {
+    if (this.info?.layout === undefined)
+      throw new KvorumError(
+        "contradiction",
+        `The keys of "${this.name}" are in no order: this needs placement range.`,
+      );
+    return readOrderedPage(this.#caller, this.#operations.names, this.#type, options, decode);
   }
 
   /** How many keys there are: each shard's own count, taken one after another. Keys that expired lately may still count. */
@@ -152,7 +176,7 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
 
   /**
    * Several operations in one atomic step: nobody sees some of them without the others. Their keys must lie in one shard (give
-   * them a common `{tag}`), else a definite `cross-shard`. An operation that is refused (a key of another type, say) leaves the
+   * them a common `{tag}`) or be placed by range, else a definite `cross-shard`. An operation that is refused (a key of another type, say) leaves the
    * others done: `batch-partly-refused`, a `BatchError` with all results; if all are refused, the first one's error.
    *
    * With `ifVersions`, nothing is done unless these keys still have these versions (null: are absent); the result is null then.
@@ -185,7 +209,22 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
     const { info } = this;
     if (info !== undefined && !promisesOf(info.replication).ordered)
       throw new KvorumError("contradiction", noWatching(info));
-    return new Watch(this.#caller.driver, this.#operations.names, this.shards, decode, options);
+    const { shards } = this;
+    const present = async (): Promise<number[]> =>
+      arrayOf(
+        await this.#caller.read(
+          { kind: "group", group: shards[0]!.group },
+          { kind: "command", name: ".range-revisions", args: [] },
+        ),
+      ).map(numberOf);
+    return new Watch(
+      this.#caller.driver,
+      this.#operations.names,
+      shards,
+      decode,
+      options,
+      info?.layout && present,
+    );
   }
 
   protected reading<R>(make: (at: Ops) => Operation<R>, options?: ReadOptions): Promise<R> {

@@ -2,7 +2,7 @@
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Reply } from "../../core/reply.ts";
-import { hashSlot, shardOfSlot } from "../../placement/hash-slot.ts";
+import { shardOfKey } from "../../placement/layout.ts";
 import type { Caller } from "../calls/caller.ts";
 import { type Args, type Operation, word } from "../calls/operation.ts";
 import type { ConditionalWriteOptions, ReadOptions, WriteOptions } from "../calls/options.ts";
@@ -12,7 +12,7 @@ import { checkedVersion } from "./batch.ts";
 import { KEY_READS, KEY_WRITES, Keyspace, KeyOperations, wholeMillis } from "./keyspace.ts";
 import type { Watch, WatchOptions } from "../watch/watch.ts";
 import type { Names } from "./names.ts";
-import type { ScanOptions } from "./scan.ts";
+import { type EntryPage, type PageOptions, type ScanOptions, scanned } from "./scan.ts";
 import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
 
 /** What transactions have of it. */
@@ -139,11 +139,11 @@ export class RegisterKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
 
   /** In the order of the keys; undefined for those that are not there. The values of one shard are of one moment. */
   async getMany(keys: readonly string[], options?: ReadOptions): Promise<(Out | undefined)[]> {
-    const shards = this.shards.length;
+    const placed = { ...this.info, shards: this.shards.length };
     const byShard = new Map<number, { readonly key: Uint8Array; readonly place: number }[]>();
     for (const [place, key] of keys.entries()) {
       const inside = this.operations.names.inside(key);
-      const shard = shardOfSlot(hashSlot(inside), shards);
+      const shard = shardOfKey(placed, inside);
       const others = byShard.get(shard);
       if (others === undefined) byShard.set(shard, [{ key: inside, place }]);
       else others.push({ key: inside, place });
@@ -209,19 +209,21 @@ export class RegisterKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
   }
 
   /** Like `keys`, with the values: of one moment for each page of a shard. */
-  async *entries(options: ScanOptions = {}): AsyncGenerator<readonly [string, Out], void, undefined> {
-    const { prefix: _prefix, pageSize: _pageSize, ...reading } = options;
-    let cursor: string | undefined;
-    do {
-      const page = await this.keyPage({ ...options, cursor });
-      const values = await this.getMany(page.keys, reading);
-      for (const [i, key] of page.keys.entries()) {
-        // It was deleted meanwhile.
-        const value = values[i];
-        if (value !== undefined) yield [key, value];
-      }
-      ({ cursor } = page);
-    } while (cursor !== undefined);
+  entries(options: ScanOptions = {}): AsyncGenerator<readonly [string, Out], void, undefined> {
+    return scanned(options, (page) => this.entryPage(page).then(({ entries, cursor }) => [entries, cursor]));
+  }
+
+  /** Like `keyPage`, with the values. */
+  async entryPage(options: PageOptions = {}): Promise<EntryPage<Out>> {
+    if (this.info?.layout !== undefined)
+      return this.orderedPage(options, (value) => this.operations.value(value));
+    const { keys, cursor } = await this.keyPage(options);
+    const values = await this.getMany(keys, options);
+    // Some may have been deleted meanwhile.
+    return {
+      entries: values.flatMap((value, i) => (value === undefined ? [] : [[keys[i]!, value] as const])),
+      cursor,
+    };
   }
 }
 

@@ -8,16 +8,26 @@ import type { ReadOptions } from "../calls/options.ts";
 import { arrayOf, bytesOf, bytesOrNull } from "../calls/replies.ts";
 import type { StoredType } from "./keyspace.ts";
 import type { Names } from "./names.ts";
+import { scanArgs, type ScanPage } from "../../data/ranges/scan-call.ts";
+import { intersection, restOf, spanOfPrefix } from "../../placement/spans.ts";
 
 export type ScanOptions = ReadOptions & {
   /** Only keys that begin with it. */
   readonly prefix?: string;
+  /** The lowest key. This, `to` and `reverse` need placement `range`. */
+  readonly from?: string;
+  /** Only keys below it. */
+  readonly to?: string;
+  /** From the highest key downwards; `from` and `to` mean the same. */
+  readonly reverse?: boolean;
+  /** At most so many in all. */
+  readonly limit?: number;
   /** About as many are fetched at a time. Default 500, at most 10 000. */
   readonly pageSize?: number;
 };
 
 export type PageOptions = ScanOptions & {
-  /** Where the page before ended. Only good with the same keyspace and prefix. */
+  /** Where the page before ended. Only good with the same keyspace, bounds and direction. */
   readonly cursor?: string | undefined;
 };
 
@@ -25,6 +35,12 @@ export interface KeyPage {
   /** Possibly none, though there are more. */
   readonly keys: readonly string[];
   /** Where the next page begins; undefined: this was the last one. */
+  readonly cursor: string | undefined;
+}
+
+export interface EntryPage<T> {
+  /** Possibly none, though there are more. */
+  readonly entries: readonly (readonly [key: string, value: T])[];
   readonly cursor: string | undefined;
 }
 
@@ -37,13 +53,13 @@ export async function readPage(
   names: Names,
   type: StoredType,
   shards: readonly ShardInfo[],
-  { prefix = "", pageSize, cursor, ...options }: PageOptions,
+  { prefix = "", pageSize = PAGE_SIZE, limit = Infinity, cursor, ...options }: PageOptions,
 ): Promise<KeyPage> {
   const start = names.inside(prefix);
   const { index, from } = cursor === undefined ? { index: 0, from: start } : parseCursor(cursor);
   const shard = shards[index];
   if (shard === undefined) throw badCursor();
-  const args = [from, pageSizeArg(pageSize), new Uint8Array(0), word(type)];
+  const args = [from, pageSizeArg(Math.min(pageSize, limit)), new Uint8Array(0), word(type)];
   const target = { kind: "group", group: shard.group } as const;
   const reply = await caller.read(target, { kind: "command", name: ".scan", args }, options);
   const [next, found] = arrayOf(reply);
@@ -59,21 +75,80 @@ export async function readPage(
   }
 }
 
-export function pageSizeArg(pageSize = PAGE_SIZE): Uint8Array {
-  if (Number.isInteger(pageSize) && pageSize > 0 && pageSize <= LARGEST_PAGE) return word(pageSize);
+export const asksForOrder = ({ from, to, reverse }: ScanOptions): boolean =>
+  (from ?? to) !== undefined || reverse === true;
+
+/** One step through a keyspace that is placed by range. The node finds the ranges; `decode` asks for the values of strings. */
+export async function readOrderedPage<T = undefined>(
+  caller: Caller,
+  names: Names,
+  type: StoredType,
+  {
+    prefix = "",
+    from = "",
+    to,
+    reverse = false,
+    pageSize = PAGE_SIZE,
+    limit = Infinity,
+    cursor,
+    ...options
+  }: PageOptions,
+  decode?: (value: Uint8Array) => T,
+): Promise<EntryPage<T>> {
+  const inside = (key: string): string => binaryString(names.inside(key));
+  const bounds = { from: inside(from), to: to === undefined ? "\xff" : inside(to) };
+  if (bounds.from > bounds.to)
+    throw new KvorumError("bad-request", "from sorts after to: it is the lower bound, also in reverse.");
+  let span = intersection(bounds, spanOfPrefix(inside(prefix)));
+  if (cursor !== undefined) {
+    const position = binaryString(parseCursor(cursor).from);
+    if (!position.startsWith(inside(""))) throw badCursor();
+    span = restOf(span, position, reverse);
+  }
+  const args = scanArgs({
+    ...span,
+    reverse,
+    type,
+    limit: checkedSize(Math.min(pageSize, limit)),
+    values: decode !== undefined,
+  });
+  // To the leader of the shard where it probably begins.
+  const start = reverse ? intersection(span, { from: "", to: `${inside("")}\xff` }).to : span.from;
+  const target = { kind: "keys", keyspace: names.keyspace, keys: [binaryBytes(start)] } as const;
+  const [next, keys, values] = (await caller.read(
+    target,
+    { kind: "command", name: ".range-scan", args },
+    options,
+  )) as ScanPage;
+  return {
+    entries: keys.map((key, i) => [names.outside(key), decode?.(values[i]!) as T]),
+    cursor: next === null ? undefined : `0.${btoa(binaryString(next))}`,
+  };
+}
+
+export const pageSizeArg = (pageSize = PAGE_SIZE): Uint8Array => word(checkedSize(pageSize));
+
+function checkedSize(pageSize: number): number {
+  if (Number.isInteger(pageSize) && pageSize > 0 && pageSize <= LARGEST_PAGE) return pageSize;
   throw new KvorumError("bad-request", `pageSize must be a whole number from 1 to ${LARGEST_PAGE}.`);
 }
 
 /** Everything from the first page to the last. */
-export async function* scanned(
-  read: (cursor: string | undefined) => Promise<KeyPage>,
-): AsyncGenerator<string, void, undefined> {
+export async function* scanned<T>(
+  options: ScanOptions,
+  read: (options: PageOptions) => Promise<readonly [items: readonly T[], cursor: string | undefined]>,
+): AsyncGenerator<T, void, undefined> {
+  let { limit = Infinity } = options;
+  if (!(limit >= 0 && Math.floor(limit) === limit))
+    throw new KvorumError("bad-request", "limit must be a whole number from 0.");
   let cursor: string | undefined;
-  do {
-    const page = await read(cursor);
-    yield* page.keys;
-    ({ cursor } = page);
-  } while (cursor !== undefined);
+  while (limit > 0) {
+    const [items, next] = await read({ ...options, limit, cursor });
+    for (const item of items) yield item;
+    if (next === undefined) return;
+    limit -= items.length;
+    cursor = next;
+  }
 }
 
 const badCursor = (): KvorumError => new KvorumError("bad-request", "This is not a cursor of this keyspace.");

@@ -346,6 +346,8 @@ export class ClientMachine {
     if (call.lane !== null) {
       this.#learn(call.lane, node, reply, leader);
       if (seen !== null) call.lane.note(seen);
+      // The node has found the key in another shard.
+      else if (this.#routes!.isRanged(call.lane.group)) this.#refresh();
       const isCurrent = call.spec.consistency !== "stale" && !(reply instanceof Failure);
       if (isCurrent && call.order > call.lane.unseenUpTo) call.lane.unseenUpTo = 0;
     }

@@ -5,7 +5,7 @@ import { KvorumError } from "../../core/errors.ts";
 import { type GroupId, groupId, type NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { type KeyspaceInfo, type ShardInfo } from "../../node/api.ts";
-import { hashSlot, shardOfSlot } from "../../placement/hash-slot.ts";
+import { shardOfKey } from "../../placement/layout.ts";
 import type { Topology } from "../transport.ts";
 import type { Call, PlacedKey, Target } from "./call.ts";
 import type { Lane } from "./lane.ts";
@@ -53,6 +53,11 @@ export class Routes {
   /** Any of its replicas answers linearizable reads by itself. */
   readsLocally(group: GroupId): boolean {
     return this.#readingLocally.has(group);
+  }
+
+  /** Its keys may move to another shard. */
+  isRanged(group: GroupId): boolean {
+    return this.#keyspaces.get(this.#shards.get(group)?.keyspace ?? "")?.layout !== undefined;
   }
 
   /** As the nodes do it (`RoutingTable`): the name before the first `:` where there is such a keyspace, else the default one. */
@@ -112,12 +117,13 @@ export class Routes {
       if (actual !== target.keyspace) {
         return new KvorumError("bad-request", `This key of "${target.keyspace}" would lie in "${actual}".`);
       }
-      const index = shardOfSlot(hashSlot(key), keyspace.shards);
+      const index = shardOfKey(keyspace, key);
       const shard = keyspace.shardList.find((shard) => shard.shard === index);
       if (shard === undefined) {
         return new KvorumError("no-leader", `Shard ${index} of "${target.keyspace}" does not exist yet.`);
       }
-      if (group !== null && group !== shard.group) return new KvorumError("cross-shard");
+      if (group !== null && group !== shard.group && keyspace.layout === undefined)
+        return new KvorumError("cross-shard");
       group = shard.group;
     }
     return group ?? new KvorumError("bad-request", "An operation without a key.");

@@ -113,11 +113,15 @@ export class Link {
     this.#send({ type: "admin", id, request });
   }
 
-  watch(group: GroupId, { from, prefix }: WatchOptions, listener: WatchListener): WatchHandle {
+  watch(
+    group: GroupId,
+    { from, prefix, crossings = false }: WatchOptions,
+    listener: WatchListener,
+  ): WatchHandle {
     const number = ++this.#lastId;
     const watch: LinkWatch = { listener, told: from ?? null, paused: false, owesMore: false, held: [] };
     this.#watches.set(number, watch);
-    this.#send({ type: "watch", number, group, from: from ?? null, prefix: prefix ?? NO_PREFIX });
+    this.#send({ type: "watch", number, group, from: from ?? null, prefix: prefix ?? NO_PREFIX, crossings });
     return {
       pause: () => void (watch.paused = true),
       resume: () => {

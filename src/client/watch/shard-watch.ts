@@ -14,12 +14,16 @@ import type { TimerHandle } from "../../core/world.ts";
 import type { WatchEvent, WatchHandle } from "../../node/api.ts";
 import type { ClientDriver } from "../driver.ts";
 import { type Backoff, pauseAfter } from "../machine/backoff.ts";
+import { CROSSING_RETRY_MS, tellableUpTo } from "../../core/crossings.ts";
+import { rangedShards } from "../../placement/layout.ts";
 
 export interface ShardWatchListener {
   /** It begins after `position`; told once, also where it is what was asked for. */
   onStart(): void;
   /** In order, each once. Afterwards `position` is theirs. */
   onEvents(events: readonly WatchEvent[]): void;
+  /** Where the changes of a key have to stay in order: up to where another shard has been told. */
+  readonly positionOf?: (group: GroupId) => number;
   /** The last call. `resumeFrom` with `compacted`: where events are still remembered. */
   onFailed(error: KvorumError, resumeFrom: number | null): void;
 }
@@ -67,7 +71,8 @@ export class ShardWatch {
     return this.#position;
   }
 
-  start(): void {
+  start(from = this.#position): void {
+    this.#position = from;
     const node = this.#choose();
     if (node === null) {
       this.#again();
@@ -75,11 +80,11 @@ export class ShardWatch {
     }
     const attempt = ++this.#attempt;
     const isCurrent = (): boolean => attempt === this.#attempt;
-    const from = this.#position;
+    const crossings = rangedShards(this.#driver.topology?.keyspaces, this.#shard.group) !== undefined;
     this.#handle = this.#driver.watch(
       node,
       this.#shard.group,
-      { prefix: this.#prefix, ...(from === null ? {} : { from }) },
+      { prefix: this.#prefix, ...(from === null ? {} : { from }), ...(crossings && { crossings }) },
       {
         onStart: (revision) => {
           if (isCurrent()) this.#onStart(revision);
@@ -141,8 +146,13 @@ export class ShardWatch {
   #onEvents(events: readonly WatchEvent[], upTo: number): void {
     this.#failures = 0;
     const from = this.#position!;
-    const fresh = events.filter(({ revision }) => revision > from);
-    this.#position = Math.max(from, upTo);
+    const end = tellableUpTo(events, upTo, this.#listener.positionOf ?? (() => Infinity));
+    const fresh = events.filter(({ revision }) => revision > from && revision <= end);
+    this.#position = Math.max(from, end);
+    if (end < upTo) {
+      this.close();
+      this.#timer = this.#driver.clock.setTimer(CROSSING_RETRY_MS, () => this.start());
+    }
     if (fresh.length > 0) this.#listener.onEvents(fresh);
   }
 

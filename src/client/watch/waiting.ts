@@ -6,6 +6,7 @@ import type { AbortSignalLike } from "../calls/abort-signal.ts";
 import { abortReason } from "../calls/caller.ts";
 import type { ClientDriver } from "../driver.ts";
 import { ShardWatch } from "./shard-watch.ts";
+import { rangedShards } from "../../placement/layout.ts";
 
 /** Not a field of the driver: programs that never wait do not bundle this. */
 const WAITS = new WeakMap<ClientDriver, KeyWaits>();
@@ -17,6 +18,7 @@ export function waitsOf(driver: ClientDriver): KeyWaits {
   const waits = new KeyWaits({
     clock: driver.clock,
     groupOf: (key) => driver.groupOfKey(key),
+    reachOf: (group) => rangedShards(driver.topology?.keyspaces, group),
     watch(group, prefix, listener) {
       // Spared followers hear of a change 10 ms after the leader.
       const watch = new ShardWatch(driver, { group, atLeader: true }, prefix, null, {

@@ -8,6 +8,7 @@ import { CompactedError, InvalidValueError } from "../errors.ts";
 import type { Names } from "../keyspaces/names.ts";
 import { decodeRevision, encodeRevision } from "./revision.ts";
 import { ShardWatch } from "./shard-watch.ts";
+import { isPassing } from "./waiting.ts";
 
 export interface WatchOptions {
   /** Only keys that begin with it. A flush concerns them all. */
@@ -50,16 +51,20 @@ interface Waiter<Value> {
   readonly reject: (error: KvorumError) => void;
 }
 
+/** Where keys move, shards cannot begin each at its own present: this answers revisions that fit together. */
+type Present = () => Promise<readonly number[]>;
+
 type Step<T> = IteratorResult<Change<T>, undefined>;
 
 const DEFAULT_BUFFER_BYTES = 1024 * 1024;
 /** What a change takes besides key and value. */
 const CHANGE_BYTES = 128;
+const RETRY_MS = 100;
 const DONE = { done: true, value: undefined } as const;
 
 /**
  * Changes of one shard come in the order in which they were done, each once, also while nodes fail and the watch goes on
- * elsewhere; there is no order between shards. It begins with the first `next` (of `for await`) or `started`. It tries
+ * elsewhere; there is no order between shards, except for a key that moves. It begins with the first `next` (of `for await`) or `started`. It tries
  * for ever to reach a node: a signal, `return` or the client's `close` ends it.
  */
 export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, undefined> {
@@ -67,6 +72,7 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
   readonly #names: Names;
   readonly #shards: readonly ShardInfo[];
   readonly #options: WatchOptions;
+  readonly #present: Present | undefined;
   readonly #decode: (value: Uint8Array) => T;
   readonly #watches: readonly ShardWatch[];
   /** Of each shard: how many changes wait, and what has been taken by then. */
@@ -89,7 +95,9 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
     shards: readonly ShardInfo[],
     decode: (value: Uint8Array) => T,
     options: WatchOptions,
+    present?: Present,
   ) {
+    this.#present = options.from === undefined ? present : undefined;
     this.#driver = driver;
     this.#names = names;
     this.#shards = shards;
@@ -105,6 +113,8 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
         new ShardWatch(driver, shard, prefix, from?.[i] ?? null, {
           onStart: () => this.#onStart(i),
           onEvents: (events) => this.#onEvents(i, events),
+          positionOf: (group) =>
+            this.#watches[shards.findIndex((other) => other.group === group)]!.position ?? 0,
           onFailed: (error, resumeFrom) => this.#onFailed(i, error, resumeFrom),
         }),
     );
@@ -168,7 +178,19 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
         stop();
         signal?.removeEventListener("abort", onAbort);
       };
-      for (const watch of this.#watches) watch.start();
+      void this.#startShards();
+    }
+  }
+
+  async #startShards(): Promise<void> {
+    try {
+      const from = this.#present && (await this.#present());
+      if (this.#state === "open") for (const [i, watch] of this.#watches.entries()) watch.start(from?.[i]);
+    } catch (error) {
+      if (!(error instanceof KvorumError)) throw error;
+      if (this.#state === "open" && isPassing(error))
+        this.#driver.clock.setTimer(RETRY_MS, () => void this.#startShards());
+      else this.#end(error);
     }
   }
 

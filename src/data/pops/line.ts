@@ -1,12 +1,13 @@
 /** Who waits for the elements of a key, in order (SPEC.md). It is kept beside the key, which need not exist. */
 import { binaryBytes, binaryString, ByteReader, ByteWriter } from "../../core/bytes.ts";
-import type { RecordReader, RecordWriter } from "../../core/records.ts";
+import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
 import { Draft } from "../draft.ts";
 import { u64 } from "../header.ts";
 import { Tree } from "../tree/tree.ts";
-import { PIECE, type Work } from "../work.ts";
+import { inPieces, PIECE, type Work } from "../work.ts";
 import type { Kind } from "./pop.ts";
 import { OWNER_LENGTH, PLACE_LEASE_MS } from "./turns.ts";
+import type { Span } from "../../placement/spans.ts";
 
 const SPACE = "w";
 /** For so long after elements have come, waiters take strictly one after the other. */
@@ -30,6 +31,13 @@ function decodePair(bytes: Uint8Array): Pair {
 const rankKey = (rank: number): Uint8Array => binaryBytes(u64(rank));
 const ownerOf = (waiter: Uint8Array): string => binaryString(waiter.subarray(0, OWNER_LENGTH));
 
+/** Waiters of further lines lose their places when their keys move, and take new ones. */
+const MOST_LINES = 10_000;
+
+/** One record for each line of these keys; its id is for `Line.named`. */
+export const linesWithin = ({ from, to }: Span): RangeRequest[] =>
+  ["tl", "tz"].map((start) => ({ space: SPACE, from: start + from, to: start + to, limit: MOST_LINES }));
+
 /** Good for one command. */
 export class Line {
   readonly #draft: Draft;
@@ -52,6 +60,28 @@ export class Line {
     this.#timesId = `t${name}`;
     this.#now = now;
     if (this.#order.size > 0) [this.#stockedAt, this.#calledAt] = decodePair(this.#draft.get(this.#timesId));
+  }
+
+  /** For moving it to another shard. */
+  static named(records: RecordReader, id: string): Line {
+    return new Line(records, id[1] === "l" ? "list" : "zset", binaryBytes(id.slice(2)), 0);
+  }
+
+  places(): LoadedRange["entries"] {
+    return Array.from({ length: this.#places.size }, (_, i) => {
+      const place = this.#places.at(i);
+      return { id: binaryString(place.key()), value: place.value() };
+    });
+  }
+
+  /** Saves it with these places and no others. */
+  *replace(records: RecordWriter, places: LoadedRange["entries"]): Work<void> {
+    yield* inPieces(this.places(), ({ id }) => this.#remove(binaryBytes(id)));
+    yield* inPieces(places, ({ id, value }) => {
+      this.#order.set(rankKey(decodePair(value)[0]), binaryBytes(id));
+      this.#places.set(binaryBytes(id), value);
+    });
+    yield* this.save(records);
   }
 
   get isSingleFile(): boolean {

@@ -4,6 +4,7 @@ import { Failure } from "../../core/reply.ts";
 import { hashSlot, shardOfSlot } from "../../placement/hash-slot.ts";
 import type { Args, CommandCall, CommandSpec } from "../contract.ts";
 import { textOfKey } from "../failures.ts";
+import { unitOf } from "../../placement/spans.ts";
 
 export interface Scope {
   /** Empty for the default keyspace. */
@@ -11,7 +12,10 @@ export interface Scope {
   /** For the default keyspace: the names of all others. */
   readonly others: readonly string[];
   readonly shard: number;
+  /** 0: the keyspace is placed by range. */
   readonly shards: number;
+  /** There, the only keys that are sure to be in its shard. */
+  readonly unit?: string;
   readonly maxKeyBytes: number;
   readonly mayPublish: boolean;
 }
@@ -42,10 +46,10 @@ export const encodeScope = ({
 /** The scripts of a batch mostly have the same. */
 let last: { readonly text: string; readonly scope: Scope } | undefined;
 
-export function decodeScope(bytes: Uint8Array): Scope {
+export function decodeScope(bytes: Uint8Array, routingKey: Uint8Array): Scope {
   const text = binaryString(bytes);
   if (last?.text !== text) last = { text, scope: scopeOf(text.split(":")) };
-  return last.scope;
+  return last.scope.shards === 0 ? { ...last.scope, unit: unitOf(binaryString(routingKey)) } : last.scope;
 }
 
 function scopeOf(words: readonly string[]): Scope {
@@ -66,6 +70,8 @@ export function refuseKey(scope: Scope, key: Uint8Array): Failure | null {
     return new Failure(`ERR A key has ${key.length} bytes; the keyspace allows ${maxKeyBytes}.`);
   if (keyspace === "" ? others.some((name) => isIn(name, key)) : !isIn(keyspace, key))
     return nonLocal(key, `is not in the script's keyspace '${keyspace || "default"}'`);
+  if (scope.unit !== undefined && unitOf(binaryString(key)) !== scope.unit)
+    return nonLocal(key, "may be in another range; let the script's keys be equal up to the end of a {tag}");
   if (shards > 1 && shardOfSlot(hashSlot(key), shards) !== shard)
     return nonLocal(key, "is in another shard; give the script's keys one {tag}");
   return null;

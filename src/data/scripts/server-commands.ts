@@ -108,12 +108,9 @@ function* keys(server: Server, [pattern]: Args): Task<Reply> {
   if (pattern!.length === 0) return (yield* server.perform("exists", [EMPTY])) === 1 ? [EMPTY] : [];
   const all: Reply[] = [];
   for (let from: Uint8Array | null = EMPTY; from !== null;) {
-    const [next, found] = (yield* server.perform(".scan", [
-      from,
-      bulk(LONGEST_STEP),
-      pattern!,
-      EMPTY,
-    ])) as Page;
+    const page = yield* server.perform(".scan", [from, bulk(LONGEST_STEP), pattern!, EMPTY]);
+    if (page instanceof Failure) return page;
+    const [next, found] = page as Page;
     all.push(...found);
     from = next;
   }

@@ -3,6 +3,7 @@ import { binaryString } from "../../core/bytes.ts";
 import { textOfKey } from "../failures.ts";
 import type { Operation } from "../batch.ts";
 import type { Claim } from "./steps.ts";
+import type { CommandCall } from "../contract.ts";
 
 export const NO_CLAIM: Claim = { reads: [], writes: [] };
 
@@ -11,6 +12,15 @@ const EVERYTHING: Claim = { reads: [], writes: [] };
 
 /** The keys that have to be free for the operation. */
 export function claimOf(operation: Operation): Claim {
+  const isWhole = operation.kind === "transaction" ? operation.calls.some(takesShard) : takesShard(operation);
+  return isWhole ? EVERYTHING : namedKeys(operation);
+}
+
+const takesShard = ({ spec }: CommandCall): boolean =>
+  spec.name === ".flush" || spec.name === ".range-flush" || spec.task !== undefined;
+
+/** Those that it names, and does not hold already. */
+export function namedKeys(operation: Operation): Claim {
   const reads: string[] = [];
   const writes: string[] = [];
   if (operation.kind === "transaction") {
@@ -23,7 +33,6 @@ export function claimOf(operation: Operation): Claim {
     for (const { key } of watched) reads.push(binaryString(key));
   }
   for (const { spec, args } of operation.kind === "transaction" ? operation.calls : [operation]) {
-    if (spec.name === ".flush" || spec.task !== undefined) return EVERYTHING;
     for (const at of spec.keys(args)) (spec.access === "read" ? reads : writes).push(binaryString(args[at]!));
   }
   return reads.length + writes.length === 0 ? NO_CLAIM : { reads, writes };

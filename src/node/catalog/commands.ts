@@ -13,7 +13,7 @@ import type { KeyspaceDeclaration, KeyspaceLimits } from "../api.ts";
 import { type AcceptorsMoved, withMoveEnded, withMovesBegun } from "./acceptors.ts";
 import { type ChannelCommand, changeChannels, withMembersOnly } from "./channels.ts";
 import { ackOf, checkLimits, keyspaceSpec, summaryOf } from "./keyspace.ts";
-import { placer, rehashed, respread, substituteFor, systemVoters } from "./placement.ts";
+import { followsNodes, placer, rehashed, respread, substituteFor, systemVoters } from "./placement.ts";
 import {
   type Catalog,
   type CatalogGroup,
@@ -28,8 +28,9 @@ import {
 } from "./state.ts";
 import { changeView, firstView, preservedAck, type ViewCommand, viewAnew } from "./views.ts";
 import { deleteUser, setUser, type UserDelete, type UserSet } from "./users.ts";
-import { awaitedVersion } from "./known-everywhere.ts";
 import { changeDocket, EMPTY_DOCKET, type QuarantineCommand } from "./quarantine.ts";
+import { awaitedVersion } from "./known-everywhere.ts";
+import { changeLayout, isRangeCommand, type RangeCommand } from "./ranges.ts";
 
 export type CatalogCommand =
   /** The first entry: the founding members. Proposed by the first leader. */
@@ -59,6 +60,7 @@ export type CatalogCommand =
   | QuarantineCommand
   | ViewCommand
   | AcceptorsMoved
+  | RangeCommand
   /** Proposed by a group's leader: its configuration now has exactly these voters and no learners. */
   | { readonly type: "group-settled"; readonly group: GroupId; readonly replicas: readonly NodeId[] }
   /** Proposed by a replica of a merging shard: it has what the others have, or has handed over all that it had. */
@@ -97,6 +99,7 @@ function accept(
 }
 
 export function applyCatalogCommand(catalog: Catalog, command: CatalogCommand): CatalogChange {
+  if (isRangeCommand(command)) return changeRanges(catalog, command);
   switch (command.type) {
     case "cluster-found":
       return foundCluster(catalog, command.nodes);
@@ -342,7 +345,7 @@ function alterKeyspace(
   const keyspace = catalog.keyspaces.find((candidate) => candidate.name === name);
   if (keyspace === undefined) return refuse(catalog, "unknown-keyspace", `There is no keyspace "${name}".`);
   const limits = { ...keyspace.limits, ...changes };
-  const problem = checkLimits(limits);
+  const problem = checkLimits(limits, keyspace.placement);
   if (problem !== null) return refuse(catalog, "bad-request", problem);
   const ack = wanted === undefined ? keyspace.ack : ackOf(wanted, keyspace.replication);
   if (typeof ack === "object") return refuse(catalog, ack.code, ack.message);
@@ -380,7 +383,7 @@ function dropKeyspace(catalog: Catalog, name: string): CatalogChange {
 function spreadKeyspace(catalog: Catalog, name: string): CatalogChange {
   const keyspace = catalog.keyspaces.find((candidate) => candidate.name === name);
   if (keyspace === undefined) return refuse(catalog, "unknown-keyspace", `There is no keyspace "${name}".`);
-  if (keyspace.placement !== "spread") {
+  if (followsNodes(keyspace.placement)) {
     return refuse(
       catalog,
       "contradiction",
@@ -391,6 +394,16 @@ function spreadKeyspace(catalog: Catalog, name: string): CatalogChange {
   const changed = groups.filter((group, at) => group !== catalog.groups[at]).length;
   if (changed === 0) return accept(catalog, {}, `keyspace ${name} is spread over the nodes already`);
   return accept(catalog, { groups }, `keyspace ${name}: ${changed} of ${keyspace.shards} shards move`);
+}
+
+function changeRanges(catalog: Catalog, command: RangeCommand): CatalogChange {
+  const keyspace = catalog.keyspaces.find(({ name }) => name === command.name);
+  const change = changeLayout(keyspace, command);
+  if ("code" in change) return refuse(catalog, change.code, change.message);
+  const keyspaces = catalog.keyspaces.map((other) =>
+    other === keyspace ? { ...other, layout: change.layout } : other,
+  );
+  return accept(catalog, { keyspaces }, change.detail);
 }
 
 function changeViews({ groups, keyspaces }: Catalog, command: ViewCommand): readonly CatalogGroup[] {

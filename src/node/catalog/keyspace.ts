@@ -15,9 +15,16 @@ import {
 } from "../../core/replications.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import { SLOTS } from "../../placement/hash-slot.ts";
-import { type KeyspaceDeclaration, type KeyspaceLimits, type KeyspaceSpec, PLACEMENTS } from "../api.ts";
+import {
+  type KeyspaceDeclaration,
+  type KeyspaceLimits,
+  type KeyspaceSpec,
+  type Placement,
+  PLACEMENTS,
+} from "../api.ts";
 import { MAX_VALUE_BYTES } from "../../core/sizes.ts";
-import { DEFAULT_LIMITS, DEFAULT_REPLICAS, DEFAULT_SHARDS } from "./state.ts";
+import { DEFAULT_KEYSPACE, DEFAULT_LIMITS, DEFAULT_REPLICAS, DEFAULT_SHARDS } from "./state.ts";
+import { DEFAULT_RANGE_LIMITS, firstLayout } from "./ranges.ts";
 
 interface Refusal {
   readonly code: ErrorCode;
@@ -26,6 +33,7 @@ interface Refusal {
 
 const NAME = /^[a-z][a-z0-9._-]{0,62}$/;
 const MAX_SHARDS = 1024;
+const MIN_RANGE_BYTES = 1024;
 
 /** How many of `count` outnumber the others. */
 export const majorityOf = (count: number): number => Math.floor(count / 2) + 1;
@@ -44,7 +52,7 @@ export function keyspaceSpec(wanted: KeyspaceDeclaration, nodes: number): Keyspa
     );
   }
   const replicas = wanted.replicas ?? Math.min(DEFAULT_REPLICAS, nodes);
-  const limits = { ...DEFAULT_LIMITS, ...wanted.limits };
+  const limits = { ...DEFAULT_LIMITS, ...(placement === "range" && DEFAULT_RANGE_LIMITS), ...wanted.limits };
   if (!isCount(replicas)) return bad("replicas must be a whole number from 1.");
   if (replicas > nodes) {
     return contradiction(
@@ -54,24 +62,47 @@ export function keyspaceSpec(wanted: KeyspaceDeclaration, nodes: number): Keyspa
   if (!isCount(shards) || shards > Math.min(MAX_SHARDS, SLOTS)) {
     return bad(`shards must be a whole number from 1 to ${MAX_SHARDS}.`);
   }
-  const limitProblem = checkLimits(limits);
+  const limitProblem = checkLimits(limits, placement);
   if (limitProblem !== null) return bad(limitProblem);
   const quorum = quorumSpec(wanted.quorum ?? null, replication, replicas);
   if (quorum !== null && "code" in quorum) return quorum;
   const conflicts = conflictsOf(wanted.conflicts ?? null, replication);
   if (conflicts !== null && typeof conflicts !== "string") return conflicts;
   if (!PLACEMENTS.includes(placement)) return bad(`placement must be one of ${PLACEMENTS.join(", ")}.`);
+  if (placement === "range" && !promisesOf(replication).ordered)
+    return contradiction(
+      `placement range moves keys between shards, which needs one order for all writes, and ${replication} has none: choose replication raft.`,
+    );
+  if (placement === "range" && name === DEFAULT_KEYSPACE)
+    return contradiction(`"${name}" cannot be placed by range: create another keyspace.`);
   const ack = ackOf(wanted.ack, replication);
   if (typeof ack === "object") return ack;
   const frontEnds = frontEndsOf(wanted, replication);
   if ("code" in frontEnds) return frontEnds;
-  const spec = { name, replication, replicas, shards, limits, quorum, conflicts, placement, ...frontEnds };
+  const spec = {
+    name,
+    replication,
+    replicas,
+    shards,
+    limits,
+    quorum,
+    conflicts,
+    placement,
+    ...frontEnds,
+    ...(placement === "range" && { layout: firstLayout(name, shards) }),
+  };
   return ack === undefined ? spec : { ...spec, ack };
 }
 
 /** What is wrong with them; null: nothing. */
-export function checkLimits(limits: KeyspaceLimits): string | null {
-  const { maxKeyBytes, maxValueBytes } = limits;
+export function checkLimits(limits: KeyspaceLimits, placement: Placement): string | null {
+  const { maxKeyBytes, maxValueBytes, maxRangeBytes, maxRangeLoad } = limits;
+  if (placement !== "range" && (maxRangeBytes ?? maxRangeLoad) !== undefined)
+    return "maxRangeBytes and maxRangeLoad are for keyspaces with placement range.";
+  if (maxRangeBytes !== undefined && !(isCount(maxRangeBytes) && maxRangeBytes >= MIN_RANGE_BYTES))
+    return `maxRangeBytes must be a whole number from ${MIN_RANGE_BYTES}.`;
+  if (maxRangeLoad !== undefined && !isCount(maxRangeLoad))
+    return "maxRangeLoad must be a whole number from 1.";
   if (!isCount(maxKeyBytes) || maxKeyBytes > DEFAULT_LIMITS.maxKeyBytes) {
     return `maxKeyBytes must be a whole number from 1 to ${DEFAULT_LIMITS.maxKeyBytes}.`;
   }

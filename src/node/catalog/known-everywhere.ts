@@ -24,11 +24,12 @@ export function unknownTo(
 /** Which choice of the keyspace needs a version that all nodes have yet to commit to; null: none. */
 export function awaitedVersion(
   catalog: Catalog,
-  { conflicts, replication = "raft" }: KeyspaceDeclaration,
+  { conflicts, placement, replication = "raft" }: KeyspaceDeclaration,
 ): { readonly version: number; readonly what: string } | null {
   const version = 4;
   if (clusterVersion(catalog) >= version) return null;
   if (promisesOf(replication).since === version) return { version, what: `replication ${replication}` };
+  if (placement === "range") return { version, what: "placement range" };
   const isNew =
     conflicts !== "latest" && conflicts !== "siblings" && CONFLICTS.some((known) => known === conflicts);
   return isNew ? { version, what: `conflicts ${conflicts}` } : null;

@@ -25,6 +25,7 @@ function cluster(n: number, placement: Placement, zones: readonly string[] = [])
     name: `n${i + 1}`,
     instance: `directory-${i + 1}`,
     leaving: false,
+    ...(placement === "range" && { peerVersion: 4 }),
   }));
   const founded = apply(EMPTY_CATALOG, { type: "cluster-found", nodes });
   return apply(founded, { type: "keyspace-create", spec: { name: "a", shards: 128, placement } });

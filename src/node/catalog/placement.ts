@@ -28,7 +28,7 @@ export function placer(
   loads: Load[],
   count: number,
 ): (group: GroupId) => readonly NodeId[] {
-  if (placement === "spread") return () => spread(nodes, loads, count);
+  if (!followsNodes(placement)) return () => spread(nodes, loads, count);
   const order = preferences(placement, nodes);
   return (group) => chosen(nodes, order(group), count);
 }
@@ -81,7 +81,7 @@ export function rehashed(
   const staying = storingNodes({ nodes, groups });
   const wanted = new Map<GroupId, readonly NodeId[]>();
   for (const { placement, replicas, groups: ids } of keyspaces) {
-    if (placement === "spread") continue;
+    if (!followsNodes(placement)) continue;
     const order = preferences(placement, staying);
     for (const id of ids) wanted.set(id, chosen(staying, order(id), replicas));
   }
@@ -128,10 +128,7 @@ function isSame(wanted: readonly NodeId[], present: readonly NodeId[]): boolean 
 }
 
 /** Every node, the most preferred first, for each group. */
-function preferences(
-  placement: Exclude<Placement, "spread">,
-  nodes: readonly Located[],
-): (group: GroupId) => readonly NodeId[] {
+function preferences(placement: ByHash, nodes: readonly Located[]): (group: GroupId) => readonly NodeId[] {
   const members = nodes.map(({ id }) => ({ node: id, weight: 1 }));
   if (placement === "rendezvous") return (group) => rendezvousOrder(members, keyOf(group));
   const ring: Ring = buildRing(members, POINTS);
@@ -153,3 +150,9 @@ function chosen(nodes: readonly Located[], order: readonly NodeId[], count: numb
 /** Nodes that do not say where they stand, stand together. */
 const zonesOf = (nodes: readonly Located[]): ReadonlyMap<NodeId, string> =>
   new Map(nodes.map(({ id, zone = "" }) => [id, zone]));
+
+type ByHash = Exclude<Placement, "spread" | "range">;
+
+/** Its shards move by themselves when nodes come and go. */
+export const followsNodes = (placement: Placement): placement is ByHash =>
+  placement !== "spread" && placement !== "range";

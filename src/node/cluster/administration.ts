@@ -18,6 +18,8 @@ import { clusterVersion, DEFAULT_KEYSPACE } from "../catalog/state.ts";
 import { SeenRequests } from "../requests/seen-requests.ts";
 import { whyNotYet } from "./upgrade.ts";
 import { QUARANTINE_VERSION } from "../quarantine/messages.ts";
+import { isRangeCommand, isRanged, refuseUnranged } from "../catalog/ranges.ts";
+import type { TrafficReport } from "../ranges/traffic.ts";
 
 export interface AdministrationHost {
   readonly clock: Clock;
@@ -33,6 +35,7 @@ export interface AdministrationHost {
   readonly maxShards: number;
   /** Null: this node does not lead the group. */
   leadership(group: GroupId): LeadershipInfo | null;
+  onTraffic(report: TrafficReport): void;
   /** False: the frame was dropped, and surely not sent. */
   send(to: NodeId, frame: Uint8Array): boolean;
 }
@@ -41,6 +44,7 @@ export interface AdministrationHost {
 type Remote =
   | { readonly type: "change"; readonly command: CatalogCommand }
   | { readonly type: "transfer"; readonly group: GroupId; readonly to: NodeId }
+  | { readonly type: "range-traffic"; readonly report: TrafficReport }
   /** Answered once the node's catalog has the keyspace (or has it no more). */
   | { readonly type: "await-keyspace"; readonly name: string; readonly exists: boolean }
   /** What the node knows of its leaderships among these, as JSON in the detail. */
@@ -94,6 +98,15 @@ export class Administration {
         if (result.ok) this.#untilKnown(name, exists, () => done(result));
         else done(result);
       });
+      return;
+    }
+    // Not only when it is applied: where no keyspace has ranges, some nodes may be too old to know these.
+    const needsRanges =
+      isRangeCommand(request) ||
+      (request.type === "keyspace-alter" &&
+        (request.limits.maxRangeBytes ?? request.limits.maxRangeLoad) !== undefined);
+    if (needsRanges && !isRanged(this.#host.table().keyspace(request.name))) {
+      done({ ok: false, ...refuseUnranged(this.#host.table().keyspace(request.name), request.name) });
       return;
     }
     if (request.type !== "transfer-leader") {
@@ -201,6 +214,15 @@ export class Administration {
     this.#route(SYSTEM_GROUP, { type: "change", command }, done);
   }
 
+  /** A report that is lost makes a load seem lower for some seconds. */
+  reportTraffic(report: TrafficReport): void {
+    // Without waking the system group: a follower that woke beside a sleeping leader would stand for election.
+    const leader = this.#host.replica(SYSTEM_GROUP)?.leader ?? null;
+    if (leader === this.#host.self) this.#host.onTraffic(report);
+    else if (leader !== null && !this.#closed)
+      this.#ask(leader, { type: "range-traffic", report }, TIMEOUT_MS, () => undefined);
+  }
+
   /** Finds the group's leader until the deadline. After a request has left, its loss is reported, not repeated. */
   #route(group: GroupId, remote: Decided, done: (result: CatalogResult) => void): void {
     const deadline = this.#host.clock.now() + TIMEOUT_MS;
@@ -265,6 +287,11 @@ export class Administration {
             : failed(outcome.error, describeTransfer(outcome.error)),
         );
       });
+      return;
+    }
+    if (remote.type === "range-traffic") {
+      this.#host.onTraffic(remote.report);
+      done({ ok: true, detail: "" });
       return;
     }
     const { command } = remote;

@@ -16,6 +16,7 @@ import { type Legs, drawFrom, estimateStaleness } from "../../protocols/quorum/s
 import { type KeyspaceSpec } from "../api.ts";
 import { majorityOf } from "../catalog/keyspace.ts";
 import { DEFAULT_TIMINGS } from "../options.ts";
+import { explainRanges, RANGES_REFUSE } from "./explain-ranges.ts";
 
 /** Milliseconds that each leg of a quorum's operations took, from its coordinator to one replica or back: recent samples. */
 export interface MeasuredLegs {
@@ -29,6 +30,8 @@ export interface MeasuredLegs {
 }
 
 export interface Explanation {
+  /** Only with placement `range`. */
+  readonly ranges?: { readonly text: string };
   readonly keyspace: string;
   readonly replication: Replication;
   /** Ordered: all replicas apply the same commands in one order. Merging: each takes writes, and they are joined. Per key: each key has an order of its own. */
@@ -102,7 +105,16 @@ export function explainKeyspace(spec: KeyspaceSpec, measured: MeasuredLegs | nul
   if (promisesOf(replication).perKey === true)
     return { ...common, kind: "per-key", refused: PER_KEY_REFUSES, conflicts: TAKING_TURNS };
   return promisesOf(replication).ordered
-    ? { ...common, kind: "ordered", refused: ORDERED_REFUSES, conflicts: NO_CONFLICTS }
+    ? {
+        ...common,
+        kind: "ordered",
+        refused: ORDERED_REFUSES,
+        conflicts: NO_CONFLICTS,
+        ...(spec.layout && {
+          ranges: { text: explainRanges(spec, spec.layout) },
+          refused: [...ORDERED_REFUSES, RANGES_REFUSE],
+        }),
+      }
     : {
         ...common,
         kind: "merging",

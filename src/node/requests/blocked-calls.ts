@@ -12,8 +12,9 @@ import { refuseMalformed } from "./commands.ts";
 import { failureReply } from "../../data/failures.ts";
 import { isDefinite, OwnSessions, type SessionHost } from "./own-sessions.ts";
 import { WokenPops } from "./woken-pops.ts";
+import { rangedShards } from "../../placement/layout.ts";
 
-type Host = SessionHost & Pick<KvorumNode, "watch">;
+type Host = SessionHost & Pick<KvorumNode, "watch" | "keyspaces">;
 
 /** For so long after the end of a wait the node still tries to learn what an attempt took, or to give it back. */
 const OVERTIME_MS = 30_000;
@@ -41,6 +42,7 @@ export class BlockedCalls {
     this.#waits = new KeyWaits({
       clock,
       groupOf: (key) => node.groupOfKey(key),
+      reachOf: (group) => rangedShards(node.keyspaces(), group),
       watch: (group, prefix, listener) => node.watch(group, { prefix }, listener),
     });
   }

@@ -28,6 +28,7 @@ export function runClientRequest(node: KvorumNode, request: ClientRequest, done:
   const options: CallOptions = {
     consistency,
     atLeast,
+    decider: group,
     ...(maxStaleness === null ? {} : { maxStaleness }),
     ...(quorum === null ? {} : { quorum }),
     ...(ack === null ? {} : { ack }),
@@ -36,7 +37,7 @@ export function runClientRequest(node: KvorumNode, request: ClientRequest, done:
   };
   if (operation.kind === "transaction") {
     const { calls, watched, mode } = operation;
-    node.transaction(calls, watched, { ...options, decider: group, ...(mode && { mode }) }, done);
+    node.transaction(calls, watched, { ...options, ...(mode && { mode }) }, done);
   } else if (firstKey(operation) === undefined) node.executeOn(group, operation, options, done);
   else node.execute(operation, options, done);
 }
@@ -63,13 +64,16 @@ function refuse(node: KvorumNode, { group, operation, write }: ClientRequest): F
   const writes = operation.kind === "transaction" || operation.spec.access === "write";
   if (writes !== write)
     return failureReply("bad-request", "The request says of itself wrongly whether it writes.");
+  if (operation.kind === "transaction" && calls.some(({ spec }) => spec.name === ".range-scan"))
+    return failureReply("bad-request", "A scan cannot be part of a transaction.");
   // A session's token means something in its own shard only: nothing may be done in another one by mistake.
   const keys = operation.kind === "transaction" ? operation.watched.map(({ key }) => key) : [];
   for (const call of calls) {
     const key = firstKey(call);
     if (key !== undefined) keys.push(key);
   }
-  const isElsewhere = (key: Uint8Array): boolean => node.groupOfKey(key) !== group;
+  const isElsewhere = (key: Uint8Array): boolean =>
+    node.groupOfKey(key) !== group && !mayHaveMoved(node, key, group);
   // Of a transaction the group only decides; a batch lies there whole.
   const maySpan = operation.kind === "transaction" && isAllOrNothing(operation);
   // Without a key the group is all there is to go by; that of the catalog takes no commands of clients.
@@ -85,6 +89,15 @@ function refuse(node: KvorumNode, { group, operation, write }: ClientRequest): F
   return obstacle?.problem === "starting" || obstacle?.problem === "damaged"
     ? failureReply("no-leader", `The node is not ready: ${obstacle.reason}.`)
     : failureReply("wrong-shard");
+}
+
+/** Within a keyspace that is placed by range any shard will do: the node finds the key. */
+function mayHaveMoved(node: KvorumNode, key: Uint8Array, group: GroupId): boolean {
+  const keyspace = node.keyspaceSpec(key);
+  return (
+    keyspace?.layout !== undefined &&
+    node.shards().some((shard) => shard.group === group && shard.keyspace === keyspace.name)
+  );
 }
 
 function firstKey({ spec, args }: CommandCall): Uint8Array | undefined {

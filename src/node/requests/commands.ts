@@ -229,6 +229,8 @@ export function groupsOfTransaction(
   if (total > MAX_OPERATION_BYTES) return tooMuch(total);
   if (groups.size === 0)
     return failureReply("bad-request", "A transaction needs at least one command with a key.");
+  // An envelope stays with its shard when the keys have moved on.
+  if (options.decider !== undefined) groups.add(options.decider);
   const sorted = [...groups].sort((a, b) => a - b);
   if (sorted.some((group) => table.merges(group))) return groups.size > 1 ? MERGING_SHARDS : NO_TRANSACTIONS;
   if (groups.size > 1 && sorted.some((group) => table.isPerKey(group))) return SEVERAL_KEYS;

@@ -76,7 +76,7 @@ export class OwnSessions {
     const sendIn = (token: number): void => {
       const envelope = { kind: "session", token, sequence, acknowledged: lowestOpen(session) } as const;
       if (groups.every((other) => other === group))
-        this.#node.execute(call, { ...options, envelope }, answered);
+        this.#node.execute(call, { ...options, envelope, decider: group }, answered);
       else
         this.#node.transaction([call], [], { ...options, envelope, decider: group }, (replies) =>
           answered(Array.isArray(replies) ? (replies as readonly Reply[])[0]! : replies),

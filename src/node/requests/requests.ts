@@ -36,6 +36,9 @@ import { watchAnew } from "./watch-anew.ts";
 import type { Commit } from "../transactions/attempt.ts";
 import type { Shards } from "../transactions/shards.ts";
 import type { Quarantine } from "../quarantine/quarantine.ts";
+import type { ErrandHost } from "../ranges/errand.ts";
+import { RangeRouting, type RoutingHost } from "../ranges/routing.ts";
+import { WholeKeyspace } from "../ranges/whole-keyspace.ts";
 
 export interface RequestsHost {
   readonly clock: Clock;
@@ -55,6 +58,9 @@ export interface RequestsHost {
   readonly lost: string | null;
   /** Null: every member understands the operation, done in so many shards. Only while there is a router. */
   refuseNovelty(operation: Operation, shards: number): Failure | null;
+  random(): number;
+  /** Only while there is a router. */
+  readonly change: ErrandHost["change"];
   /** A transaction over several shards. Only while there is a router. */
   commit(commit: Commit, done: ReplyCallback): void;
 }
@@ -64,6 +70,8 @@ export class Requests {
   readonly deadlines: Deadlines;
   /** For the steps of transactions, which are taken also when clients' requests are too many. */
   readonly shards: Shards;
+  readonly ranges: RangeRouting;
+  readonly #whole: WholeKeyspace;
   /** A transaction is one, however many steps it takes. */
   inFlight = 0;
   /** Since the start. */
@@ -72,6 +80,21 @@ export class Requests {
   constructor(host: RequestsHost) {
     this.#host = host;
     this.deadlines = new Deadlines(host.clock, expire);
+    const once: RoutingHost = {
+      clock: host.clock,
+      requestTimeout: host.requestTimeout,
+      random: () => host.random(),
+      table: () => host.table,
+      execute: (call, options, done) => {
+        const refusal = this.#refuse();
+        if (refusal === null) this.#route(call, options, done);
+        else this.#answer(refusal, done);
+      },
+      executeOn: (...call) => this.askShard(...call),
+      transaction: (...call) => this.#transaction(...call),
+    };
+    this.ranges = new RangeRouting(once);
+    this.#whole = new WholeKeyspace({ ...once, change: host.change }, this.ranges);
     this.shards = {
       clock: host.clock,
       isClosing: () => host.closing,
@@ -93,6 +116,11 @@ export class Requests {
       this.#answer(refusal, done);
       return;
     }
+    if (this.#host.table.hasRanges && this.ranges.concerns([call])) this.ranges.execute(call, options, done);
+    else this.#route(call, options, done);
+  }
+
+  #route(call: CommandCall, options: CallOptions, done: ReplyCallback): void {
     if (this.#host.catalogCurrent && options.quorum === undefined && options.ack === undefined) {
       const group = groupOfOneKey(this.#host.table, call);
       if (group !== null) {
@@ -155,7 +183,16 @@ export class Requests {
       this.#answer(refusal, done);
       return;
     }
-    this.#submit(group, { kind: "command", ...call }, call.spec.access === "write", options, done);
+    if (this.ranges.concerns([call])) this.ranges.execute(call, options, done);
+    else if (!this.#whole.answers(group, call, options, (reply) => done(reply, 0)))
+      this.#submit(group, { kind: "command", ...call }, call.spec.access === "write", options, done);
+  }
+
+  /** For the node's own work on ranges. It is taken also when clients' requests are too many, as they may be waiting for it. */
+  askShard(group: GroupId, call: CommandCall, options: CallOptions, done: ReplyCallback): void {
+    const refusal = this.#host.closing ? failureReply("closing") : this.#refuseUnlessCurrent([]);
+    if (refusal !== null) done(refusal, null);
+    else this.#submit(group, { kind: "command", ...call }, call.spec.access === "write", options, done);
   }
 
   transaction(
@@ -165,7 +202,9 @@ export class Requests {
     done: ReplyCallback,
   ): void {
     this.counters.commands += calls.length;
-    this.#transaction(calls, watched, options, done);
+    if (this.#host.table.hasRanges && this.#refuse() === null && this.ranges.concerns(calls, watched))
+      this.ranges.transaction(calls, watched, options, done);
+    else this.#transaction(calls, watched, options, done);
   }
 
   /** Once more, as long as it was refused for keys that nobody has touched. In an envelope the shard remembers the refusal. */
@@ -264,9 +303,12 @@ export class Requests {
     // No leader will ever come: nobody has to wait for one.
     if (this.#host.lost !== null) return failureReply("no-leader", this.#host.lost);
     if (this.#host.router === null) return this.#starting();
-    if (this.inFlight >= this.#host.maxInFlight) {
+    if (this.inFlight + this.ranges.waiting >= this.#host.maxInFlight) {
       this.counters.overloaded++;
-      return failureReply("overloaded", `${this.inFlight} requests are under way (maxInFlight).`);
+      return failureReply(
+        "overloaded",
+        `${this.inFlight + this.ranges.waiting} requests are under way (maxInFlight).`,
+      );
     }
     return null;
   }

@@ -2,7 +2,7 @@
 import { isMerging, promisesOf } from "../../core/replications.ts";
 import { binaryString } from "../../core/bytes.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
-import { hashSlot, shardOfSlot } from "../../placement/hash-slot.ts";
+import { shardOfKey } from "../../placement/layout.ts";
 import type { Request } from "../../replication/request.ts";
 import {
   type Catalog,
@@ -18,6 +18,8 @@ const MAX_NAME = 63;
 export class RoutingTable {
   readonly catalog: Catalog;
   readonly clusterVersion: number;
+  /** Some keyspace is placed by range. */
+  readonly hasRanges: boolean;
   readonly #keyspaces: ReadonlyMap<string, CatalogKeyspace>;
   readonly #groups: ReadonlyMap<GroupId, CatalogGroup>;
   readonly #zones: ReadonlyMap<NodeId, string | undefined>;
@@ -25,6 +27,7 @@ export class RoutingTable {
 
   constructor(catalog: Catalog) {
     this.catalog = catalog;
+    this.hasRanges = catalog.keyspaces.some(({ layout }) => layout !== undefined);
     this.clusterVersion = clusterVersion(catalog);
     this.#keyspaces = new Map(catalog.keyspaces.map((keyspace) => [keyspace.name, keyspace]));
     this.#groups = new Map(catalog.groups.map((group) => [group.id, group]));
@@ -98,6 +101,6 @@ export class RoutingTable {
 
   groupOfKey(keyspace: CatalogKeyspace, key: Uint8Array): GroupId {
     if (keyspace.shards === 1) return keyspace.groups[0]!;
-    return keyspace.groups[shardOfSlot(hashSlot(key), keyspace.shards)]!;
+    return keyspace.groups[shardOfKey(keyspace, key)]!;
   }
 }

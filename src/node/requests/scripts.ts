@@ -17,6 +17,10 @@ import { refuseContradiction, SCRIPT_ACROSS_SHARDS } from "./commands.ts";
 import { onEach } from "./on-each.ts";
 import type { Requests } from "./requests.ts";
 import type { RoutingTable } from "./routing-table.ts";
+import { isRanged } from "../catalog/ranges.ts";
+import { commonUnit } from "../../placement/spans.ts";
+import { keysOf } from "../transactions/rounds.ts";
+import { failureReply } from "../../data/failures.ts";
 
 export interface ScriptsHost {
   readonly requests: Requests;
@@ -27,6 +31,11 @@ export interface ScriptsHost {
 
 const SCRIPT = internalCall(".script").spec;
 const LOG_LEVELS = ["debug", "debug", "info", "warn"] as const;
+
+const SCRIPT_ACROSS_UNITS = failureReply(
+  "cross-shard",
+  "In a keyspace that is placed by range, the keys of a script must be equal up to the end of a {tag}.",
+);
 
 const isMissing = (reply: Reply): boolean => reply instanceof Failure && reply.message === NO_SCRIPT.message;
 
@@ -114,6 +123,8 @@ export class Scripts {
     if (unready !== null) return unready;
     const table = this.#host.table();
     const group = table.groupOf(routingKeyOf(call));
+    if (isRanged(table.keyspaceOfGroup(group)) && commonUnit(keysOf(call)) === null)
+      return SCRIPT_ACROSS_UNITS;
     if (
       table.catalog.groups.length > 1 &&
       call.spec.keys(call.args).some((at) => table.groupOf(call.args[at]!) !== group)
@@ -144,7 +155,7 @@ export class Scripts {
         ? table.catalog.keyspaces.map((other) => other.name).filter((other) => other !== name)
         : [],
       shard: groups.indexOf(group),
-      shards,
+      shards: isRanged(table.keyspaceOfGroup(group)) ? 0 : shards,
       maxKeyBytes: limits.maxKeyBytes,
       mayPublish,
     });
@@ -161,8 +172,18 @@ export class Scripts {
       );
   }
 
-  /** Sees to it that the shard has the code, if there is any. */
+  /** Sees to it that the shard has the code, if there is any; where keys move, every shard that they may be in by then. */
   #supply(group: GroupId, call: CommandCall, done: Resolved): void {
+    const keyspace = this.#host.table().keyspaceOfGroup(group);
+    const groups = isRanged(keyspace) ? keyspace.groups : [group];
+    onEach(
+      groups,
+      (each, next) => this.#supplyTo(each, call, next),
+      (found) => done(found[groups.indexOf(group)] as Uint8Array | Failure),
+    );
+  }
+
+  #supplyTo(group: GroupId, call: CommandCall, done: Resolved): void {
     this.#resolve(group, call, (library) => {
       const sha = call.spec.script === "sha1" ? call.args[0]! : library;
       if (sha instanceof Failure || sha.length === 0 || group === this.#home) {
@@ -173,7 +194,7 @@ export class Scripts {
       const copy = (source: Reply): void => {
         if (source instanceof Uint8Array) this.#ask(group, ".script-copy", source, end);
         // The library has just been replaced or deleted.
-        else if (source === null && call.spec.script === "function") this.#supply(group, call, done);
+        else if (source === null && call.spec.script === "function") this.#supplyTo(group, call, done);
         else end(source);
       };
       this.#ask(group, ".script-exists", sha, (found) => {

@@ -54,6 +54,8 @@ function wasSet(shard: Shard, key: Uint8Array, after: number, done: (set: boolea
   shard.changes(after, key, (reply) => {
     const page = changesOf(reply);
     if (page instanceof Failure || after < page.start) done(true);
+    // It may have been in another shard meanwhile.
+    else if (page.crossings.some(({ follows }) => follows !== undefined)) done(true);
     else if (page.events.length === 0) done(false);
     else if (
       page.events.some(({ changes }) =>

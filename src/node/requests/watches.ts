@@ -37,6 +37,7 @@ interface Watcher {
   readonly group: GroupId;
   readonly prefix: string;
   readonly causes: boolean;
+  readonly crossings: boolean;
   readonly listener: WatchListener;
   /** Everything up to there has been told; null until the start is known. */
   at: number | null;
@@ -69,6 +70,7 @@ export class Watches {
       group,
       prefix: options.prefix === undefined ? "" : binaryString(options.prefix),
       causes: options.causes === true,
+      crossings: options.crossings === true,
       listener,
       at: options.from ?? null,
       started: false,
@@ -159,10 +161,8 @@ export class Watches {
     watcher.at ??= history.revision;
     for (let more = true; more && !watcher.paused && this.#isWatching(watcher);) {
       const { at } = watcher;
-      this.#tell(watcher, {
-        start: history.start,
-        ...history.after(at, watcher.prefix, CHANGES_PAGE_BYTES, watcher.causes),
-      });
+      const { events, upTo } = history.after(at, watcher.prefix, CHANGES_PAGE_BYTES, watcher.causes);
+      this.#tell(watcher, { start: history.start, events, upTo, crossings: history.crossings(at, upTo) });
       more = watcher.at > at;
     }
   }
@@ -200,7 +200,7 @@ export class Watches {
     });
   }
 
-  #tell(watcher: Watcher, { start, upTo, events }: ChangesPage): void {
+  #tell(watcher: Watcher, { start, upTo, events, crossings }: ChangesPage): void {
     const at = watcher.at!;
     if (at < start) {
       const detail = `The changes after revision ${at} are no longer remembered; they are from ${start} on.`;
@@ -213,7 +213,9 @@ export class Watches {
     }
     if (upTo <= at || watcher.paused) return;
     watcher.at = upTo;
-    if (this.#isWatching(watcher)) watcher.listener.onEvents(events.map(outside), upTo);
+    let told = events.map(outside);
+    if (watcher.crossings) told = [...told, ...crossings].sort((a, b) => a.revision - b.revision);
+    if (this.#isWatching(watcher)) watcher.listener.onEvents(told, upTo);
   }
 
   #end(watcher: Watcher, error: ErrorCode, detail: string, resumeFrom: number | null): void {

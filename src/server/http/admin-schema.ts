@@ -8,12 +8,17 @@ import type { AdminInput } from "../security/administer.ts";
 import { MAX_PASSWORD_BYTES, MIN_PASSWORD_LENGTH } from "../security/password.ts";
 import { issuesOf } from "./problems.ts";
 import { quarantineRequests } from "./quarantine-schema.ts";
+import { bytes } from "./data/inputs.ts";
 
 const name = z.string().min(1).max(128);
 const count = z.int().min(1);
+const key = bytes.transform((given) => given.toString("latin1"));
+const shard = z.int().min(0);
 const someLimits = z.strictObject({
   maxKeyBytes: count.exactOptional(),
   maxValueBytes: count.exactOptional(),
+  maxRangeBytes: count.exactOptional(),
+  maxRangeLoad: count.exactOptional(),
 });
 
 export const adminSchema = z.discriminatedUnion("type", [
@@ -48,6 +53,9 @@ export const adminSchema = z.discriminatedUnion("type", [
   }),
   z.strictObject({ type: z.literal("keyspace-drop"), name }),
   z.strictObject({ type: z.literal("keyspace-spread"), name }),
+  z.strictObject({ type: z.literal("range-split"), name, key, shard: shard.exactOptional() }),
+  z.strictObject({ type: z.literal("range-merge"), name, key }),
+  z.strictObject({ type: z.literal("range-move"), name, key, shard }),
   z.strictObject({ type: z.literal("node-remove"), node: name }),
   z.strictObject({
     type: z.literal("transfer-leader"),

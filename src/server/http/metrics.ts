@@ -9,6 +9,7 @@ import { directoryMetrics } from "./directory-metrics.ts";
 import { ledgerMetrics } from "./ledger-metrics.ts";
 import { queueMetrics } from "./queue-metrics.ts";
 import { DIRECTORIES, LEDGERS, QUEUES, survey } from "./survey.ts";
+import { rangeMetrics } from "./range-metrics.ts";
 
 const PREFIX = "kvorum_";
 
@@ -144,6 +145,7 @@ export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null): Me
     }
   }
 
+  const updateRanges = rangeMetrics(registry);
   const updateQueues = queueMetrics(registry);
   const updateLedgers = ledgerMetrics(registry);
   const updateDirectories = directoryMetrics(registry);
@@ -161,6 +163,7 @@ export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null): Me
       const [queues, ledgers, directories] = await surveys;
       const page = previous.then(() => {
         update(access);
+        updateRanges(node.keyspaces().filter(({ name }) => access.sees(name)));
         updateQueues(queues, access);
         updateLedgers(ledgers, access);
         updateDirectories(directories, access);

@@ -17,6 +17,8 @@ import type { ScriptCalls } from "./script-calls.ts";
 import type { Slot } from "./slots.ts";
 import type { Transaction, Watches } from "./transaction.ts";
 import { type RespVersion } from "./writer.ts";
+import { commonUnit } from "../../placement/spans.ts";
+import { keysOf } from "../../node/transactions/rounds.ts";
 
 /** The connection, as its operations see it. */
 export interface OperationClient extends Session {
@@ -40,9 +42,16 @@ interface OperationServer extends ServerContext {
 
 export const NO_ARGS: Args = [];
 
+/** Some of them may move without the others, and hold up the command while those behind it go on. */
+const mayPart = (node: ServerContext["node"], keys: readonly Uint8Array[]): boolean =>
+  keys.length > 1 &&
+  keys.some((key) => node.keyspaceSpec(key)?.layout !== undefined) &&
+  commonUnit(keys) === null;
+
 /** A transaction over several shards reaches them later than what is pipelined behind it would. */
 function spansShards({ server: { node } }: OperationClient, keys: readonly Uint8Array[]): boolean {
   if (keys.length < 2) return false;
+  if (mayPart(node, keys)) return true;
   const group = node.groupOfKey(keys[0]!);
   return keys.some((key) => node.groupOfKey(key) !== group);
 }
@@ -101,14 +110,12 @@ export class DataOperation extends Running {
   constructor(connection: OperationClient, command: DataCommand, args: Args, bytes: number) {
     super(connection, command, args, bytes);
     const { spec, pairs } = command;
-    const isTransaction =
+    const isBarrier =
       spec.apart !== undefined &&
-      spec.acrossShards === undefined &&
-      spansShards(
-        connection,
-        spec.keys(args).map((at) => args[at]!),
-      );
-    this.access = isTransaction ? "barrier" : spec.access;
+      (spec.acrossShards === undefined
+        ? spansShards(connection, keysOf({ spec, args }))
+        : spec.access === "write" && mayPart(connection.server.node, keysOf({ spec, args })));
+    this.access = isBarrier ? "barrier" : spec.access;
     this.#spec = spec;
     this.#pairs = pairs;
     this.#options = callOptionsFor(connection, { spec, args });

@@ -50,6 +50,9 @@ function needOf(input: AdminInput): Need {
     case "keyspace-alter":
     case "keyspace-drop":
     case "keyspace-spread":
+    case "range-split":
+    case "range-merge":
+    case "range-move":
       return { type: "keyspace", keyspace: input.name, role: "admin" };
     default:
       return { type: "everywhere", role: "admin" };

@@ -41,6 +41,7 @@ test("a call is run with its options, and its reply comes back whole", async () 
   expect(node.lastOptions).toEqual({
     consistency: "stale",
     atLeast: 3,
+    decider: group,
     maxStaleness: 40,
     timeout: 750.5,
   });

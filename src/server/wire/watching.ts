@@ -43,7 +43,7 @@ export class AttachedWatches {
   }
 
   /** A number that is in use goes over to the new watch. */
-  open({ number, group, from, prefix }: WatchRequest): void {
+  open({ number, group, from, prefix, crossings }: WatchRequest): void {
     const { node } = this.#host;
     this.close(number);
     const keyspace = node.shards().find((shard) => shard.group === group)?.keyspace;
@@ -60,23 +60,36 @@ export class AttachedWatches {
       this.#end(number, "overloaded", `A connection has at most ${MOST_WATCHES} watches.`, from);
       return;
     }
-    const handle = node.watch(group, from === null ? { prefix } : { prefix, from }, {
-      onStart: (revision) => {
-        open.told = revision;
-        this.#host.send({ type: "watch-start", number, revision });
+    if (crossings !== true && node.keyspaceSpec(Buffer.from(`${keyspace}:`))?.placement === "range") {
+      this.#end(
+        number,
+        "contradiction",
+        `"${keyspace}" is placed by range: watching it needs a newer client.`,
+        from,
+      );
+      return;
+    }
+    const handle = node.watch(
+      group,
+      { prefix, ...(from !== null && { from }), ...(crossings === true && { crossings }) },
+      {
+        onStart: (revision) => {
+          open.told = revision;
+          this.#host.send({ type: "watch-start", number, revision });
+        },
+        onEvents: (events, upTo) => {
+          if (this.#endIfRefused(number, open)) return;
+          if (events.length === 0 && upTo - (open.told ?? 0) < QUIET_REVISIONS) return;
+          open.told = upTo;
+          handle.pause();
+          this.#host.send({ type: "watch-events", number, upTo, events });
+        },
+        onEnd: (error, detail, resumeFrom) => {
+          this.#forget(number);
+          this.#end(number, error, detail, resumeFrom);
+        },
       },
-      onEvents: (events, upTo) => {
-        if (this.#endIfRefused(number, open)) return;
-        if (events.length === 0 && upTo - (open.told ?? 0) < QUIET_REVISIONS) return;
-        open.told = upTo;
-        handle.pause();
-        this.#host.send({ type: "watch-events", number, upTo, events });
-      },
-      onEnd: (error, detail, resumeFrom) => {
-        this.#forget(number);
-        this.#end(number, error, detail, resumeFrom);
-      },
-    });
+    );
     const open: Open = { handle, keyspace, told: from };
     this.#open.set(number, open);
     this.#recheck ??= setInterval(() => {

@@ -76,6 +76,7 @@ export interface Workload {
   readonly model: ModelName | null;
   /** What its keyspace has to be created with. */
   readonly conflicts?: Conflicts;
+  readonly placement?: "range";
   /** The keys of its history. */
   readonly keys: readonly HistoryKey[];
   /** Milliseconds between two operations of one client, on average. */

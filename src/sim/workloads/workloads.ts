@@ -31,6 +31,7 @@ import {
   mergingSortedSets,
 } from "./merging.ts";
 import type { MakeWorkload } from "./workload.ts";
+import { scans } from "./scans.ts";
 
 interface WorkloadRow {
   readonly meaning: string;
@@ -108,6 +109,10 @@ export const WORKLOADS = {
   streams: {
     meaning: "streams with readers that wait: no entry is missed, and a group gets each once",
     make: streams,
+  },
+  scans: {
+    meaning: "ordered scans and counts while ranges split, merge and move: they miss nothing",
+    make: scans,
   },
   "merging-counters": { meaning: "counters that grow at every node", make: mergingCounters },
   "merging-sets": {

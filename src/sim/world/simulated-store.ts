@@ -281,7 +281,8 @@ class SimulatedStore implements Store {
     this.#disk.after(this, () => {
       const entries: StoreEntry[] = [];
       let bytes = 0;
-      for (const { key, value } of view.range(binaryString(range.from), binaryString(range.to))) {
+      const within = view.range(binaryString(range.from), binaryString(range.to));
+      for (const { key, value } of range.reverse === true ? [...within].reverse() : within) {
         if (entries.length >= range.limit || bytes > range.limitBytes) {
           done(null, { entries, more: true });
           return;

@@ -347,6 +347,7 @@ class LevelStore implements Store {
     const iterator = this.#db.iterator({
       gte: range.from,
       lt: range.to,
+      reverse: range.reverse === true,
       values: range.valueless !== true,
       highWaterMarkBytes: Math.min(range.limitBytes, 0x7fffffff),
       ...(range.snapshot instanceof LevelSnapshot ? { snapshot: range.snapshot.level } : {}),

@@ -6,7 +6,7 @@
 import * as fc from "fast-check";
 import { assert } from "vitest";
 import { groupId } from "../../core/ids.ts";
-import type { LoadedRange } from "../../core/records.ts";
+import type { LoadedRange, RangeRequest } from "../../core/records.ts";
 import type { Done } from "../../core/world.ts";
 import type { ShardRecords } from "./records.ts";
 import { readChunk } from "./snapshot-chunk.ts";
@@ -50,6 +50,8 @@ export type Step =
       readonly base: number;
       readonly from: number;
       readonly limit: number;
+      readonly to: number | null;
+      readonly reverse: boolean;
     }
   | { readonly kind: "export"; readonly group: number };
 
@@ -79,6 +81,8 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
       group,
       base,
       from: id,
+      to: fc.option(id, { freq: 2 }),
+      reverse: fc.boolean(),
       limit: fc.integer({ min: 0, max: 8 }),
     }),
   },
@@ -142,8 +146,11 @@ class Model {
   }
 }
 
-function expectedRange(state: Contents, space: string, from: string, limit: number): LoadedRange {
-  const all = [...(state.get(space) ?? [])].filter(([id]) => id >= from).sort(([a], [b]) => (a < b ? -1 : 1));
+function expectedRange(state: Contents, { space, from, to, reverse, limit }: RangeRequest): LoadedRange {
+  const all = [...(state.get(space) ?? [])]
+    .filter(([id]) => id >= from && (to === undefined || id < to))
+    .sort(([a], [b]) => (a < b ? -1 : 1));
+  if (reverse === true) all.reverse();
   const entries = all.slice(0, limit).map(([id, value]) => ({ id, value: bytes(value) }));
   return { entries, more: all.length > limit };
 }
@@ -190,7 +197,12 @@ export class Play {
       case "entry":
         return this.#entry(step.group, step.changes, step.pause);
       case "load":
-        return this.#load(step.group, step.base, IDS[step.from]!, step.limit);
+        return this.#load(step.group, step.base, {
+          from: IDS[step.from]!,
+          ...(step.to !== null && { to: IDS[step.to]! }),
+          reverse: step.reverse,
+          limit: step.limit,
+        });
       case "export":
         return this.#export(step.group);
       case "wait":
@@ -253,12 +265,12 @@ export class Play {
     records.applied(index, bytes(`meta ${index}`));
   }
 
-  #load(g: number, base: number, from: string, limit: number): void {
+  #load(g: number, base: number, range: Omit<RangeRequest, "space">): void {
     const model = this.#models[g]!;
     const space = model.space(base);
-    const expected = [plain(expectedRange(model.state, space, from, limit))];
+    const expected = [plain(expectedRange(model.state, { space, ...range }))];
     const question = this.#ask();
-    this.#open(g).load([{ space, from, limit }], (error, ranges) =>
+    this.#open(g).load([{ space, ...range }], (error, ranges) =>
       this.#agree(question, error ?? ranges!.map(plain), expected),
     );
   }
@@ -313,7 +325,7 @@ export class Play {
     const ranges = await this.#stage.wait<readonly LoadedRange[]>((done) => records.load(requests, done));
     assert.deepEqual(
       ranges.map(plain),
-      spaces.map((space) => plain(expectedRange(state, space, "", 1000))),
+      spaces.map((space) => plain(expectedRange(state, { space, from: "", limit: 1000 }))),
     );
     this.#checkFirstBytes(g, state, spaces);
     const all = spaces.flatMap((space) => IDS.map((id) => [space, id] as const));

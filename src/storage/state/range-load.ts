@@ -50,16 +50,24 @@ class Result {
   }
 }
 
-/** The changes of both layers from `request.from` on, as they are now, the newer one first. */
+const precedes = ({ reverse }: RangeRequest, a: string, b: string): boolean =>
+  reverse === true ? a > b : a < b;
+
+/** The changes of both layers within the request, as they are now, the newer one first. */
 class Changes {
   readonly #sources: { readonly view: SpaceView; at: number }[] = [];
   /** The next one, or null behind the last. */
   id: string | null = null;
+  readonly #request: RangeRequest;
 
-  constructor(layers: readonly (Layer | null)[], { space, from }: RangeRequest) {
+  constructor(layers: readonly (Layer | null)[], request: RangeRequest) {
+    const { space, from, to, reverse } = request;
+    this.#request = request;
     for (const layer of layers) {
       const view = layer?.spaces.get(space)?.view();
-      if (view !== undefined) this.#sources.push({ view, at: lowerBound(view.ids, from) });
+      if (view === undefined) continue;
+      const end = to === undefined ? view.ids.length : lowerBound(view.ids, to);
+      this.#sources.push({ view, at: reverse === true ? end - 1 : lowerBound(view.ids, from) });
     }
     this.#find();
   }
@@ -71,7 +79,7 @@ class Changes {
     for (const source of this.#sources) {
       if (source.view.ids[source.at] !== id) continue;
       if (value === undefined) value = source.view.valueOf(id);
-      source.at++;
+      source.at += this.#request.reverse === true ? -1 : 1;
     }
     this.#find();
     return value ?? null;
@@ -82,10 +90,12 @@ class Changes {
   }
 
   #find(): void {
+    const { from, to } = this.#request;
     let first: string | null = null;
     for (const { view, at } of this.#sources) {
       const id = view.ids[at];
-      if (id !== undefined && (first === null || id < first)) first = id;
+      if (id === undefined || id < from || (to !== undefined && id >= to)) continue;
+      if (first === null || precedes(this.#request, id, first)) first = id;
     }
     this.id = first;
   }
@@ -103,7 +113,7 @@ export function loadRange(
 ): void {
   const changes = new Changes(layers, request);
   const result = new Result(request.limit, limitBytes);
-  const { to } = spaceRange(prefix, request.space);
+  const { space, reverse = false } = request;
   let size = 0;
 
   const finish = (error: DiskError | null): void => {
@@ -123,7 +133,7 @@ export function loadRange(
           merged();
           return;
         }
-        if (changed !== null && (stored === null || changed <= stored)) {
+        if (changed !== null && (stored === null || !precedes(request, stored, changed))) {
           const value = changes.take();
           if (value !== null) result.offer(changed, value);
           if (changed === stored) at++;
@@ -136,13 +146,14 @@ export function loadRange(
     };
     go();
   };
-  const read = (from: string): void => {
+  const read = (from: string, to: string | undefined): void => {
     // What was deleted since fills no page: the next one is larger.
     size = Math.min(PAGE, Math.max(result.missing + 1, 2 * size));
     store.range(
       {
-        from: recordKey(prefix, request.space, from),
-        to,
+        from: recordKey(prefix, space, from),
+        to: to === undefined ? spaceRange(prefix, space).to : recordKey(prefix, space, to),
+        reverse,
         limit: size,
         limitBytes: result.missingBytes,
         valueless: request.valueless === true,
@@ -157,10 +168,11 @@ export function loadRange(
         const isLast = !page.more || last === undefined;
         merge(page.entries, isLast, () => {
           if (isLast || result.more) finish(null);
-          else read(`${idOf(last.key)}\0`);
+          else if (reverse) read(from, idOf(last.key));
+          else read(`${idOf(last.key)}\0`, to);
         });
       },
     );
   };
-  read(request.from);
+  read(request.from, request.to);
 }

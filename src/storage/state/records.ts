@@ -186,7 +186,8 @@ export class ShardRecords implements RecordWriter {
   ): void {
     const state = this.#state;
     const host = this.#host;
-    const limitBytes = ({ whole }: RangeRequest): number => (whole === true ? WHOLE_BYTES : host.loadBytes);
+    const limitBytes = ({ whole, bytes = Infinity }: RangeRequest): number =>
+      Math.min(bytes, whole === true ? WHOLE_BYTES : host.loadBytes);
     const { clock } = host;
     host.demand.uses++;
     // Large ranges take many pages: a store that is to be closed reads none of them to the end.

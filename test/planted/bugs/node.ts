@@ -78,12 +78,12 @@ export const NODE_BUGS: readonly PlantedBug[] = [
     name: "hash-differs-on-one-node",
     breaks: "One node computes the shard of a key by another function than the others.",
     file: "src/node/requests/routing-table.ts",
-    find: `return keyspace.groups[shardOfSlot(hashSlot(key), keyspace.shards)]!;`,
+    find: `return keyspace.groups[shardOfKey(keyspace, key)]!;`,
     replace: `const own = (globalThis as { plantedTables?: WeakMap<object, number>; plantedCount?: number });
     own.plantedTables ??= new WeakMap();
     let number = own.plantedTables.get(this);
     if (number === undefined) own.plantedTables.set(this, (number = own.plantedCount = (own.plantedCount ?? 0) + 1));
-    return keyspace.groups[(shardOfSlot(hashSlot(key), keyspace.shards) + (number % 3 === 0 ? 1 : 0)) % keyspace.shards]!;`,
+    return keyspace.groups[(shardOfKey(keyspace, key) + (number % 3 === 0 ? 1 : 0)) % keyspace.shards]!;`,
     scenarios: ["partitions"],
   },
 ];

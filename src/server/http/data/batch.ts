@@ -75,7 +75,7 @@ function refuseSeveralShards({ incoming, body, keyOf }: Request): void {
   const groups = new Set(
     [...body.operations, ...body.if].map(({ key }) => incoming.node.groupOfKey(keyOf(key))),
   );
-  if (groups.size > 1)
+  if (groups.size > 1 && incoming.keyspace.layout === undefined)
     throw problem("cross-shard", "The keys of a batch must be in one shard; /v1/transactions takes any.");
 }
 

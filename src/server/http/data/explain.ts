@@ -33,6 +33,7 @@ const explanation = z.looseObject({
   failover: said,
   conflicts: said.extend({ policy: z.string().nullable() }),
   refused: z.array(z.looseObject({ what: z.string(), why: z.string() })),
+  ranges: said.optional(),
   risk: said.nullable(),
   staleness: said.nullable(),
   leaders: z

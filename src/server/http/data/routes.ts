@@ -18,9 +18,11 @@ import { sortedSetRoutes } from "./sorted-sets.ts";
 import { streamRoutes } from "./streams.ts";
 import { algebraRoutes } from "./algebra.ts";
 import { placeRoutes } from "./places.ts";
+import { rangeRoutes } from "./ranges.ts";
 
 export const DATA_ROUTES: readonly DataRoute[] = [
   ...keyRoutes,
+  ...rangeRoutes,
   ...registerRoutes,
   ...counterRoutes,
   ...setRoutes,

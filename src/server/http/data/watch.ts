@@ -12,6 +12,9 @@ import { malformed } from "./calls.ts";
 import { bytesOut, jsonOf } from "./inputs.ts";
 import { formatPositions, parsePositions, type Positions } from "./positions.ts";
 import { check, type RouteInfo } from "./route.ts";
+import { CROSSING_RETRY_MS, tellableUpTo } from "../../../core/crossings.ts";
+import { Failure } from "../../../core/reply.ts";
+import { internalCall } from "../../../data/internal-call.ts";
 
 /** Comments so often keep proxies from closing a quiet stream, and find out who has gone. */
 const HEARTBEAT_MS = 10_000;
@@ -134,8 +137,23 @@ export class WatchStream {
     this.#request = request;
     this.#prefix = request.addressing.insidePrefix(Buffer.from(prefix));
     this.#opened = opened;
-    const { shardList } = request.keyspace;
-    for (const { shard: number, group } of shardList) {
+    const { shardList, layout } = request.keyspace;
+    if (from !== null || layout === undefined) this.#begin(from);
+    // Where keys move, shards cannot begin each at its own present.
+    else
+      request.node.executeOn(shardList[0]!.group, internalCall(".range-revisions"), {}, (revisions) =>
+        setImmediate(() => {
+          if (revisions instanceof Failure) this.#fail(revisions.code ?? "internal", "");
+          else if (!this.#closed)
+            this.#begin(
+              new Map(shardList.map(({ group }, i) => [group, (revisions as readonly number[])[i]!])),
+            );
+        }),
+      );
+  }
+
+  #begin(from: Positions | null): void {
+    for (const { shard: number, group } of this.#request.keyspace.shardList) {
       const after = from?.get(group);
       // The position is of another keyspace of this name, or of before its shards were these.
       if (from !== null && after === undefined) this.#tellCompacted(number, "There are other shards now.");
@@ -181,7 +199,11 @@ export class WatchStream {
   }
 
   #watch(number: number, group: GroupId, from: number | undefined): void {
-    const options = { prefix: this.#prefix, ...(from === undefined ? {} : { from }) };
+    const options = {
+      prefix: this.#prefix,
+      ...(this.#request.keyspace.layout && { crossings: true }),
+      ...(from === undefined ? {} : { from }),
+    };
     const handle = this.#request.node.watch(group, options, {
       onStart: (revision) => {
         this.#positions.set(group, revision);
@@ -191,21 +213,29 @@ export class WatchStream {
         this.#checkOpened();
       },
       onEvents: (events, upTo) => {
-        for (const event of events) this.#tell(shard, event);
-        this.#positions.set(group, upTo);
+        const end = tellableUpTo(events, upTo, (other) => this.#positions.get(other) ?? 0);
+        for (const event of events) if (event.revision <= end) this.#tell(shard, event);
+        this.#positions.set(group, end);
+        if (end === upTo) return;
+        handle.close();
+        setTimeout(() => this.#watchAgain(shard, end), CROSSING_RETRY_MS);
       },
       onEnd: (error, detail, resumeFrom) => {
         if (error === "compacted" && resumeFrom !== null) {
           this.#positions.set(group, resumeFrom);
           this.#tellCompacted(number, detail);
-          this.#shards.splice(this.#shards.indexOf(shard), 1);
-          if (!this.#closed) this.#watch(number, group, resumeFrom);
+          this.#watchAgain(shard, resumeFrom);
         } else this.#fail(error, detail);
       },
     });
     const shard: Shard = { number, group, handle, started: false };
     this.#shards.push(shard);
     if (this.#response?.writableNeedDrain === true) handle.pause();
+  }
+
+  #watchAgain(shard: Shard, from: number): void {
+    this.#shards.splice(this.#shards.indexOf(shard), 1);
+    if (!this.#closed) this.#watch(shard.number, shard.group, from);
   }
 
   #checkOpened(): void {

@@ -28,6 +28,8 @@ export function redirection(client: Client, command: Command, args: Args, queued
     group = other;
   }
   if (first === null || group === null) return null;
+  // No slot map can describe ranges.
+  if (server.node.keyspaceSpec(first)?.layout !== undefined) return null;
   const target = server.node.redirect(group);
   if (target === null) return null;
   const info = server.node.nodes().find(({ id }) => id === target);

@@ -180,7 +180,7 @@ function visitSlot(
     done(slot === undefined ? NOT_AN_INTEGER : invalid);
     return;
   }
-  const { name, shards, shardList } = view.keyspace;
+  const { name, shards, shardList, layout } = view.keyspace;
   if (session.access?.in(name, "read") !== true) {
     done(
       new Failure(
@@ -190,7 +190,7 @@ function visitSlot(
     );
     return;
   }
-  const number = shardOfSlot(slot, shards);
+  const number = layout === undefined ? shardOfSlot(slot, shards) : 0;
   const shard = shardList.find((other) => other.shard === number);
   if (shard === undefined) {
     done(NO_SHARDS);

@@ -6,7 +6,7 @@ import type { Args } from "../../../data/contract.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import { type KeyspaceInfo } from "../../../node/api.ts";
 import { explainLeaders } from "../../../node/report/explain-leader.ts";
-import { hashSlot, shardOfSlot } from "../../../placement/hash-slot.ts";
+import { hashSlot } from "../../../placement/hash-slot.ts";
 import { SYNTAX_ERROR, textOf } from "../failures.ts";
 import { NO_ACCESS } from "../../security/access.ts";
 import { visibleChannels, visibleStatus } from "../../security/visible.ts";
@@ -14,6 +14,7 @@ import { NO_KEY } from "../authorise.ts";
 import type { OrderedCommand, Session } from "../session.ts";
 import { WIRE_VERSION } from "../../../wire/messages.ts";
 import { bulk, container, integer, word } from "../values.ts";
+import { shardOfKey } from "../../../placement/layout.ts";
 
 export const KVORUM = container(
   { name: "kvorum", group: "kvorum", since: "0.1.0", summary: "Kvorum's own settings and reports" },
@@ -183,7 +184,7 @@ function explain({ server, access }: Session, key: Uint8Array, done: (reply: Rep
     return;
   }
   const slot = hashSlot(key);
-  const number = shardOfSlot(slot, keyspace.shards);
+  const number = shardOfKey(keyspace, key);
   const shard = keyspace.shardList.find(({ shard }) => shard === number);
   if (shard === undefined) {
     done(new Failure(`CLUSTERDOWN shard ${number} of '${keyspace.name}' is not placed yet`));

@@ -25,9 +25,11 @@ const EVERYTHING = { count: KEYS_PER_PAGE, match: null, type: new Uint8Array(0) 
 
 /** `slots`: null stands for all. */
 export function portionsWithin({ server, access }: Session, slots: SlotSet | null): readonly Portion[] {
-  return server.node.keyspaces().flatMap(({ name, shards, shardList }) => {
+  return server.node.keyspaces().flatMap(({ name, shards: all, shardList, layout }) => {
     if (access?.in(name, "read") !== true) return [];
-    return shardList.flatMap((shard) => {
+    // Of a keyspace that is placed by range, the first shard answers for all.
+    const shards = layout === undefined ? all : 1;
+    return shardList.slice(0, shards).flatMap((shard) => {
       if (slots === null) return [{ ...shard, slots, share: 1 }];
       const { first, last } = slotsOfShard(shard.shard, shards);
       const wanted = slots.within(first, last);

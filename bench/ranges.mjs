@@ -1,0 +1,97 @@
+/**
+ * Range placement on three nodes, with the typed client in this process and values of 100 bytes: single keys beside a keyspace that is placed
+ * by hash, scans, and a move of all keys while 16 callers write to random ones.
+ *
+ *   npm run build && node bench/ranges.mjs [--keys 200000] [--seconds 2] [--port 24700]
+ */
+import { parseArgs } from "node:util";
+import { Redis } from "ioredis";
+import { connect, register } from "../dist/client/index.js";
+import { Cluster, sleep } from "./lib/cluster.mjs";
+import { table } from "./lib/table.mjs";
+
+const { values: options } = parseArgs({
+  options: {
+    keys: { type: "string", default: "200000" },
+    seconds: { type: "string", default: "2" },
+    port: { type: "string", default: "24700" },
+  },
+});
+const KEYS = Number(options.keys);
+const VALUE = "x".repeat(98);
+const keyOf = (i) => String(i).padStart(9, "0");
+const anyKey = () => keyOf(Math.floor(Math.random() * KEYS));
+const perSecond = (count, began) =>
+  Math.round((1000 * count) / (performance.now() - began)).toLocaleString("en");
+const rows = [];
+
+/** `call` may answer how many keys it has read. */
+async function measure(name, callers, call, lasting = sleep(1000 * Number(options.seconds))) {
+  const over = new AbortController();
+  const times = [];
+  const began = performance.now();
+  let keys = 0;
+  const loop = async () => {
+    while (!over.signal.aborted) {
+      const at = performance.now();
+      const result = await call();
+      keys += typeof result === "number" ? result : 1;
+      times.push(performance.now() - at);
+    }
+  };
+  await Promise.all([lasting.finally(() => over.abort()), ...Array.from({ length: callers }, loop)]);
+  times.sort((a, b) => a - b);
+  rows.push([
+    name,
+    String(callers),
+    perSecond(keys, began),
+    ...[0.5, 0.99, 1].map((share) => times[Math.ceil(share * times.length) - 1].toFixed(1)),
+  ]);
+}
+
+async function move() {
+  const status = () => cluster.status(cluster.nodes[0]);
+  const began = performance.now();
+  const response = await fetch(`http://${(await status()).nodes[0].http}/v1/admin`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify({ type: "range-move", name: "ranged", key: "", shard: 1 }),
+  });
+  if (!response.ok) throw new Error(await response.text());
+  while ((await status()).keyspaces.find(({ name }) => name === "ranged").layout.totals.moves === 0)
+    await sleep(100);
+  rows.push(["the move", "", perSecond(KEYS, began), "", "", ""]);
+}
+
+const cluster = new Cluster({ nodes: 3, port: Number(options.port) });
+await cluster.start();
+const limits = { maxRangeBytes: 2 ** 40, maxRangeLoad: 1e9 };
+const db = await connect(`kvorum://${cluster.ports.map((port) => `127.0.0.1:${port}`).join(",")}`, {
+  keyspaces: { ranged: register({ placement: "range", shards: 2, limits }), hashed: register({ shards: 1 }) },
+  ensure: true,
+});
+const redis = new Redis(cluster.ports[0], "127.0.0.1");
+for (const name of ["hashed", "ranged"])
+  for (let at = 0; at < KEYS; at += 1000)
+    await redis.mset(
+      Array.from({ length: 1000 }, (_, i) => [`${name}:${keyOf(at + i)}`, JSON.stringify(VALUE)]).flat(),
+    );
+redis.disconnect();
+
+const write = () => db.ranged.set(anyKey(), VALUE);
+await measure("warming up", 64, () => write().then(() => db.hashed.get(anyKey())));
+rows.pop();
+for (const name of ["hashed", "ranged"]) {
+  await measure(`get, ${name}`, 64, () => db[name].get(anyKey()));
+  await measure(`set, ${name}`, 64, () => db[name].set(anyKey(), VALUE));
+}
+const scan = async (bounds) => (await db.ranged.entryPage(bounds)).entries.length;
+for (const pageSize of [10, 1000]) {
+  await measure(`scan of ${pageSize}`, 1, () => scan({ from: anyKey(), pageSize }));
+  await measure(`scan of ${pageSize}, backwards`, 1, () => scan({ to: anyKey(), reverse: true, pageSize }));
+}
+await measure("set before the move", 16, write);
+await measure("set during the move", 16, write, move());
+console.log(table(["", "callers", "keys a second", "p50 ms", "p99 ms", "longest ms"], rows));
+await db.close();
+await cluster.stop();

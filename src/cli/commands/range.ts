@@ -1,0 +1,172 @@
+/** `kvorum range` and `kvorum scan`: keyspaces that are placed by range. */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Command } from "commander";
+import type { RangeRequest } from "../../node/catalog/ranges.ts";
+import type { JsonBytes } from "../../server/http/data/inputs.ts";
+import type { ListedRanges, ScannedPage } from "../../server/http/data/ranges.ts";
+import type { CliContext } from "../context.ts";
+import { usage } from "../failure.ts";
+import { addHelp, command, URL_OPTION } from "../help.ts";
+import { administer, lookUp, nodeUrls, reachNode } from "../http-client.ts";
+import { printable } from "../text/printable.ts";
+import { table } from "../text/table.ts";
+import { bytes } from "../text/units.ts";
+import { count, noSuchKeyspace } from "./keyspace.ts";
+
+interface Flags {
+  readonly url?: string;
+  readonly json?: true;
+}
+
+interface ChangeFlags extends Flags {
+  readonly shard?: string;
+  readonly wait: boolean;
+}
+
+interface ScanFlags extends Flags {
+  readonly from?: string;
+  readonly to?: string;
+  readonly prefix?: string;
+  readonly reverse?: true;
+  readonly values?: true;
+  readonly limit?: string;
+}
+
+const PAGE = 1000;
+const POLL_MS = 100;
+const NO_WAIT = ["--no-wait", "wait neither for an earlier move nor for this one"] as const;
+
+/** On one line. */
+const textOf = (value: JsonBytes): string =>
+  typeof value === "string" ? printable(value).replaceAll("\n", "\\n") : `base64:${value.base64}`;
+
+async function nodeWith(name: string, flags: Flags, context: CliContext): Promise<string> {
+  const { url, status } = await reachNode(nodeUrls(flags.url, context.env));
+  if (!status.keyspaces.some((info) => info.name === name)) throw noSuchKeyspace(name, status.keyspaces);
+  return url;
+}
+
+const rangesOf = async (url: string, name: string): Promise<ListedRanges["ranges"]> =>
+  ((await lookUp(url, `/v1/keyspaces/${name}/ranges`)) as ListedRanges).ranges;
+
+export function defineRange(range: Command, context: CliContext): void {
+  addHelp(
+    range,
+    [
+      ["kvorum keyspace create events --placement range", "ranges split, merge and move by themselves"],
+      ["kvorum range list events", ""],
+    ],
+    "Keys are given without the name of their keyspace.",
+  );
+  const list = command(range, "list <keyspace>")
+    .description("List the ranges with their shards, sizes and loads.")
+    .option(...URL_OPTION)
+    .option("--json", "print JSON")
+    .action(async (name: string, flags: Flags) => {
+      const ranges = await rangesOf(await nodeWith(name, flags, context), name);
+      context.stdout.write(
+        flags.json === true ? `${JSON.stringify(ranges, null, 2)}\n` : listText(ranges, context),
+      );
+    });
+  addHelp(list, [["kvorum range list events --json", ""]]);
+
+  const split = command(range, "split <keyspace> <key>")
+    .description("Begin a new range at this key. It is pinned: never merged or moved automatically.")
+    .option("--shard <number>", "where it goes (default: the shard with the fewest ranges)")
+    .action((name: string, key: string, flags: ChangeFlags) =>
+      carryOut(
+        { type: "range-split", name, key, ...(flags.shard !== undefined && { shard: shardOf(flags) }) },
+        flags,
+        context,
+      ),
+    );
+  const merge = command(range, "merge <keyspace> <key>")
+    .description("Merge the range of this key into the one before it.")
+    .action((name: string, key: string, flags: ChangeFlags) =>
+      carryOut({ type: "range-merge", name, key }, flags, context),
+    );
+  const move = command(range, "move <keyspace> <key>")
+    .description("Move the range of this key to another shard, and pin it there.")
+    .requiredOption("--shard <number>", "where it goes")
+    .action((name: string, key: string, flags: ChangeFlags) =>
+      carryOut({ type: "range-move", name, key, shard: shardOf(flags) }, flags, context),
+    );
+  for (const each of [split, merge, move]) each.option(...NO_WAIT).option(...URL_OPTION);
+  addHelp(split, [["kvorum range split events 2026-07", ""]]);
+  addHelp(merge, [["kvorum range merge events 2026-07", ""]]);
+  addHelp(move, [["kvorum range move events 2026-07 --shard 3", ""]]);
+}
+
+function shardOf({ shard = "" }: ChangeFlags): number {
+  if (/^\d{1,6}$/.test(shard)) return Number(shard);
+  throw usage(`--shard: "${shard}" is not the number of a shard`, "They count from 0.");
+}
+
+async function carryOut(request: RangeRequest, flags: ChangeFlags, context: CliContext): Promise<void> {
+  const url = await nodeWith(request.name, flags, context);
+  if (flags.wait) await untilStill(url, request.name);
+  const detail = await administer(url, request);
+  context.stdout.write(`${context.style.green("ok")}  ${detail}\n`);
+  if (!flags.wait) return;
+  // This node may not have heard of it yet.
+  await sleep(POLL_MS);
+  await untilStill(url, request.name);
+}
+
+async function untilStill(url: string, name: string): Promise<void> {
+  while ((await rangesOf(url, name)).some(({ moving }) => moving !== null)) await sleep(POLL_MS);
+}
+
+function listText(ranges: ListedRanges["ranges"], { style }: CliContext): string {
+  const figures = ["SHARD", "KEYS", "SIZE", "REQUESTS/S"].map(
+    (title) => ({ title, align: "right" }) as const,
+  );
+  const rows = ranges.map(({ from, shard, keys, bytes: size, load, pinned, moving }) => [
+    from === "" ? style.dim("(start)") : textOf(from),
+    String(shard),
+    String(keys ?? "?"),
+    size === null ? "?" : bytes(size),
+    String(load ?? "?"),
+    moving !== null ? `moving to shard ${moving.shard}` : pinned ? "pinned" : "",
+  ]);
+  return table([{ title: "FROM" }, ...figures, { title: "STATE" }], rows, style);
+}
+
+export function defineScan(scan: Command, context: CliContext): void {
+  scan
+    .option("--from <key>", "the lowest key, without the name of the keyspace")
+    .option("--to <key>", "only keys below it")
+    .option("--prefix <text>", "only keys that begin with it")
+    .option("--reverse", "from the highest key downwards")
+    .option("--values", "with the values of strings, after a tab")
+    .option("--limit <count>", "at most so many keys (default: all)")
+    .option("--json", "print one JSON object a line, with the exact bytes")
+    .option(...URL_OPTION)
+    .action(async (name: string, flags: ScanFlags) => {
+      let left = count("--limit", flags.limit) ?? Infinity;
+      const url = await nodeWith(name, flags, context);
+      const query = new URLSearchParams();
+      for (const option of ["from", "to", "prefix", "reverse", "values"] as const)
+        if (flags[option] !== undefined) query.set(option, String(flags[option]));
+      while (left > 0) {
+        query.set("limit", String(Math.min(PAGE, left)));
+        const { entries, cursor } = (await lookUp(
+          url,
+          `/v1/keyspaces/${name}/scan?${query.toString()}`,
+        )) as ScannedPage;
+        context.stdout.write(
+          entries.map((entry) => `${flags.json === true ? JSON.stringify(entry) : lineOf(entry)}\n`).join(""),
+        );
+        left -= entries.length;
+        if (cursor === null) return;
+        query.set("cursor", cursor);
+      }
+    });
+  addHelp(scan, [
+    ["kvorum scan events --from 2026-03 --to 2026-04 --values", "March"],
+    ["kvorum scan events --reverse --limit 10", "the last ten"],
+  ]);
+}
+
+const lineOf = ({ key, value = null }: ScannedPage["entries"][number]): string =>
+  value === null ? textOf(key) : `${textOf(key)}\t${textOf(value)}`;

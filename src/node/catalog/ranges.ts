@@ -1,0 +1,205 @@
+/** How the catalog's commands change the layout of a keyspace that is placed by range (src/data/ranges/SPEC.md). */
+import { unreachable } from "../../core/assert.ts";
+import type { ErrorCode } from "../../core/errors.ts";
+import { textOfKey } from "../../data/failures.ts";
+import { type KeyRange, type Layout, type RangeFigures, spanOfRange } from "../../placement/layout.ts";
+import { rangeOf } from "../../placement/ranges.ts";
+import { spanOfKeyspace, unitOf } from "../../placement/spans.ts";
+import type { CatalogKeyspace } from "./state.ts";
+
+export const MOST_RANGES = 1024;
+export const MOST_BOUNDARY_BYTES = 256;
+export const DEFAULT_RANGE_LIMITS = { maxRangeBytes: 64 * 1024 * 1024, maxRangeLoad: 5000 } as const;
+
+export type RangedKeyspace = CatalogKeyspace & { readonly layout: Layout };
+
+export const isRanged = (keyspace: CatalogKeyspace | undefined): keyspace is RangedKeyspace =>
+  keyspace?.layout !== undefined;
+
+export const notRanged = (name: string): string =>
+  `The keys of "${name}" are spread by hash, in no order: this needs a keyspace created with placement range.`;
+
+/** What operators ask for, and the balancer. `key`: a binary string, without the keyspace's prefix. */
+export type RangeRequest = { readonly name: string; readonly key: string; readonly automatic?: true } & (
+  | { readonly type: "range-split"; readonly shard?: number }
+  /** The key's range and the one before it. */
+  | { readonly type: "range-merge" }
+  | { readonly type: "range-move"; readonly shard: number }
+);
+
+/** `group`: the keyspace's first, which tells it from a later one of its name. */
+type Progress = { readonly name: string; readonly group: number; readonly step: number } & (
+  | { readonly type: "range-switched"; readonly reached: string; readonly index: number }
+  | { readonly type: "range-stepped" }
+);
+
+export type RangeCommand =
+  | RangeRequest
+  | Progress
+  /** Its detail is the number of the step. */
+  | { readonly type: "range-flush"; readonly name: string }
+  | {
+      readonly type: "range-figures";
+      readonly name: string;
+      readonly figures: readonly (readonly [from: string, RangeFigures])[];
+    };
+
+export const isRangeCommand = (command: { readonly type: string }): command is RangeCommand =>
+  command.type.startsWith("range-");
+
+type Change =
+  | { readonly layout: Layout; readonly detail: string }
+  | { readonly code: ErrorCode; readonly message: string };
+
+const bad = (message: string): Change => ({ code: "bad-request", message });
+
+export const firstLayout = (name: string, shards: number): Layout => ({
+  ranges: [{ from: spanOfKeyspace(name).from, shard: 0 }],
+  step: 1,
+  move: null,
+  flushes: [],
+  arrivals: Array.from({ length: shards }, () => 0),
+  totals: { splits: 0, merges: 0, moves: 0 },
+});
+
+export const refuseUnranged = (
+  keyspace: CatalogKeyspace | undefined,
+  name: string,
+): { readonly code: ErrorCode; readonly message: string } =>
+  keyspace === undefined
+    ? { code: "unknown-keyspace", message: `There is no keyspace "${name}".` }
+    : { code: "contradiction", message: notRanged(name) };
+
+export function changeLayout(keyspace: CatalogKeyspace | undefined, command: RangeCommand): Change {
+  if (!isRanged(keyspace)) return refuseUnranged(keyspace, command.name);
+  const { layout } = keyspace;
+  switch (command.type) {
+    case "range-split":
+    case "range-merge":
+    case "range-move":
+      return reshape(keyspace, command);
+    case "range-switched":
+    case "range-stepped": {
+      const isCurrent = command.group === keyspace.groups[0] && command.step === layout.step;
+      return { layout: isCurrent ? advance(layout, command) : layout, detail: "" };
+    }
+    case "range-flush": {
+      const step = layout.step + (layout.move === null && layout.flushes.length === 0 ? 0 : 1);
+      return {
+        layout: { ...layout, flushes: [...new Set([...layout.flushes, step])] },
+        detail: String(step),
+      };
+    }
+    case "range-figures": {
+      const news = new Map(command.figures);
+      const ranges = layout.ranges.map((range) =>
+        news.has(range.from) ? { ...range, figures: news.get(range.from)! } : range,
+      );
+      return { layout: { ...layout, ranges }, detail: "" };
+    }
+    default:
+      return unreachable(command);
+  }
+}
+
+function reshape(keyspace: RangedKeyspace, request: RangeRequest): Change {
+  const { name, shards, layout } = keyspace;
+  if ("shard" in request && !(request.shard >= 0 && request.shard < shards))
+    return bad(`"${name}" has the shards 0 to ${shards - 1}.`);
+  if (layout.move !== null)
+    return { code: "overloaded", message: `A range of "${name}" is moving, and only one does at a time.` };
+  const key = `${name}:${request.key}`;
+  const index = rangeOf(layout.ranges, key);
+  if (request.type === "range-merge") return merge(keyspace, index, request);
+  const pin = request.automatic === true ? {} : ({ pinned: true } as const);
+  const range = layout.ranges[index]!;
+  const target =
+    request.shard ?? (request.automatic === true || range.from === key ? range.shard : emptiest(layout));
+  if (request.type === "range-move" || range.from === key) {
+    const ranges = layout.ranges.with(index, { ...range, ...pin });
+    return send(name, { ...layout, ranges }, index, target, null);
+  }
+  if (unitOf(key) !== key)
+    return bad(`Keys with one {tag} stay together: split at ${textOfKey(unitOf(request.key))}.`);
+  if (request.key.length > MOST_BOUNDARY_BYTES)
+    return bad(
+      `A range begins at a key of at most ${MOST_BOUNDARY_BYTES} bytes: give the start of this one.`,
+    );
+  if (layout.ranges.length >= MOST_RANGES)
+    return bad(`"${name}" has ${MOST_RANGES} ranges, which is the most: merge some.`);
+  const ranges = layout.ranges.toSpliced(index, 1, unmeasured(range), {
+    from: key,
+    shard: range.shard,
+    ...pin,
+  });
+  return send(name, counted({ ...layout, ranges }, "splits"), index + 1, target, null);
+}
+
+/** The shard with the fewest ranges. */
+function emptiest({ ranges, arrivals }: Layout): number {
+  const counts = arrivals.map(() => 0);
+  for (const { shard } of ranges) counts[shard]!++;
+  return counts.indexOf(Math.min(...counts));
+}
+
+/** The smaller one goes to the other. */
+function merge({ name, layout }: RangedKeyspace, index: number, { automatic }: RangeRequest): Change {
+  const [lower, upper] = [layout.ranges[index - 1], layout.ranges[index]!];
+  if (lower === undefined)
+    return bad("This key is in the first range, which has none before it to merge with.");
+  if (automatic === true && upper.pinned === true) return bad("The range is pinned.");
+  if (lower.shard === upper.shard)
+    return { layout: withoutBoundary(layout, upper.from), detail: "the ranges are merged" };
+  const lowerGoes = lower.pinned !== true && (lower.figures?.bytes ?? Infinity) < (upper.figures?.bytes ?? 0);
+  return lowerGoes
+    ? send(name, layout, index - 1, upper.shard, upper.from)
+    : send(name, layout, index, lower.shard, upper.from);
+}
+
+function send(name: string, layout: Layout, index: number, target: number, merges: string | null): Change {
+  const span = spanOfRange(name, layout, index);
+  const source = layout.ranges[index]!.shard;
+  const range = `the range from ${textOfKey(span.from.slice(name.length + 1))}`;
+  if (source === target) return { layout, detail: `${range} is in shard ${target}` };
+  const move = { ...span, source, target, reached: span.to, switched: false, merges };
+  return { layout: { ...layout, move }, detail: `${range} moves from shard ${source} to shard ${target}` };
+}
+
+function advance(layout: Layout, progress: Progress): Layout {
+  const { move, flushes, step, ranges } = layout;
+  if (progress.type === "range-switched") {
+    const arrivals = layout.arrivals.with(move!.target, progress.index);
+    return { ...layout, arrivals, move: { ...move!, reached: progress.reached, switched: true } };
+  }
+  const next = { ...layout, step: step + 1 };
+  if (flushes[0] === step) return { ...next, flushes: flushes.slice(1), ranges: ranges.map(unmeasured) };
+  const { from, to, reached, switched, target, merges } = move!;
+  if (switched && reached > from) return { ...next, move: { ...move!, switched: false } };
+  const index = rangeOf(ranges, from);
+  const range = ranges[index]!;
+  if (switched) {
+    const moved = counted(
+      { ...next, move: null, ranges: ranges.with(index, { ...range, shard: target }) },
+      "moves",
+    );
+    return merges === null ? moved : withoutBoundary(moved, merges);
+  }
+  // The move is given up: what has arrived stays there.
+  const parts = reached === to ? [range] : [unmeasured(range), { from: reached, shard: target }];
+  return { ...next, move: null, ranges: ranges.toSpliced(index, 1, ...parts) };
+}
+
+function withoutBoundary(layout: Layout, boundary: string): Layout {
+  const lower = rangeOf(layout.ranges, boundary) - 1;
+  return counted(
+    { ...layout, ranges: layout.ranges.toSpliced(lower, 2, unmeasured(layout.ranges[lower]!)) },
+    "merges",
+  );
+}
+
+const unmeasured = ({ figures: _figures, ...range }: KeyRange): KeyRange => range;
+
+const counted = (layout: Layout, what: keyof Layout["totals"]): Layout => ({
+  ...layout,
+  totals: { ...layout.totals, [what]: layout.totals[what] + 1 },
+});

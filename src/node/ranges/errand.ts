@@ -1,0 +1,82 @@
+/** Background work of many round trips, written as a generator: there are no promises below the server. */
+import { binaryBytes } from "../../core/bytes.ts";
+import type { GroupId } from "../../core/ids.ts";
+import type { Millis } from "../../core/machine.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
+import type { Seen } from "../../core/seen.ts";
+import type { Clock, Logger } from "../../core/world.ts";
+import type { CommandCall } from "../../data/contract.ts";
+import { internalCall } from "../../data/internal-call.ts";
+import type { ReplyCallback } from "../api.ts";
+import type { CatalogResult } from "../catalog/commands.ts";
+import type { RangeCommand } from "../catalog/ranges.ts";
+
+export interface ErrandHost {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  ask(group: GroupId, call: CommandCall, done: ReplyCallback): void;
+  change(command: RangeCommand, done: (result: CatalogResult) => void): void;
+}
+
+/** Yields what it waits for. */
+export type Errand<T = void> = Generator<(host: ErrandHost, resume: () => void) => void, T, void>;
+
+type Word = Uint8Array | string | number;
+
+const FIRST_RETRY_MS = 5;
+const LAST_RETRY_MS = 250;
+
+/** It is dropped wherever it stands once it is not wanted any more. `ended` is called in either case. */
+export function runErrand(
+  host: ErrandHost,
+  errand: Errand,
+  isWanted: () => boolean,
+  ended: () => void,
+): void {
+  const resume = (): void =>
+    host.clock.defer(() => {
+      const step = isWanted() ? errand.next() : errand.return();
+      if (step.done === true) ended();
+      else step.value(host, resume);
+    });
+  resume();
+}
+
+function* awaited<T>(start: (host: ErrandHost, done: (result: T) => void) => void): Errand<T> {
+  let outcome: T;
+  yield (host, resume) =>
+    start(host, (result) => {
+      outcome = result;
+      resume();
+    });
+  return outcome!;
+}
+
+export function* rest(time: Millis): Errand {
+  yield ({ clock }, resume) => void clock.setTimer(time, resume);
+}
+
+/** After a failure it only rests: the next errand follows from the layout as it is then. */
+export function* change(command: RangeCommand): Errand {
+  const { ok } = yield* awaited<CatalogResult>((host, done) => host.change(command, done));
+  if (!ok) yield* rest(LAST_RETRY_MS);
+}
+
+export function ask(group: GroupId, name: string, ...words: readonly Word[]): Errand<[Reply, Seen | null]> {
+  const args = words.map((word) => (word instanceof Uint8Array ? word : binaryBytes(String(word))));
+  return awaited((host, done) => host.ask(group, internalCall(name, ...args), (...answer) => done(answer)));
+}
+
+/** Asks until the shard answers. */
+export function* insist<T extends Reply>(...question: Parameters<typeof ask>): Errand<[T, Seen | null]> {
+  for (let pause = FIRST_RETRY_MS; ; pause *= 2) {
+    const [reply, seen] = yield* ask(...question);
+    if (!(reply instanceof Failure)) return [reply as T, seen];
+    if (pause >= LAST_RETRY_MS && pause < 2 * LAST_RETRY_MS)
+      yield ({ logger }, resume) => {
+        logger.warn({ group: question[0], problem: reply.message }, "work on ranges waits for a shard");
+        resume();
+      };
+    yield* rest(Math.min(pause, LAST_RETRY_MS));
+  }
+}

@@ -1,0 +1,121 @@
+/** One step of a keyspace's layout: a slice of a move, or a flush (src/data/ranges/SPEC.md). Safe at any time, also beside another mover. */
+import { binaryString } from "../../core/bytes.ts";
+import type { GroupId } from "../../core/ids.ts";
+import { Failure } from "../../core/reply.ts";
+import { indexOf } from "../../core/seen.ts";
+import type { Args } from "../../data/contract.ts";
+import { EMPTY } from "../../data/keys.ts";
+import { NO_KEYS } from "../../data/ranges/ownership.ts";
+import type { ExportedElements, ExportedKeys } from "../../data/ranges/transfer.ts";
+import type { Move } from "../../placement/layout.ts";
+import { isEmpty, type Span, unitOf } from "../../placement/spans.ts";
+import type { RangedKeyspace } from "../catalog/ranges.ts";
+import { ask, change, type Errand, insist, rest } from "./errand.ts";
+import { lastKeys } from "./measure.ts";
+
+const SLICE = { bytes: 1024 * 1024, records: 4000, collections: 128 } as const;
+/** Each is loaded with at least one record, which may be large. */
+const COLLECTIONS_AT_A_TIME = 32;
+const RETRY_MS = 100;
+
+interface Passage {
+  readonly step: number;
+  readonly source: GroupId;
+  readonly target: GroupId;
+  /** Of a slice, and of a parcel. */
+  readonly bytes: number;
+}
+
+/** Ends early if something fails or another mover is ahead: whoever calls it looks at the layout again. */
+export function* takeStep({ name, groups, limits, layout }: RangedKeyspace): Errand {
+  const { step, move, flushes } = layout;
+  const present = { name, group: groups[0]!, step };
+  if (flushes[0] === step) for (const group of groups) yield* insist(group, ".range-flush", step);
+  else if (move!.switched) {
+    for (let left = 1; left > 0;) [left] = yield* insist<number>(groups[move!.source]!, ".range-purge", step);
+  } else {
+    const bytes = Math.min(SLICE.bytes, Math.ceil(limits.maxRangeBytes! / 8));
+    const passage = { step, source: groups[move!.source]!, target: groups[move!.target]!, bytes };
+    const slice = yield* freeze(passage, move!);
+    if (slice === null) return yield* rest(RETRY_MS);
+    if (!isEmpty(slice)) {
+      yield* copy(passage, slice);
+      const index = yield* handOver(passage);
+      if (index === null) return yield* rest(RETRY_MS);
+      return yield* change({ type: "range-switched", ...present, reached: slice.from, index });
+    }
+  }
+  return yield* change({ type: "range-stepped", ...present });
+}
+
+function* freeze(passage: Passage, { from, reached }: Move): Errand<Span | null> {
+  const [expected] = yield* ask(passage.target, ".range-expect");
+  if (expected instanceof Failure && expected.code !== "disk-full") return null;
+  const wanted = expected instanceof Failure ? NO_KEYS : yield* lastSlice(passage, { from, to: reached });
+  const [frozen] = yield* insist<Args | null>(
+    passage.source,
+    ".range-freeze",
+    passage.step,
+    wanted.from,
+    wanted.to,
+  );
+  return frozen && { from: binaryString(frozen[0]!), to: binaryString(frozen[1]!) };
+}
+
+/** Ends before the key that would make it too large, so that nobody else waits for a large collection. */
+function* lastSlice({ source, bytes }: Passage, span: Span): Errand<Span> {
+  const { keys, more } = yield* lastKeys(source, span);
+  const room: Record<keyof typeof SLICE, number> = {
+    bytes,
+    records: SLICE.records,
+    collections: SLICE.collections,
+  };
+  const beyond = keys.findIndex((key, i) => {
+    room.bytes -= key.bytes;
+    room.records -= key.records;
+    if (key.records > 0) room.collections--;
+    return i > 0 && Math.min(room.bytes, room.records, room.collections) < 0;
+  });
+  if (beyond < 0 && !more) return span;
+  return { from: unitOf(keys.at(beyond < 0 ? -1 : beyond - 1)!.key), to: span.to };
+}
+
+/** Afterwards the target has all of it: an export is refused only after another mover has copied everything. */
+function* copy({ step, source, target, bytes }: Passage, slice: Span): Errand {
+  const store = (...parcels: Args): Errand<unknown> =>
+    insist(target, ".range-import", step, slice.from, slice.to, ...parcels);
+  for (let from: Uint8Array | null = EMPTY; from !== null;) {
+    const page: ExportedKeys | null = (yield* insist<ExportedKeys | null>(
+      source,
+      ".range-keys",
+      step,
+      bytes,
+      from,
+    ))[0];
+    if (page === null) return;
+    yield* store(...page[0]);
+    from = page[1];
+    const open: Args[] = page[2].map((key) => [key, EMPTY]);
+    while (open.length > 0) {
+      const asked = open.splice(0, COLLECTIONS_AT_A_TIME);
+      const [elements] = yield* insist<ExportedElements | null>(
+        source,
+        ".range-elements",
+        step,
+        bytes,
+        ...asked.flat(),
+      );
+      if (elements === null) return;
+      yield* store(elements[0]);
+      for (const [i, next] of elements[1].entries()) if (next !== null) open.push([asked[i]![0]!, next]);
+    }
+  }
+}
+
+/** Answers a log index from which on the target serves the slice. */
+function* handOver({ step, source, target }: Passage): Errand<number | null> {
+  const [released] = yield* insist<readonly number[] | null>(source, ".range-release", step);
+  if (released === null) return null;
+  const [, seen] = yield* insist(target, ".range-adopt", step, source, ...released);
+  return indexOf(seen!);
+}

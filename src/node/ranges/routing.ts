@@ -1,0 +1,239 @@
+/**
+ * Requests with keys that may move (src/data/ranges/SPEC.md). A shard refuses what it does not own; then the request waits here for a newer
+ * layout, so that no client ever has to know where a key is.
+ */
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
+import { mayPass } from "../../core/errors.ts";
+import type { GroupId } from "../../core/ids.ts";
+import type { Millis } from "../../core/machine.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
+import type { Clock } from "../../core/world.ts";
+import type { CommandCall, WatchedKey } from "../../data/contract.ts";
+import { failureReply } from "../../data/failures.ts";
+import { hashSlot, shardOfSlot } from "../../placement/hash-slot.ts";
+import { commonUnit } from "../../placement/spans.ts";
+import type { CallOptions, KvorumNode, ReplyCallback } from "../api.ts";
+import { isRanged } from "../catalog/ranges.ts";
+import { deciderOf, mergeReplies, type Part, splitByShard } from "../requests/commands.ts";
+import { onEach } from "../requests/on-each.ts";
+import type { RoutingTable } from "../requests/routing-table.ts";
+import { keysOf } from "../transactions/rounds.ts";
+import { TrafficSampler } from "./traffic.ts";
+import { WriteLines } from "./write-lines.ts";
+
+/** Its calls make one attempt, by the present table. */
+export interface RoutingHost extends Pick<KvorumNode, "execute" | "executeOn" | "transaction"> {
+  readonly clock: Clock;
+  readonly requestTimeout: Millis;
+  random(): number;
+  table(): RoutingTable;
+}
+
+type Attempt = (options: CallOptions, done: ReplyCallback) => void;
+
+/** A newer layout ends the wait sooner. */
+const RETRY_MS = 25;
+
+const MOVING = failureReply(
+  "contended",
+  "The key is on its way to another shard, or waits behind a write that has no answer yet.",
+);
+
+export const DROPPED = failureReply("unknown-keyspace");
+
+const codeOf = (reply: Reply): Failure["code"] => (reply instanceof Failure ? reply.code : null);
+
+export class RangeRouting {
+  readonly traffic: TrafficSampler;
+  readonly #host: RoutingHost;
+  readonly #lines: WriteLines;
+  #parked: (() => void)[] = [];
+  #hasTimer = false;
+
+  constructor(host: RoutingHost) {
+    this.#host = host;
+    this.traffic = new TrafficSampler(() => host.random());
+    this.#lines = new WriteLines((unit) => host.table().groupOf(binaryBytes(unit)));
+  }
+
+  get waiting(): number {
+    return this.#parked.length + this.#lines.waiting;
+  }
+
+  concerns(calls: readonly CommandCall[], watched: readonly WatchedKey[] = []): boolean {
+    const table = this.#host.table();
+    const mayMove = (key: Uint8Array): boolean => isRanged(table.keyspaceOfKey(key));
+    return calls.some((call) => keysOf(call).some(mayMove)) || watched.some(({ key }) => mayMove(key));
+  }
+
+  execute(call: CommandCall, options: CallOptions, done: ReplyCallback): void {
+    if (options.envelope === undefined) {
+      this.#count(call);
+      this.#execute(call, options, done);
+    } else
+      this.transaction([call], [], options, (reply, seen) =>
+        done(Array.isArray(reply) ? (reply as readonly Reply[])[0]! : reply, seen),
+      );
+  }
+
+  #execute(call: CommandCall, given: CallOptions, done: ReplyCallback): void {
+    const host = this.#host;
+    const keys = keysOf(call);
+    const isRead = call.spec.access === "read";
+    const attempt: Attempt = (options, answered) => {
+      const table = host.table();
+      const parts = keys.length > 1 ? splitByShard(table, call) : null;
+      if (parts !== null && !(parts instanceof Failure) && parts.length > 1) {
+        // Each part by itself: one that is done must not be repeated with one that is refused.
+        const ask = (part: Part, next: (reply: Reply) => void): void =>
+          this.#execute(part.call, options, next);
+        onEach(parts, ask, (replies) => answered(mergeReplies(call, parts, replies), null));
+        return;
+      }
+      const group = table.groupOf(keys[0]!);
+      host.execute(call, isRead ? this.reading(group, options) : options, (reply, seen) =>
+        answered(reply, group === (given.decider ?? group) ? seen : null),
+      );
+    };
+    if (isRead) this.persist(this.#unlessDropped(keys, attempt), given, done);
+    else this.#write(keys, this.#unlessDropped(keys, attempt), given, done);
+  }
+
+  transaction(
+    calls: readonly CommandCall[],
+    watched: readonly WatchedKey[],
+    given: CallOptions,
+    done: ReplyCallback,
+  ): void {
+    const host = this.#host;
+    const keys = [...calls.flatMap(keysOf), ...watched.map(({ key }) => key)];
+    for (const call of calls) this.#count(call);
+    const attempt: Attempt = (options, answered) => {
+      const table = host.table();
+      const groups = [...new Set(keys.map((key) => table.groupOf(key)))].sort((a, b) => a - b);
+      const { envelope, decider: named } = given;
+      const isRight = named !== undefined && groups.includes(named);
+      let decider =
+        named !== undefined && (isRight || envelope !== undefined) ? named : deciderOf(table, calls, groups);
+      if (envelope?.kind === "idempotency") decider = homeOf(table, decider, keys);
+      // A position in another shard's log is of no use to a typed client. None at all tells it that its layout is old.
+      host.transaction(calls, watched, { ...options, decider }, (reply, seen) =>
+        answered(reply, !isRight ? null : decider === named ? seen : 0),
+      );
+    };
+    if (given.envelope === undefined) this.#write(keys, this.#unlessDropped(keys, attempt), given, done);
+    else this.persist(this.#unlessDropped(keys, attempt), given, done);
+  }
+
+  /** The keys of a keyspace that is dropped while they wait would be taken for those of the default one. */
+  #unlessDropped(keys: readonly Uint8Array[], attempt: Attempt): Attempt {
+    const first = this.#host.table();
+    return (options, done) => {
+      const table = this.#host.table();
+      if (table === first || keys.every((key) => table.group(first.groupOf(key)) !== undefined))
+        attempt(options, done);
+      else done(DROPPED, null);
+    };
+  }
+
+  /** For a read at this shard. */
+  reading(group: GroupId, options: CallOptions): CallOptions {
+    const { consistency = "linearizable" } = options;
+    const keyspace = consistency === "linearizable" ? undefined : this.#host.table().keyspaceOfGroup(group);
+    if (!isRanged(keyspace)) return options;
+    if (consistency === "sequential") return { ...options, consistency: "linearizable", atLeast: 0 };
+    return { ...options, atLeast: keyspace.layout.arrivals[keyspace.groups.indexOf(group)]! };
+  }
+
+  /** Repeats the attempt while it meets keys that move. */
+  persist(attempt: Attempt, options: CallOptions, done: ReplyCallback): void {
+    const { clock } = this.#host;
+    const deadline = this.#deadlineOf(options);
+    let doubt: Reply = null;
+    const answered: ReplyCallback = (reply, seen) => {
+      const code = codeOf(reply);
+      // The router makes `unknown` of a refusal that follows a lost answer. The envelope's home knows more.
+      const isInDoubt = code === "unknown" && options.envelope !== undefined;
+      if (isInDoubt) doubt = reply;
+      if (code === "wrong-shard" || isInDoubt) this.park(again);
+      else if (code !== null && (mayPass(code) || code === "session-expired" || code === "quarantined"))
+        done(doubt ?? reply, null);
+      else done(reply, seen);
+    };
+    const again = (): void => {
+      const timeout = deadline - clock.now();
+      if (timeout > RETRY_MS) attempt({ ...options, timeout }, answered);
+      else done(doubt ?? MOVING, null);
+    };
+    attempt(options, answered);
+  }
+
+  /** Writes of several units are kept in order by their connection. */
+  #write(keys: readonly Uint8Array[], attempt: Attempt, options: CallOptions, done: ReplyCallback): void {
+    const unit = commonUnit(keys);
+    if (unit === null) {
+      this.persist(attempt, options, done);
+      return;
+    }
+    const deadline = this.#deadlineOf(options);
+    this.#lines.add(unit, {
+      deadline,
+      giveUp: () => done(MOVING, null),
+      send: (answered) =>
+        attempt({ ...options, timeout: Math.max(1, deadline - this.#host.clock.now()) }, (reply, seen) => {
+          const code = codeOf(reply);
+          if (code === "wrong-shard") {
+            answered("refused");
+            this.#setTimer();
+          } else {
+            answered(code === null ? "taken" : "failed");
+            done(reply, seen);
+          }
+        }),
+    });
+    this.#setTimer();
+  }
+
+  /** Until the layout may be another one. */
+  park(again: () => void): void {
+    this.#parked.push(again);
+    this.#setTimer();
+  }
+
+  retry(): void {
+    if (this.waiting === 0) return;
+    this.#lines.review(this.#host.clock.now() + RETRY_MS);
+    for (const again of this.#parked.splice(0)) again();
+    this.#setTimer();
+  }
+
+  #setTimer(): void {
+    if (this.#hasTimer || this.waiting === 0) return;
+    this.#hasTimer = true;
+    this.#host.clock.setTimer(RETRY_MS, () => {
+      this.#hasTimer = false;
+      this.retry();
+    });
+  }
+
+  #deadlineOf({ timeout = this.#host.requestTimeout }: CallOptions): Millis {
+    return this.#host.clock.now() + timeout;
+  }
+
+  #count(call: CommandCall): void {
+    const keys = keysOf(call);
+    const written = call.spec.access === "read" ? 0 : call.args.reduce((sum, { length }) => sum + length, 0);
+    for (const key of keys) {
+      const keyspace = this.#host.table().keyspaceOfKey(key);
+      if (isRanged(keyspace)) this.traffic.note(keyspace, binaryString(key), written / keys.length);
+    }
+  }
+}
+
+/** The same for every copy of a request, wherever its keys are by then: the groups of a keyspace have adjacent numbers, so it is always the same keyspace that decides. */
+function homeOf(table: RoutingTable, decider: GroupId, keys: readonly Uint8Array[]): GroupId {
+  const keyspace = table.keyspaceOfGroup(decider);
+  if (!isRanged(keyspace)) return decider;
+  const key = keys.find((each) => table.keyspaceOfKey(each) === keyspace)!;
+  return keyspace.groups[shardOfSlot(hashSlot(key), keyspace.shards)]!;
+}

@@ -1,0 +1,104 @@
+/**
+ * Keeps the writes of one unit in the order of their arrival while its keys move: one that the old shard refuses must not be overtaken by
+ * a later one that goes to the new shard. So writes go together only to a shard that has just taken one of them, and otherwise one by one.
+ */
+import type { GroupId } from "../../core/ids.ts";
+import type { Millis } from "../../core/machine.ts";
+
+export interface LinedWrite {
+  readonly deadline: Millis;
+  /** Calls back once. Unless it was `refused`, its caller has been answered. */
+  send(answered: (outcome: "taken" | "refused" | "failed") => void): void;
+  giveUp(): void;
+}
+
+interface Line {
+  readonly unit: string;
+  /** All that have no answer yet, in order, and those of them that are not on their way. */
+  readonly writes: Set<LinedWrite>;
+  unsent: LinedWrite[];
+  flying: number;
+  proven: GroupId | null;
+  isRefused: boolean;
+  isSending: boolean;
+}
+
+export class WriteLines {
+  readonly #groupOf: (unit: string) => GroupId;
+  readonly #lines = new Map<string, Line>();
+  /** Writes that are not on their way. */
+  waiting = 0;
+
+  constructor(groupOf: (unit: string) => GroupId) {
+    this.#groupOf = groupOf;
+  }
+
+  add(unit: string, write: LinedWrite): void {
+    let line = this.#lines.get(unit);
+    if (line === undefined) {
+      line = {
+        unit,
+        writes: new Set(),
+        unsent: [],
+        flying: 0,
+        proven: null,
+        isRefused: false,
+        isSending: false,
+      };
+      this.#lines.set(unit, line);
+    }
+    line.writes.add(write);
+    line.unsent.push(write);
+    this.waiting++;
+    this.#advance(line);
+  }
+
+  /** Tries again what was refused, and gives up what has waited until `limit` is past its deadline. */
+  review(limit: Millis): void {
+    for (const line of Array.from(this.#lines.values())) {
+      if (line.isRefused && line.flying === 0) {
+        line.isRefused = false;
+        line.proven = null;
+        line.unsent = [...line.writes];
+      }
+      const late = line.unsent.filter(({ deadline }) => deadline <= limit);
+      line.unsent = line.unsent.filter(({ deadline }) => deadline > limit);
+      this.waiting -= late.length;
+      for (const write of late) line.writes.delete(write);
+      this.#advance(line);
+      for (const write of late) write.giveUp();
+    }
+  }
+
+  #advance(line: Line): void {
+    // An answer may come at once: the loop goes on then, instead of nesting.
+    if (line.isSending) return;
+    line.isSending = true;
+    let sent = 0;
+    while (sent < line.unsent.length && !line.isRefused) {
+      const group = this.#groupOf(line.unit);
+      if (line.proven !== group) {
+        if (line.flying > 0) break;
+        line.proven = null;
+      }
+      this.#send(line, line.unsent[sent++]!, group);
+    }
+    if (sent > 0) line.unsent = line.unsent.slice(sent);
+    line.isSending = false;
+    if (line.writes.size === 0 && this.#lines.get(line.unit) === line) this.#lines.delete(line.unit);
+  }
+
+  #send(line: Line, write: LinedWrite, group: GroupId): void {
+    line.flying++;
+    this.waiting--;
+    write.send((outcome) => {
+      line.flying--;
+      if (outcome === "refused") {
+        line.isRefused = true;
+        this.waiting++;
+      } else line.writes.delete(write);
+      if (outcome === "taken") line.proven = group;
+      this.#advance(line);
+    });
+  }
+}

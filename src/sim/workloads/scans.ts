@@ -1,0 +1,78 @@
+/** Keys that are only ever added, while others page through them in both directions, and count them. */
+import { binaryString } from "../../core/bytes.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
+import type { CommandCall } from "../../data/contract.ts";
+import { internalCall } from "../../data/internal-call.ts";
+import { scanArgs, type ScanPage } from "../../data/ranges/scan-call.ts";
+import { restOf, type Span } from "../../placement/spans.ts";
+import type { Actor, Stage } from "../actor.ts";
+import { checkScans } from "../checkers/scans.ts";
+import { readCounter } from "./counters.ts";
+import { commandCall, type MakeWorkload } from "./workload.ts";
+
+/** Its node has died with the request. */
+const ABANDON_AFTER_MS = 6000;
+
+export const scans: MakeWorkload = (prefix) => ({
+  name: "scans",
+  model: null,
+  placement: "range",
+  comparesReplicas: true,
+  keys: [prefix],
+  pause: 80,
+  plan(dice, unique) {
+    const key = `${prefix}${Math.floor(dice.next() * 100)}.${unique}`;
+    const call = commandCall(dice.next() < 0.8 ? "set" : "sadd", key, "1");
+    return { f: "insert", key: prefix, value: key, calls: [call], output: () => null };
+  },
+  actor: (stage) => reader(stage, prefix),
+  lastRead: readCounter,
+  verdicts: (operations) => [checkScans(operations)],
+});
+
+function reader(stage: Stage, prefix: string): Actor {
+  const { cluster, random } = stage;
+  /** At any node. Null: it failed. */
+  function ask(call: CommandCall, done: (reply: Reply) => void): void {
+    const { node, clock } = random.pick(cluster.hosts);
+    const shard = node?.shards().find(({ keyspace }) => `${keyspace}:` === prefix);
+    let isOver = false;
+    const end = (reply: Reply): void => {
+      if (isOver) return;
+      isOver = true;
+      done(reply instanceof Failure ? null : reply);
+    };
+    cluster.scheduler.after(shard === undefined ? 0 : ABANDON_AFTER_MS, () => end(null));
+    if (shard !== undefined) clock?.deliver(() => node!.executeOn(shard.group, call, {}, end));
+  }
+
+  function scan(
+    rest: Span,
+    reverse: boolean,
+    found: readonly string[],
+    done: (keys: string[] | null) => void,
+  ): void {
+    const args = scanArgs({ ...rest, reverse, limit: random.integer(1, 80), values: false, type: "" });
+    ask(internalCall(".range-scan", ...args), (page) => {
+      if (page === null) return done(null);
+      const [next, keys] = page as ScanPage;
+      const all = [...found, ...keys.map((key) => binaryString(key))];
+      return next === null ? done(all) : scan(restOf(rest, binaryString(next), reverse), reverse, all, done);
+    });
+  }
+
+  return {
+    heal: () => undefined,
+    act(done) {
+      const span = { from: `${prefix}${random.integer(0, 4)}`, to: `${prefix}${random.integer(5, 9)}z` };
+      const f = random.pick(["scan", "scan-back", "count"]);
+      const note = stage.invoke(f, prefix, [span.from, span.to]);
+      const end = (result: string[] | number | null): void => {
+        note(result === null ? "fail" : "ok", result);
+        done();
+      };
+      if (f === "count") ask(internalCall(".dbsize"), (count) => end(count as number | null));
+      else scan(span, f === "scan-back", [], end);
+    },
+  };
+}

@@ -1,0 +1,61 @@
+/** Bugs of moves, by the invariants of src/data/ranges/SPEC.md. */
+import type { PlantedBug } from "../bug.ts";
+
+export const RANGE_BUGS: readonly PlantedBug[] = [
+  {
+    name: "frozen-slice-takes-writes",
+    breaks: "M3: a slice is written to while it is copied.",
+    file: "src/data/ranges/ownership.ts",
+    find: `this.owns(key) && !this.isInTransit(key)`,
+    replace: `this.owns(key)`,
+    scenarios: ["moving-registers"],
+  },
+  {
+    name: "old-owner-reads",
+    breaks: "M1: a shard answers reads of keys that it has released.",
+    file: "src/data/apply.ts",
+    find: `ownership.owns(binaryString(args[at]!))`,
+    replace: `at >= 0`,
+    scenarios: ["moving-registers"],
+  },
+  {
+    name: "old-owner-scans",
+    breaks: "M1: a shard answers a scan of keys that it has released.",
+    file: "src/data/ranges/ownership.ts",
+    find: `span !== undefined && span.from <= from && to <= span.to`,
+    replace: `true`,
+    scenarios: ["moving-scans"],
+  },
+  {
+    name: "versions-fall-in-move",
+    breaks: "M4: the target goes on with its own command numbers.",
+    file: "src/data/ranges/steps.ts",
+    find: `Math.max(shard.version, follows.revision + 1)`,
+    replace: `shard.version`,
+    scenarios: ["moving-leases"],
+  },
+  {
+    name: "collection-moves-in-part",
+    breaks: "Only the first parcel of a collection is copied.",
+    file: "src/node/ranges/mover.ts",
+    find: `if (next !== null) open.push`,
+    replace: `if (false) open.push`,
+    scenarios: ["moving-sets"],
+  },
+  {
+    name: "idempotency-key-follows-data",
+    breaks: "M5: an idempotency key is looked for where the data is now.",
+    file: "src/node/ranges/routing.ts",
+    find: `decider = homeOf(table, decider, keys);`,
+    replace: `decider = groups[0]!;`,
+    scenarios: ["moving-retries"],
+  },
+  {
+    name: "moving-keys-count-twice",
+    breaks: "M7: a shard counts the headers that it has.",
+    file: "src/data/shard-commands.ts",
+    find: `ownership.purged - ownership.imported`,
+    replace: `0`,
+    scenarios: ["moving-scans"],
+  },
+];
