@@ -11,7 +11,6 @@ import type { PlannedOperation } from "./workloads/workload.ts";
 /** So low that the balancer has work too, and a few keys are several slices. */
 export const SMALL_RANGES = { maxRangeBytes: 2048, maxRangeLoad: 50 } as const;
 
-const LONGEST_PAUSE_MS = 300;
 const REMEMBERED_KEYS = 64;
 
 export class Reshaper {
@@ -40,8 +39,8 @@ export class Reshaper {
         this.#keys.shift();
   }
 
-  start(): void {
-    this.#cluster.scheduler.after(this.#random.between(0, LONGEST_PAUSE_MS), () => {
+  start(longestPauseMs: number): void {
+    this.#cluster.scheduler.after(this.#random.between(0, longestPauseMs), () => {
       if (this.#isStopped) return;
       const { node, clock } = this.#random.pick(this.#cluster.hosts);
       const request: RangeRequest = {
@@ -52,7 +51,7 @@ export class Reshaper {
       };
       // Most are refused, as another range is moving.
       clock?.deliver(() => node?.admin(request, () => undefined));
-      this.start();
+      this.start(longestPauseMs);
     });
   }
 

@@ -193,7 +193,8 @@ export function simulate(options: SimulationOptions): SimulationResult {
   watchers.start();
   clients.start();
   nemesis.start();
-  reshaper?.start();
+  // Moves cost more than all else in a history: a workload that runs with every protocol gets fewer.
+  reshaper?.start(options.placement === undefined ? 2000 : 300);
   scheduler.run(scheduler.now() + options.duration);
 
   nemesis.heal();

@@ -59,7 +59,7 @@ export async function readPage(
   const { index, from } = cursor === undefined ? { index: 0, from: start } : parseCursor(cursor);
   const shard = shards[index];
   if (shard === undefined) throw badCursor();
-  const args = [from, pageSizeArg(Math.min(pageSize, limit)), new Uint8Array(0), word(type)];
+  const args = [from, word(checkedSize(pageSize, limit)), new Uint8Array(0), word(type)];
   const target = { kind: "group", group: shard.group } as const;
   const reply = await caller.read(target, { kind: "command", name: ".scan", args }, options);
   const [next, found] = arrayOf(reply);
@@ -109,7 +109,7 @@ export async function readOrderedPage<T = undefined>(
     ...span,
     reverse,
     type,
-    limit: checkedSize(Math.min(pageSize, limit)),
+    limit: checkedSize(pageSize, limit),
     values: decode !== undefined,
   });
   // To the leader of the shard where it probably begins.
@@ -128,8 +128,11 @@ export async function readOrderedPage<T = undefined>(
 
 export const pageSizeArg = (pageSize = PAGE_SIZE): Uint8Array => word(checkedSize(pageSize));
 
-function checkedSize(pageSize: number): number {
-  if (Number.isInteger(pageSize) && pageSize > 0 && pageSize <= LARGEST_PAGE) return pageSize;
+function checkedSize(pageSize: number, limit = Infinity): number {
+  if (!(limit >= 1 && Math.floor(limit) === limit))
+    throw new KvorumError("bad-request", "limit must be a whole number from 1.");
+  if (Number.isInteger(pageSize) && pageSize > 0 && pageSize <= LARGEST_PAGE)
+    return Math.min(pageSize, limit);
   throw new KvorumError("bad-request", `pageSize must be a whole number from 1 to ${LARGEST_PAGE}.`);
 }
 
@@ -139,10 +142,8 @@ export async function* scanned<T>(
   read: (options: PageOptions) => Promise<readonly [items: readonly T[], cursor: string | undefined]>,
 ): AsyncGenerator<T, void, undefined> {
   let { limit = Infinity } = options;
-  if (!(limit >= 0 && Math.floor(limit) === limit))
-    throw new KvorumError("bad-request", "limit must be a whole number from 0.");
   let cursor: string | undefined;
-  while (limit > 0) {
+  while (limit !== 0) {
     const [items, next] = await read({ ...options, limit, cursor });
     for (const item of items) yield item;
     if (next === undefined) return;
