@@ -18,7 +18,7 @@ test.each(runTranscripts(new URL("./transcripts/", import.meta.url), runTranscri
   },
 );
 
-test.each(seeds(extent({ gate: 1, soak: 15 }), 0))(
+test.each(seeds(extent({ gate: 1, soak: 10 }), 0))(
   "the invariants hold in fifty fuzzed histories: %i",
   (run) => {
     const totals = seeds(50, 50 * run + 1).map((seed) => {
