@@ -55,9 +55,12 @@ export class Reshaper {
     });
   }
 
-  /** Answers what is wrong if the step that is under way does not end in time. */
-  stop(limit: number): string[] {
+  stop(): void {
     this.#isStopped = true;
+  }
+
+  /** Answers what is wrong if the step that is under way does not end in time. */
+  settle(limit: number): string[] {
     const { scheduler } = this.#cluster;
     const step = this.layout?.step;
     for (

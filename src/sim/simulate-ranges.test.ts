@@ -21,6 +21,7 @@ const HISTORIES = [
       "stale-reads",
       "leases",
       "queues",
+      "ledgers",
       "list-pops",
     ] as const
   ).map((workload) => [workload, "raft"] as const),

@@ -140,10 +140,12 @@ export function simulate(options: SimulationOptions): SimulationResult {
   const { turned, options: world } = mix.knobs
     ? turnKnobs(random.fork("knobs"), mix.world ?? {})
     : { turned: [], options: mix.world ?? {} };
-  const workload: Workload = placed(WORKLOADS[options.workload].make(`${KEYSPACE}:`), options);
+  const workload: Workload = WORKLOADS[options.workload].make(`${KEYSPACE}:`);
+  const placement = options.placement ?? workload.placement;
+  // The checker of watchers takes each key to have one shard for good.
+  const prefixes = placement === undefined ? workload.watched : undefined;
   const isNew =
-    (workload.conflicts ?? workload.placement) !== undefined ||
-    promisesOf(options.replication).since === PEER_VERSION;
+    (workload.conflicts ?? placement) !== undefined || promisesOf(options.replication).since === PEER_VERSION;
   const upgraded = isNew && { peerVersion: PEER_VERSION };
   // Nobody uses the default keyspace: one shard of it costs least.
   const clusterOptions = {
@@ -158,7 +160,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
   };
   const cluster = new SimulatedCluster(clusterOptions);
   const { scheduler } = cluster;
-  const reshaper = workload.placement && new Reshaper(cluster, KEYSPACE);
+  const reshaper = placement && new Reshaper(cluster, KEYSPACE);
   const clients = new Clients(cluster, workload, {
     clients: options.clients,
     pause: workload.pause,
@@ -189,7 +191,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
     problems.push(`the cluster was not ready after ${START_LIMIT_MS} ms`);
   createKeyspace(cluster, options, workload, problems);
   sample();
-  const watchers = new Watchers(cluster, groupsOf(cluster), workload.watched ?? []);
+  const watchers = new Watchers(cluster, groupsOf(cluster), prefixes ?? []);
   watchers.start();
   clients.start();
   nemesis.start();
@@ -204,12 +206,13 @@ export function simulate(options: SimulationOptions): SimulationResult {
   // Clients go on for a moment: the way back must not need silence.
   scheduler.run(healedAt + 1000);
   clients.stop();
+  reshaper?.stop();
   if (!scheduler.runUntil(() => clients.idle, deadline))
     problems.push("some operations got no answer after everything had healed");
   scheduler.runUntil(() => nemesis.settled, deadline);
   const allReady = (): boolean => cluster.hosts.every((host) => host.node?.ready === true);
   if (!scheduler.runUntil(allReady, deadline)) problems.push(notReady(cluster));
-  problems.push(...(reshaper?.stop(HEAL_LIMIT_MS) ?? []));
+  problems.push(...(reshaper?.settle(HEAL_LIMIT_MS) ?? []));
   problems.push(...failedReplicas(cluster), ...cluster.violations());
   if (workload.settle !== undefined) scheduler.run(scheduler.now() + workload.settle);
 
@@ -219,7 +222,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
   if (workload.lastOfSession !== undefined) clients.inSessions(workload.keys.map(workload.lastOfSession));
   scheduler.runUntil(() => clients.idle, recoveredAt + HEAL_LIMIT_MS);
 
-  if (workload.watched !== undefined) {
+  if (prefixes !== undefined) {
     watchers.settle();
     scheduler.run(scheduler.now() + WATCHERS_LIMIT_MS);
   }
@@ -237,9 +240,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
     ({ verdict }) => verdict,
   );
   const watched =
-    workload.watched === undefined
-      ? ACCEPTED
-      : checkWatches(watchers.streams, operations, groupOfKeyIn(cluster));
+    prefixes === undefined ? ACCEPTED : checkWatches(watchers.streams, operations, groupOfKeyIn(cluster));
   for (const verdict of [...judged, lively, memory.verdict(), watched])
     if (verdict.ok !== true) problems.push(formatVerdict(verdict));
   return {
@@ -260,16 +261,10 @@ export function simulate(options: SimulationOptions): SimulationResult {
   };
 }
 
-/** The checker of watchers takes each key to have one shard for good. */
-function placed(workload: Workload, { placement }: SimulationOptions): Workload {
-  const { watched: _watched, ...unwatched } = workload;
-  return placement === undefined ? workload : { ...unwatched, placement };
-}
-
 function createKeyspace(
   cluster: SimulatedCluster,
   options: SimulationOptions,
-  { conflicts, placement }: Workload,
+  { conflicts, placement = options.placement }: Workload,
   problems: string[],
 ): void {
   const { replication, quorum, ack, shards } = options;

@@ -30,6 +30,12 @@ export const numbered = ({ context: { shard } }: Site, calls: readonly CommandCa
 export const isAllOrNothing = ({ mode, calls }: Transaction): boolean =>
   mode !== undefined || calls.some(({ spec }) => spec.guard);
 
+const CHANGED = "has changed since the transaction read it.";
+
+/** Commands have conflicts of their own, such as a ledger of another size. */
+export const isChangedKey = (reply: Reply): boolean =>
+  reply instanceof Failure && reply.code === "conflict" && reply.message.includes(CHANGED);
+
 /** The reply of a transaction one of whose watched keys has changed; null: none has. */
 export function refuseChanged({ records, context }: Site, { watched, mode }: Transaction): Reply {
   for (const { key, version } of watched) {
@@ -38,10 +44,7 @@ export function refuseChanged({ records, context }: Site, { watched, mode }: Tra
     if (now === version) continue;
     if (mode === undefined) return NULL_ARRAY;
     if (!isAbsentVersion(now) || !isAbsentVersion(version))
-      return failureReply(
-        "conflict",
-        `The key ${textOfKey(name)} has changed since the transaction read it.`,
-      );
+      return failureReply("conflict", `The key ${textOfKey(name)} ${CHANGED}`);
   }
   return null;
 }

@@ -121,6 +121,15 @@ test("sessions and idempotency keys recognize a repetition wherever the key is b
   }
 });
 
+test("a command's own conflict is its answer, also where another shard decides", () => {
+  const story = new Ranged();
+  for (const shard of [1, 2]) {
+    story.move(shard);
+    const envelope = { kind: "idempotency", key: Uint8Array.of(shard), lifetime: 60_000 } as const;
+    expect(story.do("n1", "ledger.append r:l x ifsize 5", { envelope })).toMatch("has 0 entries, not 5");
+  }
+});
+
 test("waiters keep their places, and are woken in the new shard", () => {
   const story = new Ranged();
   const got: Record<string, unknown> = {};

@@ -20,7 +20,7 @@ import { digestOf } from "../../data/digest.ts";
 import { failureReply } from "../../data/failures.ts";
 import { decodeKept, encodeKept } from "../../data/remembered.ts";
 import { completed } from "../../data/transactions/decider.ts";
-import { isAllOrNothing } from "../../data/transactions/perform.ts";
+import { isAllOrNothing, isChangedKey } from "../../data/transactions/perform.ts";
 import {
   type AttemptId,
   type Receipt,
@@ -275,7 +275,7 @@ export class Attempt {
 
   /** A guard makes every part atomic, and a changed key a conflict there; who has not asked for that mode hears what EXEC answers. */
   #answer(reply: Reply, seen: Seen | null): void {
-    const isChanged = reply instanceof Failure && reply.code === "conflict";
+    const isChanged = isChangedKey(reply);
     const isExec = this.#commit.transaction.mode === undefined;
     this.#end({ type: "answered", reply: isChanged && isExec ? NULL_ARRAY : reply, seen });
   }
