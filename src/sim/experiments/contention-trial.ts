@@ -30,6 +30,7 @@ export interface ContentionResult {
 }
 
 const WARM_UP_MS = 50;
+const NEWCOMER_MS = 10;
 const LIMIT_MS = 30_000;
 
 function clusterWith(replication: Replication, seed: number): SimulatedCluster {
@@ -65,7 +66,7 @@ export function runContentionTrial(setting: Contention, duration: Millis, seed: 
   const answers: { readonly host: SimulatedHost; readonly at: Millis; readonly took: Millis }[] = [];
   let failed = 0;
 
-  const increment = (host: SimulatedHost): void => {
+  const increment = (host: SimulatedHost, again = true): void => {
     const [key, start] = [Math.floor(dice.next() * setting.keys), scheduler.now()];
     if (start >= until) return;
     host.node?.execute(commandCall("incr", `hot:${key}`), {}, (reply) => {
@@ -75,7 +76,7 @@ export function runContentionTrial(setting: Contention, duration: Millis, seed: 
         counts[key]!.add(reply);
         if (at >= from && at < until && host !== victim) answers.push({ host, at, took: at - start });
       } else if (host !== victim) failed++;
-      scheduler.after(0.01, () => increment(host));
+      if (again) scheduler.after(0.01, () => increment(host));
     });
   };
   const proposers = hosts.slice(0, setting.proposers);
@@ -83,6 +84,10 @@ export function runContentionTrial(setting: Contention, duration: Millis, seed: 
   scheduler.run(from);
   if (setting.fault === "kill") victim!.crash("process");
   else victim?.clock!.pause();
+  // Clients whose writes went to a frozen leader wait for longer than the election takes.
+  if (victim !== null)
+    for (const host of hosts.filter((other) => other !== victim))
+      for (let at = 0; at < duration; at += NEWCOMER_MS) scheduler.after(at, () => increment(host, false));
   scheduler.run(until + 1000);
   if (victim === null && failed === 0)
     invariant(

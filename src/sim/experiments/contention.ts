@@ -5,7 +5,6 @@ import { quantile, sample } from "./statistics.ts";
 import { percent, table } from "./table.ts";
 
 const DURATION_MS = 1000;
-const FAILURE_MS = 700;
 const KILLS = 9;
 const CLIENTS = [1, 4, 16];
 
@@ -79,7 +78,7 @@ export function measureContention(say: (line: string) => void): {
 
 function gapOf(setting: Contention): string {
   const gaps = sample(
-    Array.from({ length: KILLS }, (_, i) => runContentionTrial(setting, FAILURE_MS, i + 1).gap),
+    Array.from({ length: KILLS }, (_, i) => runContentionTrial(setting, DURATION_MS, i + 1).gap),
   );
   return `${quantile(gaps, 0.5).toFixed(0)} (${quantile(gaps, 1).toFixed(0)})`;
 }
@@ -104,7 +103,7 @@ ${costs}
 ## When a node fails
 
 The longest time without an acknowledged increment of one hot key through the other two nodes, in milliseconds: the median of ${KILLS} runs, and the worst.
-With \`raft\` the leader fails. [PERFORMANCE.md](../PERFORMANCE.md) has real processes.
+With \`raft\` the leader fails. A new increment arrives at each node every 10 ms, whatever became of the earlier ones. [PERFORMANCE.md](../PERFORMANCE.md) has real processes.
 
 ${gaps}
 `;
