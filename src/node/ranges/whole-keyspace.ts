@@ -51,21 +51,23 @@ export class WholeKeyspace {
   }
 
   /** False: the call is for that shard itself. */
-  answers(group: GroupId, call: CommandCall, options: CallOptions, done: Done): boolean {
+  concerns(group: GroupId, { spec: { name } }: CommandCall): boolean {
+    if (name === ".range-scan" || name === ".range-revisions") return true;
+    return OF_AN_EMPTY_SHARD.has(name) && isRanged(this.#host.table().keyspaceOfGroup(group));
+  }
+
+  execute(group: GroupId, call: CommandCall, options: CallOptions, done: Done): void {
     const { name } = call.spec;
     const keyspace = this.#host.table().keyspaceOfGroup(group);
     if (!isRanged(keyspace)) {
-      if (!name.startsWith(".range-")) return false;
       done(keyspace === undefined ? DROPPED : failureReply("contradiction", notRanged(keyspace.name)));
     } else if (name === ".range-scan")
       this.#scan(keyspace, { ...scanOf(call.args), limit: stepSize(call.args[2]!) as number }, options, done);
     else if (name === ".range-revisions") this.#revisions(keyspace, call, options, done);
-    else if (!OF_AN_EMPTY_SHARD.has(name)) return false;
     else if (group !== keyspace.groups[0]) done(OF_AN_EMPTY_SHARD.get(name)!);
     else if (name === ".flush") this.#flush(keyspace, options, done);
     else if (name === ".scan" || LISTED_TYPES.has(name)) this.#list(keyspace, call, options, done);
     else this.#askAll(keyspace, call, options, done);
-    return true;
   }
 
   #askAll({ groups }: RangedKeyspace, call: CommandCall, options: CallOptions, done: Done): void {

@@ -72,7 +72,7 @@ export class Requests {
   readonly shards: Shards;
   readonly ranges: RangeRouting;
   readonly #whole: WholeKeyspace;
-  /** A transaction is one, however many steps it takes. */
+  /** A transaction or a scan of ranges is one, however many steps it takes. */
   inFlight = 0;
   /** Since the start. */
   readonly counters = { commands: 0, failures: 0, overloaded: 0 };
@@ -184,15 +184,23 @@ export class Requests {
       return;
     }
     if (this.ranges.concerns([call])) this.ranges.execute(call, options, done);
-    else if (!this.#whole.answers(group, call, options, (reply) => done(reply, 0)))
-      this.#submit(group, { kind: "command", ...call }, call.spec.access === "write", options, done);
+    else if (this.#whole.concerns(group, call)) {
+      this.inFlight++;
+      this.#whole.execute(group, call, options, (reply) => {
+        this.inFlight--;
+        done(reply, 0);
+      });
+    } else this.#submit(group, { kind: "command", ...call }, call.spec.access === "write", options, done);
   }
 
   /** For the node's own work on ranges. It is taken also when clients' requests are too many, as they may be waiting for it. */
   askShard(group: GroupId, call: CommandCall, options: CallOptions, done: ReplyCallback): void {
     const refusal = this.#host.closing ? failureReply("closing") : this.#refuseUnlessCurrent([]);
     if (refusal !== null) done(refusal, null);
-    else this.#submit(group, { kind: "command", ...call }, call.spec.access === "write", options, done);
+    else
+      this.#submit(group, { kind: "command", ...call }, call.spec.access === "write", options, done, {
+        isStep: true,
+      });
   }
 
   transaction(
@@ -338,7 +346,7 @@ export class Requests {
     write: boolean,
     options: CallOptions,
     done: ReplyCallback,
-    { leaderOnly = false } = {},
+    { leaderOnly = false, isStep = false } = {},
   ): void {
     const tooNew = this.#host.refuseNovelty(operation, 1);
     if (tooNew !== null) {
@@ -348,7 +356,7 @@ export class Requests {
     const router = this.#host.router!;
     const timeout = options.timeout ?? this.#host.requestTimeout;
     const deadline = this.#host.clock.now() + timeout;
-    const counts = operation.kind === "command" || operation.step === undefined;
+    const counts = !isStep && (operation.kind === "command" || operation.step === undefined);
     if (counts) this.inFlight++;
     const { envelope } = options;
     const request = new Request(
