@@ -2,7 +2,7 @@
  * Range placement on three nodes, with the typed client in this process and values of 100 bytes: single keys beside a keyspace that is placed
  * by hash, scans, and a move of all keys while 16 callers write to random ones.
  *
- *   npm run build && node bench/ranges.mjs [--keys 200000] [--seconds 2] [--port 24700]
+ *   npm run build && node bench/ranges.mjs [--keys 100000] [--seconds 2] [--port 24700]
  */
 import { parseArgs } from "node:util";
 import { Redis } from "ioredis";
@@ -12,7 +12,7 @@ import { table } from "./lib/table.mjs";
 
 const { values: options } = parseArgs({
   options: {
-    keys: { type: "string", default: "200000" },
+    keys: { type: "string", default: "100000" },
     seconds: { type: "string", default: "2" },
     port: { type: "string", default: "24700" },
   },
