@@ -11,7 +11,7 @@ import {
 /** Addresses are texts here too: `host:port`, founding members `name=host:port`. */
 type Given<T> = T extends readonly unknown[] ? readonly string[] : T extends object ? Partial<T> : T;
 
-/** As for `kvorum serve` (`kvorum serve --explain-config` prints them all with their defaults), but for the ports. */
+/** As for `kvorum serve` (`kvorum serve --explain-config` prints them all with their defaults), but for the ports and `quarantine.endAfter`. */
 export type NodeSettings = {
   readonly [Name in keyof ServerOptions]?: Given<ServerOptions[Name]>;
 } & {
@@ -56,6 +56,8 @@ const DEFAULTS: ReadonlyMap<string, unknown> = new Map([
   ["respPort", 0],
   ["httpPort", 0],
   ["peerPort", 0],
+  // The process is the application's: only its owner may decide that a node can end it.
+  ["quarantine.endAfter", 0],
 ]);
 
 function flatten(given: object): Map<string, unknown> {
