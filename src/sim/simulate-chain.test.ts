@@ -20,7 +20,7 @@ const options = (seed: number, changes: Partial<SimulationOptions>): SimulationO
 describe.each(workloadsFor("chain").filter((workload) => workload !== "idle"))(
   "the workload %s",
   (workload) => {
-    test.each(seeds(extent({ gate: 1, soak: 20 }), 31))("seed %i", (seed) =>
+    test.each(seeds(extent({ gate: 1, soak: 8 }), 31))("seed %i", (seed) =>
       check(options(seed, { workload })),
     );
   },

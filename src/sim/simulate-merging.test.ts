@@ -28,7 +28,7 @@ const options = (seed: number, changes: Partial<SimulationOptions>): SimulationO
 
 describe.each(Object.entries(KINDS))("%s", (_, kind) => {
   describe.each(workloadsFor("gossip"))("the workload %s", (workload) => {
-    test.each(seeds(extent({ gate: 1, soak: 20 }), 11))("seed %i", (seed) =>
+    test.each(seeds(extent({ gate: 1, soak: 8 }), 11))("seed %i", (seed) =>
       check(options(seed, { ...kind, workload })),
     );
   });

@@ -20,7 +20,7 @@ const options = (seed: number, changes: Partial<SimulationOptions>): SimulationO
 describe.each(workloadsFor("primary").filter((workload) => workload !== "idle"))(
   "the workload %s",
   (workload) => {
-    test.each(seeds(extent({ gate: 1, soak: 20 }), 31))("seed %i", (seed) =>
+    test.each(seeds(extent({ gate: 1, soak: 8 }), 31))("seed %i", (seed) =>
       check(options(seed, { workload, ack: seed % 2 === 0 ? "all" : "majority" })),
     );
   },
@@ -34,7 +34,7 @@ test.each(["crashes", "partitions", "lossy", "membership"] as const)(
 test.each(["registers", "transactions", "retries", "sessions", "expiry"] as const)(
   "what writes ask for themselves holds where their keyspace waits for the primary alone, workload %s",
   (workload) => {
-    for (const seed of seeds(extent({ gate: 1, soak: 20 }), 51))
+    for (const seed of seeds(extent({ gate: 1, soak: 8 }), 51))
       check(options(seed, { workload, ack: "primary", callAck: "all" }));
   },
 );

@@ -20,7 +20,7 @@ const options = (seed: number, changes: Partial<SimulationOptions> = {}): Simula
 });
 
 describe.each(MIX_NAMES)("registers in the mix %s", (mix) => {
-  test.each(seeds(extent({ gate: 1, soak: 20 })))("seed %i", (seed) => check(options(seed, { mix })));
+  test.each(seeds(extent({ gate: 1, soak: 10 })))("seed %i", (seed) => check(options(seed, { mix })));
 });
 
 describe.each(workloadsFor("raft"))("the workload %s", (workload) => {

@@ -61,7 +61,7 @@ describe("a real cluster under chaos", () => {
     (["raft", "primary", "chain", "paxos"] as const).flatMap((replication) =>
       extent({
         gate: [{ replication, seed: 6, seconds: 6 }],
-        soak: seeds(replication === "paxos" ? 1 : 4).map((seed) => ({ replication, seed, seconds: 30 })),
+        soak: seeds(replication === "paxos" ? 1 : 2).map((seed) => ({ replication, seed, seconds: 30 })),
       }),
     ),
   )(

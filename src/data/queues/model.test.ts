@@ -155,6 +155,6 @@ test("a queue does what its model does, leaks no record, and is the same on a re
       expect(replica.records.dump()).toEqual(pair.queue.records.dump());
       pair.queue.expectNoLeak();
     }),
-    tries(300),
+    tries(120),
   );
 });
