@@ -2,7 +2,7 @@
 import type { RangeRequest, RecordReader, RecordWriter } from "../core/records.ts";
 import type { Failure, Reply } from "../core/reply.ts";
 import type { Args, CommandTraits, ReadCommand, WriteCommand } from "./contract.ts";
-import { isDestructive, sparingLedgers } from "./ledger/append-only.ts";
+import { isDestructive, sparingProtectedKeys } from "./protected-keys.ts";
 import type { ShardContext } from "./shard-state.ts";
 import type { Work } from "./work.ts";
 import { keyByKey } from "./transactions/plans.ts";
@@ -26,8 +26,8 @@ interface ReadDefinition extends Definition {
 }
 
 interface WriteDefinition extends Definition {
-  /** Which keys are checked not to be ledgers before `run`, counted as `keyFlags` are. Default: those that it overwrites or removes. */
-  readonly noLedgers?: readonly boolean[];
+  /** Which keys are checked not to be protected before `run`, counted as `keyFlags` are. Default: those that it overwrites or removes. */
+  readonly destroys?: readonly boolean[];
   readonly run: (records: RecordWriter, args: Args, context: ShardContext) => Reply | Work;
 }
 
@@ -39,8 +39,8 @@ export function readCommand(definition: ReadDefinition): ReadCommand {
 }
 
 export function writeCommand(definition: WriteDefinition): WriteCommand {
-  const { run, keys, keyFlags = [], noLedgers = keyFlags.map(isDestructive) } = definition;
-  return complete("write", { ...definition, run: sparingLedgers(run, keys, noLedgers) }) as WriteCommand;
+  const { run, keys, keyFlags = [], destroys = keyFlags.map(isDestructive) } = definition;
+  return complete("write", { ...definition, run: sparingProtectedKeys(run, keys, destroys) }) as WriteCommand;
 }
 
 /** Every field, always in this order: the hot path sees objects of one shape. */

@@ -6,9 +6,10 @@ import { keyArg, optionName } from "./arguments.ts";
 import type { Args, CommandSpec } from "./contract.ts";
 import { firstKey, readCommand, writeCommand, type CommandFacts } from "./define.ts";
 import { expireMoment, EXPIRY_UNITS, type ExpiryUnit } from "./expiry-time.ts";
-import { LEDGER_STAYS, quotedAtEnd } from "./failures.ts";
-import { expireAt, isLedger, withExpiry } from "./header.ts";
+import { quotedAtEnd } from "./failures.ts";
+import { expireAt, withExpiry } from "./header.ts";
 import { findKey, findKeyToWrite, removeKey, storeKey } from "./keys.ts";
+import { whyNoExpiry } from "./protected-keys.ts";
 import type { ShardContext } from "./shard-state.ts";
 
 const NX_WITH_OTHERS = new Failure("ERR NX and XX, GT or LT options at the same time are not compatible");
@@ -73,7 +74,8 @@ function expire(
   if (moment instanceof Failure) return moment;
   const key = keyArg(args, 0);
   const header = findKeyToWrite(records, context, key);
-  if (isLedger(header)) return LEDGER_STAYS;
+  const refusal = header && whyNoExpiry(header);
+  if (refusal) return refusal;
   if (header === undefined || !permits(conditions, moment, expireAt(header))) return 0;
   if (moment <= context.time) removeKey(records, context, key, header);
   else storeKey(records, context, key, header, withExpiry(header, context.version, moment), true);

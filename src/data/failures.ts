@@ -16,6 +16,12 @@ export const fencesStay = (type: string): Failure =>
 export const LEDGER_STAYS = new Failure(
   "WRONGTYPE A ledger is append-only: it is not replaced, renamed, expired or deleted, except by LEDGER.DROP",
 );
+export const DIRECTORY_IN_USE = new Failure(
+  "WRONGTYPE A directory is not replaced or deleted while servers hold leases in it: stop them first",
+);
+export const DIRECTORY_NEVER_EXPIRES = new Failure(
+  "WRONGTYPE A directory cannot expire: that would end leases which their servers still act on",
+);
 export const VALUE_TOO_LARGE = new Failure("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
 export const COLLECTION_TOO_LARGE = new Failure(
   "ERR the collection is too large to be read at once; use SSCAN or HSCAN",

@@ -167,7 +167,7 @@ function plainCommand(operation: Operation, facts: CommandFacts): CommandSpec {
 function storeCommand(operation: Operation, facts: CommandFacts): CommandSpec {
   return writeCommand({
     // The flags of SINTERSTORE, which are Redis', do not say that it overwrites.
-    noLedgers: [true, false],
+    destroys: [true, false],
     ...facts,
     syntax: "destination key [key ...]",
     arity: -3,

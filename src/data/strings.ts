@@ -8,8 +8,8 @@ import { allKeys, everyOtherKey, firstKey, readCommand, writeCommand, type Comma
 import { because, CANNOT_MERGE } from "./cannot-merge.ts";
 import { setsString } from "./key-events.ts";
 import { EXPIRY_UNITS, positiveExpireMoment, type ExpiryUnit } from "./expiry-time.ts";
-import { LEDGER_STAYS, VALUE_TOO_LARGE, WRONG_TYPE, wrongArity } from "./failures.ts";
-import { bodyOffset, expireAt, type Header, isLedger, stringValue, withExpiry } from "./header.ts";
+import { VALUE_TOO_LARGE, WRONG_TYPE, wrongArity } from "./failures.ts";
+import { bodyOffset, expireAt, type Header, headerType, stringValue, withExpiry } from "./header.ts";
 import {
   findKey,
   findKeyToReplace,
@@ -19,7 +19,7 @@ import {
   storeKey,
   storeString,
 } from "./keys.ts";
-import { CHECKS_ITSELF } from "./ledger/append-only.ts";
+import { CHECKS_ITSELF, whyKeyStays } from "./protected-keys.ts";
 import type { ShardContext } from "./shard-state.ts";
 import { inPieces, mapped, type Work } from "./work.ts";
 import { parseStringOptions } from "./string-options.ts";
@@ -54,7 +54,8 @@ function set(records: RecordWriter, args: Args, context: ShardContext): Reply {
   if (args.length > 2) return setWithOptions(records, args, context);
   const key = keyArg(args, 0);
   const old = findKeyToReplace(records, context, key);
-  if (isLedger(old)) return LEDGER_STAYS;
+  const refusal = old && whyKeyStays(records, context, key, headerType(old));
+  if (refusal) return refusal;
   storeString(records, context, key, old, value, 0);
   return OK;
 }
@@ -72,7 +73,8 @@ function setWithOptions(records: RecordWriter, args: Args, context: ShardContext
   const previous = options.get ? valueReply(old) : null;
   if (previous instanceof Failure) return previous;
   if (condition === (old === undefined ? "xx" : "nx")) return options.get ? previous : null;
-  if (isLedger(old)) return LEDGER_STAYS;
+  const refusal = old && whyKeyStays(records, context, key, headerType(old));
+  if (refusal) return refusal;
 
   const kept = expiry === "keep" && old !== undefined ? expireAt(old) : moment;
   storeString(records, context, key, old, args[1]!, kept, moment !== 0);
@@ -133,7 +135,7 @@ function setExpiring(unit: ExpiryUnit, facts: CommandFacts): CommandSpec {
     keyFlags: ["OW update"],
     event: setsString,
     validate: (args) => validateDuration(args[1]!, unit, name),
-    noLedgers: CHECKS_ITSELF,
+    destroys: CHECKS_ITSELF,
     run(records, args, context) {
       const moment = positiveExpireMoment(args[1]!, unit, context.time, name);
       if (moment instanceof Failure) return moment;
@@ -141,7 +143,8 @@ function setExpiring(unit: ExpiryUnit, facts: CommandFacts): CommandSpec {
       if (value.length > context.maxValueBytes) return VALUE_TOO_LARGE;
       const key = keyArg(args, 0);
       const old = findKeyToReplace(records, context, key);
-      if (isLedger(old)) return LEDGER_STAYS;
+      const refusal = old && whyKeyStays(records, context, key, headerType(old));
+      if (refusal) return refusal;
       storeString(records, context, key, old, value, moment, true);
       return OK;
     },
@@ -268,7 +271,7 @@ export const stringCommands: readonly CommandSpec[] = [
     event: setsString,
     cannotMerge: whySetCannotMerge,
     validate: validateSet,
-    noLedgers: CHECKS_ITSELF,
+    destroys: CHECKS_ITSELF,
     run: set,
   }),
   writeCommand({

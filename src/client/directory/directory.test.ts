@@ -1,4 +1,5 @@
 import { describe, expect, test, vi } from "vitest";
+import { commandCall } from "../../sim/workloads/workload.ts";
 import { numbered, Scene, TTL } from "./scene.testkit.ts";
 
 const { play } = Scene;
@@ -61,7 +62,9 @@ describe("look-ups", () => {
       await scene.serve("c");
       await scene.sleep(1000);
       const { token } = rooms.cached("k")!;
-      scene.do("n1", "del rooms");
+      const node = scene.host("n1").node!;
+      for (const { group } of node.shards())
+        node.executeOn(group, commandCall(".flush"), {}, () => undefined);
       await scene.sleep(1500);
       expect(owners).toEqual(["a", "b", "c", "c"]);
       expect(rooms.cached("k")!.token).toBeGreaterThan(token);

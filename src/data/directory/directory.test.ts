@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import { extent, tries } from "../../../test/extent.ts";
 import { binaryBytes } from "../../core/bytes.ts";
 import { checkRecords } from "../records.testkit.ts";
+import { PIECE } from "../work.ts";
 import { directoryCalls as calls } from "./calls.ts";
 import { TestDirectory } from "./directory.testkit.ts";
 import { KEPT_CHANGES } from "./limits.ts";
@@ -150,6 +151,20 @@ test.each([
   ["directory.configure d churn 10", "from 0 to 1"],
   ["rename d e", "A directory cannot be renamed"],
   ["copy d e", "A directory cannot be renamed"],
+  ...[
+    "del text d",
+    `unlink${" text".repeat(PIECE)} d`,
+    "set d v",
+    "set d v XX",
+    "setex d 9 v",
+    "mset text v d v",
+    "rename text d",
+    "copy text d REPLACE",
+    "sunionstore d none",
+    "zunionstore d 1 none",
+    "bitop not d text",
+  ].map((line): [string, string] => [line, "while servers hold leases"]),
+  ["expire d 0", "cannot expire"],
 ])("refusal %# changes nothing", (line, message) => {
   const d = new TestDirectory();
   d.join("a");
@@ -158,6 +173,16 @@ test.each([
   const [name, ...words] = line.split(" ");
   expect(JSON.stringify(d.run(name!, ...words.map(binaryBytes)))).toContain(message);
   expect(d.records.dump()).toEqual(before);
+});
+
+test("a directory can be deleted once its last lease has run out, but never expires", () => {
+  const d = new TestDirectory();
+  d.join("a", { ttl: 1000 });
+  d.time += 999;
+  expect(JSON.stringify(d.run("del", "d"))).toContain("while servers hold leases");
+  d.time += 1;
+  expect(JSON.stringify(d.run("expire", "d", "60"))).toContain("cannot expire");
+  expect(d.run("del", "d")).toBe(1);
 });
 
 test("whatever happens, an exclusive owner is alone, tokens grow, and no record is left behind", () => {
