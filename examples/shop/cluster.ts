@@ -1,8 +1,7 @@
 /** The shop's processes, which come back when they are killed. */
-import { type ChildProcess, fork } from "node:child_process";
-import { once } from "node:events";
 import { join } from "node:path";
 import { freePorts } from "../web/ports.ts";
+import { Supervised } from "../web/process.ts";
 import { HOST } from "../web/site.ts";
 
 export type Role = "node" | "relay" | "worker";
@@ -13,8 +12,7 @@ const NODES = ["n1", "n2", "n3"];
 
 interface Member {
   readonly role: Role;
-  readonly child: ChildProcess;
-  restart?: NodeJS.Timeout;
+  readonly child: Supervised;
 }
 
 export class Cluster {
@@ -31,38 +29,22 @@ export class Cluster {
   }
 
   start(role: Role, assignment: object, name: string = role): void {
-    const env = { ...process.env, SHOP_ASSIGNMENT: JSON.stringify(assignment) };
-    // Detached, so that Ctrl-C reaches only the parent, which ends things in their order.
-    const member: Member = {
-      role,
-      child: fork(new URL(`${role}.js`, import.meta.url), { env, detached: true }),
-    };
-    member.child.once("exit", () => {
-      member.restart = setTimeout(() => this.start(role, assignment, name), DOWN_MS);
-    });
-    this.#members.set(name, member);
+    const child = new Supervised(new URL(`${role}.js`, import.meta.url), assignment, DOWN_MS);
+    this.#members.set(name, { role, child });
   }
 
   /** `pid` is null for one that is down. */
   get processes(): { readonly name: string; readonly pid: number | null }[] {
-    return [...this.#members].map(([name, { child, restart }]) => ({
-      name,
-      pid: restart ? null : child.pid!,
-    }));
+    return [...this.#members].map(([name, { child }]) => ({ name, pid: child.pid }));
   }
 
   async kill(role: Role): Promise<void> {
-    const running = this.#of(role).filter(({ restart }) => restart === undefined);
-    for (const { child } of running) child.kill("SIGKILL");
-    await Promise.all(running.map(({ child }) => once(child, "exit")));
+    await Promise.all(this.#of(role).map(({ child }) => child.kill()));
   }
 
   /** For good. */
   async stop(role: Role): Promise<void> {
-    const cancelRestarts = (): void => this.#of(role).forEach(({ restart }) => clearTimeout(restart));
-    cancelRestarts();
-    await this.kill(role);
-    cancelRestarts();
+    await Promise.all(this.#of(role).map(({ child }) => child.stop()));
   }
 
   #of(role: Role): Member[] {

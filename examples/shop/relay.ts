@@ -1,8 +1,9 @@
 /** The process that moves rows from the outbox into the queues. */
-import { assignment, post } from "./reports.ts";
+import { assignment } from "../web/process.ts";
+import { type Assignment, post } from "./reports.ts";
 import { openShop } from "./shop.ts";
 
-const { site, ...addresses } = assignment();
+const { site, ...addresses } = assignment<Assignment>();
 const { outbox, queues } = await openShop(addresses);
 
 await outbox.relay(Object.values(queues), {

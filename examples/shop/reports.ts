@@ -11,12 +11,7 @@ export interface Report {
   readonly moment?: Moment;
 }
 
-/** What a process was started with. It ends with its parent. */
-export function assignment<T = Addresses & { readonly site: string }>(): T {
-  if (!process.connected) process.exit(0);
-  process.once("disconnect", () => process.exit(0));
-  return JSON.parse(process.env["SHOP_ASSIGNMENT"]!) as T;
-}
+export type Assignment = Addresses & { readonly site: string };
 
 export async function post(url: string, body: Report, key = ""): Promise<void> {
   const response = await fetch(url, {

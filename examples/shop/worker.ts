@@ -1,8 +1,9 @@
 /** The process that does the steps of an order. Each of them happens once, by the means that fits where its effect is. */
-import { assignment, post, type Report } from "./reports.ts";
+import { assignment } from "../web/process.ts";
+import { type Assignment, post, type Report } from "./reports.ts";
 import { CATALOG, openShop } from "./shop.ts";
 
-const { site, ...addresses } = assignment();
+const { site, ...addresses } = assignment<Assignment>();
 const { inbox, outbox, queues, ledger } = await openShop(addresses);
 
 const report = (what: Report): Promise<void> => post(`${site}/api/reports`, what);

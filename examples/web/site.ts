@@ -27,14 +27,14 @@ export class Refusal extends Error {
   }
 }
 
-/** A site that serves the files of `folder`; the rest is up to the caller. */
-export function createSite(folder: URL): FastifyInstance {
+/** A site that serves the files of `folder`; the rest is up to the caller. `allowed`: directives of its content security policy. */
+export function createSite(folder: URL, allowed = `connect-src 'self' http://${HOST}:*`): FastifyInstance {
   const site = Fastify({ bodyLimit: MAX_BODY_BYTES, forceCloseConnections: true });
   // Whatever users type becomes text in the page; should that ever go wrong, the browser still runs no script but ours.
   site.addHook("onSend", async (_request, reply) => {
     void reply.header(
       "content-security-policy",
-      "default-src 'self'; connect-src 'self' http://127.0.0.1:*; base-uri 'none'; frame-ancestors 'none'",
+      `default-src 'self'; ${allowed}; base-uri 'none'; frame-ancestors 'none'`,
     );
     void reply.header("x-content-type-options", "nosniff");
     void reply.header("referrer-policy", "no-referrer");

@@ -6,11 +6,14 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Client } from "pg";
 import { afterAll, expect, onTestFinished, test } from "vitest";
+import { MOST_BYTES } from "../../examples/editor/protocol.ts";
+import type { ServerState } from "../../examples/editor/site.ts";
 import { Postgres } from "../../examples/shop/postgres.ts";
 import type { Books } from "../../examples/shop/books.ts";
 import { until } from "../cluster/cluster.testkit.ts";
 import { postgresIsInstalled } from "../postgres/stores.testkit.ts";
 import { ask } from "./browser.testkit.ts";
+import { Typist } from "./typist.testkit.ts";
 
 const SCRIPT = fileURLToPath(new URL("../../scripts/example.mjs", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "kvorum-example-"));
@@ -85,9 +88,67 @@ test.skipIf(!postgresIsInstalled())(
   },
 );
 
+test("the editor keeps every letter and chat line once, through a kill, a drain and a cut", async () => {
+  const run = example("editor");
+  onTestFinished(async () => {
+    run.child.kill("SIGTERM");
+    await until(async () => run.code !== undefined, "the editor to end");
+  });
+  const address = () => /the editor: (http:\S+)/.exec(run.output)?.[1];
+  await until(async () => address() !== undefined || run.code !== undefined, "the editor's address");
+  expect(run.output).toContain("the editor: ");
+  expect(await (await fetch(`${address()}/bundle.js`)).text()).toContain("All changes saved");
+  const servers = (await ask("GET", `${address()}/api/servers`)).body as unknown as ServerState[];
+  const urls = servers.map(({ url }) => url);
+  const typists = urls.map((_, i) => new Typist([...urls.slice(i), ...urls.slice(0, i)]));
+  const { provider, cut } = typists[0]!;
+  const route = async () => {
+    await until(async () => provider.route !== null, "a connection");
+    return provider.route!;
+  };
+  const endOwner = async (action: string) => {
+    const name = (await route()).owner;
+    expect((await ask("POST", `${address()}/api/servers`, { name, action })).status).toBe(200);
+  };
+  // Together, more updates than a document has before it is compacted.
+  const progress = () => Promise.all(typists.map((typist) => typist.saves(20)));
+
+  for (const typist of typists) typist.start();
+  await progress();
+  for (const action of ["kill", "drain"]) {
+    const { token } = await route();
+    await endOwner(action);
+    await progress();
+    expect((await route()).token).toBeGreaterThan(token);
+  }
+  const { via, owner } = await route();
+  cut.add(via).add(servers.find(({ name }) => name === owner)!.url);
+  await progress();
+  expect(cut).not.toContain((await route()).via);
+  for (const typist of typists) typist.stop();
+
+  const written = {
+    letters: typists.flatMap(({ letters }) => letters).sort(),
+    lines: typists.flatMap(({ lines }) => lines).sort(),
+  };
+  await expect.poll(() => typists.map((typist) => typist.sorted())).toEqual(typists.map(() => written));
+
+  // Too much is refused, and leaves no trace.
+  const paster = new Typist(urls);
+  paster.text.insert(0, "x".repeat(MOST_BYTES - 100));
+  await expect.poll(() => paster.provider.refusal).toContain("4 MiB");
+
+  // With the typists and the owner gone, only Kvorum has the document.
+  await endOwner("drain");
+  for (const typist of typists) typist.provider.close();
+  const reader = new Typist(urls);
+  await expect.poll(() => reader.provider.route).not.toBeNull();
+  for (const { doc } of typists) expect(reader.doc.toJSON()).toEqual(doc.toJSON());
+});
+
 test("an unknown example is refused with the list of those that there are", async () => {
   const run = example("blog");
   await until(async () => run.code !== undefined, "the answer");
   expect(run.code).toBe(1);
-  expect(run.output).toContain("npm run example likes | microblog | shop");
+  expect(run.output).toContain("npm run example editor | likes | microblog | shop");
 });
