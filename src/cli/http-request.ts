@@ -18,8 +18,8 @@ export function requestJson(
   url: string,
   timeoutMs: number,
   body?: unknown,
+  { login, ca } = remote(),
 ): Promise<HttpAnswer> {
-  const { login, ca } = remote();
   const secure = url.startsWith("https:");
   const headers = {
     ...(body === undefined ? {} : { "content-type": "application/json" }),

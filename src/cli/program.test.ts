@@ -42,6 +42,7 @@ describe("help", () => {
     ["keyspace", "describe"],
     ["node"],
     ["node", "transfer-leader"],
+    ["proxy"],
     ["quarantine"],
     ["quarantine", "release"],
     ["get"],

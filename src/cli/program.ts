@@ -93,6 +93,11 @@ const COMMANDS: readonly (readonly [usage: string, description: string, load: ()
     async () => (await import("./commands/directory.ts")).defineDirectory,
   ],
   [
+    "proxy <directory>",
+    "Pass HTTP and WebSocket requests to the servers that own their keys.",
+    async () => (await import("./commands/proxy.ts")).defineProxy,
+  ],
+  [
     "explain <keyspace>",
     "Explain what a keyspace guarantees: when a write is acknowledged, what a read sees, which failures it survives.",
     async () => (await import("./commands/explain.ts")).defineExplain,

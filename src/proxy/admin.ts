@@ -1,0 +1,32 @@
+/** Health and metrics, on a port of their own: every path of the other one is the service's. */
+import { createServer, type Server } from "node:http";
+import { prometheusContentType } from "prom-client";
+import type { Parts } from "./parts.ts";
+
+export function createAdminServer(parts: Parts): Server {
+  const { metrics, backends } = parts;
+  return createServer(({ url = "" }, response) => {
+    const json = (status: number, body: object): void =>
+      void response.writeHead(status, { "content-type": "application/json" }).end(JSON.stringify(body));
+    const servers = parts.servers.up.filter((server) => backends.admits(server)).length;
+    const ready = servers > 0 && !parts.stopping;
+    switch (url.split("?")[0]) {
+      case "/health/live":
+        return json(200, { live: true });
+      case "/health":
+      case "/health/ready":
+        return json(ready ? 200 : 503, { ready, servers });
+      case "/metrics":
+        metrics.servers.set(servers);
+        response.setHeader("content-type", prometheusContentType);
+        return void metrics.text().then(
+          (text) => response.end(text),
+          (error: Error) => response.destroy(error),
+        );
+      default:
+        return json(404, {
+          error: { code: "not-found", message: "There are /health/live, /health/ready and /metrics." },
+        });
+    }
+  });
+}

@@ -1,0 +1,43 @@
+/** Gathers what one read gives rise to, so that it leaves in one system call. */
+import type { Socket } from "node:net";
+
+/** Up to here a copy into the text is cheaper than a vector of buffers. */
+const COPIED_BYTES = 4096;
+
+export class Output {
+  readonly #socket: Socket;
+  #text = "";
+  #corked = false;
+
+  constructor(socket: Socket) {
+    this.#socket = socket;
+  }
+
+  text(text: string): void {
+    this.#text += text;
+  }
+
+  body(bytes: Buffer, chunked: boolean): void {
+    if (bytes.length === 0) return;
+    if (chunked) this.#text += `${bytes.length.toString(16)}\r\n`;
+    if (bytes.length <= COPIED_BYTES) this.#text += bytes.toString("latin1");
+    else {
+      if (!this.#corked) this.#socket.cork();
+      this.#corked = true;
+      this.#writeText();
+      this.#socket.write(bytes);
+    }
+    if (chunked) this.#text += "\r\n";
+  }
+
+  flush(): void {
+    this.#writeText();
+    if (this.#corked) this.#socket.uncork();
+    this.#corked = false;
+  }
+
+  #writeText(): void {
+    if (this.#text !== "") this.#socket.write(this.#text, "latin1");
+    this.#text = "";
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * Node's own HTTP parser (llhttp, strict), without the streams and header maps that `node:http` builds around each message: these cost
+ * more than all else that a proxy does. Node exports it without documenting it, so only this file knows its interface.
+ */
+import { createRequire } from "node:module";
+
+export const MOST_HEAD_BYTES = 32 * 1024;
+
+export interface Head {
+  /** HTTP/1.1, rather than 1.0. */
+  readonly modern: boolean;
+  /** Names and values in turn, a character for each byte. */
+  readonly fields: readonly string[];
+  /** Of a request; empty if it is none of HTTP/1. */
+  readonly method: string;
+  readonly target: string;
+  /** Of a response. */
+  readonly status: number;
+  readonly reason: string;
+  readonly upgrade: boolean;
+  readonly keepAlive: boolean;
+}
+
+/** `none`: whatever the head says, as after HEAD. `tunnel`: no more HTTP follows. */
+export type Sequel = "body" | "none" | "tunnel";
+
+export interface MessageListener {
+  onHead(head: Head): Sequel;
+  /** Without chunk framing. It may be kept. */
+  onBody(bytes: Buffer): void;
+  onEnd(trailers: readonly string[]): void;
+}
+
+interface Native {
+  [callback: number]: unknown;
+  initialize(kind: number, resource: object, mostHeadBytes: number, leniency: number): void;
+  execute(bytes: Uint8Array): number | Error;
+  finish(): Error | undefined;
+  close(): void;
+}
+
+type Kind = "REQUEST" | "RESPONSE";
+type Callback = "kOnMessageBegin" | "kOnHeaders" | "kOnHeadersComplete" | "kOnBody" | "kOnMessageComplete";
+
+const { HTTPParser, methods } = createRequire(import.meta.url)("node:_http_common") as {
+  readonly HTTPParser: (new () => Native) & Readonly<Record<Kind | Callback, number>>;
+  readonly methods: readonly string[];
+};
+
+/** By llhttp's numbers, in which those of other protocols stand before QUERY. */
+const METHODS: Readonly<Record<number, string>> = { ...methods.slice(0, 34), 46: "QUERY" };
+const SEQUELS = { body: 0, none: 1, tunnel: 2 } as const;
+const NO_FIELDS: readonly string[] = [];
+
+export class Parser {
+  readonly #native = new HTTPParser();
+  /** Trailers, and long heads, come in parts. */
+  #fields = NO_FIELDS;
+  #target = "";
+  #sequel: Sequel = "body";
+  #isInMessage = false;
+
+  constructor(kind: Kind, listener: MessageListener) {
+    const native = this.#native;
+    native.initialize(HTTPParser[kind], {}, MOST_HEAD_BYTES, 0);
+    native[HTTPParser.kOnMessageBegin] = (): void => void (this.#isInMessage = true);
+    native[HTTPParser.kOnHeaders] = (fields: string[], target: string): void => {
+      this.#fields = this.#fields.concat(fields);
+      this.#target += target;
+    };
+    native[HTTPParser.kOnHeadersComplete] = (
+      major: number,
+      minor: number,
+      fields = this.#fields,
+      method = 0,
+      target = this.#target,
+      status = 0,
+      reason = "",
+      upgrade = false,
+      keepAlive = false,
+    ): number => {
+      this.#fields = NO_FIELDS;
+      this.#target = "";
+      const name = major === 1 ? (METHODS[method] ?? "") : "";
+      const head = { modern: minor > 0, fields, method: name, target, status, reason, upgrade, keepAlive };
+      this.#sequel = listener.onHead(head);
+      return SEQUELS[this.#sequel];
+    };
+    native[HTTPParser.kOnBody] = (bytes: Buffer): void => listener.onBody(bytes);
+    native[HTTPParser.kOnMessageComplete] = (): void => {
+      const trailers = this.#fields;
+      this.#fields = NO_FIELDS;
+      this.#isInMessage = false;
+      listener.onEnd(trailers);
+    };
+  }
+
+  get isBetweenMessages(): boolean {
+    return !this.#isInMessage;
+  }
+
+  /** Answers null if all was HTTP, or the bytes that belong to a tunnel. */
+  read(chunk: Uint8Array): Uint8Array | Error | null {
+    let rest = chunk;
+    while (this.#sequel !== "tunnel") {
+      const used = this.#native.execute(rest);
+      if (typeof used !== "number") return used;
+      if (used === rest.length) return null;
+      // It stops behind an upgrade, also one that is declined, and does not report errors in such a message.
+      if (used <= 0 || used > rest.length || this.#isInMessage) return new Error("Parse Error");
+      rest = rest.subarray(used);
+    }
+    return rest;
+  }
+
+  /** The peer has ended its stream, which ends a response without a length. */
+  finish(): void {
+    if (this.#sequel !== "tunnel") this.#native.finish();
+  }
+
+  /** Not from a callback. */
+  close(): void {
+    this.#native.close();
+  }
+}

@@ -1,0 +1,121 @@
+/** A connection to a server, which carries one request at a time. */
+import { connect, isIP, type Socket } from "node:net";
+import { connect as connectTls, type SecureContext } from "node:tls";
+import type { Millis } from "../core/machine.ts";
+import type { Address } from "../core/world.ts";
+import { Output } from "./http/output.ts";
+import { type Head, type MessageListener, Parser, type Sequel } from "./http/parser.ts";
+
+export interface ServerListener extends MessageListener {
+  /** After all that one read has brought. `tunnelled` is valid during the call only. */
+  onRead(tunnelled: Uint8Array | null): void;
+  onServerDrain(): void;
+  onServerClosed(error: Error | null): void;
+}
+
+export interface Endpoint extends Address {
+  readonly secureContext: SecureContext | null;
+}
+
+const READ_BUFFER = new Uint8Array(64 * 1024);
+
+export class ServerConnection implements MessageListener {
+  readonly socket: Socket;
+  readonly output: Output;
+  /** Whatever comes while there is none ends the connection: it must not be taken for the next answer. */
+  listener: ServerListener | null = null;
+  idleSince: Millis = 0;
+  readonly #parser = new Parser("RESPONSE", this);
+  #error: Error | null = null;
+
+  /** Nothing was sent if it rejects. */
+  static open(endpoint: Endpoint, timeout: Millis): Promise<ServerConnection> {
+    return new Promise((resolve, reject) => {
+      const connection = new ServerConnection(endpoint);
+      const { socket } = connection;
+      const timer = setTimeout(
+        () => socket.destroy(new Error(`no connection within ${timeout} ms`)),
+        timeout,
+      );
+      socket.once(endpoint.secureContext === null ? "connect" : "secureConnect", () => {
+        clearTimeout(timer);
+        resolve(connection);
+      });
+      socket.once("close", () => {
+        clearTimeout(timer);
+        reject(connection.#error);
+      });
+    });
+  }
+
+  private constructor({ host, port, secureContext }: Endpoint) {
+    const options = {
+      host,
+      port,
+      onread: { buffer: READ_BUFFER, callback: (length: number) => this.#read(length) },
+    };
+    const socket =
+      secureContext === null
+        ? connect(options)
+        : connectTls({ host, port, secureContext, ...(isIP(host) === 0 && { servername: host }) });
+    if (secureContext !== null) socket.on("data", (chunk: Buffer) => this.#parse(chunk));
+    this.socket = socket.setNoDelay().setKeepAlive(true, 60_000);
+    this.output = new Output(socket);
+    socket.on("drain", () => this.listener?.onServerDrain());
+    socket.on("error", (error) => (this.#error = error));
+    socket.on("end", () => {
+      if (socket.destroyed) return;
+      socket.destroy();
+      this.#parser.finish();
+      this.listener?.onRead(null);
+    });
+    socket.on("close", () => {
+      this.#parser.close();
+      this.listener?.onServerClosed(this.#error);
+    });
+  }
+
+  onHead(head: Head): Sequel {
+    return this.listener?.onHead(head) ?? "tunnel";
+  }
+
+  onBody(bytes: Buffer): void {
+    this.listener?.onBody(bytes);
+  }
+
+  onEnd(trailers: readonly string[]): void {
+    this.listener?.onEnd(trailers);
+  }
+
+  /** Nothing is left over from the last request or its answer. */
+  get isClean(): boolean {
+    return this.#parser.isBetweenMessages && this.socket.writableLength === 0;
+  }
+
+  /** Lets the server read what was written and finish what it says, which is discarded. */
+  end(within: Millis): void {
+    this.listener = null;
+    if (this.socket.destroyed) return;
+    const timer = setTimeout(() => this.close(), within).unref();
+    this.socket.once("close", () => clearTimeout(timer));
+    this.socket.unref().resume().end();
+  }
+
+  close(): void {
+    this.listener = null;
+    this.socket.destroy();
+  }
+
+  #read(length: number): boolean {
+    this.#parse(READ_BUFFER.subarray(0, length));
+    return true;
+  }
+
+  #parse(chunk: Uint8Array): void {
+    if (this.socket.destroyed || this.socket.writableEnded) return;
+    if (this.listener === null) return this.close();
+    const rest = this.#parser.read(chunk);
+    if (rest instanceof Error) this.socket.destroy(rest);
+    this.listener?.onRead(rest instanceof Error ? null : rest);
+  }
+}
