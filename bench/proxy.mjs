@@ -91,7 +91,7 @@ async function measure(way, { connections, size, body }) {
   const { stdout } = await promisify(execFile)("wrk", args.map(String));
   const [count, micros, p50, p99, errors] = stdout.trim().split("\n").at(-1).split("\t").map(Number);
   if (errors !== 0) throw new Error(`${way}: ${stdout}`);
-  return { p50, p99, rate: (1e6 * count) / micros, cpu: (processes[way].cpu() - before) / count };
+  return { count, p50, p99, rate: (1e6 * count) / micros, cpu: (processes[way].cpu() - before) / count };
 }
 
 try {
@@ -102,7 +102,8 @@ try {
   const flags = `--key path:/rooms/:key --listen ${ports.kvorum} --backend ${urlOf("direct")} --url 127.0.0.1:${port + 1}`;
   await start("kvorum", [process.execPath, main, "proxy", "rooms", ...flags.split(" ")]);
   // Assigns the keys, and warms up the compilers.
-  for (const load of LOADS.toReversed()) await measure("kvorum", load);
+  for (let count = 0; count < 30_000; )
+    for (const load of LOADS.slice(1)) count += (await measure("kvorum", load)).count;
   const rows = [];
   for (const load of LOADS) {
     const runs = { direct: [], nginx: [], kvorum: [] };

@@ -6,7 +6,7 @@ import type { Millis } from "../core/machine.ts";
 import { Delivery, type Sender } from "./delivery.ts";
 import { FieldFilter, framingOf, UPGRADE_LINES } from "./http/fields.ts";
 import { closeFrame, FrameEdges } from "./http/frame-edges.ts";
-import type { Output } from "./http/output.ts";
+import { COPIED_BYTES, type Output } from "./http/output.ts";
 import type { Head, Sequel } from "./http/parser.ts";
 import type { Parts } from "./parts.ts";
 import { badRequest, Refusal } from "./refusal.ts";
@@ -166,7 +166,8 @@ export class Exchange implements Sender, ServerListener {
     this.#keepsClient = this.#mayKeepClient() && (this.#chunked || !isOpenEnded);
     this.#keepsServer = head.keepAlive && !request.isWebSocket;
     output.text(`${start}${framingOf(length, this.#chunked)}${connectionLine(this.#keepsClient)}\r\n`);
-    return hasBody ? "body" : "none";
+    if (!hasBody) return "none";
+    return length !== null && length > COPIED_BYTES ? length : "body";
   }
 
   onBody(bytes: Buffer): void {
@@ -189,6 +190,7 @@ export class Exchange implements Sender, ServerListener {
       output.body(Buffer.from(tunnelled), false);
     }
     output.flush();
+    if (socket.writableLength > 0) connection.giveUpBuffer();
     if (this.#phase !== "answered") {
       if (socket.writableNeedDrain) connection.socket.pause();
       return;

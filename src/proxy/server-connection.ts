@@ -17,7 +17,8 @@ export interface Endpoint extends Address {
   readonly secureContext: SecureContext | null;
 }
 
-const READ_BUFFER = new Uint8Array(64 * 1024);
+const READ_BYTES = 128 * 1024;
+const SHARED_BUFFER = new Uint8Array(READ_BYTES);
 
 export class ServerConnection implements MessageListener {
   readonly socket: Socket;
@@ -26,6 +27,8 @@ export class ServerConnection implements MessageListener {
   listener: ServerListener | null = null;
   idleSince: Millis = 0;
   readonly #parser = new Parser("RESPONSE", this);
+  /** One of its own once it has carried a large body, which is then written to the client from there. */
+  #buffer: Uint8Array = SHARED_BUFFER;
   #error: Error | null = null;
 
   /** Nothing was sent if it rejects. */
@@ -52,7 +55,7 @@ export class ServerConnection implements MessageListener {
     const options = {
       host,
       port,
-      onread: { buffer: READ_BUFFER, callback: (length: number) => this.#read(length) },
+      onread: { buffer: () => this.#buffer, callback: (length: number, buffer: Uint8Array) => this.#read(buffer, length) },
     };
     const socket =
       secureContext === null
@@ -80,7 +83,14 @@ export class ServerConnection implements MessageListener {
   }
 
   onBody(bytes: Buffer): void {
-    this.listener?.onBody(bytes);
+    const isShared = bytes.buffer === SHARED_BUFFER.buffer;
+    if (isShared) this.#buffer = Buffer.allocUnsafeSlow(READ_BYTES);
+    this.listener?.onBody(isShared ? Buffer.from(bytes) : bytes);
+  }
+
+  /** From `onRead`: what `onBody` was given is still in use, so the next read must go elsewhere. */
+  giveUpBuffer(): void {
+    this.#buffer = SHARED_BUFFER;
   }
 
   onEnd(trailers: readonly string[]): void {
@@ -106,8 +116,8 @@ export class ServerConnection implements MessageListener {
     this.socket.destroy();
   }
 
-  #read(length: number): boolean {
-    this.#parse(READ_BUFFER.subarray(0, length));
+  #read(buffer: Uint8Array, length: number): boolean {
+    this.#parse(buffer.subarray(0, length));
     return true;
   }
 

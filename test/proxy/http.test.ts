@@ -5,7 +5,7 @@ import { writeFileSync } from "node:fs";
 import { type IncomingMessage, request, type ServerResponse } from "node:http";
 import { createServer as createSecureServer, get as getSecurely } from "node:https";
 import type { Writable } from "node:stream";
-import { json, text } from "node:stream/consumers";
+import { buffer, json, text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { TestAuthority } from "../../src/cli/certs/certs.testkit.ts";
@@ -126,6 +126,7 @@ test("answers keep their meaning, and a broken one never looks whole", async () 
   const chunks = `${OK}${CHUNKED}\r\n${LAST}\r\n\r\n2\r\nhi\r\n`;
   for (const same of [
     chunks,
+    `${OK}Content-Length: 9000\r\n${LAST}\r\n\r\nshort`,
     `HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n${chunks}0\r\nSum: 1\r\n\r\n`,
     `HTTP/1.1 304 Same\r\nContent-Length: 9\r\n${LAST}\r\n\r\n`,
   ])
@@ -144,6 +145,25 @@ test("bodies stream both ways at once", async () => {
   const large = randomBytes(1_500_000).toString("hex");
   outgoing.end(large);
   expect((await text(response)) === `ping${large}`).toBe(true);
+});
+
+test("large answers stay intact while their readers lag and their connections serve others", async () => {
+  const bytes = randomBytes(1_000_000);
+  const partOf = (n: number): Buffer => bytes.subarray(n, n + (n % 10 === 0 ? 900_000 : 5000 + 999 * (n % 100)));
+  const { front } = await pair(({ url }, response) => void response.end(partOf(Number(url!.slice(1)))));
+  const read = async (first: number): Promise<number[]> => {
+    const numbers = Array.from({ length: 60 }, (_, i) => first + i);
+    const socket = front.open();
+    socket.write(numbers.map((n) => head(`GET /${n}`)).join("") + head("HEAD /0", LAST));
+    await sleep(2 * first);
+    const all = await buffer(socket);
+    let at = 0;
+    return numbers.filter((n) => {
+      at = all.indexOf("\r\n\r\n", at) + 4;
+      return !partOf(n).equals(all.subarray(at, (at += partOf(n).length)));
+    });
+  };
+  expect(await Promise.all([100, 200, 300].map(read))).toEqual([[], [], []]);
 });
 
 test("a side that does not read holds back the other", async () => {

@@ -2,7 +2,7 @@
 import type { Socket } from "node:net";
 
 /** Up to here a copy into the text is cheaper than a vector of buffers. */
-const COPIED_BYTES = 4096;
+export const COPIED_BYTES = 4096;
 
 export class Output {
   readonly #socket: Socket;

@@ -21,12 +21,15 @@ export interface Head {
   readonly keepAlive: boolean;
 }
 
-/** `none`: whatever the head says, as after HEAD. `tunnel`: no more HTTP follows. */
-export type Sequel = "body" | "none" | "tunnel";
+/**
+ * What follows a head. `none`: whatever it says, as after HEAD. `tunnel`: no more HTTP. A number above 0: a body of this Content-Length, in
+ * views of what was read, where llhttp would make copies.
+ */
+export type Sequel = "body" | "none" | "tunnel" | number;
 
 export interface MessageListener {
   onHead(head: Head): Sequel;
-  /** Without chunk framing. It may be kept. */
+  /** Without chunk framing. */
   onBody(bytes: Buffer): void;
   onEnd(trailers: readonly string[]): void;
 }
@@ -54,6 +57,8 @@ const NO_FIELDS: readonly string[] = [];
 
 export class Parser {
   readonly #native = new HTTPParser();
+  readonly #kind: Kind;
+  readonly #listener: MessageListener;
   /** Trailers, and long heads, come in parts. */
   #fields = NO_FIELDS;
   #target = "";
@@ -62,7 +67,9 @@ export class Parser {
 
   constructor(kind: Kind, listener: MessageListener) {
     const native = this.#native;
-    native.initialize(HTTPParser[kind], {}, MOST_HEAD_BYTES, 0);
+    this.#kind = kind;
+    this.#listener = listener;
+    this.#reset();
     native[HTTPParser.kOnMessageBegin] = (): void => void (this.#isInMessage = true);
     native[HTTPParser.kOnHeaders] = (fields: string[], target: string): void => {
       this.#fields = this.#fields.concat(fields);
@@ -84,10 +91,11 @@ export class Parser {
       const name = major === 1 ? (METHODS[method] ?? "") : "";
       const head = { modern: minor > 0, fields, method: name, target, status, reason, upgrade, keepAlive };
       this.#sequel = listener.onHead(head);
-      return SEQUELS[this.#sequel];
+      return SEQUELS[typeof this.#sequel === "number" ? "tunnel" : this.#sequel];
     };
     native[HTTPParser.kOnBody] = (bytes: Buffer): void => listener.onBody(bytes);
     native[HTTPParser.kOnMessageComplete] = (): void => {
+      if (typeof this.#sequel === "number") return;
       const trailers = this.#fields;
       this.#fields = NO_FIELDS;
       this.#isInMessage = false;
@@ -103,11 +111,11 @@ export class Parser {
   read(chunk: Uint8Array): Uint8Array | Error | null {
     let rest = chunk;
     while (this.#sequel !== "tunnel") {
-      const used = this.#native.execute(rest);
+      const used = typeof this.#sequel === "number" ? this.#count(rest, this.#sequel) : this.#native.execute(rest);
       if (typeof used !== "number") return used;
       if (used === rest.length) return null;
       // It stops behind an upgrade, also one that is declined, and does not report errors in such a message.
-      if (used <= 0 || used > rest.length || this.#isInMessage) return new Error("Parse Error");
+      if (used <= 0 || used > rest.length || (this.#isInMessage && this.#sequel === "body")) return new Error("Parse Error");
       rest = rest.subarray(used);
     }
     return rest;
@@ -115,11 +123,28 @@ export class Parser {
 
   /** The peer has ended its stream, which ends a response without a length. */
   finish(): void {
-    if (this.#sequel !== "tunnel") this.#native.finish();
+    if (this.#sequel === "body") this.#native.finish();
   }
 
   /** Not from a callback. */
   close(): void {
     this.#native.close();
+  }
+
+  #reset(): void {
+    this.#native.initialize(HTTPParser[this.#kind], {}, MOST_HEAD_BYTES, 0);
+    this.#sequel = "body";
+    this.#isInMessage = false;
+  }
+
+  #count(bytes: Uint8Array, left: number): number {
+    const used = Math.min(left, bytes.length);
+    this.#sequel = left - used;
+    this.#listener.onBody(Buffer.from(bytes.buffer, bytes.byteOffset, used));
+    if (used === left) {
+      this.#reset();
+      this.#listener.onEnd(NO_FIELDS);
+    }
+    return used;
   }
 }
