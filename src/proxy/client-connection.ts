@@ -123,6 +123,7 @@ export class ClientConnection implements MessageListener, Client {
     this.#ending = true;
     this.#exchanges.length = 0;
     this.#idleSince = this.#parts.now;
+    this.output.flush();
     this.socket.end();
     this.regulate();
   }

@@ -91,8 +91,10 @@ export class Exchange implements Sender, ServerListener {
       this.#phase = "gathering";
       this.#beganAt = performance.now();
       if (request.problem !== null) return this.fail(request.problem);
-      if (request.fields.expect !== "" && request.head.modern)
-        this.#client.socket.write("HTTP/1.1 100 Continue\r\n\r\n");
+      if (request.fields.expect !== "" && request.head.modern) {
+        this.#client.output.text("HTTP/1.1 100 Continue\r\n\r\n");
+        this.#client.output.flush();
+      }
     }
     if (this.#connection !== null) request.writeBody(this.#connection.output);
     else if (this.#phase === "gathering" && (request.isComplete || request.overflows)) this.#deliver();
@@ -189,7 +191,8 @@ export class Exchange implements Sender, ServerListener {
       this.#frames.read(tunnelled);
       output.body(Buffer.from(tunnelled), false);
     }
-    output.flush();
+    if (this.#phase === "answered") output.flushSoon();
+    else output.flush();
     if (socket.writableLength > 0) connection.giveUpBuffer();
     if (this.#phase !== "answered") {
       if (socket.writableNeedDrain) connection.socket.pause();

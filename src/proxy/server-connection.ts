@@ -55,7 +55,10 @@ export class ServerConnection implements MessageListener {
     const options = {
       host,
       port,
-      onread: { buffer: () => this.#buffer, callback: (length: number, buffer: Uint8Array) => this.#read(buffer, length) },
+      onread: {
+        buffer: () => this.#buffer,
+        callback: (length: number, buffer: Uint8Array) => this.#read(buffer, length),
+      },
     };
     const socket =
       secureContext === null
@@ -99,7 +102,7 @@ export class ServerConnection implements MessageListener {
 
   /** Nothing is left over from the last request or its answer. */
   get isClean(): boolean {
-    return this.#parser.isBetweenMessages && this.socket.writableLength === 0;
+    return this.#parser.isBetweenMessages && this.output.isEmpty;
   }
 
   /** Lets the server read what was written and finish what it says, which is discarded. */

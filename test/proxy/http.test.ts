@@ -149,7 +149,8 @@ test("bodies stream both ways at once", async () => {
 
 test("large answers stay intact while their readers lag and their connections serve others", async () => {
   const bytes = randomBytes(1_000_000);
-  const partOf = (n: number): Buffer => bytes.subarray(n, n + (n % 10 === 0 ? 900_000 : 5000 + 999 * (n % 100)));
+  const partOf = (n: number): Buffer =>
+    bytes.subarray(n, n + (n % 10 === 0 ? 900_000 : 5000 + 999 * (n % 100)));
   const { front } = await pair(({ url }, response) => void response.end(partOf(Number(url!.slice(1)))));
   const read = async (first: number): Promise<number[]> => {
     const numbers = Array.from({ length: 60 }, (_, i) => first + i);

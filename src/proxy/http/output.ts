@@ -4,6 +4,12 @@ import type { Socket } from "node:net";
 /** Up to here a copy into the text is cheaper than a vector of buffers. */
 export const COPIED_BYTES = 4096;
 
+const due: Output[] = [];
+
+function flushDue(): void {
+  for (const output of due.splice(0)) output.flush();
+}
+
 export class Output {
   readonly #socket: Socket;
   #text = "";
@@ -11,6 +17,10 @@ export class Output {
 
   constructor(socket: Socket) {
     this.#socket = socket;
+  }
+
+  get isEmpty(): boolean {
+    return this.#text === "" && this.#socket.writableLength === 0;
   }
 
   text(text: string): void {
@@ -34,6 +44,15 @@ export class Output {
     this.#writeText();
     if (this.#corked) this.#socket.uncork();
     this.#corked = false;
+  }
+
+  /**
+   * For the end of a message: once all sockets that are ready have been read. Each write wakes another process, and these work best in
+   * batches. Buffers leave at once, since they are reused.
+   */
+  flushSoon(): void {
+    if (this.#corked) this.flush();
+    else if (due.push(this) === 1) setImmediate(flushDue);
   }
 
   #writeText(): void {

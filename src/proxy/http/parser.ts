@@ -111,11 +111,13 @@ export class Parser {
   read(chunk: Uint8Array): Uint8Array | Error | null {
     let rest = chunk;
     while (this.#sequel !== "tunnel") {
-      const used = typeof this.#sequel === "number" ? this.#count(rest, this.#sequel) : this.#native.execute(rest);
+      const used =
+        typeof this.#sequel === "number" ? this.#count(rest, this.#sequel) : this.#native.execute(rest);
       if (typeof used !== "number") return used;
       if (used === rest.length) return null;
       // It stops behind an upgrade, also one that is declined, and does not report errors in such a message.
-      if (used <= 0 || used > rest.length || (this.#isInMessage && this.#sequel === "body")) return new Error("Parse Error");
+      if (used <= 0 || used > rest.length || (this.#isInMessage && this.#sequel === "body"))
+        return new Error("Parse Error");
       rest = rest.subarray(used);
     }
     return rest;
