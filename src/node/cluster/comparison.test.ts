@@ -66,18 +66,34 @@ describe.each(["raft", "gossip", "quorum"] as const)("%s", (replication) => {
     }
   });
 
-  test("a replica that has lost a record is named, stops, and heals", () => {
-    const story = filled(replication);
-    const host = story.host("n2");
-    loseRecord(story, host);
-    expect(states(verify(story))).toEqual({ n1: "equal", n2: "wrong", n3: "equal" });
-    story.until("n2 to be whole", () => isWhole(host, 2), 60_000);
-    story.pass(3000);
-    expect(verify(story).equal).toBe(true);
-    for (let i = 0; i < KEYS; i++) {
-      expect(story.do("n2", `get users:${i}`, { consistency: "stale" })).toBe(`value-${i}`);
-    }
-  });
+  test.each(["n1", "n2"])(
+    "a replica that has lost a record is named through %s, stops, and heals",
+    (through) => {
+      const story = filled(replication);
+      const host = story.host("n2");
+      loseRecord(story, host);
+      expect(states(verify(story, through))).toEqual({ n1: "equal", n2: "wrong", n3: "equal" });
+      story.until("n2 to be whole", () => isWhole(host, 2), 60_000);
+      story.pass(3000);
+      expect(verify(story).equal).toBe(true);
+      for (let i = 0; i < KEYS; i++) {
+        expect(story.do("n2", `get users:${i}`, { consistency: "stale" })).toBe(`value-${i}`);
+      }
+    },
+  );
+});
+
+test("a node that stops to heal answers the comparisons that it has under way", () => {
+  const story = filled("gossip");
+  loseRecord(story, story.host("n2"));
+  const node = story.host("n2").node!;
+  const { group } = node.shards().find(({ keyspace }) => keyspace !== "users")!;
+  const results: unknown[] = [];
+  node.admin({ type: "verify", group: groupOf(story) }, () =>
+    node.admin({ type: "verify", group }, (result) => results.push(result)),
+  );
+  story.until("the second result", () => results.length > 0);
+  expect(JSON.stringify(results)).toMatch(/it has stopped/);
 });
 
 test("a leader that is wrong gives way to those who are right", () => {

@@ -132,6 +132,8 @@ export class Comparisons {
   readonly #held = new Map<string, Held>();
   /** Of each shard that this node compares by itself: when it did last, and in what state it was equal. */
   readonly #compared = new Map<GroupId, { readonly at: Millis; readonly state: string | null }>();
+  /** For each comparison under way, what tells its caller that there will be no result. */
+  readonly #aborts = new Set<() => void>();
   #tending = false;
   /** Nothing was due when all were looked at. */
   #restUntil: Millis = 0;
@@ -148,6 +150,7 @@ export class Comparisons {
 
   close(): void {
     this.#closed = true;
+    for (const abort of this.#aborts) abort();
     this.#questions.close();
     for (const { handle, patience } of this.#held.values()) {
       patience.cancel();
@@ -188,21 +191,30 @@ export class Comparisons {
    * Compares the replicas of a shard, through the node that leads it, or through one that holds it: `through`. `share`: of the time of each node's event loop.
    */
   verify(group: GroupId, through: NodeId, share: number, done: (result: Verification) => void): void {
+    const end = (result: Verification): void => {
+      if (this.#aborts.delete(abort)) done(result);
+    };
+    const abort = (): void =>
+      end(this.#unknown(group, [this.#host.self], "it has stopped: ask another node"));
+    this.#aborts.add(abort);
+    if (this.#closed) abort();
+    else this.#compare(group, through, share, end);
+  }
+
+  #compare(group: GroupId, through: NodeId, share: number, done: (result: Verification) => void): void {
     const replica = this.#host.replica(group);
-    if (through !== this.#host.self) {
-      this.#gather(
-        [through],
-        () => ({ type: "verify", group }),
-        Infinity,
-        (answers) => {
-          const { verification, problem = "its node did not answer" } = answers.get(through) ?? {};
-          done(verification ?? this.#unknown(group, [through], problem));
-        },
-      );
+    const isHolder = replica?.failure === null && replica.kind !== "ordered";
+    // Any holder can lead it. If another did, this node might stop to heal before it has the result.
+    if (isHolder) this.#compareLeaderless(replica, share, done);
+    else if (through !== this.#host.self) {
+      this.#ask(through, { type: "verify", group }, Infinity, (answer) => {
+        const { verification, problem = "its node did not answer" } = answer ?? {};
+        done(verification ?? this.#unknown(group, [through], problem));
+      });
     } else if (replica === undefined) done(this.#unknown(group, [through], "it has no replica"));
     // A node without a replica asks any holder. `Router.redirect` says why this goes in no circle.
     else if (replica.leader !== null && replica.leader !== through)
-      this.verify(group, replica.leader, share, done);
+      this.#compare(group, replica.leader, share, done);
     else if (replica.kind === "ordered") this.#compareOrdered(replica, share, 1, done);
     else this.#compareLeaderless(replica, share, done);
   }
@@ -216,7 +228,7 @@ export class Comparisons {
     if (this.#closed) return;
     const message = body as Message;
     if ("question" in message) {
-      this.#onQuestion(message.id, message.question, (answer) => {
+      this.#onQuestion(from, message.id, message.question, (answer) => {
         if (!this.#closed) this.#host.send(from, encodeJsonFrame("comparison", { id: message.id, answer }));
       });
     } else this.#onAnswer(message.id, message.answer);
@@ -257,8 +269,9 @@ export class Comparisons {
           this.#digestAll(ready, snapshots, share, (digested) => {
             const answers = new Map(voters.map((node) => [node, digested.get(node) ?? taken.get(node)]));
             const result = this.#judge(group, voters, answers);
-            for (const [at, { state }] of result.replicas.entries()) this.#end(voters[at]!, snapshots, state);
+            // Before the verdicts: the node that has asked may be the one that stops to heal.
             done(result);
+            for (const [at, { state }] of result.replicas.entries()) this.#end(voters[at]!, snapshots, state);
           });
         },
       );
@@ -300,6 +313,7 @@ export class Comparisons {
       this.#digestAll(ready, snapshots, share, (checked) => {
         for (const node of ready) this.#end(node, snapshots, "unknown");
         const sound = ready.filter((node) => this.#problemOf(checked.get(node)) === null);
+        const own = checked.get(this.#host.self);
         this.#converge(replica, sound, (verdict) => {
           const replicas = holders.map((node) => {
             const answer = checked.get(node) ?? taken.get(node);
@@ -309,6 +323,8 @@ export class Comparisons {
             return { node: this.#host.nameOf(node), state, records: answer?.records ?? null, detail };
           });
           done({ group, equal: replicas.every(({ state }) => state === "equal"), replicas });
+          if (own?.again === false)
+            this.#host.onWrong(replica, new DiskError("corrupt", "state", own.problem!));
         });
       });
     });
@@ -408,7 +424,7 @@ export class Comparisons {
     const { epoch, self } = this.#host;
     const number = this.#questions.add({ to, answer }, patience);
     const id = `${epoch}-${number}`;
-    if (to === self) this.#onQuestion(id, question, (own) => this.#onAnswer(id, own));
+    if (to === self) this.#onQuestion(self, id, question, (own) => this.#onAnswer(id, own));
     else if (!this.#host.send(to, encodeJsonFrame("comparison", { id, question })))
       this.#questions.take(number)?.answer(null);
     return id;
@@ -421,13 +437,13 @@ export class Comparisons {
 
   // Answering ----------------------------------------------------------------------------------------------------
 
-  #onQuestion(id: string, question: Question, reply: (answer: Answer) => void): void {
+  #onQuestion(asker: NodeId, id: string, question: Question, reply: (answer: Answer) => void): void {
     switch (question.type) {
       case "take":
         this.#take(id, question.group, question.index, reply);
         return;
       case "digest":
-        this.#digest(question.snapshot, question.share, reply);
+        this.#digest(asker, question.snapshot, question.share, reply);
         return;
       case "root": {
         const replica = this.#host.replica(question.group);
@@ -479,7 +495,7 @@ export class Comparisons {
       });
   }
 
-  #digest(snapshot: string, share: number, reply: (answer: Answer) => void): void {
+  #digest(asker: NodeId, snapshot: string, share: number, reply: (answer: Answer) => void): void {
     const held = this.#held.get(snapshot);
     const replica = held === undefined ? undefined : this.#host.replica(held.group);
     if (held === undefined || held.handle === null || replica === undefined) {
@@ -502,7 +518,9 @@ export class Comparisons {
         else {
           const problem = `${this.#host.titleOf(held.group)}: the replica here has records that contradict each other or their checksums`;
           reply({ problem, again: false });
-          this.#host.onWrong(replica, new DiskError("corrupt", "state", problem));
+          // Healing ends this node's comparisons: one that it leads itself is reported first.
+          if (asker !== this.#host.self)
+            this.#host.onWrong(replica, new DiskError("corrupt", "state", problem));
         }
       },
     );
