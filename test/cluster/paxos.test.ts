@@ -1,5 +1,5 @@
 /** Paxos keyspaces over three real nodes, by RESP, HTTP and the typed client. */
-import { Redis } from "ioredis";
+import { Cluster, Redis } from "ioredis";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { connect, counter, lock, map, register, set } from "../../src/client/index.ts";
 import { TestCluster, until } from "./cluster.testkit.ts";
@@ -14,7 +14,7 @@ let cluster: TestCluster;
 let db: Awaited<ReturnType<typeof open>>;
 
 beforeAll(async () => {
-  cluster = await TestCluster.create(3);
+  cluster = await TestCluster.create(3, { clusterPorts: true });
   cluster.start();
   await cluster.untilReady();
   db = await open();
@@ -87,6 +87,19 @@ test("HTTP compares and sets with entity tags", async () => {
   expect(await (await fetch(`${url(2)}/keys/h`)).text()).toBe("by 1");
   expect(await (await fetch(`${url(2)}/watch`)).text()).toMatch(/cannot be watched/);
   expect(await (await fetch(`${url(2)}/explain`)).json()).toMatchObject({ kind: "per-key", leaders: null });
+});
+
+test("FLUSHALL removes several pages of keys, also when a cluster client sends it to every node", async () => {
+  const redis = redisAt(0);
+  const fill = (length: number) => Promise.all(Array.from({ length }, (_, i) => redis.set(`flags:${i}`, "")));
+  await fill(1200);
+  expect([await redis.flushall(), await redis.dbsize()]).toEqual(["OK", 0]);
+  await fill(100);
+  const all = new Cluster([{ host: "127.0.0.1", port: cluster.nodes[0]!.ports.cluster }]);
+  onTestFinished(() => all.disconnect());
+  await all.ping();
+  await Promise.all(all.nodes("master").map((node) => node.flushall()));
+  expect(await redis.dbsize()).toBe(0);
 });
 
 test("increments of the typed client count exactly once while each node is killed in turn", async () => {

@@ -21,6 +21,10 @@ import { Receipts } from "./receipts.ts";
 /** Counts the sessions of a shard. No client can name it: their keys begin with the keyspace's name. */
 export const SESSIONS_KEY = "";
 
+/** Of the content of `SESSIONS_KEY`; any read of that key answers it. */
+export const lastToken = (content: Content | undefined): number =>
+  content === undefined || content.bytes.length === 0 ? 0 : content.version;
+
 /** Keeps the header, and none of the indexes. */
 class OneKey implements RecordWriter {
   header: Header | undefined;
@@ -87,11 +91,13 @@ export class KeyInterpreter implements Interpreter<Operation, Reply> {
     wall: number,
   ): { readonly content: Content; readonly results: readonly Reply[] } {
     if (key === SESSIONS_KEY) {
-      const { version } = content;
-      return {
-        content: { ...content, bytes: Uint8Array.of(0), version: version + operations.length },
-        results: operations.map((_, at) => version + at + 1),
-      };
+      let after = content;
+      const results = operations.map((operation) => {
+        if (!this.isRead(operation))
+          after = { ...after, bytes: Uint8Array.of(0), version: after.version + 1 };
+        return lastToken(after);
+      });
+      return { content: after, results };
     }
     const reader = new ByteReader(content.bytes);
     const stored = reader.remaining === 0 ? EMPTY : reader.bytes();

@@ -17,7 +17,6 @@ const OF_SHARD: ReadonlySet<string> = new Set([
   ".scan",
   ".dbsize",
   ".randomkey",
-  ".flush",
   ".session-open",
   ".session-close",
 ]);

@@ -103,11 +103,11 @@ test("a node that was down catches up, and only then are deletions forgotten", (
   expect(compareReplicas(story.cluster)).toEqual([]);
 });
 
-test("a replica that has lost a record is named by verify, and its node heals", () => {
+test.each(NAMES)("a replica that has lost a record is named by verify, and its node heals: %s", (name) => {
   const story = new PaxosStory();
   story.many(20, (i) => ["n1", `set p:${i} a`]);
   story.pass(3000);
-  const host = story.host("n3");
+  const host = story.host(name);
   const { id } = host.node!.status();
   const { group } = host.node!.shards().find(({ keyspace }) => keyspace === "p")!;
   host.crash("process");
@@ -116,7 +116,7 @@ test("a replica that has lost a record is named by verify, and its node heals", 
   story.ready();
   const result = story.admin("n1", { type: "verify", group });
   const wrong = result.ok && result.verification?.replicas.filter(({ state }) => state === "wrong");
-  expect(wrong).toMatchObject([{ node: "n3" }]);
+  expect(wrong).toMatchObject([{ node: name }]);
   story.pass(10_000);
   expect(host.node!.status().id).toBeGreaterThan(id!);
   expect([story.slots(), compareReplicas(story.cluster)]).toEqual([[20, 20, 20], []]);
@@ -145,7 +145,7 @@ test("all keys outlive the replacement of every node", () => {
   expect(story.many(600, (i) => ["n6", `get p:${i}`])).toEqual(upTo(600).map(String));
 });
 
-test("a shard is scanned, counted and flushed over several pages", () => {
+test("a shard is scanned and counted over several pages", () => {
   const story = new PaxosStory();
   story.onShard("n1", ".session-open");
   story.many(1100, (i) => ["n1", `set p:${1000 + i} a`]);
@@ -155,7 +155,7 @@ test("a shard is scanned, counted and flushed over several pages", () => {
   expect(story.onShard("n3", ".scan", "p:2", "500", "*99", "STRING")).toEqual([null, ["p:2099"]]);
   expect(story.onShard("n3", ".dbsize")).toBe(1098);
   expect(story.onShard("n3", ".randomkey")).toMatch(/^p:\d{4}$/);
-  expect(story.onShard("n2", ".flush")).toBe("OK");
+  story.many(1100, (i) => ["n2", `del p:${1000 + i}`]);
   expect([story.onShard("n1", ".dbsize"), story.onShard("n1", ".randomkey")]).toEqual([0, null]);
   expect(story.onShard("n2", ".session-open")).toBe(2);
 });
@@ -179,6 +179,26 @@ test("a write of a session is not done again, also after its key was deleted and
   expect(story.slots()).toEqual([1, 1, 1]);
   expect(story.do("n3", "incr p:n", first)).toMatch(/session/i);
   expect(story.do("n3", "incr p:n", session())).toBe(1);
+});
+
+const inSession = (token: unknown, sequence = 1): CallOptions => ({
+  envelope: { kind: "session", token: token as number, sequence, acknowledged: 1 },
+});
+
+test("a session that was never opened is refused, and does not expire later ones", () => {
+  const story = new PaxosStory();
+  expect(story.do("n1", "del p:k", inSession(2 ** 50))).toMatch(/session/i);
+  story.pass(SESSION_IDLE_MS + 7000);
+  const token = story.onShard("n1", ".session-open") as number;
+  expect(story.do("n2", "incr p:new", inSession(token))).toBe(1);
+  expect(story.do("n2", "incr p:new", inSession(token + 1))).toMatch(/session/i);
+});
+
+test("a replica that has not stored the opening of a session yet takes its writes, in their order", () => {
+  const story = new PaxosStory();
+  story.host("n3").disk.setFaults({ syncLatency: { min: 200, max: 200 } });
+  const token = story.onShard("n1", ".session-open");
+  expect(story.many(20, (i) => ["n3", "incr p:n", inSession(token, i + 1)])).toEqual(upTo(20));
 });
 
 test("a key remembers a bounded number of idempotency keys, for their lifetime", () => {

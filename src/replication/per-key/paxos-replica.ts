@@ -8,7 +8,7 @@ import { everyAcceptor, newcomers } from "../../core/per-key.ts";
 import type { ReplicaDescription } from "../../core/replica-description.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { callsOf, type Operation } from "../../data/batch.ts";
-import { KeyInterpreter } from "../../data/per-key/interpreter.ts";
+import { KeyInterpreter, lastToken, SESSIONS_KEY } from "../../data/per-key/interpreter.ts";
 import { soleKeyOf } from "../../data/per-key/refusals.ts";
 import { paxosCodec } from "../../protocols/paxos/codec.ts";
 import { born, unapplied } from "../../protocols/paxos/journal.ts";
@@ -23,7 +23,8 @@ import { Stepper } from "../hosting/stepper.ts";
 import type { Opening } from "../protocols.ts";
 import type { ReplicaHost } from "../replica.ts";
 import type { Request } from "../request.ts";
-import { runOnShard, type Shard } from "./shard-commands.ts";
+import { SessionGate } from "./session-gate.ts";
+import { onKey, runOnShard, type Shard } from "./shard-commands.ts";
 import { loaded, SlotStore } from "./slot-store.ts";
 
 interface Waiting<T> {
@@ -55,6 +56,10 @@ export class PaxosReplica implements Hosted {
   readonly #proposals = new Map<RequestId, Waiting<Reply>>();
   readonly #pages = new Map<RequestId, Waiting<Page>>();
   readonly #levellings = new Map<RequestId, (ok: boolean) => void>();
+  readonly #sessions = new SessionGate({
+    lastStored: () => this.#lastStoredToken(),
+    readLast: (request, done) => this.#propose(request, SESSIONS_KEY, onKey("get", SESSIONS_KEY), done),
+  });
   #members: GroupMembers;
   #lastRequest = 0;
   #failure: Error | null = null;
@@ -118,7 +123,7 @@ export class PaxosReplica implements Hosted {
     const done = (reply: Reply): void => request.succeed(reply, 0);
     if (key instanceof Failure) done(key);
     else if (key === null) runOnShard(this.#shardFor(request), callsOf(operation)[0]!, done);
-    else this.#propose(request, key, operation, done);
+    else this.#sessions.admit(request, () => this.#propose(request, key, operation, done));
   }
 
   /** `done` hears whether every acceptor has all that was decided before. */
@@ -175,7 +180,7 @@ export class PaxosReplica implements Hosted {
   }
 
   sweep(): void {
-    // The machine knows the deadlines.
+    this.#sessions.sweep();
   }
 
   flushTurn(): void {
@@ -211,6 +216,13 @@ export class PaxosReplica implements Hosted {
     this.#host.onFailed(this, error);
   }
 
+  #lastStoredToken(): number {
+    let last = 0;
+    // The record may be damaged.
+    this.#stepper.guard(() => (last = lastToken(this.store.get(SESSIONS_KEY)?.value?.content)));
+    return last;
+  }
+
   #noteUnreachable(): void {
     const host = this.#host;
     for (const peer of everyAcceptor(this.machine.acceptors))
@@ -233,6 +245,7 @@ export class PaxosReplica implements Hosted {
   }
 
   #propose(request: Request, key: string, command: Operation, done: (reply: Reply) => void): void {
+    if (this.#isStopped) return request.fail("closing");
     const id = this.#enrol(this.#proposals, { request, done });
     this.#step({ type: "propose", id, key, command, deadline: this.#deadlineOf(request) });
   }

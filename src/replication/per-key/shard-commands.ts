@@ -1,7 +1,7 @@
-/** SCAN, DBSIZE, RANDOMKEY and FLUSH where a shard has no state as a whole: page by page, and for each key what a quorum says. */
+/** SCAN, DBSIZE and RANDOMKEY where a shard has no state as a whole: page by page, and for each key what a quorum says. */
 import { InvariantError } from "../../core/assert.ts";
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
-import { Failure, OK, type Reply } from "../../core/reply.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
 import type { Operation } from "../../data/batch.ts";
 import type { CommandCall } from "../../data/contract.ts";
 import { internalCall } from "../../data/internal-call.ts";
@@ -50,17 +50,12 @@ export function runOnShard(shard: Shard, call: CommandCall, done: (reply: Reply)
         keys.length === 0 ? goOn() : done(binaryBytes(keys[Math.floor(shard.random() * keys.length)]!));
       return walk(shard, "", choose, () => done(null));
     }
-    case ".flush": {
-      const remove: Visit = (keys, goOn) =>
-        together(keys, (key, removed) => shard.run(key, onKey("del", key), () => removed(true)), goOn);
-      return walk(shard, "", remove, () => done(OK));
-    }
     default:
       throw new InvariantError(`${spec.name} is no command for a whole shard`);
   }
 }
 
-const onKey = (name: string, key: string): Operation => ({
+export const onKey = (name: string, key: string): Operation => ({
   kind: "command",
   ...internalCall(name, binaryBytes(key)),
 });

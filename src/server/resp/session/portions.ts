@@ -4,13 +4,14 @@
  */
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { KvorumNode, ShardInfo } from "../../../node/api.ts";
+import { onEach } from "../../../node/requests/on-each.ts";
 import { slotsOfShard } from "../../../placement/hash-slot.ts";
 import type { SlotSet } from "../cluster/slot-set.ts";
 import { NO_SHARDS, ownSlots } from "../cluster/view.ts";
 import type { Session } from "../session.ts";
 import { callOptionsOf } from "./call-options.ts";
 import { type Page, eachPage } from "./pages.ts";
-import { onShard } from "./shards.ts";
+import { firstFailure, onShard } from "./shards.ts";
 
 /** A shard, or those of its keys that lie in some slots. */
 export interface Portion extends ShardInfo {
@@ -89,6 +90,12 @@ export function randomKeyOf(
 }
 
 export function flushKeys(node: KvorumNode, portion: Portion, done: (reply: Reply) => void): void {
+  const keyspace = node.keyspaces().find(({ name }) => name === portion.keyspace);
+  if (keyspace?.replication === "paxos") {
+    // All shards are flushed at once, and share one page's worth of requests.
+    flushKeyByKey(node, portion, Math.ceil(KEYS_PER_PAGE / keyspace.shards), done);
+    return;
+  }
   if (portion.slots === null) {
     onShard(node, portion.group, ".flush", [], {}, done);
     return;
@@ -102,4 +109,20 @@ export function flushKeys(node: KvorumNode, portion: Portion, done: (reply: Repl
         goOn(reply instanceof Failure ? reply : true),
       );
   });
+}
+
+/** Where no command can name several keys. Each removal is a request with a timeout of its own, so any number of keys can go. */
+function flushKeyByKey(
+  node: KvorumNode,
+  portion: Portion,
+  count: number,
+  done: (reply: Reply) => void,
+): void {
+  eachPage(node, portion.group, { ...EVERYTHING, count }, {}, done, (page, goOn) =>
+    onEach(
+      keysIn(portion, page),
+      (key, removed) => onShard(node, portion.group, "unlink", [key], {}, removed),
+      (replies) => goOn(firstFailure(replies) ?? true),
+    ),
+  );
 }
