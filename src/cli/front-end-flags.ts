@@ -9,7 +9,7 @@ export interface FrontEndFlags {
 
 export const answerOption = (usual: Answer): readonly [string, string] => [
   "--answer <when>",
-  `active: first (one replica stores a write, which can be lost with it) or uniform (a majority does) (default: ${usual})`,
+  `active: first (on one disk: two faults at once can lose a write) or uniform (on those of a majority) (default: ${usual})`,
 ];
 
 export const ORDER_OPTION = [

@@ -35,9 +35,16 @@ test.each(extent({ gate: RUNS.filter((_, at) => at % 3 === 0), soak: RUNS }))(
 );
 
 test.each(extent({ gate: RUNS.slice(0, 2), soak: RUNS.filter((_, at) => at % 3 === 0) }))(
-  "first answers are linearizable while disks stall and nodes are restarted: $workload, seed $seed",
+  "first answers are linearizable under stalls, restarts, pauses and partitions: $workload, seed $seed",
   ({ workload, seed }) =>
-    check(options(seed, { workload, answer: "first", mix: "calm", faults: ["stall", "stop"] })),
+    check(
+      options(seed, {
+        workload,
+        answer: "first",
+        mix: "calm",
+        faults: ["stall", "stop", "pause", "isolate", "one-way"],
+      }),
+    ),
 );
 
 test.each([

@@ -33,7 +33,7 @@ export type AckedOptions = InOrder & { readonly replication: AckedReplication; r
 /** All replicas execute a write and answer, and the first answer counts. */
 interface ActiveOptions extends Omit<InOrder, "answer" | "order"> {
   readonly replication: "active";
-  /** `first`, the default: one replica has it on disk, and it can be lost with that one. `uniform`: a majority has. */
+  /** `first`, the default: one replica has it on disk and a majority in memory, so two faults at once can lose it. `uniform`: a majority has it on disk. */
   readonly answer?: Answer;
   /** Default: `sequencer`. */
   readonly order?: Ordering;

@@ -126,7 +126,8 @@ export function explainKeyspace(spec: KeyspaceSpec, measured: MeasuredLegs | nul
 /** What a failure of one replica costs a keyspace whose writes need not be anywhere else, as measured. Null for others. */
 export function explainRisk({ ack, answer }: KeyspaceSpec, times: readonly TimeAlone[]): Explanation["risk"] {
   if (ack !== "primary" && answer !== "first") return null;
-  const who = answer === "first" ? "the replica that answered first" : "the primary";
+  const who =
+    answer === "first" ? "the replica that answered first together with a crash of another" : "the primary";
   if (times.length === 0)
     return {
       measured: null,
@@ -249,7 +250,7 @@ function active({ replicas: n, answer, order }: KeyspaceSpec): Particular {
       replicas: needed,
       text:
         answer === "first"
-          ? "A write is acknowledged once the quickest replica has it on disk. Opening a session, taking a lock or a job, and transactions over several shards wait for a majority."
+          ? "A write is acknowledged once the quickest replica has it on disk, and a majority in memory. Opening a session, taking a lock or a job, and transactions over several shards wait for the disks of a majority."
           : `A write is acknowledged once the quickest ${needed} of ${plural(n, "replica")} ${has(needed)} it on disk.`,
     },
     reads: {
@@ -267,7 +268,7 @@ function active({ replicas: n, answer, order }: KeyspaceSpec): Particular {
         `Reads and writes continue when ${atMost(spared, "replica")} of a shard ${are(spared)} lost at once, or all but one in turn, while a majority of all nodes is in touch: ` +
         `a replica that cannot be reached is dropped, and taken in again when it has caught up. ${outlives(needed - 1)}` +
         (answer === "first"
-          ? " The first answer can be lost with its replica: if that one is dropped, and none of the remaining ones has the write. --answer uniform rules that out."
+          ? " The first answer can be lost with its replica: if that one is dropped, and the others that had the write crash before it is on their disks. --answer uniform rules that out."
           : ""),
     },
     quorum: null,

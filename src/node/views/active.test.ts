@@ -135,21 +135,40 @@ describe.each(ORDERINGS)("order %s", (order) => {
   });
 });
 
-test("a first answer is lost with its replica, and kept for people when that returns", () => {
+test("a first answer is lost with its replica if the others lose power, and kept for people", () => {
   const story = new ActiveStory("first");
-  story.cutOff(story.first);
+  const others = [story.second, story.third];
+  others.forEach(slowDown);
+  // The write waits in memory behind the sync of this one.
+  story.quickly(story.first, "set c:a 0");
   expect(story.quickly(story.first, "set c:a lost")).toBe("OK");
+  story.cutOff(story.first);
+  for (const host of others) {
+    host.crash("power");
+    host.healDisk();
+    host.start();
+  }
+  story.pass(1000);
   story.untilMembers(2);
   story.cluster.network.heal();
   story.untilMembers(3);
-  expect(story.logged.join("\n")).toMatch(/acknowledged writes are lost.*"writes":1/);
+  expect(story.logged.join("\n")).toMatch(/acknowledged writes are lost.*"writes":[12]/);
   expect(story.do(story.first.name, "get c:a")).toBe("0");
 });
 
-test("a replica that is cut off gives no uniform answer", () => {
-  const story = new ActiveStory("uniform");
+test.each(ANSWERS)("a sequencer that is cut off gives no %s answer, and reports no loss", (answer) => {
+  const story = new ActiveStory(answer);
   story.cutOff(story.first);
   expect(story.do(story.first.name, "set c:a lost")).toMatch(/^TIMEOUT/);
+  story.cluster.network.heal();
+  story.untilMembers(3);
+  expect(story.logged.join("\n")).not.toMatch(/writes are lost/);
+});
+
+test("a hash keeps the order of fields that came through different front ends", () => {
+  const story = new ActiveStory("first");
+  for (const [at, field] of ["z", "a", "m"].entries()) story.do(`n${at + 1}`, `hset c:h ${field} 1`);
+  for (const { name } of story.cluster.hosts) expect(story.do(name, "hkeys c:h")).toEqual(["z", "a", "m"]);
 });
 
 test("a lasting command waits for a majority where others get the first answer, and for no more", () => {

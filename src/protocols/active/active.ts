@@ -22,7 +22,7 @@ import type { RelayRecord } from "../relay/messages.ts";
 import { checkOptions } from "../relay/options.ts";
 import type { RelayRecovered } from "../relay/recovery.ts";
 import { checkRelay } from "../relay/status.ts";
-import { advanceCommit, announceDurable } from "./commit.ts";
+import { advanceCommit, announceProgress } from "./commit.ts";
 import { appendDelivered, isSwamped } from "./delivery.ts";
 import { markReads, onExecuted, onResult, propose, serveReads } from "./front-end.ts";
 import { Member } from "./member.ts";
@@ -134,9 +134,10 @@ function onMessage(r: Member, from: NodeId, m: ActiveMessage): void {
       return;
     default: {
       onLogMessage(r, from, m);
-      const { durable } = r.present;
-      if (m.type === "have" && m.term === r.term)
-        durable.set(from, Math.max(m.match, durable.get(from) ?? 0));
+      if (m.type !== "have" || m.term !== r.term) return;
+      const { durable, logged } = r.present;
+      durable.set(from, Math.max(m.match, durable.get(from) ?? 0));
+      logged.set(from, Math.max(m.last, logged.get(from) ?? 0));
     }
   }
 }
@@ -150,7 +151,7 @@ function settle(r: Member): void {
   appendDelivered(r);
   if (start !== null && present.multicast !== null) {
     advanceCommit(r, start);
-    announceDurable(r, start);
+    announceProgress(r, start);
   }
   markReads(r);
   // Sending a mark can make the priorities of others stable.

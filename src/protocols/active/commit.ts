@@ -3,16 +3,33 @@ import type { LogIndex } from "../../core/machine.ts";
 import { reachedByMajority } from "./majority.ts";
 import { isUniform, type Member } from "./member.ts";
 
-/** The first member always hears what our disk has, as it repairs logs; the others when they count a majority. */
-export function announceDurable(r: Member, start: LogIndex): void {
-  const { present, term, commitIndex: commit } = r;
+/** The first member hears of all progress, as it repairs logs; the others when they need it to count a majority. */
+export function announceProgress(r: Member, start: LogIndex): void {
+  const { present, term, options, commitIndex: commit } = r;
   const match = r.out.durableIndex;
-  if (match < start || match <= present.announced) return;
+  const last = r.log.lastIndex;
+  const hasSynced = match > present.announced.match;
+  const hasLogged = options.answer === "first" && last > present.announced.last;
+  if (match < start || !(hasSynced || hasLogged)) return;
   const { members } = r.view!;
-  const listeners = present.announced < present.lastUniform ? members : members.slice(0, 1);
-  present.announced = match;
-  const have = { type: "have", term, round: 0, match, last: r.log.lastIndex, commit, isVoid: false } as const;
-  for (const member of listeners) if (member !== r.id) r.out.sendAfterState(member, have);
+  // Each knows of its own log and the sequencer's, which of three are a majority.
+  const isImplied = options.order === "sequencer" && (members.length <= 3 || r.reign !== null);
+  const isForAll = (hasSynced && present.announced.match < present.lastUniform) || (hasLogged && !isImplied);
+  const have = { type: "have", term, round: 0, match, last, commit, isVoid: false } as const;
+  present.announced = have;
+  for (const member of isForAll ? members : members.slice(0, 1))
+    if (member !== r.id) r.out.sendAfterState(member, have);
+}
+
+/** Durably or not. Every later view has one of them, so only a crash can lose these entries: no partition, and no overload. */
+function loggedByMajority(r: Member): LogIndex {
+  const { members } = r.view!;
+  const sequencer = r.options.order === "sequencer" ? members[0] : null;
+  return reachedByMajority(
+    members.map((id) =>
+      id === r.id || id === sequencer ? r.log.lastIndex : (r.present.logged.get(id) ?? 0),
+    ),
+  );
 }
 
 export function advanceCommit(r: Member, start: LogIndex): void {
@@ -25,7 +42,8 @@ export function advanceCommit(r: Member, start: LogIndex): void {
   );
   let index = Math.max(before, Math.min(own, majority));
   if (index < start) return;
-  while (index < own && !isUniform(r.log.at(index + 1))) index++;
+  const spread = Math.min(own, loggedByMajority(r));
+  while (index < spread && !isUniform(r.log.at(index + 1))) index++;
   r.commitTo(index);
   r.applyCommitted();
   // The other members need not be told, unless they turn out to have missed it.

@@ -11,7 +11,13 @@ test(`${HISTORIES} histories with faults keep every invariant and recover`, () =
       sum.set(what, (sum.get(what) ?? 0) + times);
   }
   // What never happens cannot be wrong: every kind of event must have taken place.
+  // A lost answer takes two faults within one sync, and has a history of its own below.
+  sum.delete("lost");
   expect([...sum].filter(([, times]) => times < HISTORIES / 50)).toEqual([]);
+});
+
+test("a history in which a first answer is lost keeps them too", () => {
+  expect(new FuzzCluster(168).run().counts.lost).toBeGreaterThan(0);
 });
 
 test("one seed replays one history", () => {

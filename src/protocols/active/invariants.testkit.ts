@@ -27,6 +27,8 @@ export class Invariants {
   readonly #disks = new Map<NodeId, Mirror>();
   /** By index and term: the line, and who has ever had it durably. */
   readonly #entries = new Map<string, { readonly line: string; readonly disks: Set<NodeId> }>();
+  /** As `node/term`, with the term on its disk. */
+  readonly #crashes = new Set<string>();
 
   constructor(views: ReadonlyMap<number, View>) {
     this.#views = views;
@@ -37,6 +39,7 @@ export class Invariants {
   }
 
   crashed(host: TestHost): void {
+    this.#crashes.add(`${host.id}/${this.#disks.get(host.id)!.term}`);
     new Mirror().restarted(this.#disks.get(host.id)!, host.durableStateLength);
   }
 
@@ -65,7 +68,7 @@ export class Invariants {
     }
   }
 
-  /** Only a first answer, and only if all who gave it were dropped by the next view that was established. */
+  /** Only a first answer, and only if all who gave it were dropped by the next view that was established, and one who remains has crashed. */
   checkMayBeLost({ line, term, by }: Executed): void {
     invariant(!this.uniform.has(line), `I4: ${line} was uniform, and is lost`);
     const next = [...this.#views.values()].find(
@@ -74,6 +77,10 @@ export class Invariants {
     invariant(
       next !== undefined && !next.members.some((id) => by.has(id)),
       `I5: ${line} is lost, and not with those who answered`,
+    );
+    invariant(
+      next.members.some((id) => this.#crashes.has(`${id}/${term}`)),
+      `I5: ${line} is lost without a crash`,
     );
   }
 

@@ -28,10 +28,11 @@ export class TermState {
   lastBarrier = 0;
   /** The number of our own last request that has a place. */
   lastOwn = 0;
-  /** How far the others have the log durably, and what we have told them. */
+  /** How far the others have the log, how far durably, and what we have told them. */
+  readonly logged = new Map<NodeId, LogIndex>();
   readonly durable = new Map<NodeId, LogIndex>();
-  announced: LogIndex = 0;
-  /** The last entry that needs a majority. */
+  announced: { readonly match: LogIndex; readonly last: LogIndex } = { match: 0, last: 0 };
+  /** The last entry that needs the disks of a majority. */
   lastUniform: LogIndex = 0;
   /** Reads whose mark is on its way through the order, and those that wait for the writes before their mark. */
   marking: readonly RequestId[] = [];

@@ -58,6 +58,8 @@ export class OrderedReplica implements Hosted {
   readonly #protocol: OrderedProtocol;
   readonly #applier: Applier;
   readonly #records: ShardRecords;
+  /** The end of the log that an earlier process left. */
+  readonly #recoveredUpTo: LogIndex;
 
   readonly #outlet: Outlet;
   readonly #stepper: Stepper<Input<OrderedVocabulary>, Effect<OrderedVocabulary>>;
@@ -93,6 +95,7 @@ export class OrderedReplica implements Hosted {
     const { machine } = protocol;
     this.#machine = machine;
     this.#protocol = protocol;
+    this.#recoveredUpTo = machine.lastIndex;
     // Where all logs are complete, each replica decides the reads that come in there.
     this.demand = new Demand(!protocol.logsAreComplete);
     this.#applier = applier;
@@ -550,6 +553,9 @@ export class OrderedReplica implements Hosted {
           this.fail(new InvariantError("its state shows writes that the group does not have"));
         // What was not applied was not acknowledged either, unless the primary alone was enough: it, or this process before its restart, may have done so.
         else if (this.#protocol.ack !== "primary") break;
+        // Front ends repeat such writes by themselves: to list what this process has logged would only have them done twice.
+        else if (this.#frontEnd !== null && effect.entries.every(({ index }) => index > this.#recoveredUpTo))
+          break;
         this.#host.onDiverged(this, effect.entries, effect.applied);
         break;
       case "synchronised":

@@ -14,6 +14,14 @@ export const ACTIVE_BUGS: readonly PlantedBug[] = [
     scenarios,
   },
   {
+    name: "first-answer-of-a-lone-member",
+    breaks: "A member answers a write that has reached nobody else.",
+    file: `${ACTIVE}/commit.ts`,
+    find: "Math.min(own, loggedByMajority(r))",
+    replace: "own",
+    scenarios,
+  },
+  {
     name: "lasting-write-gets-first-answer",
     breaks: "A write that asks for a majority is answered like all others.",
     file: `${ACTIVE}/front-end.ts`,
