@@ -102,7 +102,7 @@ try {
   const flags = `--key path:/rooms/:key --listen ${ports.kvorum} --backend ${urlOf("direct")} --url 127.0.0.1:${port + 1}`;
   await start("kvorum", [process.execPath, main, "proxy", "rooms", ...flags.split(" ")]);
   // Assigns the keys, and warms up the compilers.
-  for (let count = 0; count < 30_000;)
+  for (let count = 0; count < 100_000;)
     for (const load of LOADS.slice(1)) count += (await measure("kvorum", load)).count;
   const rows = [];
   for (const load of LOADS) {

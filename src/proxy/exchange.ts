@@ -96,8 +96,10 @@ export class Exchange implements Sender, ServerListener {
         this.#client.output.flush();
       }
     }
-    if (this.#connection !== null) request.writeBody(this.#connection.output);
-    else if (this.#phase === "gathering" && (request.isComplete || request.overflows)) this.#deliver();
+    if (this.#connection !== null) {
+      request.writeBody(this.#connection.output);
+      this.#flush(this.#connection.output, request.isWritten);
+    } else if (this.#phase === "gathering" && (request.isComplete || request.overflows)) this.#deliver();
   }
 
   send(connection: ServerConnection): void {
@@ -128,6 +130,7 @@ export class Exchange implements Sender, ServerListener {
     // The client's last messages may still be on their way out.
     if (this.#frames === null) this.hangUp();
     else this.#connection?.end(this.#parts.options.timeout);
+    if (this.#delivery !== null) this.#parts.running--;
     this.#delivery?.cancel();
     this.#unfollow?.();
   }
@@ -191,8 +194,7 @@ export class Exchange implements Sender, ServerListener {
       this.#frames.read(tunnelled);
       output.body(Buffer.from(tunnelled), false);
     }
-    if (this.#phase === "answered") output.flushSoon();
-    else output.flush();
+    this.#flush(output, this.#phase === "answered");
     if (socket.writableLength > 0) connection.giveUpBuffer();
     if (this.#phase !== "answered") {
       if (socket.writableNeedDrain) connection.socket.pause();
@@ -243,7 +245,14 @@ export class Exchange implements Sender, ServerListener {
     else this.#delivery?.tick();
   }
 
+  /** A lone request has nobody to share a batch with. */
+  #flush(output: Output, isComplete: boolean): void {
+    if (isComplete && this.#parts.running > 1) output.flushSoon();
+    else output.flush();
+  }
+
   #deliver(): void {
+    this.#parts.running++;
     this.#phase = "asking";
     this.#delivery = new Delivery(this.request, this, this.#parts);
     this.#delivery.seek();

@@ -20,5 +20,7 @@ export interface Parts {
   readonly log: Logger;
   /** As of the last tick. One timer looks after all timeouts, so that a request sets none. */
   now: Millis;
+  /** Requests that are being delivered or answered. */
+  running: number;
   stopping: boolean;
 }

@@ -63,6 +63,7 @@ export class ReverseProxy {
       backends: new Backends(this.#leases, now, options.forgetAfter),
       court: new Court(directory.name, options, docket, log),
       metrics: new Metrics(),
+      running: 0,
       stopping: false,
     };
     if (options.tls !== null) this.useCertificate(options.tls);

@@ -109,8 +109,6 @@ export class Request {
     while (this.#written < this.pieces.length) output.body(this.pieces[this.#written++]!, chunked);
     this.#isWritten = this.isComplete;
     if (this.#isWritten && chunked) output.text(`0\r\n${this.#trailers}\r\n`);
-    if (this.#isWritten) output.flushSoon();
-    else output.flush();
     if (!this.overflows) return;
     this.isKept = false;
     this.pieces = [];
