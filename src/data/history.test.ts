@@ -149,7 +149,7 @@ test("two replicas have the same events with the same revisions, and after a res
   for (const batch of leader.log.slice(applied)) restarted.apply(batch);
   expect(changes(restarted, 2)).toEqual({ ...changes(leader, 2), start: 2 });
   // What came before is not known, and the answer says so.
-  expect(changes(restarted, 1)).toEqual({ start: 2, upTo: 1, events: [] });
+  expect(changes(restarted, 1)).toEqual({ start: 2, upTo: 1, events: [], crossings: [] });
 });
 
 test("pages: at least one event, about as many bytes as asked for, and nothing lost between them", () => {

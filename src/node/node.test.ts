@@ -476,7 +476,8 @@ describe("limits and failures", () => {
 
   test("reads of large collections in many shards load few at a time, and every shard gets its turn", () => {
     const story = new Story({ nodes: 1, defaultShards: 8 });
-    const members = Array.from({ length: 100 }, (_, i) => `m${i}`).join(" ");
+    // Smaller sets stay in memory after the first read.
+    const members = Array.from({ length: 1001 }, (_, i) => `m${i}`).join(" ");
     const sets = Array.from({ length: 32 }, (_, i) => `s${i}`);
     for (const set of sets) story.do("n1", `sadd ${set} ${members}`);
     const loads: number[] = [];
@@ -497,7 +498,7 @@ describe("limits and failures", () => {
     expect(loads.length).toBeGreaterThanOrEqual(reads.length);
     // Four, and one for each other shard.
     expect(Math.max(...loads)).toBeLessThanOrEqual(4 + 7);
-    for (const { answer } of reads) expect(answer).toMatchObject({ members: { length: 100 } });
+    for (const { answer } of reads) expect(answer).toMatchObject({ members: { length: 1001 } });
   });
 
   test("more requests than may be under way are refused, definitely, and the others are answered", () => {

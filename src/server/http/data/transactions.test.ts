@@ -172,7 +172,7 @@ test("what cannot be done is refused with its cause", async () => {
       refused(400, "bad-request", "at most 20000, not 20001"),
     ],
     [await transact([one, op("get", "nowhere/x")]), refused(404, "unknown-keyspace", "nowhere")],
-    [await transact([one, op("get", "likes/x")]), refused(409, "contradiction", "merge")],
+    [await transact([one, op("get", "likes/x")]), refused(409, "contradiction", "no common order")],
     [await transact([one, op("get", "default/stock:x")]), refused(400, "bad-request", "keyspace stock")],
     [await transact([one], [{ key: "x", version: 1 }]), refused(400, "bad-request", "if.0.version")],
     [await transact([one], [], { "kvorum-fence": "42" }), refused(400, "bad-request", "key=token")],
