@@ -53,6 +53,9 @@ class Records {
     this.appliedIndex = index;
     this.meta = meta;
   }
+  cached() {
+    return undefined;
+  }
   load(requests, done) {
     const nothing = requests.map(() => ({ entries: [], more: false }));
     this.defer(() => done(null, nothing));
