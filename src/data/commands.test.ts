@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import { allCommands, findCommand } from "./commands.ts";
 import { call, plain, Shard } from "./data.testkit.ts";
 import { tries } from "../../test/extent.ts";
+import { NOT_HERE } from "./ranges/ownership.ts";
 
 describe("the table of commands", () => {
   test("keys are where Redis has them", () => {
@@ -66,6 +67,8 @@ describe("every command", () => {
           const refusal = asked.spec.validate?.(asked.args) ?? null;
           asked.spec.keys(asked.args);
           const reply = shard.run(name, ...args);
+          // After a step of a move, a key may not be the shard's, and then nothing runs.
+          if (refusal !== null && JSON.stringify(reply) === JSON.stringify(plain(NOT_HERE))) continue;
           // A command that looks at the key first may also say that it is of another type.
           const isRefused = refusal !== null && !JSON.stringify(reply).includes("WRONGTYPE");
           expect([name, args, reply]).toEqual([name, args, isRefused ? plain(refusal) : reply]);

@@ -74,7 +74,7 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
     file: `${RAFT}/roles.ts`,
     find: `if (newTerm || leader !== null) r.matchedIndex = r.commitIndex;`,
     replace: `if (r.matchedIndex < r.commitIndex) r.matchedIndex = r.commitIndex;`,
-    scenarios: ["elections", "raft"],
+    scenarios: ["raft", "elections"],
   },
   {
     name: "rejection-loses-commit",
