@@ -37,6 +37,8 @@ export class Nemesis {
   readonly #hurt = new Set<SimulatedHost>();
   #lostDisks = 0;
   #lastDiskLoss = Number.NEGATIVE_INFINITY;
+  /** A write or sync of theirs is to fail, and they have not been restarted since. */
+  readonly #erring = new Set<SimulatedHost>();
   #running = false;
 
   /** `keep`: the numbers of the strikes to carry out, from 1; all of them when it is not given. */
@@ -69,9 +71,18 @@ export class Nemesis {
       host.disarm();
       // What has met an error of its disk stays stopped until its owner starts it again.
       if (host.node?.status().storage.healthy === false) host.crash("process");
+      else if (this.#erring.has(host)) this.#awaitError(host, 50);
       this.#restart(host);
     }
     this.#hurt.clear();
+  }
+
+  /** An operation that was doomed before the disk healed tells so only when it ends. */
+  #awaitError(host: SimulatedHost, looks: number): void {
+    if (host.node?.status().storage.healthy === false) {
+      host.crash("process");
+      this.#restart(host);
+    } else if (looks > 0) this.#cluster.scheduler.after(10, () => this.#awaitError(host, looks - 1));
   }
 
   /** Nodes that were told to leave have left. */
@@ -191,7 +202,9 @@ export class Nemesis {
         if (fault === "sync-error") host.disk.failNextSync();
         else if (fault === "write-error") host.disk.failNextWrite();
         else host.store.failNextWrite();
+        this.#erring.add(host);
         hurt(() => {
+          this.#erring.delete(host);
           host.crash("process");
           this.#restart(host);
         });
