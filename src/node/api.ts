@@ -21,6 +21,7 @@ import type { QuarantineInfo } from "./quarantine/describe.ts";
 import type { Crossing } from "../core/crossings.ts";
 import type { Layout } from "../placement/layout.ts";
 import type { RangeRequest } from "./catalog/ranges.ts";
+import type { Inquiries } from "./report/inquiries.ts";
 
 export interface CallOptions {
   /** Milliseconds until the caller gets `timeout`. Default: the node's `requestTimeout`. */
@@ -505,6 +506,7 @@ export interface KvorumNode {
   readonly channels: Channels;
   /** Writes that this node had acknowledged as a primary, alone, before another one took over without them. */
   readonly lost: LostFiles;
+  readonly inquiries: Pick<Inquiries, "serve" | "ask">;
   metrics(): NodeMetrics;
   /** Like `execute`: forwarded to where it has to be decided. */
   admin(request: AdminRequest, done: (result: AdminResult) => void): void;

@@ -63,6 +63,7 @@ import { BlockedCalls } from "./requests/blocked-calls.ts";
 import { Scripts } from "./requests/scripts.ts";
 import { Watches } from "./requests/watches.ts";
 import { runsAsScript } from "../data/scripts/scope.ts";
+import { Inquiries } from "./report/inquiries.ts";
 
 const SWEEP_REPLICAS_MS = 1000;
 const CURRENT_RETRY_MS = 100;
@@ -80,6 +81,10 @@ export class Node implements KvorumNode {
   readonly #blocked: BlockedCalls;
   readonly channels: Channels;
   readonly lost: LostFiles;
+  readonly inquiries = new Inquiries({
+    self: () => this.#identity.node,
+    peers: () => this.#running?.administration ?? null,
+  });
   readonly #onFatal: (error: Error) => void;
   #identity: Identity;
   #running: Running | null = null;
@@ -366,6 +371,7 @@ export class Node implements KvorumNode {
       watches: this.#watches,
       channels: this.channels,
       lost: this.lost,
+      inquiries: this.inquiries,
       loads: this.#loads,
       counters: this.#report.counters,
       table: () => this.#table,

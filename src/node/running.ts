@@ -66,6 +66,7 @@ import { Recovery } from "./transactions/recovery.ts";
 import type { QuarantineMessage } from "./quarantine/messages.ts";
 import { Quarantine } from "./quarantine/quarantine.ts";
 import { RangeKeeper } from "./ranges/keeper.ts";
+import type { Inquiries } from "./report/inquiries.ts";
 
 export interface RunningHost {
   readonly world: World;
@@ -76,6 +77,7 @@ export interface RunningHost {
   readonly watches: Watches;
   readonly channels: Channels;
   readonly lost: LostFiles;
+  readonly inquiries: Inquiries;
   readonly loads: Loads;
   readonly counters: { leaderChanges: number; framesDropped: number; writesLost: number };
   /** Of the newest catalog that is known here. */
@@ -384,6 +386,7 @@ export class Running {
       versionOf: (node) => this.versionOf(node),
       maxShards: options.limits.maxShards,
       leadership: (group) => this.leaderships.describe(group),
+      answer: (inquiry) => this.#host.inquiries.answer(inquiry),
       onTraffic: (report) => this.ranges.onTraffic(report),
       send: (to, frame) => this.#send(to, frame),
     });

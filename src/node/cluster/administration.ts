@@ -20,6 +20,7 @@ import { whyNotYet } from "./upgrade.ts";
 import { QUARANTINE_VERSION } from "../quarantine/messages.ts";
 import { isRangeCommand, isRanged, refuseUnranged } from "../catalog/ranges.ts";
 import type { TrafficReport } from "../ranges/traffic.ts";
+import type { Inquiry } from "../report/inquiries.ts";
 
 export interface AdministrationHost {
   readonly clock: Clock;
@@ -36,6 +37,7 @@ export interface AdministrationHost {
   /** Null: this node does not lead the group. */
   leadership(group: GroupId): LeadershipInfo | null;
   onTraffic(report: TrafficReport): void;
+  answer(inquiry: Inquiry): unknown;
   /** False: the frame was dropped, and surely not sent. */
   send(to: NodeId, frame: Uint8Array): boolean;
 }
@@ -45,6 +47,7 @@ type Remote =
   | { readonly type: "change"; readonly command: CatalogCommand }
   | { readonly type: "transfer"; readonly group: GroupId; readonly to: NodeId }
   | { readonly type: "range-traffic"; readonly report: TrafficReport }
+  | { readonly type: "inquiry"; readonly inquiry: Inquiry }
   /** Answered once the node's catalog has the keyspace (or has it no more). */
   | { readonly type: "await-keyspace"; readonly name: string; readonly exists: boolean }
   /** What the node knows of its leaderships among these, as JSON in the detail. */
@@ -59,7 +62,10 @@ interface Told {
 }
 
 /** What a group's leader decides. */
-type Decided = Exclude<Remote, { readonly type: "await-keyspace" | "leaderships" | "times-alone" }>;
+type Decided = Exclude<
+  Remote,
+  { readonly type: "await-keyspace" | "inquiry" | "leaderships" | "times-alone" }
+>;
 
 interface Asked {
   readonly to: NodeId;
@@ -73,6 +79,9 @@ const NOTICE_MS = 2000;
 const NOTICE_POLL_MS = 5;
 /** Whoever asks why leaders sit where they sit does not wait for nodes that are stopped. */
 const LEADERSHIPS_MS = 1000;
+const INQUIRY_MS = 1500;
+/** An older node would take an inquiry for a change of the catalog. */
+const INQUIRY_VERSION = 4;
 
 export class Administration {
   readonly #host: AdministrationHost;
@@ -200,6 +209,15 @@ export class Administration {
       "times-alone": (group) => this.#host.replica(group)?.machine.timeAlone?.() ?? null,
     };
     return groups.flatMap((group) => tell[type](group) ?? []);
+  }
+
+  /** Null: no answer. */
+  inquire(to: NodeId, inquiry: Inquiry, done: (answer: unknown) => void): void {
+    if (this.#closed || this.#host.versionOf(to) < INQUIRY_VERSION) done(null);
+    else
+      this.#ask(to, { type: "inquiry", inquiry }, INQUIRY_MS, (result) =>
+        done(result.ok ? JSON.parse(result.detail) : null),
+      );
   }
 
   /** One command of the catalog, through the system group's leader. */
@@ -333,6 +351,10 @@ export class Administration {
       this.#host.send(from, encodeAdminFrame("admin-result", epoch, id, result));
     };
     const remote = body as Remote;
+    if (remote.type === "inquiry") {
+      answer({ ok: true, detail: JSON.stringify(this.#host.answer(remote.inquiry)) });
+      return;
+    }
     if (remote.type === "await-keyspace") {
       this.#awaitKeyspace(remote.name, remote.exists, () => answer({ ok: true, detail: "" }));
       return;

@@ -26,6 +26,7 @@ const NEEDS: Readonly<Record<string, RouteNeed>> = {
   "/metrics": "login",
   "/v1/status": "login",
   "/v1/members": "login",
+  "/v1/live": "login",
   "/v1/quarantine": "login",
   "/v1/channels": "login",
   "/v1/keyspaces": "login",
@@ -52,6 +53,8 @@ interface Caller {
 export interface Authentication {
   /** Who has sent this request, and what they may do. Not of open routes. */
   accessOf(request: FastifyRequest): Access;
+  /** For answers that take long: the same with the roles of this moment. Null: the login has ended. */
+  accessNow(request: FastifyRequest): Access | null;
   /** For what only the body or a header tells. Throws an `HttpProblem` unless the caller has the role. */
   demand(request: FastifyRequest, keyspace: string, role: Role): void;
   /** For answers that take long: called once the caller may no longer have the rest. Otherwise the connection is cut. */
@@ -104,6 +107,10 @@ export function authenticate(app: FastifyInstance, security: Security, openMetri
   };
   return {
     accessOf: (request) => callerOf(request).access,
+    accessNow(request) {
+      const { principal, address } = callerOf(request);
+      return security.access(principal, address);
+    },
     demand(request, keyspace, role) {
       const { access, address } = callerOf(request);
       if (access.in(keyspace, role)) return;

@@ -15,6 +15,7 @@ import { lostFilesIn } from "../lost-folder.ts";
 import { channelsAlone } from "../../node/channels/alone.testkit.ts";
 import { noMembership } from "../../node/cluster/members.ts";
 import type { CatalogUser } from "../../node/catalog/users.ts";
+import { Inquiries } from "../../node/report/inquiries.ts";
 
 export interface FakeNode extends KvorumNode {
   lost: LostFiles;
@@ -140,6 +141,7 @@ export function fakeNode(changes: Partial<NodeStatus> = {}): FakeNode {
     timesAlone: (_groups, done) => setImmediate(done, []),
     metrics: () => node.numbers,
     channels: channelsAlone(),
+    inquiries: new Inquiries({ self: () => nodeId(1), peers: () => null }),
     lost: lostFilesIn("/does/not/exist"),
     admin(request, done) {
       node.adminRequests.push(request);

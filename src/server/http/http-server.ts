@@ -8,6 +8,7 @@
  *   GET  /metrics        Prometheus
  *   GET  /v1/status      `NodeStatus`
  *   GET  /v1/members     `MembershipInfo`
+ *   GET  /v1/live        snapshots as server-sent events: `live/`
  *   GET  /v1/channels    `ChannelsInfo`
  *   GET  /v1/keyspaces   `KeyspaceInfo[]`
  *   GET  /v1/users       names and grants
@@ -32,6 +33,8 @@ import { authenticate } from "./authentication.ts";
 import { serveData } from "./data/serve.ts";
 import { serveDocuments } from "./documents.ts";
 import { serveHealth } from "./health.ts";
+import { serveLive } from "./live/serve.ts";
+import { liveTopics } from "./live/topics.ts";
 import { parseJson, readBody, refuseBodies } from "./body.ts";
 import { serveWebClients, type WebClientLimits } from "./web-clients.ts";
 import { answerClientError, answerExpectation, answerProblems, answerUnreadable } from "./problems.ts";
@@ -115,6 +118,7 @@ export function buildApp(
   const security = options.security ?? new Security({ node, log });
   const authentication = authenticate(app, security, options.openMetrics ?? false);
   serveHealth(app, node);
+  serveLive(app, liveTopics(node), authentication, log);
   serveAdministration(app, node, security, authentication, options);
   serveDocuments(app, node);
   serveData(app, node, authentication);

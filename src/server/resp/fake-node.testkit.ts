@@ -41,6 +41,7 @@ import { RoutingTable } from "../../node/requests/routing-table.ts";
 import { BlockedCalls } from "../../node/requests/blocked-calls.ts";
 import { Watches } from "../../node/requests/watches.ts";
 import { NodeClock } from "../../world/node-clock.ts";
+import { Inquiries } from "../../node/report/inquiries.ts";
 
 /** Transactions over several shards take a real node. */
 const NO_COORDINATOR = new Failure("CROSSSLOT Keys in request don't hash to the same slot", "cross-shard");
@@ -87,6 +88,7 @@ export class FakeNode implements KvorumNode {
   readonly #blocked = new BlockedCalls(this, new NodeClock(), Math.random);
   /** Of a node that is alone. */
   channels: Channels = channelsAlone();
+  readonly inquiries: Inquiries = new Inquiries({ self: () => this.self, peers: () => null });
   readonly lost = lostFilesIn("/does/not/exist");
   /** Calls that were made, for tests to look at. */
   calls = 0;

@@ -12,7 +12,8 @@ import { type Answer, type DataRoute, type Incoming, nameless } from "./route.ts
 import { DATA_ROUTES } from "./routes.ts";
 import { transactionRoute } from "./transactions.ts";
 import { names } from "./accept.ts";
-import { EVENT_STREAM, openWatch, refusedStream, watchRoute, type WatchStream } from "./watch.ts";
+import { openWatch, refusedStream, watchRoute, type WatchStream } from "./watch.ts";
+import { beginStream, EVENT_STREAM, STREAM_HEADERS } from "../event-stream.ts";
 
 /** Below it are all routes of `DATA_ROUTES`. */
 export const DATA_PATH = "/v1/keyspaces/{keyspace}";
@@ -90,15 +91,8 @@ function serveWatches(app: FastifyInstance, node: KvorumNode, authentication: Au
       const stream = await openWatch({ node, keyspace, addressing, query: request.query, lastEventId });
       streams.add(stream);
       authentication.whenRevoked(request, (code) => stream.end(code, ""));
-      reply.hijack();
-      const { raw } = reply;
+      const raw = beginStream(reply);
       raw.on("close", () => streams.delete(stream));
-      for (const [name, value] of Object.entries(reply.getHeaders()))
-        if (value !== undefined) raw.setHeader(name, value);
-      raw.setHeader("x-content-type-options", "nosniff");
-      // The end of the stream is the end of the connection: it must not hold up a door that closes.
-      raw.setHeader("connection", "close");
-      raw.writeHead(200, STREAM_HEADERS);
       stream.pipe(raw);
       if (!raw.destroyed) return;
       streams.delete(stream);
@@ -106,13 +100,6 @@ function serveWatches(app: FastifyInstance, node: KvorumNode, authentication: Au
     },
   });
 }
-
-/** Proxies have to pass each event on at once, and as it is (`X-Accel-Buffering` is nginx's). */
-const STREAM_HEADERS = {
-  "content-type": `${EVENT_STREAM}; charset=utf-8`,
-  "cache-control": "no-store, no-transform",
-  "x-accel-buffering": "no",
-};
 
 interface Door {
   readonly node: KvorumNode;

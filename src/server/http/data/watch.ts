@@ -15,12 +15,8 @@ import { check, type RouteInfo } from "./route.ts";
 import { CROSSING_RETRY_MS, tellableUpTo } from "../../../core/crossings.ts";
 import { Failure } from "../../../core/reply.ts";
 import { internalCall } from "../../../data/internal-call.ts";
+import { block, EVENT_STREAM, HEARTBEAT_MS, RETRY_MS } from "../event-stream.ts";
 
-/** Comments so often keep proxies from closing a quiet stream, and find out who has gone. */
-const HEARTBEAT_MS = 10_000;
-/** How soon a browser comes back after the stream has ended. */
-const RETRY_MS = 1000;
-export const EVENT_STREAM = "text/event-stream";
 /** The stream begins within this time, or with an error. */
 const START_LIMIT_MS = 10_000;
 
@@ -300,9 +296,4 @@ export class WatchStream {
 
 function sentenceOf(code: ErrorCode, detail: string): string {
   return detail === "" ? ERRORS[code].sentence : `${ERRORS[code].sentence} ${detail}`;
-}
-
-/** Without an id, the reader's position stays what it was. */
-function block(event: string, id: string | null, data: unknown): string {
-  return `event: ${event}\n${id === null ? "" : `id: ${id}\n`}data: ${JSON.stringify(data)}\n\n`;
 }

@@ -1,0 +1,33 @@
+/** What all streams of server-sent events share. */
+import type { ServerResponse } from "node:http";
+import type { FastifyReply } from "fastify";
+
+export const EVENT_STREAM = "text/event-stream";
+/** Comments so often keep proxies from closing a quiet stream, and find out who has gone. */
+export const HEARTBEAT_MS = 10_000;
+/** How soon a browser comes back after the stream has ended. */
+export const RETRY_MS = 1000;
+
+/** Proxies have to pass each event on at once, and as it is (`X-Accel-Buffering` is nginx's). */
+export const STREAM_HEADERS = {
+  "content-type": `${EVENT_STREAM}; charset=utf-8`,
+  "cache-control": "no-store, no-transform",
+  "x-accel-buffering": "no",
+};
+
+/** Takes the response over from Fastify. */
+export function beginStream(reply: FastifyReply): ServerResponse {
+  reply.hijack();
+  const { raw } = reply;
+  for (const [name, value] of Object.entries(reply.getHeaders()))
+    if (value !== undefined) raw.setHeader(name, value);
+  raw.setHeader("x-content-type-options", "nosniff");
+  // The end of the stream is the end of the connection: it must not hold up a door that closes.
+  raw.setHeader("connection", "close");
+  return raw.writeHead(200, STREAM_HEADERS);
+}
+
+/** Without an id, the reader's position stays what it was. */
+export function block(event: string, id: string | null, data: unknown): string {
+  return `event: ${event}\n${id === null ? "" : `id: ${id}\n`}data: ${JSON.stringify(data)}\n\n`;
+}

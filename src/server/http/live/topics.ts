@@ -1,0 +1,9 @@
+/** What `/v1/live` offers. Each topic has a row in docs/HTTP.md. */
+import type { KvorumNode } from "../../../node/api.ts";
+import { type Topic, topic } from "./hub.ts";
+
+export function liveTopics(node: KvorumNode): Readonly<Record<string, Topic>> {
+  return {
+    nodes: topic({ every: 1000, read: () => node.nodes() }),
+  };
+}
