@@ -2,25 +2,34 @@
  * Ports of loopback for nodes that are about to start. They lie below those that the system hands out by itself (from
  * 32768 on Linux, from 49152 elsewhere), so that no outgoing connection takes one between this moment and the start.
  */
+import { createSocket } from "node:dgram";
 import { createServer } from "node:net";
 
 const HOST = "127.0.0.1";
 const FIRST = 10_000;
 const END = 32_000;
 
-/** No two calls in one process get the same port. */
-const taken = new Set<number>();
-
-/** `count` ports in a row that are free at this moment. */
+/** `count` ports in a row that are free at this moment. No other call gets them while this process lives. */
 export async function freePorts(count: number): Promise<number[]> {
   for (;;) {
     const first = FIRST + Math.floor(Math.random() * (END - FIRST - count));
     const ports = Array.from({ length: count }, (_, i) => first + i);
-    if (ports.some((port) => taken.has(port))) continue;
-    for (const port of ports) taken.add(port);
-    const free = await Promise.all(ports.map(isFree));
+    const free = await Promise.all(ports.map(async (port) => (await claim(port)) && isFree(port)));
     if (!free.includes(false)) return ports;
   }
+}
+
+/** The port of a node that starts or was killed looks free. So the UDP port of the same number tells other processes that it is not. */
+function claim(port: number): Promise<boolean> {
+  return new Promise((resolve, reject) => {
+    const marker = createSocket("udp4").unref();
+    marker.once("error", (error: NodeJS.ErrnoException) => {
+      marker.close();
+      if (error.code === "EADDRINUSE") resolve(false);
+      else reject(error);
+    });
+    marker.bind({ address: HOST, port, exclusive: true }, () => resolve(true));
+  });
 }
 
 function isFree(port: number): Promise<boolean> {

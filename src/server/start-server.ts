@@ -1,5 +1,5 @@
 /** One server process: the real world, a node in it, and the doors in front. */
-import { createServer, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import { isAbsolute, resolve } from "node:path";
 import { PEER_VERSION, type Address, type Logger, type World } from "../core/world.ts";
 import type { KvorumNode } from "../node/api.ts";
@@ -27,6 +27,7 @@ import { Shared } from "./resp/shared.ts";
 import { makeFirstAdministrator, readAdminPassword } from "./security/first-administrator.ts";
 import { Security } from "./security/security.ts";
 import { TlsFilesIdentity } from "./security/tls-files.ts";
+import { HeldPorts } from "./held-ports.ts";
 import { ProcessBox } from "./process-box.ts";
 
 export interface RunningServer {
@@ -90,11 +91,13 @@ export async function startServer(
       }),
       network: createTcpNetwork({ clock, random, log, sockets }),
     };
+    const held = new HeldPorts(options.host);
+    undo.push(async () => held.releaseAll());
     const ports = {
-      resp: doors.resp ? await settlePort(options.host, options.respPort) : null,
-      cluster: options.clusterPort === null ? null : await settlePort(options.host, options.clusterPort),
-      http: doors.http ? await settlePort(options.host, options.httpPort) : null,
-      peer: await settlePort(options.host, options.peerPort),
+      resp: doors.resp ? await held.settle(options.respPort) : null,
+      cluster: options.clusterPort === null ? null : await held.settle(options.clusterPort),
+      http: doors.http ? await held.settle(options.httpPort) : null,
+      peer: await held.settle(options.peerPort),
     };
     const fatal = new Fatal();
     const lag = measureLoopLag();
@@ -103,6 +106,7 @@ export async function startServer(
     undo.push(async () => room.stop());
     const box = new ProcessBox(directory, log, options.quarantine.enabled);
     undo.push(async () => box.close());
+    held.release(ports.peer);
     const node = await startNode(
       world,
       nodeOptions(options, ports, version, lag.lagMilliseconds, box),
@@ -124,6 +128,7 @@ export async function startServer(
       adminPassword === null ? null : makeFirstAdministrator(node, security.passwords, adminPassword, log);
     undo.push(async () => administrator?.stop());
     const behind: Behind = { node, security, log, loopDelays: lag.delays, ...(tls === null ? {} : { tls }) };
+    held.releaseAll();
     const http = ports.http === null ? null : await openHttp(behind, options, ports.http);
     if (http !== null) opened.push(() => http.close());
     const shared = new Shared(node, log, respOptions(options));
@@ -314,19 +319,6 @@ function addressesOf(
     http: http === null ? null : formatAddress(http.address),
     peer: formatAddress({ host: options.host, port: ports.peer }),
   };
-}
-
-/** Port 0 means any free one. It has to be known before the door opens, because the catalog tells it to others. */
-async function settlePort(host: string, port: number): Promise<number> {
-  if (port !== 0) return port;
-  return new Promise((done, failed) => {
-    const probe = createServer();
-    probe.once("error", failed);
-    probe.listen({ host, port: 0 }, () => {
-      const address = probe.address();
-      probe.close(() => done(typeof address === "object" && address !== null ? address.port : 0));
-    });
-  });
 }
 
 /** Remembers a fatal error for a listener that comes later. */
