@@ -1,6 +1,6 @@
 /** The processes of a real cluster that is there to be hurt. Signals go only to processes that were started here. */
 import type { CheckedChoice } from "../sim/checked-choice.ts";
-import { existsSync, mkdirSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isEmpty, lastWords } from "../cli/dev/directory.ts";
@@ -24,7 +24,8 @@ export interface ChaosClusterSettings {
 
 const POLL_MS = 50;
 const ASK_TIMEOUT_MS = 2000;
-const STOP_PATIENCE_MS = 20_000;
+/** As long as a start may take: both wait for the disk. */
+const STOP_PATIENCE_MS = 60_000;
 
 export class ChaosCluster {
   readonly #processes: readonly NodeProcess[];
@@ -94,6 +95,11 @@ export class ChaosCluster {
   /** False: it had to be killed, as SIGTERM did not end it in time. */
   async stop(number: number): Promise<boolean> {
     return this.#process(number).stop(STOP_PATIENCE_MS);
+  }
+
+  /** The last lines of its log. */
+  logTail(number: number): string {
+    return readFileSync(this.#process(number).node.logFile, "utf8").trimEnd().split("\n").slice(-3).join(" ");
   }
 
   pause(number: number): void {

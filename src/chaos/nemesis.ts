@@ -116,7 +116,10 @@ export class ChaosNemesis {
         return { text: "kill -9, directory deleted, down ", end: () => cluster.start(node) };
       case "restart": {
         const name = cluster.names[node - 1]!;
-        if (!(await cluster.stop(node))) onProblem(`${name} did not end after SIGTERM and had to be killed`);
+        if (!(await cluster.stop(node)))
+          onProblem(
+            `${name} did not end after SIGTERM and had to be killed; its log ends with ${cluster.logTail(node)}`,
+          );
         return { text: "SIGTERM, ended, down ", end: () => cluster.start(node) };
       }
       case "pause":
