@@ -221,6 +221,8 @@ function bodyOf(answer: HttpAnswer, doubt: string): unknown {
   throw new CliError(
     `${error?.message ?? `HTTP status ${answer.status}`}${unsure}`,
     error?.hint ?? "See the node's log.",
+    EXIT.failed,
+    error,
   );
 }
 

@@ -515,3 +515,6 @@ export interface KvorumNode {
   /** Hands over leadership, answers what is in flight, closes files and sockets. */
   close(done: () => void): void;
 }
+
+/** The `detail` of a `Verification` that is worth another try. */
+export const LEADER_CHANGED = "its leader has changed";

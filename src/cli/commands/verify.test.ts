@@ -59,6 +59,15 @@ test("a replica that is wrong, or was not compared, is named, and the exit code 
   expect(wrong.code).toBe(1);
 });
 
+test("an election is waited for", async () => {
+  const running = verify([{ node: "n1", ...EQUAL }]);
+  const equal = node.adminResult;
+  node.adminResult = { ok: false, code: "no-leader", message: "it has no leader" };
+  await expect.poll(() => node.adminRequests.length).toBeGreaterThan(0);
+  node.adminResult = equal;
+  expect(await running).toMatchObject({ code: 0, err: "" });
+});
+
 test("a keyspace that does not exist is refused", async () => {
   const { code, err } = await verify([], "nowhere");
   expect([code, node.adminRequests]).toEqual([2, []]);

@@ -1,8 +1,10 @@
 /** `kvorum verify`: whether the replicas of each shard hold the same. */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
-import type { Verification } from "../../node/api.ts";
+import type { GroupId } from "../../core/ids.ts";
+import { LEADER_CHANGED, type Verification } from "../../node/api.ts";
 import type { CliContext } from "../context.ts";
-import { CliError, usage } from "../failure.ts";
+import { CliError, codeOf, usage } from "../failure.ts";
 import { nodeUrls, reachNode, verifyShard } from "../http-client.ts";
 import { addHelp, URL_OPTION } from "../help.ts";
 import type { Style } from "../text/style.ts";
@@ -10,6 +12,7 @@ import { plural } from "../text/units.ts";
 import { waitingLine } from "../text/waiting.ts";
 
 const POLL_MS = 100;
+const ELECTION_PATIENCE_MS = 20_000;
 
 interface VerifyFlags {
   readonly url?: string;
@@ -34,7 +37,7 @@ export function defineVerify(verify: Command, context: CliContext): void {
       for (const [at, shard] of shards.entries()) {
         const title = `${shard.keyspace}/${shard.shard}`;
         const reason = `${title} to be compared, ${at + 1} of ${shards.length}`;
-        const result = await waitingFor(reason, context, () => verifyShard(url, shard.group));
+        const result = await waitingFor(reason, context, () => compare(url, shard.group));
         const line =
           flags.json === true
             ? JSON.stringify({ ...shard, ...result })
@@ -53,6 +56,21 @@ export function defineVerify(verify: Command, context: CliContext): void {
     ["kvorum verify users", "those of one keyspace"],
     ["kvorum verify --json | jq 'select(.equal | not)'", "for scripts"],
   ]);
+}
+
+/** An election says nothing about the data, and must not end a run over many shards. */
+async function compare(url: string, group: GroupId): Promise<Verification> {
+  const deadline = performance.now() + ELECTION_PATIENCE_MS;
+  while (performance.now() < deadline) {
+    try {
+      const result = await verifyShard(url, group);
+      if (!result.replicas.some(({ detail }) => detail === LEADER_CHANGED)) return result;
+    } catch (error) {
+      if (codeOf(error) !== "no-leader") throw error;
+    }
+    await sleep(POLL_MS);
+  }
+  return verifyShard(url, group);
 }
 
 /** Elsewhere than on a terminal the lines of the shards say enough. */

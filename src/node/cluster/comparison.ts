@@ -25,7 +25,7 @@ import type { LogIndex, Millis } from "../../core/machine.ts";
 import { type Clock, DiskError, type Done, type TimerHandle } from "../../core/world.ts";
 import { RecordCheck } from "../../data/merging/index.ts";
 import type { SnapshotHandle } from "../../storage/state/snapshot-export.ts";
-import type { Verification } from "../api.ts";
+import { LEADER_CHANGED, type Verification } from "../api.ts";
 import { encodeJsonFrame } from "../requests/frames.ts";
 import { askEach, Questions } from "../requests/questions.ts";
 import { SlotCheck } from "../../replication/per-key/slot-store.ts";
@@ -250,7 +250,7 @@ export class Comparisons {
       return;
     }
     if (!replica.isReady) {
-      done(this.#unknown(group, voters, "its leader has changed"));
+      done(this.#unknown(group, voters, LEADER_CHANGED));
       return;
     }
     replica.mark((index) => {
