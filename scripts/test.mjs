@@ -8,7 +8,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ensure, ROOT } from "./ensure.mjs";
-import { countTests, lastLine } from "./test-count.mjs";
+import { countTests, failureLines, lastLine } from "./test-count.mjs";
 
 ensure();
 
@@ -45,7 +45,9 @@ try {
     if (!ok) broken.push(heading);
   }
   const ok = step("tests", "vitest", [...tests, ...only, ...reporters]);
-  const counts = countTests(existsSync(report) ? JSON.parse(readFileSync(report, "utf8")) : null, ok);
+  const results = existsSync(report) ? JSON.parse(readFileSync(report, "utf8")) : null;
+  for (const line of failureLines(results, ROOT)) console.log(line);
+  const counts = countTests(results, ok);
   for (const kind of ["passed", "failed", "skipped"]) total[kind] += counts[kind];
   if (counts.failed > 0) broken.push("tests");
 } finally {

@@ -19,13 +19,14 @@ interface Ensure {
 }
 interface Count {
   countTests(report: object | null, ok: boolean): { passed: number; failed: number; skipped: number };
+  failureLines(report: object | null, root: string): string[];
   lastLine(total: { passed: number; failed: number; skipped: number }): string;
 }
 
 const script = (name: string) => import(new URL(`../../scripts/${name}`, import.meta.url).href);
 const { nodeProblem, installProblem, buildProblem, fingerprint, removeOrphans, ensure, ensureBuilt } =
   (await script("ensure.mjs")) as Ensure;
-const { countTests, lastLine } = (await script("test-count.mjs")) as Count;
+const { countTests, failureLines, lastLine } = (await script("test-count.mjs")) as Count;
 
 let root: string;
 beforeEach(() => {
@@ -180,5 +181,20 @@ describe("the count at the end of npm test", () => {
   it("reads exactly so", () => {
     expect(lastLine({ passed: 3, failed: 0, skipped: 0 })).toBe("3 passed, 0 failed");
     expect(lastLine({ passed: 3, failed: 1, skipped: 2 })).toBe("3 passed, 1 failed, 2 skipped");
+  });
+
+  it("failures are named in a line each, also those of a whole file", () => {
+    const assertionResults = [
+      { status: "passed", title: "adds" },
+      { status: "failed", title: "divides", failureMessages: ["Error: by zero\n  at /r/a.ts:3"] },
+    ];
+    const testResults = [
+      { name: "/r/a.ts", status: "failed", message: "", assertionResults },
+      { name: "/r/b.ts", status: "failed", message: "no such module", assertionResults: [] },
+    ];
+    expect(failureLines({ testResults }, "/r")).toEqual([
+      "failed: a.ts > divides: Error: by zero at a.ts:3",
+      "failed: b.ts: no such module",
+    ]);
   });
 });
