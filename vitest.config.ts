@@ -12,7 +12,7 @@ export default defineConfig({
     },
   },
   test: {
-    include: ["src/**/*.test.ts", "test/**/*.test.ts"],
+    include: ["src/**/*.test.ts", "test/**/*.test.ts", "console/src/**/*.test.ts"],
     // Only what hangs ends here: no test may fail because the machine is slow or busy.
     testTimeout: 600_000,
     hookTimeout: 600_000,

@@ -76,9 +76,11 @@ export function fingerprint(root) {
 }
 
 function sources(root) {
-  return filesIn(join(root, "src")).filter(
-    (path) => path.endsWith(".ts") && !/\.(test|testkit)\.ts$/.test(path),
-  );
+  return [
+    ...filesIn(join(root, "src")).filter((path) => path.endsWith(".ts")),
+    ...filesIn(join(root, "console")).filter((path) => !relative(root, path).includes("node_modules")),
+    join(root, "scripts/api-types.mjs"),
+  ].filter((path) => !/\.(test|testkit)\.ts$/.test(path));
 }
 
 function filesIn(folder) {
@@ -113,11 +115,9 @@ export function build(root) {
   removeOrphans(root);
   const inputs = fingerprint(root);
   const tsc = join(root, "node_modules/.bin/tsc");
-  const result = spawnSync(tsc, ["-p", "tsconfig.build.json"], {
-    cwd: root,
-    stdio: ["ignore", "inherit", "inherit"],
-  });
-  if (result.status !== 0) return false;
+  const run = (program, ...args) =>
+    spawnSync(program, args, { cwd: root, stdio: ["ignore", "inherit", "inherit"] }).status === 0;
+  if (!run(tsc, "-p", "tsconfig.build.json") || !run(process.execPath, "console/build.mjs")) return false;
   writeCommonJsTypes(join(root, "dist"));
   writeFileSync(join(root, STAMP), `${JSON.stringify({ inputs }, null, 2)}\n`);
   return true;
@@ -128,8 +128,8 @@ export function removeOrphans(root) {
   const dist = join(root, "dist");
   for (const path of filesIn(dist)) {
     const file = relative(dist, path);
-    // What is there for CommonJS is written anew with every build.
-    if (file.startsWith("require/")) continue;
+    // What is there for CommonJS and the console is written anew with every build.
+    if (/^(require\/|console\/|\.http-api)/.test(file)) continue;
     const source = /^(.*)\.(?:d\.ts|js)$/.exec(file)?.[1];
     if (file.endsWith(".js.map") || (source !== undefined && !existsSync(join(root, "src", `${source}.ts`))))
       rmSync(path);

@@ -21,6 +21,7 @@ const only = soaks ? others : process.argv.slice(2);
 const CHECKS = [
   ["types", "tsc", ["-p", "tsconfig.json", "--noEmit"]],
   ["types of what must run anywhere", "tsc", ["-p", "tsconfig.pure.json", "--noEmit"]],
+  ["types of the console", "tsc", ["-p", "console"]],
   ["lint, with the layering rules", "oxlint", []],
   ["format", "oxfmt", ["--check"]],
   ["dead code", "knip", ["--no-progress"]],

@@ -312,6 +312,11 @@ export const HTTP_ERRORS = {
     sentence: "The key does not have the version that If-Match or If-None-Match asks for.",
     hint: "Read the key again, and decide with its current ETag.",
   },
+  "console-read-only": {
+    status: 403,
+    sentence: "This console is read-only.",
+    hint: "Unlock it in its top bar.",
+  },
   "not-found": {
     status: 404,
     sentence: "There is no such path.",

@@ -15,6 +15,7 @@ import {
   DEFAULT_PLACEMENT,
   DEFAULT_TIMINGS,
 } from "../node/options.ts";
+import { CONSOLE_COLORS, CONSOLE_MODES, DEFAULT_CONSOLE } from "./http/console/settings.ts";
 import { LOG_LEVELS } from "./log-levels.ts";
 import {
   ambiguity,
@@ -236,7 +237,7 @@ const schema = z.strictObject({
     placeholder: "host",
   }),
   respPort: port(7410, "Port for Redis clients and the typed client."),
-  httpPort: port(7411, "Port for HTTP: /health, /metrics and /v1."),
+  httpPort: port(7411, "Port for HTTP: the console, /health, /metrics and /v1."),
   peerPort: port(7412, "Port for the other nodes."),
   clusterPort: z.preprocess(number, z.int().min(0).max(65_535).nullable()).default(null).register(info, {
     description:
@@ -367,6 +368,33 @@ const schema = z.strictObject({
       expects: LOG_LEVELS.join(", "),
       placeholder: "level",
     }),
+  console: z.strictObject({
+    mode: z
+      .preprocess(lowerCase, z.enum(CONSOLE_MODES))
+      .default(DEFAULT_CONSOLE.mode)
+      .register(info, {
+        description:
+          "The web console at httpPort. on: read-only until its user unlocks it. read-only: it cannot be unlocked. off: it is not served.",
+        expects: `one of ${CONSOLE_MODES.join(", ")}`,
+        placeholder: "mode",
+      }),
+    name: z.preprocess(trimmed, z.string().min(1).max(63).nullable()).default(null).register(info, {
+      description:
+        "What the console calls this cluster, also before the login. Use the same value on all nodes.",
+      fallback: "the start of the cluster's id",
+      expects: "1 to 63 characters",
+      placeholder: "name",
+    }),
+    color: z
+      .preprocess(lowerCase, z.enum(CONSOLE_COLORS))
+      .default(DEFAULT_CONSOLE.color)
+      .register(info, {
+        description:
+          "The colour of the console's top bar and dialogs, to tell production from other clusters.",
+        expects: `one of ${CONSOLE_COLORS.join(", ")}`,
+        placeholder: "color",
+      }),
+  }),
   limits: z.strictObject({
     requestTimeout: duration(
       5_000,

@@ -269,8 +269,8 @@ function openHttp(
   options: ServerOptions,
   port: number,
 ): Promise<HttpServer> {
-  const { host, allowedHosts, corsOrigins, openMetrics, limits: clientLimits } = options;
-  const http = { host, port, allowedHosts, corsOrigins, openMetrics, clientLimits, ...behind };
+  const { host, allowedHosts, corsOrigins, openMetrics, console, limits: clientLimits } = options;
+  const http = { host, port, allowedHosts, corsOrigins, openMetrics, console, clientLimits, ...behind };
   return startHttpServer(node, http, log);
 }
 

@@ -2,6 +2,8 @@
  * Who may do what over HTTP. Credentials are those of the cluster's users: `Basic` with a password, or `Bearer` with a token
  * (`security/token.ts`). They are checked as soon as the route is known and before a body is read. The route is the one that
  * was found, not the path as it was written: there are many ways to write a path.
+ *
+ * A console logs in by its session instead, and is refused all writes until that is unlocked (`console/sessions.ts`).
  */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { invariant } from "../../core/assert.ts";
@@ -9,8 +11,9 @@ import type { Role } from "../../node/catalog/users.ts";
 import type { Access, Need } from "../security/access.ts";
 import type { LoginOutcome, Principal, Security } from "../security/security.ts";
 import { parseToken } from "../security/token.ts";
+import { type ConsoleSessions, consoleToken } from "./console/sessions.ts";
 import { errorAnswer } from "./errors.ts";
-import { problem } from "./problems.ts";
+import { type HttpProblem, httpProblem, problem } from "./problems.ts";
 
 /** `data`: reading or writing in the keyspace that the path names, by the method. `sees`: being told about it. */
 type RouteNeed = "open" | "login" | "admin" | "data" | "sees";
@@ -18,6 +21,11 @@ type RouteNeed = "open" | "login" | "admin" | "data" | "sees";
 /** Also of a body's content, where that matters: see `administration.ts`. A route that is missing is for administrators. */
 const NEEDS: Readonly<Record<string, RouteNeed>> = {
   "/": "login",
+  "/assets/:file": "open",
+  "/v1/console": "open",
+  "/v1/console/login": "open",
+  "/v1/console/logout": "open",
+  "/v1/console/writes": "login",
   "/health": "open",
   "/health/live": "open",
   "/health/ready": "open",
@@ -36,6 +44,9 @@ const NEEDS: Readonly<Record<string, RouteNeed>> = {
   "/v1/keyspaces/:keyspace/explain": "sees",
 };
 
+/** Routes that a locked console may call with other methods than GET. Its roles are then cut down to `read`. */
+const MAY_ONLY_READ: ReadonlySet<string> = new Set(["/v1/console/writes", "/v1/transactions"]);
+
 const DATA = "/v1/keyspaces/:keyspace/";
 
 /** An answer may take for ever (a watch): whether it may go on is asked this often. */
@@ -45,7 +56,8 @@ interface Caller {
   /** What is done when it may not go on. */
   revoked: (code: "unauthenticated" | "forbidden") => void;
   readonly access: Access;
-  readonly principal: Principal | null;
+  /** Asked anew, since a session can end. */
+  readonly principal: () => Principal | null;
   readonly address: string;
   readonly need: Need;
 }
@@ -55,6 +67,8 @@ export interface Authentication {
   accessOf(request: FastifyRequest): Access;
   /** For answers that take long: the same with the roles of this moment. Null: the login has ended. */
   accessNow(request: FastifyRequest): Access | null;
+  /** Throws an `HttpProblem` if the request is from a console that may not write. */
+  demandUnlocked(request: FastifyRequest): void;
   /** For what only the body or a header tells. Throws an `HttpProblem` unless the caller has the role. */
   demand(request: FastifyRequest, keyspace: string, role: Role): void;
   /** For answers that take long: called once the caller may no longer have the rest. Otherwise the connection is cut. */
@@ -62,28 +76,54 @@ export interface Authentication {
 }
 
 /** To be called before the routes are made. `openMetrics`: /metrics without a login. */
-export function authenticate(app: FastifyInstance, security: Security, openMetrics: boolean): Authentication {
+export function authenticate(
+  app: FastifyInstance,
+  security: Security,
+  sessions: ConsoleSessions,
+  openMetrics: boolean,
+): Authentication {
   const callers = new WeakMap<FastifyRequest, Caller>();
   const underWay = new Set<FastifyRequest>();
   const audit = (request: FastifyRequest, { user }: Access, address: string): void => {
     if (user !== null) security.audit.refused(user, address, "http", `${request.method} ${routeOf(request)}`);
   };
+  const lockOf = (request: FastifyRequest): "locked" | "never" | null => {
+    const token = consoleToken(request);
+    const writes = token === undefined ? "allowed" : sessions.writes(token);
+    return writes === "allowed" ? null : writes;
+  };
+  const demandUnlocked = (request: FastifyRequest): void => {
+    const lock = lockOf(request);
+    if (lock !== null) throw readOnlyProblem(lock);
+  };
+  const sessionOf = (request: FastifyRequest): Principal | null => sessions.principal(consoleToken(request));
+  // Not a console's: the browser adds what it remembers from other pages, and logging out would not end that.
+  const authorizationOf = (request: FastifyRequest): string | undefined =>
+    consoleToken(request) === undefined ? request.headers.authorization : undefined;
 
   app.addHook("onRequest", async (request, reply) => {
     const need = needOf(request, openMetrics);
     if (need === null) return undefined;
     const address = request.socket.remoteAddress ?? "?";
-    const outcome = await logIn(security, request.headers.authorization, address);
+    const outcome = await logIn(security, authorizationOf(request), address);
     if (outcome !== null && !outcome.ok) return refuseLogin(reply, outcome, security.hasUsers);
-    const principal = outcome?.principal ?? null;
-    const access = security.access(principal, address);
+    const principal = (): Principal | null => outcome?.principal ?? sessionOf(request);
+    const access = security.access(principal(), address);
     if (access === null) return refuse(reply, "unauthenticated", "Not logged in.");
     if (!access.allows(need)) {
       audit(request, access, address);
       return refuse(reply, "forbidden", `The user ${access.user ?? ""} lacks the role for this.`);
     }
+    const restricted = !reads(request) && lockOf(request) !== null;
+    if (restricted && !MAY_ONLY_READ.has(routeOf(request))) demandUnlocked(request);
     const revoked = (): void => void reply.raw.destroy();
-    callers.set(request, { access, principal, address, need, revoked });
+    callers.set(request, {
+      access: restricted ? access.readOnly() : access,
+      principal,
+      address,
+      need,
+      revoked,
+    });
     underWay.add(request);
     reply.raw.once("close", () => underWay.delete(request));
     return undefined;
@@ -92,7 +132,7 @@ export function authenticate(app: FastifyInstance, security: Security, openMetri
   const recheck = setInterval(() => {
     for (const request of underWay) {
       const caller = callers.get(request)!;
-      const access = security.access(caller.principal, caller.address);
+      const access = security.access(caller.principal(), caller.address);
       if (access === null) caller.revoked("unauthenticated");
       else if (!access.allows(caller.need)) caller.revoked("forbidden");
     }
@@ -109,17 +149,27 @@ export function authenticate(app: FastifyInstance, security: Security, openMetri
     accessOf: (request) => callerOf(request).access,
     accessNow(request) {
       const { principal, address } = callerOf(request);
-      return security.access(principal, address);
+      return security.access(principal(), address);
     },
+    demandUnlocked,
     demand(request, keyspace, role) {
       const { access, address } = callerOf(request);
       if (access.in(keyspace, role)) return;
+      if (role !== "read" && !reads(request)) demandUnlocked(request);
       audit(request, access, address);
       throw problem("forbidden", `The user ${access.user ?? ""} lacks the role ${role} in "${keyspace}".`);
     },
     whenRevoked: (request, revoked) => void (callerOf(request).revoked = revoked),
   };
 }
+
+export const readOnlyProblem = (lock: "locked" | "never"): HttpProblem =>
+  httpProblem(
+    "console-read-only",
+    lock === "never" ? { hint: "The option console.mode of this node forbids unlocking it." } : {},
+  );
+
+const reads = ({ method }: FastifyRequest): boolean => method === "GET" || method === "HEAD";
 
 const routeOf = (request: FastifyRequest): string => request.routeOptions.url ?? "(none)";
 
@@ -140,8 +190,7 @@ function needOf(request: FastifyRequest, openMetrics: boolean): Need | null {
     case "data": {
       const { keyspace } = request.params as { readonly keyspace: string };
       if (need === "sees") return { type: "sees", keyspace };
-      const reads = request.method === "GET" || request.method === "HEAD";
-      return { type: "keyspace", keyspace, role: reads ? "read" : "write" };
+      return { type: "keyspace", keyspace, role: reads(request) ? "read" : "write" };
     }
   }
 }
@@ -183,7 +232,7 @@ function basic(decoded: Buffer): Credentials | null {
   return { name: decoded.toString("utf8", 0, colon), password: decoded.subarray(colon + 1) };
 }
 
-function refuseLogin(
+export function refuseLogin(
   reply: FastifyReply,
   { reason, retryAfterMs }: LoginOutcome & { ok: false },
   hasUsers: boolean,
@@ -211,7 +260,8 @@ function refuse(
   code: "unauthenticated" | "forbidden" | "throttled" | "overloaded",
   message: string,
 ): FastifyReply {
-  if (code === "unauthenticated")
+  // The challenge would open the browser's own login dialog over the console's.
+  if (code === "unauthenticated" && consoleToken(reply.request) === undefined)
     void reply.header("www-authenticate", 'Basic realm="Kvorum", charset="UTF-8"');
   const { status, body } = errorAnswer(code, message);
   return reply.code(status).send(body);

@@ -1,7 +1,7 @@
 /**
  * The HTTP endpoint: health for orchestrators, metrics for Prometheus, status and administration as JSON, and the data.
  *
- *   GET  /               the cluster in a browser
+ *   GET  /               the console (`console/`); for programs a plain status page
  *   GET  /health/live    200 while the process runs
  *   GET  /health/ready   200 once the node serves requests; 503 with the reason until then
  *   GET  /health         both
@@ -30,6 +30,10 @@ import { Security } from "../security/security.ts";
 import { type AccessOptions, guardAccess } from "./access.ts";
 import { type AdministrationOptions, serveAdministration } from "./administration.ts";
 import { authenticate } from "./authentication.ts";
+import { serveConsoleFiles } from "./console/files.ts";
+import { serveSessions } from "./console/session-routes.ts";
+import { ConsoleSessions } from "./console/sessions.ts";
+import { type ConsoleSettings, DEFAULT_CONSOLE } from "./console/settings.ts";
 import { serveData } from "./data/serve.ts";
 import { serveDocuments } from "./documents.ts";
 import { serveHealth } from "./health.ts";
@@ -40,6 +44,7 @@ import { serveWebClients, type WebClientLimits } from "./web-clients.ts";
 import { answerClientError, answerExpectation, answerProblems, answerUnreadable } from "./problems.ts";
 
 export interface HttpOptions extends AccessOptions, AdministrationOptions {
+  readonly console?: ConsoleSettings;
   /** 0: any free port. */
   readonly port: number;
   /** Default: one of its own, which knows the node's users. */
@@ -116,7 +121,11 @@ export function buildApp(
   refuseBodies(app);
   guardAccess(app, options);
   const security = options.security ?? new Security({ node, log });
-  const authentication = authenticate(app, security, options.openMetrics ?? false);
+  const { console = DEFAULT_CONSOLE } = options;
+  const sessions = new ConsoleSessions(console.mode);
+  if (console.mode !== "off") serveConsoleFiles(app);
+  const authentication = authenticate(app, security, sessions, options.openMetrics ?? false);
+  if (console.mode !== "off") serveSessions(app, { node, security, authentication, sessions }, console);
   serveHealth(app, node);
   serveLive(app, liveTopics(node), authentication, log);
   serveAdministration(app, node, security, authentication, options);

@@ -5,6 +5,7 @@
 import { z } from "zod";
 import { ERRORS } from "../../core/errors.ts";
 import { adminSchema } from "./admin-schema.ts";
+import { SESSION_ROUTES } from "./console/session-routes.ts";
 import { DATA_PATH } from "./data/serve.ts";
 import type { HeaderName, RouteInfo } from "./data/route.ts";
 import { DATA_ROUTES } from "./data/routes.ts";
@@ -50,6 +51,8 @@ const GROUPS: Readonly<Record<string, string>> = {
   Batches: "Several operations in one atomic step: within a shard, or as a transaction over any.",
   Watching: "Changes as they happen.",
   Cluster: "State and administration of the cluster.",
+  Console:
+    "Sessions of the web console. A request with the header `Kvorum-Console` is read-only until its session is unlocked.",
 };
 
 const HEADERS: Readonly<Record<HeaderName, string>> = {
@@ -72,7 +75,7 @@ const NAMES: Readonly<Record<string, string>> = {
   field: "A field of the map, percent-encoded.",
   index: "The index of an entry, from 0.",
   id: "The id of a job, percent-encoded.",
-  file: "The name of a file, from the list.",
+  file: "The name of a file.",
 };
 
 const keyspaceInfo = z.looseObject({
@@ -141,7 +144,15 @@ const channelsInfo = z.looseObject({
 
 /** Routes beside the data: at their whole path. */
 const OTHER_ROUTES: readonly RouteInfo[] = [
-  get("/", "statusPage", "The cluster as a page for browsers.", z.string(), "text/html"),
+  get(
+    "/",
+    "statusPage",
+    "The console if `Accept` names text/html, otherwise a plain status page.",
+    z.string(),
+    "text/html",
+  ),
+  get("/assets/{file}", "consoleAsset", "A script, style sheet or image of the console.", z.string(), "*/*"),
+  ...SESSION_ROUTES,
   get("/health/live", "live", "Is the process running?", z.strictObject({ live: z.boolean() })),
   get(
     "/health/ready",

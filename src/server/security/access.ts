@@ -24,6 +24,7 @@ export type Need =
 export class Access {
   /** Null: nobody has to log in, and this is anybody. */
   readonly user: string | null;
+  readonly grants: readonly Grant[];
   readonly #everywhere: number;
   readonly #monitors: boolean;
   readonly #grants: readonly { readonly matches: (name: string) => boolean; readonly rank: number }[];
@@ -32,12 +33,21 @@ export class Access {
 
   constructor(user: string | null, grants: readonly Grant[]) {
     this.user = user;
+    this.grants = grants;
     this.#grants = grants.map(({ keyspace, role }) => ({ matches: compileGlob(keyspace), rank: RANK[role] }));
     this.#everywhere = Math.max(
       0,
       ...grants.filter(({ keyspace }) => keyspace === EVERY_KEYSPACE).map(({ role }) => RANK[role]),
     );
     this.#monitors = this.everywhere("read") || grants.some(({ keyspace }) => keyspace === CLUSTER);
+  }
+
+  /** The same user, with no role above `read`. */
+  readOnly(): Access {
+    return new Access(
+      this.user,
+      this.grants.map(({ keyspace }) => ({ keyspace, role: "read" })),
+    );
   }
 
   /** Whether its name, shards and progress may be told. */

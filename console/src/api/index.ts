@@ -1,0 +1,5 @@
+export * from "./client.ts";
+export * from "./event-parser.ts";
+export * from "./events.ts";
+export * from "./queries.ts";
+export * from "./session.ts";

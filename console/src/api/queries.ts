@@ -1,0 +1,54 @@
+/** What pages read, cached and kept fresh by react-query. */
+import {
+  keepPreviousData,
+  MutationCache,
+  QueryCache,
+  QueryClient,
+  useQuery,
+  type UseQueryResult,
+} from "@tanstack/react-query";
+import { type Arguments, call, hasCode, type Output, type Route } from "./client.ts";
+
+export const SESSION_KEY = ["session"];
+
+/** These errors concern the whole console, which learns more by asking for its session. */
+export function recheckSession(error: unknown): void {
+  if (hasCode(error, "unauthenticated", "unreachable", "console-read-only"))
+    void queryClient.invalidateQueries({ queryKey: SESSION_KEY }, { cancelRefetch: false });
+}
+
+export const queryClient: QueryClient = new QueryClient({
+  queryCache: new QueryCache({
+    onError(error, { queryKey }) {
+      if (queryKey[0] !== SESSION_KEY[0]) recheckSession(error);
+    },
+  }),
+  mutationCache: new MutationCache({ onError: recheckSession }),
+  // A browser that calls itself offline still reaches a node on loopback.
+  defaultOptions: {
+    queries: { networkMode: "always", retry: false, refetchOnWindowFocus: false },
+    mutations: { networkMode: "always" },
+  },
+});
+
+interface Reading {
+  /** Asks again this often, while the tab is visible. */
+  readonly everyMs?: number;
+  readonly enabled?: boolean;
+  /** Shows the last answer while one for another input is on its way. */
+  readonly keepPrevious?: boolean;
+}
+
+/** Cached under `[route, input]`. The request is aborted when nothing shows it any more. */
+export function useApi<R extends Route>(
+  route: R,
+  ...[input, { everyMs, enabled = true, keepPrevious = false } = {}]: Arguments<R, Reading>
+): UseQueryResult<Output<R>> {
+  return useQuery<unknown>({
+    queryKey: [route, input ?? {}],
+    queryFn: ({ signal }) => call(route, ...([input, signal] as Arguments<R, AbortSignal>)),
+    refetchInterval: everyMs ?? false,
+    enabled,
+    ...(keepPrevious ? { placeholderData: keepPreviousData } : {}),
+  }) as UseQueryResult<Output<R>>;
+}

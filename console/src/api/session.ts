@@ -1,0 +1,58 @@
+/** Who is logged in and whether this console may write. The node decides both; this is its last answer. */
+import { useQuery, type UseQueryResult } from "@tanstack/react-query";
+import { createContext, use } from "react";
+import { Access } from "../../../src/server/security/access.ts";
+import { call, type Output, setToken } from "./client.ts";
+import { queryClient, SESSION_KEY } from "./queries.ts";
+
+export type Session = Output<"GET /v1/console">;
+
+const ASK_EVERY_MS = 5_000;
+/** A paused node accepts connections and says nothing. */
+const SILENCE_MS = 5_000;
+
+export const SessionContext = createContext<Session | null>(null);
+
+export const useSession = (): Session => use(SessionContext)!;
+
+export const useSessionQuery = (): UseQueryResult<Session> =>
+  useQuery({
+    queryKey: SESSION_KEY,
+    queryFn: ({ signal }) =>
+      call("GET /v1/console", {}, AbortSignal.any([signal, AbortSignal.timeout(SILENCE_MS)])),
+    refetchInterval: ASK_EVERY_MS,
+    refetchOnWindowFocus: true,
+  });
+
+/** A role in one keyspace, or without one in all. */
+export interface Need {
+  readonly role: "read" | "write" | "admin";
+  readonly keyspace?: string;
+}
+
+export function hasRole({ user, grants }: Session, { role, keyspace }: Need): boolean {
+  const access = new Access(user, grants);
+  return keyspace === undefined ? access.everywhere(role) : access.in(keyspace, role);
+}
+
+const refresh = (): Promise<void> => queryClient.invalidateQueries({ queryKey: SESSION_KEY });
+
+export async function logIn(name: string, password: string): Promise<void> {
+  setToken((await call("POST /v1/console/login", { body: { name, password } })).token);
+  // Nothing that the previous user saw may show up.
+  await queryClient.resetQueries();
+}
+
+export async function logOut(): Promise<void> {
+  try {
+    await call("POST /v1/console/logout");
+  } finally {
+    setToken(null);
+  }
+  location.reload();
+}
+
+export async function allowWrites(allow: boolean): Promise<void> {
+  setToken((await call("PUT /v1/console/writes", { body: { allow } })).token);
+  await refresh();
+}

@@ -1,0 +1,90 @@
+/** The frame around all pages. */
+import { Component, type ReactNode, useEffect, useLayoutEffect, useRef } from "react";
+import { queryClient, SessionContext, useSession, useSessionQuery } from "../api/index.ts";
+import { PAGES } from "../pages.ts";
+import { Button, ErrorNotice, Loaded, Overlays, Page, usePlace } from "../ui/index.ts";
+import { Login } from "./login.tsx";
+import { Navigation } from "./navigation.tsx";
+import { TopBar, Unreachable } from "./top-bar.tsx";
+
+export function App(): ReactNode {
+  const query = useSessionQuery();
+  const { data: session, isError } = query;
+  useLayoutEffect(() => {
+    document.documentElement.dataset["cluster"] = session?.color;
+  }, [session?.color]);
+  // When the node is back, everything on the page is out of date.
+  useEffect(() => (isError ? () => void queryClient.invalidateQueries() : undefined), [isError]);
+  if (session === undefined)
+    return (
+      <main className="login">
+        <Loaded query={query}>{() => null}</Loaded>
+      </main>
+    );
+  return (
+    <SessionContext value={session}>
+      <header className="app-header">
+        <div className="skip">
+          <Button onPress={() => document.querySelector("main")!.focus()}>Skip to the content</Button>
+        </div>
+        <TopBar />
+        {isError && <Unreachable sinceMs={query.dataUpdatedAt} />}
+      </header>
+      {session.needsLogin ? <Login /> : <Pages />}
+      <Overlays />
+    </SessionContext>
+  );
+}
+
+function Pages(): ReactNode {
+  const { name } = useSession();
+  const { path } = usePlace();
+  const page = path.length === 0 ? PAGES[0] : PAGES.find(({ id }) => id === path[0]);
+  const main = useRef<HTMLElement>(null);
+  const place = path.join("/");
+  const before = useRef({ page, place });
+  useEffect(() => {
+    document.title = `${page?.title ?? "No such page"} · ${name} · Kvorum`;
+  }, [page, name]);
+  // As after loading a page, start at its top; but leave the focus where the page still has it.
+  useEffect(() => {
+    const moved = before.current.place !== place;
+    const focused = main.current!.contains(document.activeElement);
+    if (before.current.page !== page || (moved && !focused)) scrollTo(0, 0);
+    if (moved && !focused) main.current!.focus({ preventScroll: true });
+    before.current = { page, place };
+  }, [page, place]);
+  return (
+    <div className="app-body">
+      <Navigation current={page} />
+      <main ref={main} tabIndex={-1}>
+        <Boundary key={page?.id}>
+          {page ? (
+            <page.component />
+          ) : (
+            <Page title="No such page" description="Choose one from the navigation." />
+          )}
+        </Boundary>
+      </main>
+    </div>
+  );
+}
+
+/** A page that throws leaves the others usable. */
+class Boundary extends Component<{ readonly children: ReactNode }, { error: Error | null }> {
+  override state: { error: Error | null } = { error: null };
+
+  static getDerivedStateFromError(error: Error): { error: Error } {
+    return { error };
+  }
+
+  override render(): ReactNode {
+    const { error } = this.state;
+    if (error === null) return this.props.children;
+    return (
+      <Page title="This page has failed">
+        <ErrorNotice error={error} retry={() => this.setState({ error: null })} />
+      </Page>
+    );
+  }
+}

@@ -1,0 +1,48 @@
+/** What is always in sight: which cluster this is, whether it can be changed, and whether the node answers. */
+import type { ReactNode } from "react";
+import { allowWrites, useSession } from "../api/index.ts";
+import { Button, formatTime, Notice, notify, unlock, usePlace } from "../ui/index.ts";
+import logo from "./logo.svg";
+
+export function TopBar(): ReactNode {
+  const session = useSession();
+  const { name, node, writes, needsLogin, grants } = session;
+  const allowed = writes === "allowed";
+  const couldWrite = writes !== "never" && grants.some(({ role }) => role !== "read");
+  return (
+    <div className="top-bar">
+      <img src={logo} alt="Kvorum" width={24} height={24} />
+      <p className="top-bar-name" title={name}>
+        <strong>{name}</strong> {!needsLogin && <span>via {node}</span>}
+      </p>
+      {!needsLogin && (
+        <span className="top-bar-mode" aria-live="polite" data-allowed={allowed}>
+          {allowed ? "Writes allowed" : "Read-only"}
+        </span>
+      )}
+      {couldWrite && (
+        <Button small onPress={() => (allowed ? allowWrites(false) : unlock(session)).catch(notify)}>
+          {allowed ? "Lock" : "Unlock"}
+        </Button>
+      )}
+    </div>
+  );
+}
+
+const MOST_LINKS = 4;
+
+export function Unreachable({ sinceMs }: { readonly sinceMs: number }): ReactNode {
+  const { node, others } = useSession();
+  // The links lead to the same place at the other nodes, so they follow the visitor.
+  usePlace();
+  const links = others.slice(0, MOST_LINKS).map(({ name, url }) => (
+    <a key={name} className="button small" href={url + location.hash}>
+      Continue at {name}
+    </a>
+  ));
+  return (
+    <Notice tone="bad" title={`${node || "This node"} does not answer.`} actions={links}>
+      It serves this page, which shows the state at {formatTime(sinceMs)} and resumes when the node is back.
+    </Notice>
+  );
+}

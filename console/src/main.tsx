@@ -1,0 +1,17 @@
+import "./ui/tokens.css";
+import "./ui/base.css";
+import "./ui/controls.css";
+import "./ui/components.css";
+import "./app/app.css";
+import { QueryClientProvider } from "@tanstack/react-query";
+import { createRoot } from "react-dom/client";
+import { queryClient } from "./api/index.ts";
+import { App } from "./app/app.tsx";
+import { restoreTheme } from "./ui/index.ts";
+
+restoreTheme();
+createRoot(document.getElementById("root")!).render(
+  <QueryClientProvider client={queryClient}>
+    <App />
+  </QueryClientProvider>,
+);

@@ -1,0 +1,20 @@
+/** The pages, in the order of the navigation. The first is the start page. */
+import type { ComponentType } from "react";
+
+export interface PageEntry {
+  /** The first part of its addresses: `#/id/…`. */
+  readonly id: string;
+  readonly title: string;
+  readonly group: "Observe" | "Data" | "Coordination" | "Manage";
+  readonly component: ComponentType;
+  /** A hook: whether the navigation offers it. Default: always. */
+  readonly useOffered?: () => boolean;
+}
+
+export const PAGES: readonly PageEntry[] = [
+  // Observe: the cluster
+  // Observe: over time
+  // Data
+  // Coordination
+  // Manage
+];

@@ -1,0 +1,93 @@
+/** Everything that changes something goes through here, so that all pages treat roles and the read-only mode alike. */
+import { type ReactNode, useRef, useState } from "react";
+import { allowWrites, hasRole, type Need, queryClient, type Session, useSession } from "../api/index.ts";
+import { Button, type ButtonProps } from "./controls.tsx";
+import { formatDuration } from "./format.ts";
+import { confirm, notify, type Question } from "./overlays.tsx";
+
+/** Whether writes are allowed, after asking the visitor if they were not. */
+export async function unlock({ writes, name, unlockMilliseconds }: Session): Promise<boolean> {
+  if (writes !== "locked") return writes === "allowed";
+  const agreed = await confirm({
+    title: `Allow writes to ${name}?`,
+    body: `This console is read-only. The node will accept changes from this tab for ${formatDuration(unlockMilliseconds)}.`,
+    action: "Allow writes",
+  });
+  if (agreed) await allowWrites(true);
+  return agreed;
+}
+
+interface Steps {
+  readonly confirm?: Question | undefined;
+  /** Announced on success. */
+  readonly done?: string | undefined;
+}
+
+export interface Action {
+  /** Why unlocking would not help; null if the visitor can do it. */
+  readonly refusal: string | null;
+  readonly isPending: boolean;
+  /** Unlocks, confirms, works, shows the outcome and refreshes all queries. True if the work succeeded; never rejects. */
+  readonly run: (work: () => Promise<unknown>, steps?: Steps) => Promise<boolean>;
+}
+
+function refusalOf(session: Session, need: Need): string | null {
+  if (session.writes === "never") return "The console of this node is configured to be read-only.";
+  return hasRole(session, need)
+    ? null
+    : `This needs the role ${need.role} in ${need.keyspace ?? "all keyspaces"}.`;
+}
+
+export function useAction(need: Need): Action {
+  const session = useSession();
+  const [isPending, setPending] = useState(false);
+  const running = useRef(false);
+  const refusal = refusalOf(session, need);
+  const run: Action["run"] = async (work, steps = {}) => {
+    if (running.current) return false;
+    running.current = true;
+    try {
+      if (refusal !== null) throw new Error(refusal);
+      if (!(await unlock(session)) || (steps.confirm && !(await confirm(steps.confirm)))) return false;
+      setPending(true);
+      // Also after an error: it may be indefinite, or mean that the page is out of date.
+      await work().finally(() => void queryClient.invalidateQueries());
+      if (steps.done !== undefined) notify(steps.done);
+      return true;
+    } catch (error) {
+      notify(error as Error);
+      return false;
+    } finally {
+      running.current = false;
+      setPending(false);
+    }
+  };
+  return { refusal, isPending, run };
+}
+
+interface ActionButtonProps extends Steps, Omit<ButtonProps, "onPress"> {
+  readonly need: Need;
+  readonly run: () => Promise<unknown>;
+}
+
+export function ActionButton({
+  need,
+  run,
+  confirm,
+  done,
+  isDisabled = false,
+  ...button
+}: ActionButtonProps): ReactNode {
+  const action = useAction(need);
+  return (
+    <span title={action.refusal ?? undefined}>
+      <Button
+        {...button}
+        isDisabled={isDisabled || action.refusal !== null}
+        isPending={action.isPending}
+        onPress={() => void action.run(run, { confirm, done })}
+      />
+      {action.refusal !== null && <span className="sr-only">{action.refusal}</span>}
+    </span>
+  );
+}

@@ -1,0 +1,136 @@
+/** What lies above the page: dialogs, questions and toasts. */
+import { type ReactNode, useState, useSyncExternalStore } from "react";
+import * as Aria from "react-aria-components";
+import { useSession } from "../api/session.ts";
+import { Button, Field } from "./controls.tsx";
+import { ErrorNotice, Notice } from "./states.tsx";
+
+interface DialogProps {
+  readonly title: string;
+  readonly onClose: () => void;
+  /** Called by a button of type "submit", or Enter in a field. */
+  readonly onSubmit?: () => void;
+  /** Next to Cancel. */
+  readonly actions?: ReactNode;
+  readonly children?: ReactNode;
+}
+
+/** Open while it is rendered. It covers the top bar, so it names the cluster itself. */
+export function Dialog({ title, onClose, onSubmit, actions, children }: DialogProps): ReactNode {
+  const { name } = useSession();
+  return (
+    <Aria.ModalOverlay isOpen onOpenChange={onClose} className="overlay">
+      <Aria.Modal className="modal">
+        <Aria.Dialog>
+          <p className="modal-cluster">{name}</p>
+          <Aria.Form
+            className="stack"
+            onSubmit={(event) => {
+              event.preventDefault();
+              event.stopPropagation();
+              onSubmit?.();
+            }}
+          >
+            <Aria.Heading slot="title">{title}</Aria.Heading>
+            {children}
+            <div className="row end">
+              <Button onPress={onClose}>{actions ? "Cancel" : "Close"}</Button>
+              {actions}
+            </div>
+          </Aria.Form>
+        </Aria.Dialog>
+      </Aria.Modal>
+    </Aria.ModalOverlay>
+  );
+}
+
+export interface Question {
+  readonly title: string;
+  readonly body?: ReactNode;
+  /** The label of the button that agrees. */
+  readonly action: string;
+  readonly danger?: boolean;
+  /** Has to be typed first, for what destroys much. */
+  readonly typed?: string;
+}
+
+type Asked = Question & { readonly answer: (yes: boolean) => void };
+
+interface Shown {
+  readonly question: Asked | null;
+  readonly toast: { readonly message: string | Error } | null;
+}
+
+const TOAST_MS = 6_000;
+let shown: Shown = { question: null, toast: null };
+const listeners = new Set<() => void>();
+
+function show(change: Partial<Shown>): void {
+  shown = { ...shown, ...change };
+  for (const listener of listeners) listener();
+}
+
+function subscribe(listener: () => void): () => void {
+  listeners.add(listener);
+  return () => listeners.delete(listener);
+}
+
+export function confirm(question: Question): Promise<boolean> {
+  shown.question?.answer(false);
+  return new Promise((resolve) => {
+    const answer = (yes: boolean): void => {
+      show({ question: null });
+      resolve(yes);
+    };
+    show({ question: { ...question, answer } });
+  });
+}
+
+/** The outcome of an action. An error stays until it is dismissed or the next outcome replaces it. */
+export function notify(message: string | Error): void {
+  const toast = { message };
+  show({ toast });
+  if (typeof message === "string") setTimeout(() => shown.toast === toast && show({ toast: null }), TOAST_MS);
+}
+
+function Confirmation({ title, body, action, danger, typed = "", answer }: Asked): ReactNode {
+  const [text, setText] = useState("");
+  const agree = (
+    <Button type="submit" variant={danger ? "danger" : "primary"} isDisabled={text !== typed}>
+      {action}
+    </Button>
+  );
+  return (
+    <Dialog title={title} onClose={() => answer(false)} onSubmit={() => answer(true)} actions={agree}>
+      {body && <div>{body}</div>}
+      {typed !== "" && (
+        <Field label={`Type "${typed}" to confirm`} value={text} onChange={setText} mono autoFocus />
+      )}
+    </Dialog>
+  );
+}
+
+/** Where `confirm` and `notify` appear. */
+export function Overlays(): ReactNode {
+  const { question, toast } = useSyncExternalStore(subscribe, () => shown);
+  return (
+    <>
+      {question && <Confirmation key={question.title} {...question} />}
+      {/* As the top layer it stays usable while a dialog is open. */}
+      <section className="toast" aria-label="Outcome" aria-live="polite" data-react-aria-top-layer>
+        {toast && (
+          <>
+            {typeof toast.message === "string" ? (
+              <Notice tone="good">{toast.message}</Notice>
+            ) : (
+              <ErrorNotice error={toast.message} wrote />
+            )}
+            <Button small variant="quiet" aria-label="Dismiss" onPress={() => show({ toast: null })}>
+              ×
+            </Button>
+          </>
+        )}
+      </section>
+    </>
+  );
+}

@@ -1,0 +1,133 @@
+/** Logging in to the console, and unlocking it. */
+import type { FastifyInstance } from "fastify";
+import { z } from "zod";
+import type { KvorumNode } from "../../../node/api.ts";
+import type { Security } from "../../security/security.ts";
+import { type Authentication, readOnlyProblem, refuseLogin } from "../authentication.ts";
+import type { RouteInfo } from "../data/route.ts";
+import { issuesOf, problem } from "../problems.ts";
+import { type ConsoleSessions, consoleToken, UNLOCK_MS } from "./sessions.ts";
+import { CONSOLE_COLORS, type ConsoleSettings } from "./settings.ts";
+
+const state = z.looseObject({
+  name: z.string().meta({ description: "Of the cluster." }),
+  color: z.enum(CONSOLE_COLORS),
+  writes: z.enum(["allowed", "locked", "never"]),
+  unlockMilliseconds: z.int().meta({ description: "How long unlocking lasts." }),
+  needsLogin: z.boolean().meta({ description: "If so, the fields below are empty." }),
+  user: z.string().nullable(),
+  grants: z.array(z.object({ keyspace: z.string(), role: z.enum(["read", "write", "admin"]) })).readonly(),
+  node: z.string(),
+  version: z.string(),
+  others: z
+    .array(z.looseObject({ name: z.string(), url: z.string() }))
+    .meta({ description: "The consoles of the other nodes, reachable ones first." }),
+});
+const login = z.strictObject({ name: z.string(), password: z.string() });
+const writes = z.strictObject({ allow: z.boolean() });
+const withToken = {
+  200: {
+    description: "The value for the header `Kvorum-Console`, at this node.",
+    schema: z.looseObject({ token: z.string() }),
+  },
+};
+const common = { group: "Console", query: z.strictObject({}), headers: [], body: "none" } as const;
+
+export const SESSION_ROUTES: readonly RouteInfo[] = [
+  {
+    ...common,
+    method: "GET",
+    path: "/v1/console",
+    id: "consoleState",
+    summary: "The cluster's name, who is logged in, and whether this console may write",
+    answers: { 200: { description: "Also without a login.", schema: state } },
+  },
+  {
+    ...common,
+    method: "POST",
+    path: "/v1/console/login",
+    id: "consoleLogin",
+    summary: "Open a read-only session",
+    body: login,
+    answers: withToken,
+  },
+  {
+    ...common,
+    method: "PUT",
+    path: "/v1/console/writes",
+    id: "consoleWrites",
+    summary: "Unlock the session for a while, or lock it",
+    body: writes,
+    answers: withToken,
+  },
+  {
+    ...common,
+    method: "POST",
+    path: "/v1/console/logout",
+    id: "consoleLogout",
+    summary: "End the session",
+    answers: { 204: { description: "Done.", schema: null } },
+  },
+];
+
+interface Behind {
+  readonly node: KvorumNode;
+  readonly security: Security;
+  readonly authentication: Authentication;
+  readonly sessions: ConsoleSessions;
+}
+
+export function serveSessions(
+  app: FastifyInstance,
+  { node, security, authentication, sessions }: Behind,
+  settings: ConsoleSettings,
+): void {
+  app.get("/v1/console", async (request, reply): Promise<z.infer<typeof state>> => {
+    void reply.header("cache-control", "no-store");
+    const access = security.access(
+      sessions.principal(consoleToken(request)),
+      request.socket.remoteAddress ?? "?",
+    );
+    const status = access === null ? null : node.status();
+    return {
+      name: settings.name ?? (status?.cluster ? `Cluster ${status.cluster.slice(0, 8)}` : "Kvorum"),
+      color: settings.color,
+      writes: sessions.writes(consoleToken(request)),
+      unlockMilliseconds: UNLOCK_MS,
+      needsLogin: access === null,
+      user: access?.user ?? null,
+      grants: access?.grants ?? [],
+      node: status?.name ?? "",
+      version: status?.version ?? "",
+      others: (status?.nodes ?? [])
+        .filter(({ id, http }) => id !== status?.id && http !== "")
+        .sort((a, b) => Number(b.up) - Number(a.up))
+        .map(({ name, http }) => ({ name, url: `${request.protocol}://${http}/` })),
+    };
+  });
+  app.post("/v1/console/login", async (request, reply) => {
+    const { name, password } = parse(login, request.body);
+    const address = request.socket.remoteAddress ?? "?";
+    const outcome = await security.authenticate(name, Buffer.from(password), address, "http");
+    if (!outcome.ok) return refuseLogin(reply, outcome, security.hasUsers);
+    return { token: sessions.open(name, outcome.principal) };
+  });
+  app.put("/v1/console/writes", async (request) => {
+    const { allow } = parse(writes, request.body);
+    if (settings.mode !== "on") throw readOnlyProblem("never");
+    const { user } = authentication.accessOf(request);
+    const change = { type: allow ? "console-unlock" : "console-lock" };
+    security.audit.changed(user, request.socket.remoteAddress ?? "?", "http", change, "ok");
+    return { token: sessions.allowWrites(consoleToken(request), user, allow) };
+  });
+  app.post("/v1/console/logout", async (request, reply) => {
+    sessions.close(consoleToken(request));
+    return reply.code(204).send();
+  });
+}
+
+function parse<T>(schema: z.ZodType<T>, body: unknown): T {
+  const parsed = schema.safeParse(body);
+  if (!parsed.success) throw problem("bad-request", issuesOf(parsed.error, "the body"));
+  return parsed.data;
+}

@@ -1,0 +1,11 @@
+export const CONSOLE_MODES = ["on", "read-only", "off"] as const;
+export const CONSOLE_COLORS = ["gray", "blue", "green", "orange", "red", "purple"] as const;
+
+export interface ConsoleSettings {
+  readonly mode: (typeof CONSOLE_MODES)[number];
+  /** Null: made of the cluster's id. */
+  readonly name: string | null;
+  readonly color: (typeof CONSOLE_COLORS)[number];
+}
+
+export const DEFAULT_CONSOLE: ConsoleSettings = { mode: "on", name: null, color: "gray" };

@@ -1,0 +1,96 @@
+/** A real browser for the tests of one file. A test fails if a page throws, violates its policy or asks another origin. */
+import { existsSync } from "node:fs";
+import { delimiter, join } from "node:path";
+import axe from "axe-core";
+import { type Browser, chromium, type Page } from "playwright-core";
+import { afterAll, expect, onTestFinished, TestRunner } from "vitest";
+import { PATIENCE_MS } from "../patience.ts";
+
+const executablePath =
+  process.env["KVORUM_CHROMIUM"] ??
+  ["chromium", "chromium-browser", "google-chrome"]
+    .flatMap((name) => (process.env["PATH"] ?? "").split(delimiter).map((folder) => join(folder, name)))
+    .find((path) => existsSync(path));
+
+const FLAGS = [
+  "--disable-gpu",
+  "--disable-quic",
+  "--no-first-run",
+  "--disable-background-networking",
+  "--disable-component-update",
+  "--disable-sync",
+];
+
+/** Shorter while one writes a test, so that a wrong locator fails soon. */
+const TIMEOUT_MS = Number(process.env["KVORUM_BROWSER_TIMEOUT"] ?? PATIENCE_MS);
+
+export const PHONE = { width: 390, height: 844 };
+export const DESKTOP = { width: 1280, height: 800 };
+
+interface Visit {
+  readonly phone?: boolean;
+  readonly dark?: boolean;
+}
+
+/** Call at the top of a file. The result opens a page until the test ends, or skips the test if there is no browser. */
+export function useBrowser(): (url: string, visit?: Visit) => Promise<Page> {
+  let browser: Promise<Browser> | undefined;
+  afterAll(async () => (await browser)?.close());
+  return async (url, { phone = false, dark = false } = {}) => {
+    if (executablePath === undefined)
+      return TestRunner.getCurrentTest()!.context.skip("no chromium on the PATH or in KVORUM_CHROMIUM");
+    browser ??= chromium.launch({ executablePath, args: FLAGS, timeout: PATIENCE_MS });
+    const page = await (
+      await browser
+    ).newPage({
+      viewport: phone ? PHONE : DESKTOP,
+      hasTouch: phone,
+      colorScheme: dark ? "dark" : "light",
+      reducedMotion: "reduce",
+    });
+    page.setDefaultTimeout(TIMEOUT_MS);
+    const faults = watch(page);
+    onTestFinished(async () => {
+      await page.close();
+      expect(faults).toEqual([]);
+    });
+    await page.goto(url, { timeout: PATIENCE_MS });
+    return page;
+  };
+}
+
+function watch(page: Page): readonly string[] {
+  const faults: string[] = [];
+  const visited = new Set<string>();
+  page.on("pageerror", (error) => faults.push(`thrown: ${error.stack}`));
+  // Violations of the policy are logged as errors. So are refused requests, which pages have to cope with.
+  page.on("console", (message) => {
+    if (message.type() === "error" && !message.text().startsWith("Failed to load resource"))
+      faults.push(`logged: ${message.text()}`);
+  });
+  page.on("request", (request) => {
+    const { origin } = new URL(request.url());
+    if (request.isNavigationRequest()) visited.add(origin);
+    else if (!visited.has(origin)) faults.push(`foreign request: ${request.url()}`);
+  });
+  return faults;
+}
+
+/** What axe finds wrong with the page as it is now, and whether it is wider than the window. */
+export async function accessibilityProblems(page: Page): Promise<string[]> {
+  if (!(await page.evaluate(() => "axe" in window))) await page.evaluate(axe.source);
+  const { violations } = await page.evaluate<axe.AxeResults>(
+    `axe.run({ resultTypes: ["violations"], preload: false })`,
+  );
+  const tooWide = await page.evaluate(() => document.documentElement.scrollWidth > innerWidth);
+  return violations
+    .flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html}`))
+    .concat(tooWide ? ["the page scrolls sideways"] : []);
+}
+
+/** Allows writes as a visitor does. */
+export async function unlock(page: Page): Promise<void> {
+  await page.getByRole("banner").getByRole("button", { name: "Unlock" }).click();
+  await page.getByRole("button", { name: "Allow writes" }).click();
+  await page.getByRole("banner").getByText("Writes allowed").waitFor();
+}
