@@ -46,9 +46,8 @@ export const unreachable = (status = 0): ApiError =>
 /** By path, since one proxy may serve several nodes. Not a cookie: no other page can make the browser send it. */
 const TOKEN = `kvorum-session:${location.pathname}`;
 
-export function setToken(token: string | null): void {
-  if (token === null) sessionStorage.removeItem(TOKEN);
-  else sessionStorage.setItem(TOKEN, token);
+export function setToken(token: string): void {
+  sessionStorage.setItem(TOKEN, token);
 }
 
 interface Parts {

@@ -45,11 +45,12 @@ export async function logIn(name: string, password: string): Promise<void> {
 
 export async function logOut(): Promise<void> {
   try {
-    await call("POST /v1/console/logout");
+    await call("POST /v1/console/logout", {}, AbortSignal.timeout(SILENCE_MS));
   } finally {
-    setToken(null);
+    // Also if the node is gone: nothing of this user stays in the tab.
+    sessionStorage.clear();
+    location.reload();
   }
-  location.reload();
 }
 
 export async function allowWrites(allow: boolean): Promise<void> {

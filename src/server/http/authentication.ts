@@ -67,6 +67,8 @@ export interface Authentication {
   accessOf(request: FastifyRequest): Access;
   /** For answers that take long: the same with the roles of this moment. Null: the login has ended. */
   accessNow(request: FastifyRequest): Access | null;
+  /** For an open route: what the caller may do. Null: log in first. */
+  identify(request: FastifyRequest): Promise<Access | null>;
   /** Throws an `HttpProblem` if the request is from a console that may not write. */
   demandUnlocked(request: FastifyRequest): void;
   /** For what only the body or a header tells. Throws an `HttpProblem` unless the caller has the role. */
@@ -96,18 +98,19 @@ export function authenticate(
     const lock = lockOf(request);
     if (lock !== null) throw readOnlyProblem(lock);
   };
-  const sessionOf = (request: FastifyRequest): Principal | null => sessions.principal(consoleToken(request));
-  // Not a console's: the browser adds what it remembers from other pages, and logging out would not end that.
-  const authorizationOf = (request: FastifyRequest): string | undefined =>
-    consoleToken(request) === undefined ? request.headers.authorization : undefined;
+  const sessionEnded = (request: FastifyRequest): boolean => {
+    const token = consoleToken(request);
+    return token !== undefined && sessions.credentials(token) === null;
+  };
 
   app.addHook("onRequest", async (request, reply) => {
     const need = needOf(request, openMetrics);
     if (need === null) return undefined;
     const address = request.socket.remoteAddress ?? "?";
-    const outcome = await logIn(security, authorizationOf(request), address);
+    const outcome = await logIn(security, sessions, request, address);
     if (outcome !== null && !outcome.ok) return refuseLogin(reply, outcome, security.hasUsers);
-    const principal = (): Principal | null => outcome?.principal ?? sessionOf(request);
+    const principal = (): Principal | null =>
+      outcome === null || sessionEnded(request) ? null : outcome.principal;
     const access = security.access(principal(), address);
     if (access === null) return refuse(reply, "unauthenticated", "Not logged in.");
     if (!access.allows(need)) {
@@ -150,6 +153,11 @@ export function authenticate(
     accessNow(request) {
       const { principal, address } = callerOf(request);
       return security.access(principal(), address);
+    },
+    async identify(request) {
+      const address = request.socket.remoteAddress ?? "?";
+      const outcome = await logIn(security, sessions, request, address);
+      return security.access(outcome?.ok ? outcome.principal : null, address);
     },
     demandUnlocked,
     demand(request, keyspace, role) {
@@ -205,11 +213,15 @@ const NO_LOGIN: LoginOutcome = { ok: false, reason: "wrong", retryAfterMs: 0 };
 /** Null: no credentials, or nobody needs any. */
 async function logIn(
   security: Security,
-  header: string | undefined,
+  sessions: ConsoleSessions,
+  request: FastifyRequest,
   address: string,
 ): Promise<LoginOutcome | null> {
+  // A console's `Authorization` does not count: the browser adds what it remembers from other pages, even after a logout.
+  const token = consoleToken(request);
+  const header = token ?? request.headers.authorization;
   if (header === undefined || !security.loginRequired) return null;
-  const credentials = credentialsOf(header);
+  const credentials = token === undefined ? credentialsOf(header) : sessions.credentials(token);
   if (credentials === null) return NO_LOGIN;
   return security.authenticate(credentials.name, credentials.password, address, "http");
 }

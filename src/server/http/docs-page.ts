@@ -22,7 +22,7 @@ export function docsPage({ info, tags, paths }: OpenApi): string {
       `<section id="${name}"><h2>${escape(name)}</h2><p>${escape(description)}</p>${of(name).map(article).join("")}</section>`,
   );
   const body = `<header><h1>Kvorum <small>HTTP API, version ${escape(String(info["version"]))}</small></h1>
-<p>${escape(String(info["description"]))} Machines read <a href="/v1/openapi.json">openapi.json</a> (OpenAPI 3.1).</p>
+<p>${escape(String(info["description"]))} Machines read <a href="openapi.json">openapi.json</a> (OpenAPI 3.1).</p>
 <nav>${menu}</nav></header>
 <main>
 <pre class="example">curl -X PUT --data 'hello' http://localhost:7411/v1/keyspaces/default/keys/greeting

@@ -122,7 +122,7 @@ export function buildApp(
   guardAccess(app, options);
   const security = options.security ?? new Security({ node, log });
   const { console = DEFAULT_CONSOLE } = options;
-  const sessions = new ConsoleSessions(console.mode);
+  const sessions = new ConsoleSessions(node, console.mode);
   if (console.mode !== "off") serveConsoleFiles(app);
   const authentication = authenticate(app, security, sessions, options.openMetrics ?? false);
   if (console.mode !== "off") serveSessions(app, { node, security, authentication, sessions }, console);

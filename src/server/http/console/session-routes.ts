@@ -27,7 +27,7 @@ const login = z.strictObject({ name: z.string(), password: z.string() });
 const writes = z.strictObject({ allow: z.boolean() });
 const withToken = {
   200: {
-    description: "The value for the header `Kvorum-Console`, at this node.",
+    description: "The value for the header `Kvorum-Console` from now on, at any node.",
     schema: z.looseObject({ token: z.string() }),
   },
 };
@@ -84,10 +84,7 @@ export function serveSessions(
 ): void {
   app.get("/v1/console", async (request, reply): Promise<z.infer<typeof state>> => {
     void reply.header("cache-control", "no-store");
-    const access = security.access(
-      sessions.principal(consoleToken(request)),
-      request.socket.remoteAddress ?? "?",
-    );
+    const access = await authentication.identify(request);
     const status = access === null ? null : node.status();
     return {
       name: settings.name ?? (status?.cluster ? `Cluster ${status.cluster.slice(0, 8)}` : "Kvorum"),
@@ -110,7 +107,7 @@ export function serveSessions(
     const address = request.socket.remoteAddress ?? "?";
     const outcome = await security.authenticate(name, Buffer.from(password), address, "http");
     if (!outcome.ok) return refuseLogin(reply, outcome, security.hasUsers);
-    return { token: sessions.open(name, outcome.principal) };
+    return { token: sessions.open(name, password) };
   });
   app.put("/v1/console/writes", async (request) => {
     const { allow } = parse(writes, request.body);
@@ -118,7 +115,7 @@ export function serveSessions(
     const { user } = authentication.accessOf(request);
     const change = { type: allow ? "console-unlock" : "console-lock" };
     security.audit.changed(user, request.socket.remoteAddress ?? "?", "http", change, "ok");
-    return { token: sessions.allowWrites(consoleToken(request), user, allow) };
+    return { token: sessions.allowWrites(consoleToken(request), allow) };
   });
   app.post("/v1/console/logout", async (request, reply) => {
     sessions.close(consoleToken(request));
