@@ -10,7 +10,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { connect as connectClient, counter } from "../client/index.ts";
 import { startServer } from "../server/start-server.ts";
 import { type FakeProcess, fakeProcess } from "./context.testkit.ts";
-import { splitLine } from "./resp/split-line.ts";
+import { splitLine } from "../core/split-line.ts";
 
 const manual = readFileSync(new URL("../../docs/SECURITY.md", import.meta.url), "utf8");
 const commands = /```sh\n([^]*?)```/.exec(manual)![1]!.trim().split("\n");

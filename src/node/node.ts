@@ -745,6 +745,11 @@ export class Node implements KvorumNode {
     else this.#readyCallbacks.push(callback);
   }
 
+  /** For the playground, which looks into the replicas. */
+  get running(): Running | null {
+    return this.#running;
+  }
+
   get ready(): boolean {
     return this.#ready && !this.#closing;
   }

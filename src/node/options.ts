@@ -6,9 +6,10 @@ import { DEFAULT_SWIM_OPTIONS } from "../membership/index.ts";
 import type { SwimOptions } from "../membership/index.ts";
 import { SEAT_RULES, type SeatRules } from "../placement/leader-seat.ts";
 import type { LogView } from "../core/ordered.ts";
+import type { KeyspaceDeclaration } from "./api.ts";
 import type { NodeAddresses } from "./catalog/state.ts";
 import type { InitialMember } from "./cluster/formation.ts";
-import type { RaftTimings } from "../replication/replica.ts";
+import type { MergingTuning, RaftTimings } from "../replication/replica.ts";
 import type { BlackBox, QuarantineOptions } from "./quarantine/black-box.ts";
 
 /** Peer-to-peer membership; the same on every node of a cluster. The rest of SWIM's options is not to be chosen. */
@@ -88,8 +89,9 @@ export interface NodeOptions {
   readonly limits: NodeLimits;
   /** Shards of the keyspace that a new cluster starts with. Default: 1. */
   readonly defaultShards?: number;
-  /** Replicas of each of them. Default: as many as any keyspace gets. */
-  readonly defaultReplicas?: number;
+  /** What else it chooses. Default: as any keyspace. */
+  readonly defaultKeyspace?: Omit<KeyspaceDeclaration, "name" | "shards">;
+  readonly merging?: MergingTuning;
   /** While there are no users, nobody can log in, and the node is not ready. */
   readonly needsUsers?: boolean;
   /** The longest delay of the event loop lately, in milliseconds; for the status. */

@@ -286,6 +286,7 @@ export class Running {
       lateness: () => this.#lateness(),
       self: identity.node,
       timings: options.raft,
+      merging: options.merging ?? {},
       snapshotChunkBytes: options.limits.snapshotChunkBytes,
       isUp: (node) => transport.isUp(node),
       versionOf: (node) => transport.versionOf(node),
@@ -425,8 +426,10 @@ export class Running {
         isUp: (node) => this.#isUp(node),
         change: (command, done) => this.administration.change(command, (result) => done(result.ok)),
         diskFull: () => this.persister.full || this.space.isLow,
-        defaultShards: options.defaultShards ?? SHARDS_OF_DEFAULT_KEYSPACE,
-        defaultReplicas: options.defaultReplicas ?? null,
+        defaultKeyspace: {
+          shards: options.defaultShards ?? SHARDS_OF_DEFAULT_KEYSPACE,
+          ...options.defaultKeyspace,
+        },
       },
       this.leaderships,
     );

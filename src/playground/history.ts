@@ -64,7 +64,7 @@ export interface InterceptAction {
   /** A node or a client. */
   readonly from?: string;
   readonly to?: string;
-  /** A message's `type`. */
+  /** A message's `type`, or the first two or more words of its label. */
   readonly label?: string;
   /** Default: all until `heal`. */
   readonly count?: number;
@@ -122,6 +122,7 @@ export const LIMITS = {
   actions: 500,
   commandLength: 200,
   duration: 300_000,
+  messages: 150_000,
 } as const;
 
 /** A setup, an action or a link that is refused. The message is for the visitor. */

@@ -3,6 +3,7 @@ import type { GroupId, NodeId } from "../core/ids.ts";
 import type { Committed, Effect, LogIndex, Millis } from "../core/machine.ts";
 import type { OrderedVocabulary } from "../core/ordered.ts";
 import type { Clock, Logger, Random } from "../core/world.ts";
+import type { GossipOptions } from "../protocols/gossip/gossip.ts";
 import type { ShardRecords } from "../storage/state/records.ts";
 import type { Applier } from "./hosting/applier.ts";
 import type { Elections } from "./log/elections.ts";
@@ -76,9 +77,13 @@ export interface ReplicaHost {
 /** What it takes besides to open one. */
 export interface OpeningHost extends ReplicaHost {
   readonly timings: RaftTimings;
+  readonly merging: MergingTuning;
   readonly snapshotChunkBytes: number;
   createApplier(group: GroupId, records: ShardRecords): Applier;
 }
+
+/** Not to be chosen by users: the playground slows rumors and anti-entropy down. */
+export type MergingTuning = Partial<Pick<GossipOptions, "interval" | "maxInterval" | "rumors">>;
 
 export interface RaftTimings {
   readonly electionTimeoutMin: number;

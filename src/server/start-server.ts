@@ -216,7 +216,7 @@ function nodeOptions(
     placement: { ...DEFAULT_PLACEMENT, ...options.placement },
     needsUsers: options.adminPasswordFile !== null,
     ...(options.defaultShards === null ? {} : { defaultShards: options.defaultShards }),
-    ...(options.defaultReplicas === null ? {} : { defaultReplicas: options.defaultReplicas }),
+    ...(options.defaultReplicas === null ? {} : { defaultKeyspace: { replicas: options.defaultReplicas } }),
     limits: {
       maxInFlight: options.limits.maxInFlight,
       maxOverlayBytes: options.limits.maxOverlayBytes,

@@ -12,7 +12,7 @@ import type { ReplicaEvent } from "../node/options.ts";
 import { formatVerdict } from "./checkers/verdict.ts";
 import { ConsensusObserver } from "./consensus-observer.ts";
 import { Scheduler } from "./scheduler.ts";
-import { SimulatedHost } from "./simulated-host.ts";
+import { type HostOptions, SimulatedHost } from "./simulated-host.ts";
 import { SimulatedRandom } from "./simulated-random.ts";
 import { Timeline } from "./timeline.ts";
 import type { QuarantineOptions } from "../node/quarantine/black-box.ts";
@@ -39,6 +39,7 @@ export interface ClusterOptions {
   readonly tcp?: Partial<TcpOptions>;
   /** Of the keyspace `default`. */
   readonly defaultShards?: number;
+  readonly node?: HostOptions["node"];
   readonly requestTimeout?: number;
   /** In which order a host's list names the founders; as they are numbered, unless said otherwise. */
   readonly initialOrder?: (host: string, names: readonly string[]) => readonly string[];
@@ -176,6 +177,7 @@ export class SimulatedCluster {
         quarantine: this.#options.quarantine ?? { enabled: false },
         killer: this.#options.killer ?? (() => null),
         defaultShards: this.#options.defaultShards ?? null,
+        node: this.#options.node ?? {},
         requestTimeout: this.#options.requestTimeout ?? 2000,
         observe: (event) => this.#observe(name, event),
       },

@@ -45,6 +45,7 @@ export interface HostOptions {
   readonly quarantine: Partial<QuarantineOptions>;
   readonly killer: Killer;
   readonly defaultShards: number | null;
+  readonly node: Pick<NodeOptions, "defaultKeyspace" | "merging">;
   /** Milliseconds that a request may take. */
   readonly requestTimeout: number;
   readonly observe: (event: ReplicaEvent) => void;
@@ -324,6 +325,7 @@ export class SimulatedHost {
       integrity: { ...DEFAULT_INTEGRITY, ...this.#options.integrity },
       ...(this.#options.defaultShards === null ? {} : { defaultShards: this.#options.defaultShards }),
       quarantine: { ...DEFAULT_QUARANTINE, ...this.#options.quarantine },
+      ...this.#options.node,
       box,
       loopLag: () => Math.max(this.loopLag, this.#clock?.stall ?? 0),
       observe: this.#options.observe,

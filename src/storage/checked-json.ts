@@ -2,7 +2,7 @@
  * Small files of plain data, as JSON that people can read, with a checksum: a flipped digit leaves JSON valid. The checksum is taken of
  * the other fields as `JSON.stringify` writes them, so white space does not matter.
  */
-import { crc32 } from "node:zlib";
+import { crc32 } from "./platform.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 

@@ -11,7 +11,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { freePorts } from "../../src/chaos/free-ports.ts";
 import { formatReply } from "../../src/cli/resp/format-reply.ts";
 import { connectFirst } from "../../src/cli/resp/resp-client.ts";
-import { splitLine } from "../../src/cli/resp/split-line.ts";
+import { splitLine } from "../../src/core/split-line.ts";
 import {
   blocksOf,
   commandsOf,

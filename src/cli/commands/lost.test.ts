@@ -13,7 +13,7 @@ import { lostFilesIn } from "../../server/lost-folder.ts";
 import { memoryLog } from "../../server/resp/client.testkit.ts";
 import { Security } from "../../server/security/security.ts";
 import { fakeProcess } from "../context.testkit.ts";
-import { splitLine } from "../resp/split-line.ts";
+import { splitLine } from "../../core/split-line.ts";
 
 let directory: string;
 let node: FakeNode;

@@ -11,7 +11,7 @@ import { ADDRESS_OPTION, addHelp } from "../help.ts";
 import { formatReply } from "../resp/format-reply.ts";
 import type { RespConnection } from "../resp/connection.ts";
 import { connectFirst, respAddresses } from "../resp/resp-client.ts";
-import { splitLine } from "../resp/split-line.ts";
+import { splitLine } from "../../core/split-line.ts";
 import { decodeInput } from "../text-file.ts";
 import { printable } from "../text/printable.ts";
 import { plural } from "../text/units.ts";

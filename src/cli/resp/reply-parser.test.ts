@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { Double, Failure, MapReply, NULL_ARRAY, SetReply, Status, type Reply } from "../../core/reply.ts";
 import { formatReply, rawReply } from "./format-reply.ts";
 import { ProtocolError, ReplyParser } from "./reply-parser.ts";
-import { splitLine } from "./split-line.ts";
+import { splitLine } from "../../core/split-line.ts";
 import { tries } from "../../../test/extent.ts";
 
 const bytes = (text: string) => Uint8Array.from(Buffer.from(text));
@@ -105,6 +105,6 @@ describe("typed lines", () => {
   ])("%j", (line, expected) => expect(split(line)).toEqual(expected));
 
   it("keep what is not ASCII as UTF-8", () => {
-    expect(splitLine("set é")![1]).toEqual(Buffer.from("é"));
+    expect(splitLine("set é")![1]).toEqual(new TextEncoder().encode("é"));
   });
 });

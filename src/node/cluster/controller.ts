@@ -3,6 +3,7 @@
  * fail over: replicas are added as learners, caught up, and take their place by joint consensus (where there are views, those do that); leaderships
  * go to where they should be (leaderships.ts); the system group's leader creates what a cluster starts with and forgets nodes that left.
  */
+import type { KeyspaceDeclaration } from "../api.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { GroupRequest } from "../../core/ordered.ts";
@@ -26,10 +27,8 @@ export interface ControllerHost {
   group(id: GroupId): CatalogGroup | undefined;
   replicas(): Iterable<Replica>;
   isUp(node: NodeId): boolean;
-  /** Of the keyspace that every cluster has. */
-  readonly defaultShards: number;
-  /** Null: as many as any keyspace gets. */
-  readonly defaultReplicas: number | null;
+  /** The keyspace that every cluster has. */
+  readonly defaultKeyspace: Omit<KeyspaceDeclaration, "name">;
   /** Nothing can be written here for now. */
   diskFull(): boolean;
   /** Through the system group, wherever it is led. `done` hears whether it was accepted. */
@@ -244,11 +243,9 @@ export class Controller {
       return;
     }
     if (!catalog.keyspaces.some((keyspace) => keyspace.name === DEFAULT_KEYSPACE)) {
-      const { defaultShards, defaultReplicas } = this.#host;
-      const replicas = defaultReplicas === null ? {} : { replicas: defaultReplicas };
       this.#proposeOnce({
         type: "keyspace-create",
-        spec: { name: DEFAULT_KEYSPACE, shards: defaultShards, ...replicas },
+        spec: { name: DEFAULT_KEYSPACE, ...this.#host.defaultKeyspace },
       });
     }
     for (const node of catalog.nodes) {

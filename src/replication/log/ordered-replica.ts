@@ -235,6 +235,10 @@ export class OrderedReplica implements Hosted {
     return this.#failure !== null || this.#closed;
   }
 
+  get records(): ShardRecords {
+    return this.#records;
+  }
+
   get failure(): Error | null {
     return this.#failure;
   }

@@ -223,6 +223,10 @@ export class MergingReplica implements Hosted {
     return this.#appliedIndex;
   }
 
+  get records(): ShardRecords {
+    return this.#records;
+  }
+
   get failure(): Error | null {
     return this.#failure;
   }

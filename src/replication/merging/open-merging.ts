@@ -40,10 +40,18 @@ function protocolOf(
 ): MergingProtocol {
   const identity = { id: host.self, seed: Math.floor(host.random.next() * 2 ** 32) };
   if (replication === "gossip") {
-    const machine = new Gossip({ ...DEFAULT_GOSSIP_OPTIONS, ...identity }, recovered, summary);
+    const machine = new Gossip(
+      { ...DEFAULT_GOSSIP_OPTIONS, ...host.merging, ...identity },
+      recovered,
+      summary,
+    );
     return { machine, codec: gossipCodec } as MergingProtocol;
   }
   const sloppy = quorum?.sloppy ?? false;
-  const machine = new Quorum({ ...DEFAULT_QUORUM_OPTIONS, ...identity, sloppy }, recovered, summary);
+  const machine = new Quorum(
+    { ...DEFAULT_QUORUM_OPTIONS, ...host.merging, ...identity, sloppy },
+    recovered,
+    summary,
+  );
   return { machine, codec: quorumCodec } as MergingProtocol;
 }

@@ -23,6 +23,7 @@ import type {
 } from "./simulated-connection.ts";
 import {
   SimulatedTransport,
+  type Courier,
   type NetworkEvent,
   type SimulatedOptions,
   type SimulatedWire,
@@ -68,6 +69,7 @@ export class SimulatedNetwork implements SimulatedWire {
   readonly time: SimulatedTime;
   readonly random: Random;
   readonly options: SimulatedOptions;
+  courier: Courier | null = null;
   #faults: NetworkFaults;
   readonly #observe: ((event: NetworkEvent) => void) | undefined;
   readonly #processes = new Map<string, HostProcess>();

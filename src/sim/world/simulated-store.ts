@@ -16,7 +16,7 @@ import type {
   StoreSnapshot,
 } from "../../core/world.ts";
 import type { Millis } from "../../core/machine.ts";
-import { groupRecordsRange, successor } from "../../storage/state/keys.ts";
+import { groupRecordsRange, type KeyRange, successor } from "../../storage/state/keys.ts";
 import { SortedMap } from "../../storage/state/sorted-map.ts";
 import type { SortedView } from "../../storage/state/sorted-map.ts";
 
@@ -150,6 +150,11 @@ export class SimulatedStoreDisk {
       for (const { id } of this.#map.view().range("", END)) this.#map.delete(id);
       for (const { id, key, value } of noted) this.#map.set(id, key, value);
     };
+  }
+
+  /** At once, and unnoticed by the node. */
+  keysIn({ from, to }: KeyRange): readonly Uint8Array[] {
+    return Array.from(this.#map.view().range(binaryString(from), binaryString(to)), ({ key }) => key);
   }
 
   /** Number of keys, for tests of what is left behind. */

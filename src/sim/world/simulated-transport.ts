@@ -63,10 +63,14 @@ export type NetworkEvent =
       readonly reason: string;
     };
 
+/** Decides when each frame arrives, in place of the network's faults. `arrive` answers whether its connection still stood. */
+export type Courier = (from: string, to: string, frame: Uint8Array, arrive: () => boolean) => void;
+
 /** The part of the network that a transport uses. */
 export interface SimulatedWire extends Wire {
   readonly random: Random;
   readonly options: SimulatedOptions;
+  readonly courier: Courier | null;
   listener(address: Address): SimulatedTransport | undefined;
   unregister(transport: SimulatedTransport): void;
   register(connection: SimulatedConnection): void;
@@ -348,6 +352,14 @@ class SimulatedLink {
     const arrival = (frames: readonly QueuedFrame[]) => (): void => {
       target.process.gate.deliver(() => target.receive(connection, sender, frames));
     };
+    if (wire.courier !== null) {
+      for (const frame of queue)
+        wire.courier(process.host, this.#address.host, frame.bytes, () => {
+          arrival([frame])();
+          return connection.isOpen("acceptor");
+        });
+      return;
+    }
     const late = (frame: QueuedFrame): boolean =>
       connection.forward.putLate(random.next() * faults.reorderMax, arrival([frame]));
 

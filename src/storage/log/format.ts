@@ -6,9 +6,10 @@
  * the last one stands an end mark, which the next batch overwrites. All checksums are seeded with the data directory's instance, so that no other bytes pass: neither those of another
  * directory, nor what an earlier file left behind, nor a batch that the disk wrote to the wrong place.
  */
-import { crc32 } from "node:zlib";
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { groupId } from "../../core/ids.ts";
 import type { GroupId } from "../../core/ids.ts";
+import { crc32, uninitialized } from "../platform.ts";
 
 export const FORMAT_VERSION = 1;
 
@@ -19,8 +20,9 @@ const RECORD_HEADER_BYTES = 9;
 const ALIGNMENT = 8;
 
 const SEGMENT_MAGIC = "KVORUMWL";
-const BATCH_MAGIC = Buffer.from("KVBT", "latin1");
-const END_MAGIC = Buffer.from("KVND", "latin1");
+/** "KVBT" and "KVND". */
+const BATCH_MAGIC = 0x4b564254;
+const END_MAGIC = 0x4b564e44;
 const INSTANCE_BYTES = 16;
 const SEGMENT_CRC_OFFSET = 36;
 const SIZE_OFFSET = 40;
@@ -46,6 +48,8 @@ export const checksumSeed = (instance: string): number => crc32(instance);
 
 const align = (bytes: number): number => Math.ceil(bytes / ALIGNMENT) * ALIGNMENT;
 
+const viewOf = (bytes: Uint8Array): DataView => new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+
 // --- Segments ---
 
 export const segmentName = (number: number): string => `${String(number).padStart(6, "0")}.log`;
@@ -60,14 +64,16 @@ export function segmentNumber(name: string): number | null {
 
 /** `bytes`: the size that the file has; from now on a shorter one is damage. */
 export function encodeSegmentHeader(number: number, instance: string, bytes: number): Uint8Array {
-  const header = Buffer.alloc(SEGMENT_HEADER_BYTES);
-  header.write(SEGMENT_MAGIC, 0, "latin1");
-  header.writeUInt32BE(FORMAT_VERSION, 8);
-  header.writeDoubleBE(number, 12);
-  header.write(instance, 20, INSTANCE_BYTES, "hex");
-  header.writeUInt32BE(crc32(header.subarray(0, SEGMENT_CRC_OFFSET)), SEGMENT_CRC_OFFSET);
-  header.writeDoubleBE(bytes, SIZE_OFFSET);
-  header.writeUInt32BE(crc32(header.subarray(0, SIZE_CRC_OFFSET)), SIZE_CRC_OFFSET);
+  const header = new Uint8Array(SEGMENT_HEADER_BYTES);
+  const view = viewOf(header);
+  header.set(binaryBytes(SEGMENT_MAGIC));
+  view.setUint32(8, FORMAT_VERSION);
+  view.setFloat64(12, number);
+  for (let i = 0; i < INSTANCE_BYTES; i++)
+    header[20 + i] = Number.parseInt(instance.slice(2 * i, 2 * i + 2), 16);
+  view.setUint32(SEGMENT_CRC_OFFSET, crc32(header.subarray(0, SEGMENT_CRC_OFFSET)));
+  view.setFloat64(SIZE_OFFSET, bytes);
+  view.setUint32(SIZE_CRC_OFFSET, crc32(header.subarray(0, SIZE_CRC_OFFSET)));
   return header;
 }
 
@@ -84,23 +90,26 @@ export type SegmentHeader =
 
 export function decodeSegmentHeader(segment: Uint8Array): SegmentHeader {
   if (segment.length < SEGMENT_HEADER_BYTES) return { type: "damaged" };
-  const header = Buffer.from(segment.buffer, segment.byteOffset, SEGMENT_HEADER_BYTES);
-  if (header.toString("latin1", 0, 8) !== SEGMENT_MAGIC) return { type: "damaged" };
+  const header = segment.subarray(0, SEGMENT_HEADER_BYTES);
+  const view = viewOf(header);
+  if (binaryString(header.subarray(0, 8)) !== SEGMENT_MAGIC) return { type: "damaged" };
   // Every format has this checksum here: a damaged version must not pass for a newer one.
-  if (crc32(header.subarray(0, SEGMENT_CRC_OFFSET)) !== header.readUInt32BE(SEGMENT_CRC_OFFSET)) {
+  if (crc32(header.subarray(0, SEGMENT_CRC_OFFSET)) !== view.getUint32(SEGMENT_CRC_OFFSET)) {
     return { type: "damaged" };
   }
-  const version = header.readUInt32BE(8);
+  const version = view.getUint32(8);
   if (version > FORMAT_VERSION) return { type: "newer", version };
   const isSized = header.subarray(SIZE_OFFSET, SIZE_CRC_OFFSET + 4).some((byte) => byte !== 0);
-  if (isSized && crc32(header.subarray(0, SIZE_CRC_OFFSET)) !== header.readUInt32BE(SIZE_CRC_OFFSET)) {
+  if (isSized && crc32(header.subarray(0, SIZE_CRC_OFFSET)) !== view.getUint32(SIZE_CRC_OFFSET)) {
     return { type: "damaged" };
   }
   return {
     type: "valid",
-    number: header.readDoubleBE(12),
-    instance: header.toString("hex", 20, 20 + INSTANCE_BYTES),
-    bytes: isSized ? header.readDoubleBE(SIZE_OFFSET) : null,
+    number: view.getFloat64(12),
+    instance: Array.from(header.subarray(20, 20 + INSTANCE_BYTES), (byte) =>
+      byte.toString(16).padStart(2, "0"),
+    ).join(""),
+    bytes: isSized ? view.getFloat64(SIZE_OFFSET) : null,
   };
 }
 
@@ -132,7 +141,8 @@ export function encodeBatch(seed: number, place: BatchPlace, records: readonly L
   let copied = BATCH_HEADER_BYTES + padding + records.length * RECORD_HEADER_BYTES;
   for (const { bytes } of records) if (bytes.length <= COPY_LIMIT) copied += bytes.length;
 
-  const buffer = Buffer.allocUnsafe(copied);
+  const buffer = uninitialized(copied);
+  const view = viewOf(buffer);
   const pieces: Uint8Array[] = [];
   let checksum = seed;
   let offset = BATCH_HEADER_BYTES;
@@ -145,9 +155,9 @@ export function encodeBatch(seed: number, place: BatchPlace, records: readonly L
     start = end;
   };
   for (const { group, checkpoint, bytes } of records) {
-    buffer.writeUInt32BE(group, offset);
-    buffer.writeUInt8(checkpoint ? CHECKPOINT_FLAG : 0, offset + 4);
-    buffer.writeUInt32BE(bytes.length, offset + 5);
+    view.setUint32(offset, group);
+    view.setUint8(offset + 4, checkpoint ? CHECKPOINT_FLAG : 0);
+    view.setUint32(offset + 5, bytes.length);
     offset += RECORD_HEADER_BYTES;
     if (bytes.length <= COPY_LIMIT) {
       buffer.set(bytes, offset);
@@ -167,20 +177,21 @@ export function encodeBatch(seed: number, place: BatchPlace, records: readonly L
 
 /** Stands where the batch `place` will go, and says that all batches before it were durable. */
 export function encodeEndMark(seed: number, place: BatchPlace): Uint8Array {
-  const mark = Buffer.alloc(BATCH_HEADER_BYTES);
+  const mark = uninitialized(BATCH_HEADER_BYTES);
   writeHeader(mark, seed, END_MAGIC, { ...place, payload: 0, records: 0, checksum: 0 });
   return mark;
 }
 
-function writeHeader(buffer: Buffer, seed: number, magic: Uint8Array, header: BatchHeader): void {
-  buffer.set(magic, 0);
-  buffer.writeUInt32BE(header.payload, 4);
-  buffer.writeDoubleBE(header.sequence, 8);
-  buffer.writeDoubleBE(header.segment, 16);
-  buffer.writeUInt32BE(header.offset, 24);
-  buffer.writeUInt32BE(header.records, 28);
-  buffer.writeUInt32BE(header.checksum, 32);
-  buffer.writeUInt32BE(crc32(buffer.subarray(0, BATCH_CRC_OFFSET), seed), BATCH_CRC_OFFSET);
+function writeHeader(buffer: Uint8Array, seed: number, magic: number, header: BatchHeader): void {
+  const view = viewOf(buffer);
+  view.setUint32(0, magic);
+  view.setUint32(4, header.payload);
+  view.setFloat64(8, header.sequence);
+  view.setFloat64(16, header.segment);
+  view.setUint32(24, header.offset);
+  view.setUint32(28, header.records);
+  view.setUint32(32, header.checksum);
+  view.setUint32(BATCH_CRC_OFFSET, crc32(buffer.subarray(0, BATCH_CRC_OFFSET), seed));
 }
 
 /** Of a batch, or of an end mark, which has no records. */
@@ -193,27 +204,27 @@ export interface BatchHeader extends BatchPlace {
 /** The header at `offset` when it is intact, wherever it says it belongs. */
 export function intactHeader(bytes: Uint8Array, offset: number, seed: number): BatchHeader | null {
   if (offset + BATCH_HEADER_BYTES > bytes.length) return null;
-  const header = Buffer.from(bytes.buffer, bytes.byteOffset + offset, BATCH_HEADER_BYTES);
-  const magic = header.subarray(0, BATCH_MAGIC.length);
-  if (!BATCH_MAGIC.equals(magic) && !END_MAGIC.equals(magic)) return null;
-  if (crc32(header.subarray(0, BATCH_CRC_OFFSET), seed) !== header.readUInt32BE(BATCH_CRC_OFFSET))
-    return null;
+  const header = bytes.subarray(offset, offset + BATCH_HEADER_BYTES);
+  const view = viewOf(header);
+  const magic = view.getUint32(0);
+  if (magic !== BATCH_MAGIC && magic !== END_MAGIC) return null;
+  if (crc32(header.subarray(0, BATCH_CRC_OFFSET), seed) !== view.getUint32(BATCH_CRC_OFFSET)) return null;
   return {
-    payload: header.readUInt32BE(4),
-    sequence: header.readDoubleBE(8),
-    segment: header.readDoubleBE(16),
-    offset: header.readUInt32BE(24),
-    records: header.readUInt32BE(28),
-    checksum: header.readUInt32BE(32),
+    payload: view.getUint32(4),
+    sequence: view.getFloat64(8),
+    segment: view.getFloat64(16),
+    offset: view.getUint32(24),
+    records: view.getUint32(28),
+    checksum: view.getUint32(32),
   };
 }
 
 /** The next intact header at or after `from`. */
 export function findHeader(bytes: Uint8Array, from: number, seed: number): BatchHeader | null {
-  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  const view = viewOf(bytes);
   for (const magic of [BATCH_MAGIC, END_MAGIC]) {
-    for (let at = buffer.indexOf(magic, from); at >= 0; at = buffer.indexOf(magic, at + 1)) {
-      const header = at % ALIGNMENT === 0 ? intactHeader(bytes, at, seed) : null;
+    for (let at = align(from); at + BATCH_HEADER_BYTES <= bytes.length; at += ALIGNMENT) {
+      const header = view.getUint32(at) === magic ? intactHeader(bytes, at, seed) : null;
       if (header !== null) return header;
     }
   }
@@ -276,14 +287,14 @@ export function readBatch(
 
 /** The `count` records of a batch, as views into it. Null when that is not what `encodeBatch` can have written. */
 export function decodeRecords(payload: Uint8Array, count: number): LogRecord[] | null {
-  const buffer = Buffer.from(payload.buffer, payload.byteOffset, payload.length);
+  const view = viewOf(payload);
   const records: LogRecord[] = [];
   let offset = 0;
   while (offset < payload.length) {
     if (offset + RECORD_HEADER_BYTES > payload.length) return null;
-    const group = groupId(buffer.readUInt32BE(offset));
-    const checkpoint = (buffer.readUInt8(offset + 4) & CHECKPOINT_FLAG) !== 0;
-    const length = buffer.readUInt32BE(offset + 5);
+    const group = groupId(view.getUint32(offset));
+    const checkpoint = (view.getUint8(offset + 4) & CHECKPOINT_FLAG) !== 0;
+    const length = view.getUint32(offset + 5);
     offset += RECORD_HEADER_BYTES;
     if (offset + length > payload.length) return null;
     records.push({ group, checkpoint, bytes: payload.subarray(offset, offset + length) });

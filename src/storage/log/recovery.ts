@@ -7,6 +7,7 @@
  * in between was durable once: acknowledged data is damaged, and the log refuses to open. Behind the last batch an end mark
  * says the same of it; the sizes of the segments, and the newest one in use (`reached.ts`), say it of what was cut off.
  */
+import { areEqual } from "../platform.ts";
 import { DiskError } from "../../core/world.ts";
 import type { Disk, DiskFile, Done } from "../../core/world.ts";
 import {
@@ -326,7 +327,7 @@ function endOfContent(bytes: Uint8Array, from: number): number {
   let end = bytes.length;
   while (end > from) {
     const start = Math.max(from, end - BLOCK.length);
-    if (Buffer.compare(bytes.subarray(start, end), BLOCK.subarray(0, end - start)) !== 0) break;
+    if (!areEqual(bytes.subarray(start, end), BLOCK.subarray(0, end - start))) break;
     end = start;
   }
   while (end > from && bytes[end - 1] === 0) end--;

@@ -8,7 +8,7 @@ import type { Clock, Store } from "../../core/world.ts";
 import type { Demand } from "../pacer.ts";
 import type { Flusher } from "./flusher.ts";
 import type { GroupState } from "./group-state.ts";
-import { LookupKey } from "./keys.ts";
+import { idOf, type KeyRange, LookupKey, spaceRange } from "./keys.ts";
 import { loadRange } from "./range-load.ts";
 import { ABSENT, firstByteOf, UNKNOWN } from "./record-index.ts";
 import type { RecordIndex } from "./record-index.ts";
@@ -71,6 +71,20 @@ export class ShardRecords implements RecordWriter {
   /** The last piece of a snapshot is being installed: nothing may be applied before its answer. */
   get installing(): boolean {
     return this.#state.switching;
+  }
+
+  /** Neither an entry nor a snapshot is half applied. */
+  get isAtRest(): boolean {
+    return !this.#state.midEntry && !this.#state.switching;
+  }
+
+  /** Every id that the space may have, for one who can list the store's keys without waiting: the playground. */
+  idsIn(space: string, storedKeys: (range: KeyRange) => readonly Uint8Array[]): ReadonlySet<string> {
+    const { overlay, flushing, prefix } = this.#state;
+    const ids = new Set(storedKeys(spaceRange(prefix, space)).map(idOf));
+    for (const layer of [overlay, flushing?.layer])
+      for (const id of layer?.spaces.get(space)?.records.keys() ?? []) ids.add(id);
+    return ids;
   }
 
   /** Loads under way, of all groups of the node. */

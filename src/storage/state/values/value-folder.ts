@@ -1,5 +1,5 @@
 /** The files with large values, each as it is: length and checksum stand in the record, and are compared whenever a file is read. */
-import { crc32 } from "node:zlib";
+import { crc32 } from "../../platform.ts";
 import { DiskError } from "../../../core/world.ts";
 import type { Clock, Disk, Done } from "../../../core/world.ts";
 import type { Reference } from "./reference.ts";

@@ -1,11 +1,15 @@
 /** A typed line as arguments, by the rules of redis-cli: words, "with escapes", 'without'. */
+import { binaryBytes, binaryString } from "./bytes.ts";
+
+/** Node and browsers have it; the types of pure code do not. */
+declare const TextEncoder: new () => { encode(text: string): Uint8Array };
 
 const SIMPLE: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", b: "\b", a: "\u0007" };
 
 /** The arguments; null when quotes do not match or text follows a closing quote. */
 export function splitLine(line: string | Uint8Array): Uint8Array[] | null {
   // One char per byte, so that \xff can stand beside text.
-  const text = (typeof line === "string" ? Buffer.from(line) : Buffer.from(line)).toString("latin1");
+  const text = binaryString(typeof line === "string" ? new TextEncoder().encode(line) : line);
   const args: Uint8Array[] = [];
   let at = 0;
   for (;;) {
@@ -14,7 +18,7 @@ export function splitLine(line: string | Uint8Array): Uint8Array[] | null {
     const mark = text[at]!;
     const word = mark === '"' || mark === "'" ? quoted(text, at, mark) : bare(text, at);
     if (word === null) return null;
-    args.push(Buffer.from(word.value, "latin1"));
+    args.push(binaryBytes(word.value));
     at = word.end;
   }
 }

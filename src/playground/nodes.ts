@@ -1,0 +1,124 @@
+/** A machine as a frame shows it, through all its restarts. */
+import type { Node } from "../node/node.ts";
+import type { Replica } from "../replication/replica.ts";
+import type { SimulatedClock } from "../sim/simulated-clock.ts";
+import type { SimulatedHost } from "../sim/simulated-host.ts";
+import type { NodeView } from "./frame.ts";
+import { ReplicaObserver, unlessSame } from "./replicas.ts";
+import { bytesOf, textOf } from "./text.ts";
+import { replicasAt, type World } from "./world.ts";
+
+/** `next`, unless `before` has the very same members. */
+export const unlessIdentical = <T extends object>(before: T, next: T): T =>
+  Object.keys(before).length === Object.keys(next).length &&
+  Object.entries(next).every(([key, value]) => Reflect.get(before, key) === value)
+    ? before
+    : next;
+
+export class NodeObserver {
+  readonly #world: World;
+  readonly #host: SimulatedHost;
+  readonly #replicas = new WeakMap<Replica, ReplicaObserver>();
+  #view: NodeView;
+  #disk: SimulatedHost["disk"];
+  #clock: SimulatedClock | null = null;
+  #hasRun = true;
+  #subscriber: Node | null = null;
+  #joining = 0;
+  #delivered: NodeView["delivered"] = [];
+
+  constructor(world: World, host: SimulatedHost) {
+    this.#world = world;
+    this.#host = host;
+    this.#disk = host.disk;
+    this.#view = {
+      name: host.name,
+      state: "down",
+      id: null,
+      waiting: null,
+      replicas: [],
+      delivered: [],
+      heldBack: [],
+    };
+  }
+
+  /** Subscribes once in each life of the node. True: it has joined the channels' groups. */
+  subscribe(): boolean {
+    const { node, name } = this.#host;
+    if (node?.ready !== true) return false;
+    if (node === this.#subscriber) return this.#joining === 0;
+    this.#subscriber = node;
+    for (const channel of new Set(this.#world.setup.channels)) {
+      const warn = (): void =>
+        this.#world.tell("node", name, `${name} may have missed messages on ${channel}.`);
+      this.#joining++;
+      node.channels.subscribe(bytesOf(channel), {
+        onMessage: (_, message) =>
+          (this.#delivered = [...this.#delivered, { channel, text: textOf(message) }]),
+        onInterrupted: warn,
+      });
+      node.channels.join(bytesOf(channel), (failure) => {
+        this.#joining--;
+        if (failure !== null) warn();
+      });
+    }
+    return this.#joining === 0;
+  }
+
+  /** Costs nothing unless its process has run, or the visitor has `acted`. */
+  look(keys: readonly string[], acted: boolean): NodeView {
+    const { clock, node, disk, name } = this.#host;
+    const state = this.#state();
+    const before = this.#view;
+    if (clock !== this.#clock) this.#follow(clock);
+    if (!this.#hasRun && !acted && state === before.state) return before;
+    this.#hasRun = false;
+    this.subscribe();
+    const kept = disk === this.#disk && state !== "removed" ? before : { id: null, replicas: [] };
+    this.#disk = disk;
+    const running = node?.running ?? null;
+    const replicas =
+      running === null ? kept.replicas : replicasAt(this.#host).map((it) => this.#observer(it).look(keys));
+    return (this.#view = unlessIdentical(before, {
+      name,
+      state,
+      id: running?.identity.node ?? kept.id,
+      waiting: state === "starting" ? (node?.status().waiting?.reason ?? null) : null,
+      replicas: unlessIdentical(before.replicas, replicas),
+      delivered: this.#delivered,
+      heldBack: unlessSame(before.heldBack, this.#heldBack()),
+    }));
+  }
+
+  #state(): NodeView["state"] {
+    const { clock, node } = this.#host;
+    if (clock === null) return this.#world.cluster.retired.includes(this.#host) ? "removed" : "down";
+    if (clock.paused) return "paused";
+    return node?.ready === true ? "up" : "starting";
+  }
+
+  #follow(clock: SimulatedClock | null): void {
+    this.#clock = clock;
+    this.#hasRun = true;
+    if (clock === null) return;
+    const { onDelivery } = clock;
+    clock.onDelivery = () => {
+      this.#hasRun = true;
+      onDelivery?.();
+    };
+  }
+
+  #observer(replica: Replica): ReplicaObserver {
+    const observer = this.#replicas.get(replica) ?? new ReplicaObserver(this.#world, this.#host, replica);
+    this.#replicas.set(replica, observer);
+    return observer;
+  }
+
+  #heldBack(): readonly string[] {
+    if (this.#world.setup.channels === undefined) return [];
+    const groups = this.#host.node?.channels.describe().groups ?? [];
+    return groups.flatMap(({ heldBack, detail }) =>
+      heldBack === 0 ? [] : (detail as Pick<NodeView, "heldBack">).heldBack,
+    );
+  }
+}

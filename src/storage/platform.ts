@@ -1,0 +1,25 @@
+/** Node's fast primitives where they exist, and portable ones for the playground, whose nodes run in a browser. */
+const zlib = globalThis.process?.getBuiltinModule?.("node:zlib");
+const hasBuffer = typeof Buffer === "function";
+
+const CRC_TABLE = Int32Array.from({ length: 256 }, (_, byte) => {
+  let crc = byte;
+  for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (crc & 1 ? 0xedb88320 : 0);
+  return crc;
+});
+
+export function portableCrc32(data: string | Uint8Array, seed = 0): number {
+  const bytes = typeof data === "string" ? new TextEncoder().encode(data) : data;
+  let crc = ~seed;
+  for (let i = 0; i < bytes.length; i++) crc = (crc >>> 8) ^ CRC_TABLE[(crc ^ bytes[i]!) & 0xff]!;
+  return ~crc >>> 0;
+}
+
+export const crc32: typeof portableCrc32 = zlib?.crc32 ?? portableCrc32;
+
+/** The caller overwrites every byte. */
+export const uninitialized = (length: number): Uint8Array =>
+  hasBuffer ? Buffer.allocUnsafe(length) : new Uint8Array(length);
+
+export const areEqual = (a: Uint8Array, b: Uint8Array): boolean =>
+  hasBuffer ? Buffer.compare(a, b) === 0 : a.length === b.length && a.every((byte, i) => byte === b[i]);
