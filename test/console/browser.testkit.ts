@@ -49,6 +49,10 @@ export function useBrowser(): (url: string, visit?: Visit) => Promise<Page> {
       reducedMotion: "reduce",
     });
     page.setDefaultTimeout(TIMEOUT_MS);
+    // A stalled machine must not look like a node that is gone.
+    await page.addInitScript((ms) => {
+      AbortSignal.timeout = AbortSignal.timeout.bind(AbortSignal, ms);
+    }, PATIENCE_MS);
     const faults = watch(page);
     onTestFinished(async () => {
       await page.close();

@@ -34,6 +34,7 @@ export function summaryText(summary: Summary, style: Style): string {
   const url = nodes[0]!.node.resp === DEFAULT_BASE_PORT ? "" : ` --url ${HOST}:${nodes[0]!.node.http}`;
   const dir = summary.directory === DEFAULT_DIRECTORY ? "" : ` --dir ${summary.directory}`;
   const hints = [
+    ["console", style.bold(`http://${HOST}:${nodes[0]!.node.http}/`)],
     ["talk", style.bold(`redis-cli -p ${first}`)],
     ["any node", `redis-cli -p ${writer} set a 1 && redis-cli -p ${reader} get a`],
     ["watch", `npx kvorum status --watch${url}`],

@@ -1,7 +1,7 @@
 /** Logging in to the console, and unlocking it. */
 import type { FastifyInstance } from "fastify";
 import { z } from "zod";
-import type { KvorumNode } from "../../../node/api.ts";
+import type { KvorumNode, NodeStatus } from "../../../node/api.ts";
 import type { Security } from "../../security/security.ts";
 import { type Authentication, readOnlyProblem, refuseLogin } from "../authentication.ts";
 import type { RouteInfo } from "../data/route.ts";
@@ -82,10 +82,13 @@ export function serveSessions(
   { node, security, authentication, sessions }: Behind,
   settings: ConsoleSettings,
 ): void {
+  // A status describes every replica. What is needed of it does not change once the node belongs to a cluster.
+  let self: Pick<NodeStatus, "id" | "name" | "version" | "cluster"> | undefined;
   app.get("/v1/console", async (request, reply): Promise<z.infer<typeof state>> => {
     void reply.header("cache-control", "no-store");
     const access = await authentication.identify(request);
-    const status = access === null ? null : node.status();
+    if (!self?.cluster || !self.id) self = node.status();
+    const status = access === null ? null : self;
     return {
       name: settings.name ?? (status?.cluster ? `Cluster ${status.cluster.slice(0, 8)}` : "Kvorum"),
       color: settings.color,
@@ -96,7 +99,7 @@ export function serveSessions(
       grants: access?.grants ?? [],
       node: status?.name ?? "",
       version: status?.version ?? "",
-      others: (status?.nodes ?? [])
+      others: (access === null ? [] : node.nodes())
         .filter(({ id, http }) => id !== status?.id && http !== "")
         .sort((a, b) => Number(b.up) - Number(a.up))
         .map(({ name, http }) => ({ name, url: `${request.protocol}://${http}/` })),
