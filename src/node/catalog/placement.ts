@@ -131,9 +131,17 @@ function isSame(wanted: readonly NodeId[], present: readonly NodeId[]): boolean 
 function preferences(placement: ByHash, nodes: readonly Located[]): (group: GroupId) => readonly NodeId[] {
   const members = nodes.map(({ id }) => ({ node: id, weight: 1 }));
   if (placement === "rendezvous") return (group) => rendezvousOrder(members, keyOf(group));
-  const ring: Ring = buildRing(members, POINTS);
-  return (group) => [...ringOrder(ring, keyPosition(keyOf(group)))];
+  const ring = ringOf(nodes.map(({ id }) => id));
+  return (group) => [...ringOrder(ring, ringPositionOf(group))];
 }
+
+export const ringOf = (nodes: readonly NodeId[]): Ring =>
+  buildRing(
+    nodes.map((node) => ({ node, weight: 1 })),
+    POINTS,
+  );
+
+export const ringPositionOf = (group: GroupId): number => keyPosition(keyOf(group));
 
 function keyOf(group: GroupId): Uint8Array {
   const writer = new ByteWriter();

@@ -1,0 +1,38 @@
+/** What lessons ask for, and whether an action of the visitor is that. */
+import type { Action, RequestAction } from "../history.ts";
+import type { Step } from "./lesson.ts";
+
+export const task = (button: string, ...actions: readonly Action[]): NonNullable<Step["task"]> => ({
+  button,
+  actions,
+});
+
+export const request = (
+  client: string,
+  node: string,
+  command: string,
+  options: Pick<RequestAction, "requestId" | "quorum" | "timeout"> = {},
+): RequestAction => ({ type: "request", client, node, command, ...options });
+
+/** Who sends a request, how long they wait and how they spell its verb make no difference to a lesson. */
+export const fulfils = (done: Action, asked: Action): boolean =>
+  essence(done, asked) === essence(asked, asked);
+
+function essence(action: Action, asked: Action): string {
+  if (action.type === "request") {
+    const commands = action.command.split(";").map((command) =>
+      command
+        .trim()
+        .replaceAll(/\s+/g, " ")
+        .replace(/^\S+| nx$/gi, (word) => word.toUpperCase()),
+    );
+    return JSON.stringify([action.node, commands, action.requestId === true, action.quorum]);
+  }
+  const fields = new Map<string, unknown>(Object.entries(action));
+  if (asked.type === "retry" && asked.node === undefined) fields.delete("node");
+  if ((action.type === "cut" || action.type === "mend" || action.type === "slow") && action.oneWay !== true) {
+    const [from, to] = [action.from, action.to].sort();
+    fields.set("from", from).set("to", to).delete("oneWay");
+  }
+  return JSON.stringify([...fields].sort(([a], [b]) => a.localeCompare(b)));
+}
