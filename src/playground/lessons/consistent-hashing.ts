@@ -3,7 +3,7 @@ import { ringOf, ringPositionOf } from "../../node/catalog/placement.ts";
 import { CIRCLE, firstAtOrAfter } from "../../placement/ring.ts";
 import type { Lesson, Script } from "./lesson.ts";
 import type { Scene } from "./scene.ts";
-import { request, task } from "./tasks.ts";
+import { task } from "./tasks.ts";
 import type { RingFigure } from "./view.ts";
 import { listed } from "./words.ts";
 
