@@ -47,6 +47,8 @@ export interface CallOptions {
    * where an attempt may have been done. A session's operations lie in one shard, or are decided by it: that of its token.
    */
   readonly envelope?: Envelope;
+  /** For `executeOn`: monitoring asks, which is left out of throughput and latency. */
+  readonly unmetered?: boolean;
   /** For scripts: their caller may publish. Default: true. */
   readonly mayPublish?: boolean;
   /** For transactions. Default: as EXEC. */

@@ -51,7 +51,7 @@ import { Loads } from "./cluster/loads.ts";
 import { type OpenStorage, openStorage } from "./storage/open-storage.ts";
 import { Trouble } from "./storage/trouble.ts";
 import type { NodeOptions } from "./options.ts";
-import { Report } from "./report/report.ts";
+import { Report, type Vitals } from "./report/report.ts";
 import { Running, type RunningHost } from "./running.ts";
 import { Requests, type RequestsHost } from "./requests/requests.ts";
 import type { Router } from "./requests/router.ts";
@@ -782,6 +782,10 @@ export class Node implements KvorumNode {
 
   metrics(): NodeMetrics {
     return this.#report.metrics();
+  }
+
+  takeVitals(): Vitals {
+    return this.#report.takeVitals();
   }
 
   /** Those of `metrics` that count no replicas: cheap. */

@@ -96,6 +96,8 @@ export interface NodeOptions {
   readonly needsUsers?: boolean;
   /** The longest delay of the event loop lately, in milliseconds; for the status. */
   readonly loopLag: () => number;
+  /** Bytes in the data directory; null while unknown. */
+  readonly diskUsed?: () => number | null;
   /** Is told what the replicas do, for the checkers of a simulation. Absent in production. */
   readonly observe?: (event: ReplicaEvent) => void;
 }

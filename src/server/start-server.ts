@@ -18,6 +18,8 @@ import { keepGarbageRoom } from "../world/garbage-room.ts";
 import { type LoopDelays, measureLoopLag } from "../world/loop-lag.ts";
 import { NodeClock } from "../world/node-clock.ts";
 import { createNodeRandom } from "../world/node-random.ts";
+import { watchDiskUsage } from "./history/disk-usage.ts";
+import { recordHistory } from "./history/recorder.ts";
 import { type HttpServer, startHttpServer } from "./http/http-server.ts";
 import { type ServerOptions, formatAddress } from "./options.ts";
 import { canonicalFlags } from "./resp/notifications/flags.ts";
@@ -107,12 +109,16 @@ export async function startServer(
     const box = new ProcessBox(directory, log, options.quarantine.enabled);
     undo.push(async () => box.close());
     held.release(ports.peer);
+    const usage = watchDiskUsage(directory, log);
+    undo.push(async () => usage.stop());
     const node = await startNode(
       world,
-      nodeOptions(options, ports, version, lag.lagMilliseconds, box),
+      { ...nodeOptions(options, ports, version, lag.lagMilliseconds, box), diskUsed: usage.bytes },
       fatal,
     );
     undo.push(() => new Promise((done) => node.close(done)));
+    const history = recordHistory(node, lag);
+    undo.push(async () => history.stop());
 
     // Each waits for what is under way: together they take no longer than one.
     const opened: (() => Promise<void>)[] = [];

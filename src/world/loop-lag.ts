@@ -20,6 +20,8 @@ export interface LoopLag {
    * asked in the middle of a long turn, it says how long this turn has been keeping the loop from its timers.
    */
   lagMilliseconds(): Millis;
+  /** The longest delay since the previous call. */
+  takeLongest(): Millis;
   readonly delays: LoopDelays;
   stop(): void;
 }
@@ -41,6 +43,7 @@ export function measureLoopLag(now: () => Millis = () => performance.now()): Loo
   let windowEnds = now() + WINDOW;
   let current = 0;
   let previous = 0;
+  let longest = 0;
   let period = PERIOD;
   const usedMicroseconds = (): number => {
     const { user, system } = process.cpuUsage();
@@ -65,6 +68,7 @@ export function measureLoopLag(now: () => Millis = () => performance.now()): Loo
       usedSince = time;
     }
     current = Math.max(current, late);
+    longest = Math.max(longest, late);
     delays.record(Math.max(1, Math.round(late * 1e6)));
     arm();
   };
@@ -79,6 +83,11 @@ export function measureLoopLag(now: () => Millis = () => performance.now()): Loo
 
   return {
     lagMilliseconds: () => Math.max(lateness(), current, previous),
+    takeLongest() {
+      const taken = longest;
+      longest = 0;
+      return taken;
+    },
     delays,
     stop: () => clearTimeout(timer),
   };

@@ -26,6 +26,7 @@ import { legsOf } from "./measured-legs.ts";
 import { describeMetrics, LeaderlessTotals } from "./metrics.ts";
 import { missingLeaders, Readiness } from "./readiness.ts";
 import { describeKeyspaces, describeNodes, describeStatus } from "./status.ts";
+import type { MeterReading } from "./meter.ts";
 
 /** How the node is at the moment. */
 export interface Condition {
@@ -39,6 +40,14 @@ export interface Condition {
   /** The directory cannot be opened, or written to, before the volume has room. */
   readonly needsRoom: boolean;
   readonly isClosing: boolean;
+}
+
+/** For the history of metrics: src/server/history/series.ts says what each is. */
+export interface Vitals extends MeterReading {
+  readonly lag: number;
+  readonly leading: number;
+  readonly diskUsed: number | null;
+  readonly diskFree: number | null;
 }
 
 interface ReportHost {
@@ -204,12 +213,33 @@ export class Report {
     });
   }
 
+  /** Starts the meter anew, so there can be only one caller. */
+  takeVitals(): Vitals {
+    const { running } = this.#host.condition();
+    let lag = 0;
+    let leading = 0;
+    for (const replica of running?.replicas.all() ?? []) {
+      if (replica.kind !== "ordered" || !replica.isLeader) continue;
+      leading++;
+      for (const behind of replica.machine.peersLag().values()) lag = Math.max(lag, behind);
+    }
+    const diskUsed = this.#host.options.diskUsed?.() ?? null;
+    return {
+      lag,
+      leading,
+      diskUsed,
+      diskFree: running?.space.free ?? null,
+      ...this.#host.requests.meter.take(),
+    };
+  }
+
   /** Those of `metrics` that count no replicas: cheap. */
   gauges(): Readonly<Record<string, number>> {
     const { identity, running, storageProblem } = this.#host.condition();
     const { channels, requests, watches } = this.#host;
     const { cases = [], held = [] } = running?.quarantine.describe() ?? {};
     const diskFree = running?.space.free ?? null;
+    const diskUsed = this.#host.options.diskUsed?.() ?? null;
     return {
       ...channels.metrics().gauges,
       ready: this.obstacle() === null ? 1 : 0,
@@ -224,6 +254,7 @@ export class Report {
       quarantine_held_writes: held.length,
       storage_healthy: storageProblem === null ? 1 : 0,
       storage_healing: identity.damaged === undefined ? 0 : 1,
+      ...(diskUsed === null ? {} : { disk_used_bytes: diskUsed }),
       ...(diskFree === null ? {} : { disk_free_bytes: diskFree }),
     };
   }

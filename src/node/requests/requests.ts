@@ -39,6 +39,7 @@ import type { Quarantine } from "../quarantine/quarantine.ts";
 import type { ErrandHost } from "../ranges/errand.ts";
 import { RangeRouting, type RoutingHost } from "../ranges/routing.ts";
 import { WholeKeyspace } from "../ranges/whole-keyspace.ts";
+import { Meter } from "../report/meter.ts";
 
 export interface RequestsHost {
   readonly clock: Clock;
@@ -68,6 +69,7 @@ export interface RequestsHost {
 export class Requests {
   readonly #host: RequestsHost;
   readonly deadlines: Deadlines;
+  readonly meter: Meter;
   /** For the steps of transactions, which are taken also when clients' requests are too many. */
   readonly shards: Shards;
   readonly ranges: RangeRouting;
@@ -79,6 +81,7 @@ export class Requests {
 
   constructor(host: RequestsHost) {
     this.#host = host;
+    this.meter = new Meter(host.clock);
     this.deadlines = new Deadlines(host.clock, expire);
     const once: RoutingHost = {
       clock: host.clock,
@@ -109,8 +112,9 @@ export class Requests {
     };
   }
 
-  execute(call: CommandCall, options: CallOptions, done: ReplyCallback): void {
+  execute(call: CommandCall, options: CallOptions, caller: ReplyCallback): void {
     this.counters.commands++;
+    const done = this.meter.start(call.spec.access, caller);
     const refusal = this.#refuse() ?? this.check(call) ?? refuseEnvelope(call.spec.access, options);
     if (refusal !== null) {
       this.#answer(refusal, done);
@@ -171,8 +175,9 @@ export class Requests {
       );
   }
 
-  executeOn(group: GroupId, call: CommandCall, options: CallOptions, done: ReplyCallback): void {
+  executeOn(group: GroupId, call: CommandCall, options: CallOptions, caller: ReplyCallback): void {
     this.counters.commands++;
+    const done = options.unmetered === true ? caller : this.meter.start(call.spec.access, caller);
     const refusal =
       this.#refuse() ??
       this.#refuseUnlessCurrent([{ group }]) ??
@@ -207,9 +212,10 @@ export class Requests {
     calls: readonly CommandCall[],
     watched: readonly WatchedKey[],
     options: CallOptions,
-    done: ReplyCallback,
+    caller: ReplyCallback,
   ): void {
     this.counters.commands += calls.length;
+    const done = this.meter.start("write", caller);
     if (this.#host.table.hasRanges && this.#refuse() === null && this.ranges.concerns(calls, watched))
       this.ranges.transaction(calls, watched, options, done);
     else this.#transaction(calls, watched, options, done);
@@ -276,6 +282,7 @@ export class Requests {
     this.inFlight++;
     this.#host.commit(commit, (reply, seen) => {
       this.inFlight--;
+      if (reply instanceof Failure) this.meter.failed(reply);
       done(reply, seen);
     });
   }
@@ -335,9 +342,10 @@ export class Requests {
     return failureReply("no-leader", `The node is starting: waiting for ${this.#host.waitingFor}.`);
   }
 
-  #answer(reply: Reply, done: ReplyCallback): void {
-    if (reply instanceof Failure) this.counters.failures++;
-    done(reply, null);
+  #answer(failure: Failure, done: ReplyCallback, isMetered = true): void {
+    this.counters.failures++;
+    if (isMetered) this.meter.failed(failure);
+    done(failure, null);
   }
 
   #submit(
@@ -376,8 +384,9 @@ export class Requests {
       router.retry,
       (reply, failure, seen) => {
         if (counts) this.inFlight--;
+        if (counts && reply instanceof Failure) this.meter.failed(reply);
         if (failure === null) done(reply, seen);
-        else this.#answer(failureReply(failure.error, failure.detail), done);
+        else this.#answer(failureReply(failure.error, failure.detail), done, counts);
       },
     );
     request.leaderOnly = leaderOnly;

@@ -35,6 +35,7 @@ const NEEDS: Readonly<Record<string, RouteNeed>> = {
   "/v1/status": "login",
   "/v1/members": "login",
   "/v1/live": "login",
+  "/v1/history": "login",
   "/v1/quarantine": "login",
   "/v1/channels": "login",
   "/v1/keyspaces": "login",

@@ -9,6 +9,7 @@
  *   GET  /v1/status      `NodeStatus`
  *   GET  /v1/members     `MembershipInfo`
  *   GET  /v1/live        snapshots as server-sent events: `live/`
+ *   GET  /v1/history     `MetricsHistory`
  *   GET  /v1/channels    `ChannelsInfo`
  *   GET  /v1/keyspaces   `KeyspaceInfo[]`
  *   GET  /v1/users       names and grants
@@ -39,6 +40,7 @@ import { serveDocuments } from "./documents.ts";
 import { serveHealth } from "./health.ts";
 import { serveLive } from "./live/serve.ts";
 import { liveTopics } from "./live/topics.ts";
+import { serveHistory } from "./history.ts";
 import { parseJson, readBody, refuseBodies } from "./body.ts";
 import { serveWebClients, type WebClientLimits } from "./web-clients.ts";
 import { answerClientError, answerExpectation, answerProblems, answerUnreadable } from "./problems.ts";
@@ -127,6 +129,7 @@ export function buildApp(
   const authentication = authenticate(app, security, sessions, options.openMetrics ?? false);
   if (console.mode !== "off") serveSessions(app, { node, security, authentication, sessions }, console);
   serveHealth(app, node);
+  serveHistory(app, node);
   serveLive(app, liveTopics(node), authentication, log);
   serveAdministration(app, node, security, authentication, options);
   serveDocuments(app, node);

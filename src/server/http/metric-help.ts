@@ -65,6 +65,8 @@ export const METRIC_HELP: Readonly<Record<string, string>> = {
   log_appends_total: "Batches appended to the write-ahead log.",
   log_syncs_total:
     "Syncs of the write-ahead log. commands_total divided by it is the size of a group commit; a rate that no longer grows with load means that the disk is the limit.",
+  disk_used_bytes:
+    "Space that the data directory takes on its volume. Measured every 20 s, less often beyond 200 files.",
   disk_free_bytes:
     "Free space on the volume of the data directory. Near 160 MiB the node refuses writes: keep a quarter of the volume free.",
   overlay_bytes:

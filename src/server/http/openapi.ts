@@ -11,6 +11,7 @@ import type { HeaderName, RouteInfo } from "./data/route.ts";
 import { DATA_ROUTES } from "./data/routes.ts";
 import { transactionRoute } from "./data/transactions.ts";
 import { LINES_TYPE } from "./lines.ts";
+import { historyRoute } from "./history.ts";
 import { liveRoute } from "./live/serve.ts";
 import { watchRoute } from "./data/watch.ts";
 import { quarantineInfo } from "./quarantine-schema.ts";
@@ -190,6 +191,7 @@ const OTHER_ROUTES: readonly RouteInfo[] = [
       404: { description: "There is no such file.", schema: null },
     },
   },
+  historyRoute,
   liveRoute,
   get("/v1/openapi.json", "openapi", "This document.", z.looseObject({})),
   get("/v1/docs", "docs", "This document as a page.", z.string(), "text/html"),

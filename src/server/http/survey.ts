@@ -63,7 +63,12 @@ export async function survey<Stats>(
     const timeout = Math.min(READ_TIMEOUT_MS, deadline - performance.now());
     if (timeout > 0 && !failed.has(shard)) {
       const reply = await new Promise<Reply>((done) =>
-        node.executeOn(shard.group, commandCall(...call), { consistency: "stale", timeout }, done),
+        node.executeOn(
+          shard.group,
+          commandCall(...call),
+          { consistency: "stale", timeout, unmetered: true },
+          done,
+        ),
       );
       if (!(reply instanceof Failure)) return reply;
       // The key has become something else, or the cluster cannot have this type yet.

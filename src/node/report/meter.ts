@@ -1,0 +1,95 @@
+/** Counts and times the requests of all endpoints, from when the node takes one until it has the reply. */
+import { ERRORS } from "../../core/errors.ts";
+import type { Failure } from "../../core/reply.ts";
+import type { Clock } from "../../core/world.ts";
+import type { ReplyCallback } from "../api.ts";
+import { BUCKETS, bucketOf, type Histogram, histogramOf } from "./histogram.ts";
+
+/** Since the reading before. */
+export interface MeterReading {
+  readonly reads: number;
+  readonly writes: number;
+  /** Definite errors of the cluster. */
+  readonly refused: number;
+  /** Indefinite ones. */
+  readonly unknown: number;
+  /** Errors of commands, such as a wrong type. */
+  readonly invalid: number;
+  readonly readLatency: Histogram;
+  readonly writeLatency: Histogram;
+}
+
+const TIMED_PER_STRIDE = 512;
+
+/**
+ * Timing every request would cost each a closure and a look at the clock. So the first 512 after a reading are timed, then 512 that
+ * count for two, 512 that count for four, and so on.
+ */
+class Stopwatch {
+  #count = 0;
+  readonly #clock: Pick<Clock, "now">;
+  readonly #buckets = Array.from({ length: BUCKETS }, () => 0);
+  /** Which request is timed next: none before the first reading. */
+  #next = 0;
+  #timed = 0;
+  /** A generator of its own, since drawing from the world's would change simulated histories. */
+  #random = 1;
+
+  constructor(clock: Pick<Clock, "now">) {
+    this.#clock = clock;
+  }
+
+  start(done: ReplyCallback): ReplyCallback {
+    return ++this.#count === this.#next ? this.#time(done) : done;
+  }
+
+  #time(done: ReplyCallback): ReplyCallback {
+    const stride = 1 << Math.floor(this.#timed++ / TIMED_PER_STRIDE);
+    // Even gaps would always hit the same place in a pipeline.
+    this.#random = (this.#random * 48_271) % 0x7f_ff_ff_ff;
+    this.#next += 1 + (this.#random % (2 * stride - 1));
+    const began = this.#clock.now();
+    return (reply, seen) => {
+      this.#buckets[bucketOf(this.#clock.now() - began)]! += stride;
+      done(reply, seen);
+    };
+  }
+
+  take(): readonly [count: number, latency: Histogram] {
+    const taken = [this.#count, histogramOf(this.#buckets)] as const;
+    this.#buckets.fill(0);
+    this.#count = this.#timed = 0;
+    this.#next = 1;
+    return taken;
+  }
+}
+
+export class Meter {
+  readonly #reads: Stopwatch;
+  readonly #writes: Stopwatch;
+  #errors = { refused: 0, unknown: 0, invalid: 0 };
+
+  constructor(clock: Pick<Clock, "now">) {
+    this.#reads = new Stopwatch(clock);
+    this.#writes = new Stopwatch(clock);
+  }
+
+  /** Returns what is to be called in place of `done`. */
+  start(access: "read" | "write", done: ReplyCallback): ReplyCallback {
+    return (access === "read" ? this.#reads : this.#writes).start(done);
+  }
+
+  failed({ code }: Failure): void {
+    // The request follows a key that has moved: no caller sees this.
+    if (code === "wrong-shard") return;
+    this.#errors[code === null ? "invalid" : ERRORS[code].definite ? "refused" : "unknown"]++;
+  }
+
+  take(): MeterReading {
+    const [reads, readLatency] = this.#reads.take();
+    const [writes, writeLatency] = this.#writes.take();
+    const errors = this.#errors;
+    this.#errors = { refused: 0, unknown: 0, invalid: 0 };
+    return { reads, writes, readLatency, writeLatency, ...errors };
+  }
+}

@@ -1,0 +1,57 @@
+/** How much of the disk a data directory takes. */
+import { lstat, readdir } from "node:fs/promises";
+import { join } from "node:path";
+import type { Logger } from "../../core/world.ts";
+
+const LEAST_PAUSE_MS = 20_000;
+/** So that walking takes the same small share of a core in a directory of any size. */
+const PAUSE_PER_FILE_MS = 100;
+const BLOCK_BYTES = 512;
+/** Holds the directories of the machine's other nodes. */
+const OTHER_NODES = "processes";
+/** Files come and go during a walk, and a volume's `lost+found` is not ours. */
+const EXPECTED: ReadonlySet<unknown> = new Set(["ENOENT", "EACCES"]);
+
+/** `bytes`: null while unknown. */
+export function watchDiskUsage(directory: string, log: Logger): { bytes(): number | null; stop(): void } {
+  let bytes: number | null = null;
+  let files = 0;
+  let timer: NodeJS.Timeout | undefined;
+  let isStopped = false;
+
+  async function sizeWithin(folder: string): Promise<number> {
+    let sum = 0;
+    for (const name of await readdir(folder)) {
+      if (isStopped || name === OTHER_NODES) continue;
+      files++;
+      try {
+        const stats = await lstat(join(folder, name));
+        sum += stats.isDirectory() ? await sizeWithin(join(folder, name)) : stats.blocks * BLOCK_BYTES;
+      } catch (error) {
+        if (!EXPECTED.has((error as NodeJS.ErrnoException).code)) throw error;
+      }
+    }
+    return sum;
+  }
+
+  async function look(): Promise<void> {
+    files = 0;
+    try {
+      bytes = await sizeWithin(directory);
+    } catch (error) {
+      if (bytes !== null) log.warn({ problem: String(error) }, "the data directory cannot be measured");
+      bytes = null;
+    }
+    const pause = Math.max(LEAST_PAUSE_MS, files * PAUSE_PER_FILE_MS);
+    if (!isStopped) timer = setTimeout(() => void look(), pause).unref();
+  }
+
+  void look();
+  return {
+    bytes: () => bytes,
+    stop() {
+      isStopped = true;
+      clearTimeout(timer);
+    },
+  };
+}
