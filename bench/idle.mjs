@@ -55,7 +55,7 @@ async function measure(shards) {
   const created = performance.now() - from;
   const led = await untilLed(cluster.nodes, shards);
   console.log(`${shards} shards: created in ${shown(created)}, all led ${shown(led)} later`);
-  console.log(`${shards} shards: all asleep ${shown(await untilAsleep(cluster))} later`);
+  console.log(`${shards} shards: all asleep ${shown(await cluster.untilAsleep())} later`);
   console.log(`${shards} shards, idle: ${await idle(cluster)}`);
   await lose(cluster, shards, "idle");
   if (values.load) {
@@ -116,18 +116,6 @@ async function countLed(nodes) {
     for (const { group, role } of replicas) if (group !== 0 && role === "leader") led.add(group);
   }
   return led.size;
-}
-
-/** Milliseconds. */
-async function untilAsleep(cluster) {
-  const from = performance.now();
-  for (;;) {
-    const statuses = await Promise.all(cluster.nodes.map((node) => cluster.status(node)));
-    const awake = statuses.flatMap(({ replicas }) => replicas.filter(({ detail }) => !detail.asleep)).length;
-    if (awake === 0) return performance.now() - from;
-    if (performance.now() - from > PATIENCE_MS) throw new Error(`${awake} replicas do not fall asleep`);
-    await sleep(2000);
-  }
 }
 
 /** Milliseconds. */

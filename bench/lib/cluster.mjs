@@ -95,6 +95,18 @@ export class Cluster {
     }
   }
 
+/** Milliseconds until every replica sleeps. */
+async untilAsleep({ seconds = 300 } = {}) {
+  const from = performance.now();
+  for (;;) {
+    const statuses = await Promise.all(this.nodes.map((node) => this.status(node)));
+    const awake = statuses.flatMap(({ replicas }) => replicas.filter(({ detail }) => !detail.asleep)).length;
+    if (awake === 0) return performance.now() - from;
+    if (performance.now() - from > seconds * 1000) throw new Error(`${awake} replicas do not fall asleep`);
+    await sleep(2000);
+  }
+}
+
   /** One value of /metrics, 0 when there is none. */
   async metric(node, name) {
     const text = await (await fetch(`http://127.0.0.1:${node.port + 1}/metrics`)).text();

@@ -1,5 +1,6 @@
 /** The pages, in the order of the navigation. The first is the start page. */
 import type { ComponentType } from "react";
+import { TimePage } from "./time/time-page.tsx";
 
 export interface PageEntry {
   /** The first part of its addresses: `#/id/…`. */
@@ -14,6 +15,7 @@ export interface PageEntry {
 export const PAGES: readonly PageEntry[] = [
   // Observe: the cluster
   // Observe: over time
+  { id: "time", title: "Time", group: "Observe", component: TimePage },
   // Data
   // Coordination
   // Manage

@@ -5,6 +5,8 @@ import { eventParser, type ServerEvent } from "./event-parser.ts";
 import { recheckSession } from "./queries.ts";
 
 const RETRY_MS = 2_000;
+/** Nodes send a heartbeat every ten seconds: a longer silence is a node that hangs, or a lost connection. */
+const SILENCE_MS = 20_000;
 
 /** The events of one connection. */
 export async function* events<R extends Route>(
@@ -16,7 +18,9 @@ export async function* events<R extends Route>(
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
   const parse = eventParser();
   for (;;) {
-    const { done, value } = await reader.read().catch(() => {
+    const silence = setTimeout(() => void reader.cancel(), SILENCE_MS);
+    const next = reader.read().finally(() => clearTimeout(silence));
+    const { done, value } = await next.catch(() => {
       signal.throwIfAborted();
       throw unreachable();
     });

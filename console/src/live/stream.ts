@@ -1,5 +1,5 @@
 /** The page's one connection to `/v1/live`, for the topics that are on the screen. */
-import { readEvents, type ServerEvent } from "./events.ts";
+import type { ServerEvent } from "../api/event-parser.ts";
 
 export interface Live<T> {
   /** The latest snapshot; it stays while the stream is away. */
@@ -8,8 +8,7 @@ export interface Live<T> {
   readonly state: "connecting" | "live" | "offline";
 }
 
-/** Rejects unless the answer is a stream. */
-type Open = (topics: string, signal: AbortSignal) => Promise<Response>;
+type Open = (topics: string, signal: AbortSignal) => AsyncIterable<ServerEvent>;
 
 const NOTHING_YET: Live<never> = { data: undefined, error: null, state: "connecting" };
 const FIRST_RETRY_MS = 500;
@@ -61,14 +60,13 @@ export class LiveStream {
     while (!signal.aborted) {
       let error = "The node does not answer.";
       try {
-        await readEvents(await this.#open(topics, signal), (event) => {
+        for await (const event of this.#open(topics, signal)) {
           delay = FIRST_RETRY_MS;
-          if (event.name === "end") error = (event.data as { readonly message: string }).message;
+          if (event.event === "end") error = (event.data as { readonly message: string }).message;
           else if (!signal.aborted) this.#take(event);
-        });
+        }
       } catch (thrown) {
-        // A TypeError is the network's, and says no more than the default.
-        if (thrown instanceof Error && !(thrown instanceof TypeError)) error = thrown.message;
+        error = (thrown as Error).message;
       }
       if (signal.aborted) return;
       for (const topic of topics.split(",")) this.#update(topic, { error, state: "offline" });
@@ -77,7 +75,7 @@ export class LiveStream {
     }
   }
 
-  #take({ name, data }: ServerEvent): void {
+  #take({ event: name, data }: ServerEvent): void {
     if (name === "failed") {
       const { topic, message } = data as { readonly topic: string; readonly message: string };
       this.#update(topic, { error: message, state: "live" });

@@ -1,10 +1,14 @@
 import { useCallback, useSyncExternalStore } from "react";
+import { events, recheckSession } from "../api/index.ts";
 import { type Live, LiveStream } from "./stream.ts";
 
-const stream = new LiveStream(async (topics, signal) => {
-  const response = await fetch(`/v1/live?topics=${topics}`, { signal });
-  if (!response.ok) throw new Error(response.statusText);
-  return response;
+const stream = new LiveStream(async function* (topics, signal) {
+  try {
+    yield* events("GET /v1/live", { query: { topics } }, signal);
+  } catch (error) {
+    recheckSession(error);
+    throw error;
+  }
 });
 stream.setHidden(document.hidden);
 document.addEventListener("visibilitychange", () => stream.setHidden(document.hidden));

@@ -34,16 +34,16 @@ test("a request counts once, where it came in; errors count by kind, and lag at 
   const leader = story.leaderOf("a");
   const [entry, third] = story.cluster.hosts.filter((host) => host !== leader);
   for (const { node } of story.cluster.hosts) node!.takeVitals();
-  for (const text of ["SET a x", "INCR a", "MGET a b c d"]) story.do(entry!.name, text);
-  story.do(entry!.name, "GET a", { quorum: 2 });
+  for (const text of ["set a x", "incr a", "mget a b c d"]) story.do(entry!.name, text);
+  story.do(entry!.name, "get a", { quorum: 2 });
   expect(entry!.node!.takeVitals()).toMatchObject({ reads: 2, writes: 2, invalid: 1, refused: 1, unknown: 0 });
   expect(leader.node!.takeVitals()).toMatchObject({ reads: 0, writes: 0, invalid: 0 });
 
   third!.crash();
-  for (let i = 0; i < 7; i++) story.do(leader.name, "SET a y");
+  for (let i = 0; i < 7; i++) story.do(leader.name, "set a y");
   expect(leader.node!.takeVitals().lag).toBe(7);
-  story.do(leader.name, "GET a");
+  story.do(leader.name, "get a");
   entry!.crash();
-  story.do(leader.name, "SET a z");
+  story.do(leader.name, "set a z");
   expect(leader.node!.takeVitals()).toMatchObject({ writes: 1, refused: 0, unknown: 1 });
 });

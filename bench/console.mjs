@@ -1,0 +1,71 @@
+/**
+ * What an open console costs the nodes of an idle cluster of three, in processor time.
+ *
+ *   npm run build && node bench/console.mjs [--shards 8] [--seconds 10] [--viewers 1] [--pages time,cluster] [--port 17800]
+ *
+ * Viewers follow at the first node the topics that a page follows. Linux only.
+ */
+import { once } from "node:events";
+import { readdirSync, readFileSync } from "node:fs";
+import { get } from "node:http";
+import { parseArgs } from "node:util";
+import { Cluster, sleep } from "./lib/cluster.mjs";
+
+const TOPICS = { time: "nodes,history-1s", cluster: "cluster" };
+const WARM_UP_MS = 3000;
+
+const { values } = parseArgs({
+  options: {
+    shards: { type: "string", default: "8" },
+    seconds: { type: "string", default: "10" },
+    viewers: { type: "string", default: "1" },
+    pages: { type: "string", default: "time,cluster" },
+    port: { type: "string", default: "17800" },
+  },
+});
+const [shards, seconds, viewers, port] = [values.shards, values.seconds, values.viewers, values.port].map(Number);
+
+const cluster = new Cluster({ nodes: 3, port });
+await cluster.start();
+if (shards > 1) await cluster.admin({ type: "keyspace-create", spec: { name: "many", shards: shards - 1 } });
+await cluster.untilAsleep();
+await sleep(2 * WARM_UP_MS);
+
+const closed = await measure();
+console.log(`${shards} shards, no console: ${shown(closed)} of a core`);
+for (const page of values.pages.split(",")) {
+  const streams = await Promise.all(Array.from({ length: viewers }, () => follow(TOPICS[page])));
+  await sleep(WARM_UP_MS);
+  const [{ socket }] = streams;
+  const before = socket.bytesRead;
+  const open = await measure();
+  const added = open.map((percent, i) => percent - closed[i]);
+  const rate = Math.round((socket.bytesRead - before) / seconds);
+  console.log(`${viewers} on "${page}": ${shown(open)}, which is ${shown(added)} more; ${rate} bytes/s to each`);
+  for (const stream of streams) stream.destroy();
+}
+await cluster.stop();
+
+async function follow(topics) {
+  const [response] = await once(get(`http://127.0.0.1:${port + 1}/v1/live?topics=${topics}`), "response");
+  if (response.statusCode !== 200) throw new Error(`${topics}: status ${response.statusCode}`);
+  return response.resume();
+}
+
+/** For each node, in percent of one core. */
+async function measure() {
+  const before = cluster.nodes.map(nanoseconds);
+  await sleep(seconds * 1000);
+  return cluster.nodes.map((node, i) => (nanoseconds(node) - before[i]) / (seconds * 1e7));
+}
+
+/** Of all threads. The ticks of /proc/PID/stat are too coarse for this. */
+function nanoseconds({ process: { pid } }) {
+  return readdirSync(`/proc/${pid}/task`)
+    .map((task) => Number.parseInt(readFileSync(`/proc/${pid}/task/${task}/schedstat`, "utf8"), 10))
+    .reduce((sum, each) => sum + each);
+}
+
+function shown(percents) {
+  return percents.map((percent) => `${percent.toFixed(2)}%`).join(", ");
+}
