@@ -23,7 +23,9 @@ const { values } = parseArgs({
     port: { type: "string", default: "17800" },
   },
 });
-const [shards, seconds, viewers, port] = [values.shards, values.seconds, values.viewers, values.port].map(Number);
+const [shards, seconds, viewers, port] = [values.shards, values.seconds, values.viewers, values.port].map(
+  Number,
+);
 
 const cluster = new Cluster({ nodes: 3, port });
 await cluster.start();
@@ -41,7 +43,9 @@ for (const page of values.pages.split(",")) {
   const open = await measure();
   const added = open.map((percent, i) => percent - closed[i]);
   const rate = Math.round((socket.bytesRead - before) / seconds);
-  console.log(`${viewers} on "${page}": ${shown(open)}, which is ${shown(added)} more; ${rate} bytes/s to each`);
+  console.log(
+    `${viewers} on "${page}": ${shown(open)}, which is ${shown(added)} more; ${rate} bytes/s to each`,
+  );
   for (const stream of streams) stream.destroy();
 }
 await cluster.stop();

@@ -95,17 +95,19 @@ export class Cluster {
     }
   }
 
-/** Milliseconds until every replica sleeps. */
-async untilAsleep({ seconds = 300 } = {}) {
-  const from = performance.now();
-  for (;;) {
-    const statuses = await Promise.all(this.nodes.map((node) => this.status(node)));
-    const awake = statuses.flatMap(({ replicas }) => replicas.filter(({ detail }) => !detail.asleep)).length;
-    if (awake === 0) return performance.now() - from;
-    if (performance.now() - from > seconds * 1000) throw new Error(`${awake} replicas do not fall asleep`);
-    await sleep(2000);
+  /** Milliseconds until every replica sleeps. */
+  async untilAsleep({ seconds = 300 } = {}) {
+    const from = performance.now();
+    for (;;) {
+      const statuses = await Promise.all(this.nodes.map((node) => this.status(node)));
+      const awake = statuses.flatMap(({ replicas }) =>
+        replicas.filter(({ detail }) => !detail.asleep),
+      ).length;
+      if (awake === 0) return performance.now() - from;
+      if (performance.now() - from > seconds * 1000) throw new Error(`${awake} replicas do not fall asleep`);
+      await sleep(2000);
+    }
   }
-}
 
   /** One value of /metrics, 0 when there is none. */
   async metric(node, name) {

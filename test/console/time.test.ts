@@ -10,7 +10,11 @@ test("a write shows up by itself, and the plots can be read off, zoomed and spli
   const page = await open(`${node.url}/#/time?range=900000`);
   await page.getByLabel("Table of Write latency").press("Enter");
   await node.redis.call("SET", "a", "1");
-  await page.getByLabel("Values of Write latency").getByText(/\d (ms|s|min)/).first().waitFor();
+  await page
+    .getByLabel("Values of Write latency")
+    .getByText(/\d (ms|s|min)/)
+    .first()
+    .waitFor();
 
   await page.getByRole("button", { name: "Pause" }).click();
   await page.getByText("Paused").waitFor();

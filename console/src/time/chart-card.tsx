@@ -1,7 +1,7 @@
 /** One chart: a plot with its legend, or the same values as a table. */
 import { type ReactNode, useMemo, useState } from "react";
 import type { MetricsHistory } from "../../../src/server/history/series.ts";
-import { Button, Card, Empty, formatTime, Select, Table } from "../ui/index.ts";
+import { Button, Card, Empty, formatTime, Select, Table, useTheme } from "../ui/index.ts";
 import { type Chart, choicesOf, type Line, nodeLines, penOf, show, timesOf, totalLines } from "./charts.ts";
 import { type Gestures, Plot } from "./plot.tsx";
 
@@ -15,6 +15,7 @@ interface ChartProps extends Gestures {
 
 export function ChartCard({ chart, history, compares, cursor, ...gestures }: ChartProps): ReactNode {
   const { title, about, unit } = chart;
+  const theme = useTheme();
   const choices = choicesOf(chart);
   const [choice, setChoice] = useState(choices[0]!);
   const [hidden, setHidden] = useState<readonly string[]>([]);
@@ -26,14 +27,21 @@ export function ChartCard({ chart, history, compares, cursor, ...gestures }: Cha
   );
   const at = Math.min(cursor ?? Infinity, times.length - 1);
   const known = lines.flatMap(({ values }) => values.filter((value) => value !== null));
-  const summary = known.length === 0 ? "Nothing measured in this time" : `At most ${show(unit, Math.max(...known))}`;
+  const summary =
+    known.length === 0 ? "Nothing measured in this time" : `At most ${show(unit, Math.max(...known))}`;
   const toggle = (label: string): void =>
     setHidden(hidden.includes(label) ? hidden.filter((each) => each !== label) : [...hidden, label]);
   const other = isTable ? "Plot" : "Table";
   const actions = (
     <>
       {compares && choices.length > 1 && (
-        <Select label={`Compare ${title} by`} hideLabel options={choices} value={choice} onChange={setChoice} />
+        <Select
+          label={`Compare ${title} by`}
+          hideLabel
+          options={choices}
+          value={choice}
+          onChange={setChoice}
+        />
       )}
       <Button small variant="quiet" aria-label={`${other} of ${title}`} onPress={() => setTable(!isTable)}>
         {other}
@@ -46,13 +54,27 @@ export function ChartCard({ chart, history, compares, cursor, ...gestures }: Cha
         <Values chart={chart} times={times} lines={lines} />
       ) : (
         <div className="time-figure">
-          <Plot label={`${title}. ${summary}.`} {...{ unit, times, lines, hidden }} {...gestures} />
+          <Plot
+            key={theme}
+            label={`${title}. ${summary}.`}
+            {...{ unit, times, lines, hidden }}
+            {...gestures}
+          />
           {known.length === 0 && <p className="time-nothing muted">{summary}</p>}
           <div className="time-legend" role="group" aria-label={`Legend of ${title}`}>
             {lines.map(({ label, values }, i) => (
-              <button key={label} type="button" aria-pressed={!hidden.includes(label)} onClick={() => toggle(label)}>
+              <button
+                key={label}
+                type="button"
+                aria-pressed={!hidden.includes(label)}
+                onClick={() => toggle(label)}
+              >
                 <svg width="18" height="4" aria-hidden>
-                  <path d="M0 2H18" stroke={`var(${penOf(i).color})`} strokeDasharray={penOf(i).dash.join()} />
+                  <path
+                    d="M0 2H18"
+                    stroke={`var(${penOf(i).color})`}
+                    strokeDasharray={penOf(i).dash.join()}
+                  />
                 </svg>
                 {label} <strong>{show(unit, values[at])}</strong>
               </button>
@@ -82,7 +104,11 @@ function Values({ chart: { title, unit }, times, lines }: ValuesProps): ReactNod
           rowKey={(i) => times[i]!}
           columns={[
             { header: "Time", cell: (i) => formatTime(times[i]!) },
-            ...lines.map(({ label, values }) => ({ header: label, end: true, cell: (i: number) => show(unit, values[i]) })),
+            ...lines.map(({ label, values }) => ({
+              header: label,
+              end: true,
+              cell: (i: number) => show(unit, values[i]),
+            })),
           ]}
           empty={<Empty title="Nothing measured in this time" />}
         />

@@ -2,7 +2,7 @@
 import { type ReactNode, useEffect, useEffectEvent, useRef } from "react";
 import UPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
-import { colorOf, useTheme } from "../ui/index.ts";
+import { colorOf } from "../ui/index.ts";
 import { type Line, penOf, type Unit } from "./charts.ts";
 
 export interface Gestures {
@@ -21,10 +21,24 @@ interface PlotProps extends Gestures {
 
 const LEAST_DRAG_PIXELS = 8;
 
+// Without any values, uPlot passes null for the extremes.
+const LINEAR: UPlot.Scale = { range: (_self, _least, most) => [0, (most || 1) * 1.1] };
+const LOGARITHMIC: UPlot.Scale = {
+  distr: 3,
+  range: (_self, least, most) => [10 ** decadeOf(least || 0.1), 10 ** (decadeOf(most || 1) + 1)],
+};
+const DECADES: UPlot.Axis = {
+  splits: (_self, _axis, least, most) =>
+    Array.from({ length: Math.round(Math.log10(most / least)) + 1 }, (_, i) => least * 10 ** i),
+  filter: (_self, splits) => splits,
+};
+
+const decadeOf = (value: number): number => Math.floor(Math.log10(value));
+
+/** A canvas keeps its colours: give it the theme as its key. */
 export function Plot({ label, unit, times, lines, hidden, onCursor, onZoom }: PlotProps): ReactNode {
   const holder = useRef<HTMLDivElement>(null);
   const plot = useRef<UPlot>(null);
-  const theme = useTheme();
   const moved = useEffectEvent(({ cursor }: UPlot) => onCursor(cursor.idx ?? null));
   const selected = useEffectEvent((self: UPlot) => {
     const { left, width } = self.select;
@@ -34,7 +48,10 @@ export function Plot({ label, unit, times, lines, hidden, onCursor, onZoom }: Pl
 
   useEffect(() => {
     const element = holder.current!;
-    const size = (): { width: number; height: number } => ({ width: element.clientWidth, height: element.clientHeight });
+    const size = (): { width: number; height: number } => ({
+      width: element.clientWidth,
+      height: element.clientHeight,
+    });
     const hooks = { setCursor: [moved], setSelect: [selected] };
     const made = new UPlot({ ...optionsOf(unit, lines.length), ...size(), hooks }, undefined, element);
     const observer = new ResizeObserver(() => made.setSize(size()));
@@ -44,17 +61,22 @@ export function Plot({ label, unit, times, lines, hidden, onCursor, onZoom }: Pl
       observer.disconnect();
       made.destroy();
     };
-  }, [unit, lines.length, theme]);
+  }, [unit, lines.length]);
 
   useEffect(() => {
-    const shown = lines.map((line) => (hidden.includes(line.label) ? times.map(() => null) : [...line.values]));
+    const shown = lines.map((line) =>
+      hidden.includes(line.label) ? times.map(() => null) : [...line.values],
+    );
     plot.current!.setData([times, ...shown]);
-  }, [times, lines, hidden, unit, theme]);
+  }, [times, lines, hidden]);
 
   return <div ref={holder} className="time-plot" role="img" aria-label={label} />;
 }
 
-function optionsOf({ format, ticks }: Unit, lines: number): Omit<UPlot.Options, "width" | "height"> {
+function optionsOf(
+  { format, ticks, isLogarithmic }: Unit,
+  lines: number,
+): Omit<UPlot.Options, "width" | "height"> {
   const axis: UPlot.Axis = {
     stroke: colorOf("--soft"),
     font: "11px system-ui, sans-serif",
@@ -72,7 +94,7 @@ function optionsOf({ format, ticks }: Unit, lines: number): Omit<UPlot.Options, 
       // A drag belongs to one plot: otherwise each would zoom the page.
       sync: { key: "time", filters: { pub: (type) => type === "mousemove" } },
     },
-    scales: { y: { range: (_self, _least, most) => [0, (most || 1) * 1.1] } },
+    scales: { y: isLogarithmic ? LOGARITHMIC : LINEAR },
     axes: [
       {
         ...axis,
@@ -81,7 +103,14 @@ function optionsOf({ format, ticks }: Unit, lines: number): Omit<UPlot.Options, 
         values: (_self, times, _axis, _space, distance) =>
           times.map((time) => new Date(time).toTimeString().slice(0, distance < 60_000 ? 8 : 5)),
       },
-      { ...axis, size: 62, space: 24, values: (_self, values) => values.map(format), ...(ticks && { incrs: ticks }) },
+      {
+        ...axis,
+        size: 62,
+        space: 24,
+        values: (_self, values) => values.map(format),
+        ...(ticks && { incrs: ticks }),
+        ...(isLogarithmic && DECADES),
+      },
     ],
     series: [
       {},

@@ -3,7 +3,19 @@ import { type ReactNode, useState } from "react";
 import type { NodeInfo } from "../../../src/node/api.ts";
 import { MAX_COMPARED_NODES, type MetricsHistory } from "../../../src/server/history/series.ts";
 import { useLive } from "../live/use-live.ts";
-import { Badge, Button, formatDuration, formatTime, href, Loaded, navigate, Notice, Page, Select, usePlace } from "../ui/index.ts";
+import {
+  Badge,
+  Button,
+  formatDuration,
+  formatTime,
+  href,
+  Loaded,
+  navigate,
+  Notice,
+  Page,
+  Select,
+  usePlace,
+} from "../ui/index.ts";
 import { ChartCard } from "./chart-card.tsx";
 import { CHARTS } from "./charts.ts";
 import { useHistory } from "./use-history.ts";
@@ -14,7 +26,11 @@ const DEFAULT_RANGE = RANGES[1]!;
 const LEAST_STEPS = 10;
 /** In place of a node's name. */
 const EACH = "*";
-const STATES = { connecting: ["neutral", "Connecting"], live: ["good", "Live"], offline: ["warn", "Offline"] } as const;
+const STATES = {
+  connecting: ["neutral", "Connecting"],
+  live: ["good", "Live"],
+  offline: ["warn", "Offline"],
+} as const;
 
 const fitRange = (range: number, step = 1000): number =>
   Math.min(RANGES.at(-1)!, step * Math.max(LEAST_STEPS, Math.round(range / step)));
@@ -59,11 +75,19 @@ export function TimePage(): ReactNode {
         options={ranges.map((each) => ({ value: String(each), label: formatDuration(each) }))}
       />
       <div className="row">
-        <Button aria-label="Earlier" onPress={() => pan(-range / 2)}>←</Button>
-        <Button aria-label="Later" isDisabled={until === undefined} onPress={() => pan(range / 2)}>→</Button>
+        <Button aria-label="Earlier" onPress={() => pan(-range / 2)}>
+          ←
+        </Button>
+        <Button aria-label="Later" isDisabled={until === undefined} onPress={() => pan(range / 2)}>
+          →
+        </Button>
         <Button
           variant={until === undefined ? "normal" : "primary"}
-          onPress={() => until === undefined ? pan(0) : go({ until: undefined, range: String(RANGES.find((each) => each >= range)) })}
+          onPress={() =>
+            until === undefined
+              ? pan(0)
+              : go({ until: undefined, range: String(RANGES.find((each) => each >= range)) })
+          }
         >
           {until === undefined ? "Pause" : "Go live"}
         </Button>
@@ -84,7 +108,15 @@ export function TimePage(): ReactNode {
             <Silent nodes={shown.nodes} />
             <div className="time-charts" aria-busy={history.isPlaceholderData}>
               {CHARTS.map((chart) => (
-                <ChartCard key={chart.title} chart={chart} history={shown} compares={scope === EACH} cursor={cursor} onCursor={setCursor} onZoom={zoom} />
+                <ChartCard
+                  key={chart.title}
+                  chart={chart}
+                  history={shown}
+                  compares={scope === EACH}
+                  cursor={cursor}
+                  onCursor={setCursor}
+                  onZoom={zoom}
+                />
               ))}
             </div>
           </>
@@ -100,8 +132,8 @@ function Silent({ nodes }: Pick<MetricsHistory, "nodes">): ReactNode {
   const names = nodes.filter(({ answered }) => !answered).map(({ name }) => name);
   if (names.length === 0) return null;
   return (
-    <Notice tone="warn" title={`No history from ${names.join(", ")}`}>
-      Each node keeps its own. One that is down, cut off or of an older version is missing from the totals.
+    <Notice tone="warn" title={`No answer from ${names.join(", ")}`}>
+      Each node keeps its own history. The totals lack a node that is down, cut off or too old to keep one.
     </Notice>
   );
 }

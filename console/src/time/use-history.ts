@@ -16,10 +16,18 @@ export interface View {
 const ROUTE = "GET /v1/history";
 
 /** Read once; from then on the stream brings the latest steps. */
-export function useHistory({ range, until, node }: View): [UseQueryResult<MetricsHistory>, Live<unknown>["state"]] {
-  const input = { query: { range: String(range), ...(until && { until: String(until) }), ...(node && { node }) } };
+export function useHistory({
+  range,
+  until,
+  node,
+}: View): [UseQueryResult<MetricsHistory>, Live<unknown>["state"]] {
+  const input = {
+    query: { range: String(range), ...(until && { until: String(until) }), ...(node && { node }) },
+  };
   const query = useApi(ROUTE, input, { keepPrevious: true });
-  const { data, state } = useLive<MetricsHistory>(until === undefined ? `history-${resolutionFor(range).name}` : null);
+  const { data, state } = useLive<MetricsHistory>(
+    until === undefined ? `history-${resolutionFor(range).name}` : null,
+  );
   const take = useEffectEvent((latest: MetricsHistory) => {
     if (query.isFetching || (node !== undefined && latest.nodes.every(({ name }) => name !== node))) return;
     const advanced = query.data && advance(query.data, latest, node);

@@ -36,7 +36,13 @@ test("a request counts once, where it came in; errors count by kind, and lag at 
   for (const { node } of story.cluster.hosts) node!.takeVitals();
   for (const text of ["set a x", "incr a", "mget a b c d"]) story.do(entry!.name, text);
   story.do(entry!.name, "get a", { quorum: 2 });
-  expect(entry!.node!.takeVitals()).toMatchObject({ reads: 2, writes: 2, invalid: 1, refused: 1, unknown: 0 });
+  expect(entry!.node!.takeVitals()).toMatchObject({
+    reads: 2,
+    writes: 2,
+    invalid: 1,
+    refused: 1,
+    unknown: 0,
+  });
   expect(leader.node!.takeVitals()).toMatchObject({ reads: 0, writes: 0, invalid: 0 });
 
   third!.crash();

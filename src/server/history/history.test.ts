@@ -1,4 +1,5 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { MeshTransport } from "../../node/mesh/mesh-transport.ts";
 import { BUCKETS, bucketOf, type Histogram, histogramOf } from "../../node/report/histogram.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { Archive, type Window } from "./archive.ts";
@@ -13,8 +14,23 @@ const taking = (latency: number, count: number): Histogram =>
   histogramOf(Array.from({ length: BUCKETS }, (_, i) => (i === bucketOf(latency) ? count : 0)));
 
 const sample = (reads: number, latency: number, rest: Partial<Sample> = {}): Sample => ({
-  covered: 1000, nodes: 1, reads, readLatency: taking(latency, reads), writes: 0, writeLatency: taking(1, 0),
-  refused: 0, unknown: 0, invalid: 0, lag: 0, leading: 1, cpu: 100, loopDelay: 0, memory: 10, heap: 5, diskUsed: 7, diskFree: 100,
+  covered: 1000,
+  nodes: 1,
+  reads,
+  readLatency: taking(latency, reads),
+  writes: 0,
+  writeLatency: taking(1, 0),
+  refused: 0,
+  unknown: 0,
+  invalid: 0,
+  lag: 0,
+  leading: 1,
+  cpu: 100,
+  loopDelay: 0,
+  memory: 10,
+  heap: 5,
+  diskUsed: 7,
+  diskFree: 100,
   ...rest,
 });
 
@@ -25,8 +41,14 @@ test("coarser steps have the percentiles of all their requests, mean rates, peak
   expect(seriesOf(archive.read({ from: NOON, step: 1000, count: 3 })).reads).toEqual([5, null, 995]);
   for (const step of [10_000, 60_000])
     expect(seriesOf(archive.read({ from: NOON, step, count: 1 }))).toMatchObject({
-      reads: [500], cpu: [10], lag: [9], loopDelay: [80], memory: [8], writeP50: [null],
-      readP99: [expect.closeTo(1, 1)], readP999: [expect.closeTo(100, -1)],
+      reads: [500],
+      cpu: [10],
+      lag: [9],
+      loopDelay: [80],
+      memory: [8],
+      writeP50: [null],
+      readP99: [expect.closeTo(1, 1)],
+      readP999: [expect.closeTo(100, -1)],
     });
 });
 
@@ -40,7 +62,11 @@ test("old seconds are forgotten, and never shown as new ones", () => {
 
 test("any node gives the history of all, wakes no group for it, and leaves gaps for those that cannot answer", async () => {
   const story = new Story({ nodes: 4 });
-  const samples = { n1: sample(990, 1), n2: sample(5, 100, { covered: 500, diskFree: 40 }), n3: sample(3, 1) };
+  const samples = {
+    n1: sample(990, 1),
+    n2: sample(5, 100, { covered: 500, diskFree: 40 }),
+    n3: sample(3, 1),
+  };
   for (const [name, each] of Object.entries(samples)) {
     const archive = new Archive();
     archive.add(NOON, each);
@@ -56,8 +82,12 @@ test("any node gives the history of all, wakes no group for it, and leaves gaps 
   story.until("all groups sleep", isAsleep, 300_000);
   node.takeVitals();
   expect((await gather()).total).toMatchObject({
-    nodes: [3, null], reads: [1003, null], diskUsed: [21, null], diskFree: [40, null],
-    readP99: [expect.closeTo(1, 1), null], readP999: [expect.closeTo(100, -1), null],
+    nodes: [3, null],
+    reads: [1003, null],
+    diskUsed: [21, null],
+    diskFree: [40, null],
+    readP99: [expect.closeTo(1, 1), null],
+    readP999: [expect.closeTo(100, -1), null],
   });
   expect(isAsleep()).toBe(true);
 
@@ -68,4 +98,8 @@ test("any node gives the history of all, wakes no group for it, and leaves gaps 
     { name: "n3", answered: false, series: null },
     { name: "n4", answered: false, series: null },
   ]);
+
+  const older = vi.spyOn(MeshTransport.prototype, "versionOf").mockReturnValue(3);
+  onTestFinished(() => older.mockRestore());
+  expect((await gather()).total.reads).toEqual([990, null]);
 });

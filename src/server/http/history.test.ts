@@ -32,7 +32,9 @@ test("requests over RESP and HTTP, and the resources of the process, are in the 
   client.socket.destroy();
   await ask("/v1/keyspaces/default/keys/a");
   for (const metric of ["writeP50", "readP50", "reads", "cpu", "memory", "diskFree"] as const)
-    await expect.poll(async () => (await history("range=1h")).total[metric].some(Boolean), { interval: 300 }).toBe(true);
+    await expect
+      .poll(async () => (await history("range=1h")).total[metric].some(Boolean), { interval: 300 })
+      .toBe(true);
 });
 
 test.each([
@@ -62,8 +64,12 @@ test.each([
 
 test("the first user ends the streams of those who have not logged in", async () => {
   const stream = await ask("/v1/live?topics=history-1s");
-  const user = { name: "root", password: "correct horse battery", grants: [{ keyspace: "*", role: "admin" }] };
-  const body = JSON.stringify({ type: "user-set", ...user });
+  const user = {
+    name: "root",
+    password: "correct horse battery",
+    grants: [{ keyspace: "*", role: "admin" }],
+  };
+  const body = JSON.stringify({ type: "user-put", ...user });
   const post = { method: "POST", headers: { "content-type": "application/json" }, body };
   await expect.poll(async () => (await ask("/v1/admin", post)).status).toBe(401);
   expect(await stream.text()).toMatch(/event: history-1s\n.*event: end\ndata: \{"code":"unauthenticated"/s);
