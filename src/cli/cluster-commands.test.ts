@@ -42,8 +42,8 @@ describe("kvorum status", () => {
     node.state = { ...node.state, replicas: [{ ...node.state.replicas[1]!, failed: "log: EIO" }] };
     const { run, out } = fakeProcess();
     await run("status", "--url", await http(node));
-    expect(out()).toContain("n1 waits for a majority of the system group (3.2 s)");
-    expect(out()).toContain("n1: default/0 stopped: log: EIO");
+    expect(out()).toContain("n1 waits for a majority of the system group (3 s)");
+    expect(out()).toContain("Shard 0 of default stopped at n1: log: EIO");
   });
 
   it("shows a node that belongs to no cluster yet", async () => {
@@ -82,7 +82,7 @@ describe("kvorum status", () => {
     expect(JSON.parse(out())).toMatchObject({
       shards: [{ leader: null }, { leader: null }, { leader: null }],
     });
-    expect(err()).toContain("3 of 3 groups have no leader that answers");
+    expect(err()).toContain("Shards 0 and 1 of default cannot be served");
   });
 
   it("asks the next node when the first does not answer", async () => {

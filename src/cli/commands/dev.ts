@@ -5,7 +5,7 @@ import { ambiguity, parseNumber } from "../../server/notation.ts";
 import type { CliContext } from "../context.ts";
 import { DevCluster } from "../dev/cluster.ts";
 import type { DevNodeView } from "../dev/cluster.ts";
-import type { ClusterView } from "../cluster-status.ts";
+import type { ClusterView } from "../../node/report/cluster-view.ts";
 import {
   askControl,
   serveControl,

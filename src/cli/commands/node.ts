@@ -2,7 +2,8 @@
 import type { Command } from "commander";
 import { SYSTEM_GROUP } from "../../core/ids.ts";
 import type { NodeStatus } from "../../node/api.ts";
-import { clusterView, type ClusterView } from "../cluster-status.ts";
+import { clusterView } from "../cluster-status.ts";
+import { type ClusterView } from "../../node/report/cluster-view.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, messageOf, usage } from "../failure.ts";
 import { administer, nodeUrls, reachNode } from "../http-client.ts";

@@ -1,14 +1,8 @@
 /** `kvorum status`: nodes, shards, leaders and lag. */
 import type { Command } from "commander";
-import {
-  clusterView,
-  leadership,
-  needsLeader,
-  whyUnavailable,
-  type ClusterView,
-  type NodeView,
-  type ShardView,
-} from "../cluster-status.ts";
+import { clusterView } from "../cluster-status.ts";
+import { diagnose } from "../../node/report/diagnosis.ts";
+import { leadership, needsLeader, type ClusterView, type NodeView, type ShardView } from "../../node/report/cluster-view.ts";
 import type { CliContext } from "../context.ts";
 import { ambiguity, parseDuration } from "../../server/notation.ts";
 import { CliError, EXIT, usage } from "../failure.ts";
@@ -41,11 +35,11 @@ export function defineStatus(status: Command, context: CliContext): void {
       }
       const view = await clusterView(urls);
       show(view, flags, context);
-      const problem = whyUnavailable(view);
-      if (problem === null) return;
+      const problem = diagnose(view).problems.find(({ severity }) => severity === "critical");
+      if (problem === undefined) return;
       throw new CliError(
-        `the cluster cannot serve all of its data: ${problem}`,
-        "A majority of each shard's replicas must be up; the table shows which nodes are down, and what they wait for.",
+        `the cluster cannot serve all of its data. ${printable(problem.text)}`,
+        printable(problem.advice),
         EXIT.unavailable,
       );
     });
@@ -122,8 +116,9 @@ export function statusText(view: ClusterView, style: Style): string {
   const leaderless = view.shards.filter((shard) => shard.leader === null && needsLeader(shard)).length;
   const trouble = leaderless === 0 ? "" : `  ${style.red(`${plural(leaderless, "group")} without a leader`)}`;
   const cases = view.quarantine.cases.filter(({ state }) => state === "quarantined");
-  const quarantine = quarantineText({ ...view.quarantine, cases }, style);
-  const remarks = view.nodes.flatMap((node) => remark(node, style));
+  const quarantine = quarantineText({ held: [], cases }, style);
+  const remarks = diagnose(view).problems.flatMap(({ severity, text, advice }) => [
+(severity === "critical" ? style.red : style.yellow)(printable(text)), style.dim(`  ${printable(advice)}`)]);
   return [
     `${head}${trouble}\n`,
     nodeTable(view, style),
@@ -178,36 +173,6 @@ function stateOf({ status }: NodeView, style: Style): string {
   if (status === null) return style.red("unreachable");
   if (!status.storage.healthy) return style.red("disk problem");
   return status.ready ? style.green("ready") : style.yellow("waiting");
-}
-
-/** What does not fit into a table: reasons. */
-function remark({ info, status }: NodeView, style: Style): string[] {
-  if (status === null) return [];
-  const lines: string[] = [];
-  if (status.waiting !== null) {
-    lines.push(
-      style.yellow(
-        `${info.name} waits for ${printable(status.waiting.reason)} (${duration(status.waiting.milliseconds)})`,
-      ),
-    );
-  }
-  if (status.storage.problem !== null)
-    lines.push(style.red(`${info.name}: ${printable(status.storage.problem)}`));
-  if (status.storage.healing !== undefined) {
-    lines.push(
-      style.yellow(
-        `${info.name} is copying its data from the other nodes, since its own was damaged: ${printable(status.storage.healing)}`,
-      ),
-    );
-  }
-  for (const replica of status.replicas) {
-    if (replica.failed !== null) {
-      lines.push(
-        style.red(`${info.name}: ${replica.keyspace}/${replica.shard} stopped: ${printable(replica.failed)}`),
-      );
-    }
-  }
-  return lines;
 }
 
 function shardTable(shards: readonly ShardView[], style: Style): string {

@@ -1,5 +1,5 @@
 /** The processes of a development cluster: starts them, watches them, does to them what other terminals ask for. */
-import { assembleView, type ClusterView, type NodeView } from "../cluster-status.ts";
+import { assembleView, type ClusterView, type NodeView } from "../../node/report/cluster-view.ts";
 import { CliError, EXIT, usage } from "../failure.ts";
 import { whyUnreachable } from "../door.ts";
 import { fetchMembers, fetchStatus } from "../http-client.ts";

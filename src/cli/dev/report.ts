@@ -1,5 +1,5 @@
 /** What `kvorum dev` prints. */
-import { leadership, type ClusterView } from "../cluster-status.ts";
+import { leadership, type ClusterView } from "../../node/report/cluster-view.ts";
 import type { Style } from "../text/style.ts";
 import { table } from "../text/table.ts";
 import { duration, plural } from "../text/units.ts";

@@ -1,0 +1,41 @@
+/** Whether a shard can be read and written, by what its protocol needs. */
+import { SYSTEM_GROUP } from "../../core/ids.ts";
+import { promisesOf } from "../../core/replications.ts";
+import type { ClusterView, ShardView } from "./cluster-view.ts";
+
+export type Outage = "no-replica" | "no-majority" | "no-quorum" | "no-lease" | "no-leader" | "held-write";
+
+/** The names of the nodes that answered. One that is connected and gave no report may be older, or just busy. */
+export const presentNodes = ({ nodes }: ClusterView): ReadonlySet<string> =>
+  new Set(nodes.filter(({ status, problem }) => status !== null || problem === null).map(({ info }) => info.name));
+
+/** By group; shards that can be served are absent. */
+export function outagesOf(view: ClusterView): ReadonlyMap<number, Outage> {
+  const present = presentNodes(view);
+  const held = new Set<number>(view.quarantine.held.map(({ group }) => group));
+  const outages = new Map<number, Outage>();
+  // The system group comes first, and its leader grants the leases.
+  for (const shard of view.shards) {
+    const isHeld = held.has(shard.group) && promisesOf(shard.replication).ordered;
+    const outage = isHeld ? "held-write" : outageOf(shard, present, !outages.has(SYSTEM_GROUP));
+    if (outage !== null) outages.set(shard.group, outage);
+  }
+  return outages;
+}
+
+function outageOf(shard: ShardView, present: ReadonlySet<string>, hasLeases: boolean): Outage | null {
+  const promises = promisesOf(shard.replication);
+  const voters = shard.replicas.filter(({ role, votes }) => votes && role !== "stand-in");
+  const working = voters.filter(({ node, failed }) => present.has(node) && failed === null).length;
+  if (working === 0) return "no-replica";
+  if (shard.quorum !== null) {
+    const { r, w, sloppy } = shard.quorum;
+    // Other nodes stand in for writes only.
+    return working >= r && (sloppy ? present.size : working) >= w ? null : "no-quorum";
+  }
+  if (promises.merges) return null;
+  if (promises.views && !hasLeases) return "no-lease";
+  // A view shrinks to the replicas that are left.
+  if (!promises.views && 2 * working <= voters.length) return "no-majority";
+  return !promises.leader || (shard.leader !== null && present.has(shard.leader)) ? null : "no-leader";
+}

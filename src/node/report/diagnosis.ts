@@ -1,0 +1,183 @@
+/** What is wrong with a cluster, and what to do about it. Needs only what the nodes that answer say, and so no majority. */
+import { SYSTEM_GROUP } from "../../core/ids.ts";
+import type { NodeStatus } from "../api.ts";
+import { type Outage, outagesOf, presentNodes } from "./availability.ts";
+import type { ClusterView } from "./cluster-view.ts";
+import { alike, listOf, sentence, shardsOf } from "./phrases.ts";
+
+interface Problem {
+  /** For programs. */
+  readonly code: string;
+  /** `critical`: something cannot be read or written. */
+  readonly severity: "critical" | "warning";
+  readonly text: string;
+  /** Commands are in backticks. */
+  readonly advice: string;
+}
+
+export interface Diagnosis {
+  readonly health: "healthy" | "degraded" | "unavailable";
+  readonly summary: string;
+  /** Critical ones first. */
+  readonly problems: readonly Problem[];
+}
+
+/** A busy follower is a few entries behind all the time. */
+export const LAGGING_ENTRIES = 1000;
+const SLOW_LOOP_MS = 250;
+
+const critical = (code: string, text: string, advice: string): Problem => ({ code, severity: "critical", text: sentence(text), advice });
+const warning = (...words: Parameters<typeof critical>): Problem => ({ ...critical(...words), severity: "warning" });
+
+export function diagnose(view: ClusterView): Diagnosis {
+  const statuses = view.nodes.flatMap(({ status }) => status ?? []);
+  const outages = [...unservedShards(view), ...heldWrites(view), ...nobodyReady(statuses)];
+  const problems = [
+    ...outages,
+    ...missingNodes(view),
+    ...brokenLinks(view),
+    ...statuses.flatMap((status) => [...nodeProblems(status), ...storageProblems(status)]),
+    ...stoppedReplicas(statuses),
+    ...laggingReplicas(view),
+    ...quarantinedRequests(view),
+    ...mixedVersions(statuses),
+  ];
+  if (outages.length > 0) return { health: "unavailable", summary: "Not all requests can be served.", problems };
+  if (problems.length > 0)
+    return { health: "degraded", summary: "All data can be read and written, but the cluster needs attention.", problems };
+  return { health: "healthy", summary: "All nodes are up, and all data can be read and written.", problems };
+}
+
+const CAUSES: Readonly<Record<Exclude<Outage, "held-write">, string>> = {
+  "no-replica": "no replica is available",
+  "no-majority": "no majority of the replicas is available",
+  "no-quorum": "fewer replicas are available than R or W asks for",
+  "no-lease": "the system group, which grants the leases, has no leader",
+  "no-leader": "there is no leader",
+};
+
+function unservedShards(view: ClusterView): Problem[] {
+  const outages = outagesOf(view);
+  const present = presentNodes(view);
+  const unserved = view.shards
+    .filter(({ group }) => outages.has(group))
+    .sort((a, b) => Number(a.group === SYSTEM_GROUP) - Number(b.group === SYSTEM_GROUP));
+  return alike(unserved, ({ group, keyspace }) => `${outages.get(group)!} ${keyspace}`).flatMap((shards) => {
+    const [{ group, keyspace }] = shards;
+    const outage = outages.get(group)!;
+    if (outage === "held-write") return [];
+    const holders = new Set(shards.flatMap(({ replicas }) => replicas.map(({ node }) => node)));
+    const missing = [...holders].filter((node) => !present.has(node));
+    const effect = group === SYSTEM_GROUP ? "cannot change keyspaces, users or members" : "cannot be served";
+    const remedy = missing.length > 0 ? `Bring back ${listOf(missing)}.` : "Check the nodes' logs and the network between them.";
+    return critical(
+      outage,
+      `${shardsOf(keyspace, shards.map(({ shard }) => shard))} ${effect}: ${CAUSES[outage]}`,
+      outage === "no-leader" ? `A failover should end this within seconds. ${remedy}` : remedy,
+    );
+  });
+}
+
+const heldWrites = ({ quarantine }: ClusterView): Problem[] =>
+  quarantine.held.map(({ keyspace, shard, fingerprint, index, awaited }) =>
+    critical(
+      "held-write",
+      `${shardsOf(keyspace, [shard])} has stopped before the quarantined write ${fingerprint} in log entry ${index}`,
+      awaited.length > 0
+        ? `Bring back ${listOf(awaited)}: all replicas must agree to skip it.`
+        : "It may have been acknowledged, so choose `kvorum quarantine skip` or `kvorum quarantine release`.",
+    ),
+  );
+
+function nobodyReady(statuses: readonly NodeStatus[]): Problem[] {
+  if (statuses.some(({ ready }) => ready)) return [];
+  return [critical("none-ready", "No node that answers is ready", "See what each of them waits for.")];
+}
+
+function missingNodes(view: ClusterView): Problem[] {
+  const present = presentNodes(view);
+  const isMinority = 2 * present.size <= view.nodes.length;
+  return view.nodes.flatMap(({ info: { name, peer, membership }, status }) => {
+    if (status !== null) return [];
+    if (present.has(name))
+      return warning("node-silent", `${name} is connected, but gave no report`, "It may be paused or overloaded, or run an older version. Check its log.");
+    const otherwise = isMinority
+      ? `If it is running, the network is split: ask ${name} too, as the other side may be serving.`
+      : `If it is gone for good, replace it, or run \`kvorum node remove ${name}\`.`;
+    return membership === "left"
+      ? warning("node-down", `${name} was shut down`, `Start it again. ${otherwise}`)
+      : warning("node-down", `${name} is unreachable`, `Start it again, or check the network to ${peer}. ${otherwise}`);
+  });
+}
+
+function brokenLinks({ nodes }: ClusterView): Problem[] {
+  const answering = new Set(nodes.filter(({ status }) => status !== null).map(({ info }) => info.id));
+  return nodes.flatMap(({ info, status }) => {
+    const lost = status?.nodes.filter(({ id, up }) => !up && answering.has(id)) ?? [];
+    if (lost.length === 0) return [];
+    return warning(
+      "link-down",
+      `${info.name} cannot reach ${listOf(lost.map(({ name }) => name))}, though both sides are running`,
+      `Check the network and firewalls between ${info.name} and ${listOf(lost.map(({ peer }) => peer))}.`,
+    );
+  });
+}
+
+function* nodeProblems({ name, waiting, obstacle, loopLagMilliseconds: lag }: NodeStatus): Iterable<Problem> {
+  const avoid = "Send clients to other nodes meanwhile.";
+  if (waiting !== null)
+    yield warning("node-waiting", `${name} waits for ${waiting.reason} (${Math.round(waiting.milliseconds / 1000)} s)`, avoid);
+  if (obstacle?.problem === "stopping") yield warning("node-stopping", `${name} is shutting down`, avoid);
+  if (lag >= SLOW_LOOP_MS)
+    yield warning("node-slow", `The event loop of ${name} runs ${Math.round(lag)} ms late`, "Look for long commands with `SLOWLOG GET`, and check the machine's CPU and memory.");
+}
+
+function* storageProblems({ name, obstacle, storage }: NodeStatus): Iterable<Problem> {
+  if (obstacle?.problem === "disk-full")
+    yield warning("disk-full", `The disk of ${name} is full`, "Enlarge the volume or delete data. The node accepts writes again as soon as there is room.");
+  else if (storage.problem !== null)
+    yield warning("storage", `The storage of ${name} has a problem: ${storage.problem}`, "Check its disk and its log, and compare the replicas with `kvorum verify`.");
+  if (storage.healing !== undefined)
+    yield warning("healing", `${name} is copying its data from the other nodes, since its own was damaged: ${storage.healing}`, "Keep the other nodes running until it is done, and check its disk.");
+}
+
+const stoppedReplicas = (statuses: readonly NodeStatus[]): Problem[] =>
+  statuses.flatMap(({ name, replicas }) =>
+    alike(replicas.filter(({ failed }) => failed !== null), ({ keyspace }) => keyspace).map((stopped) =>
+      warning(
+        "replica-stopped",
+        `${shardsOf(stopped[0].keyspace, stopped.map(({ shard }) => shard))} stopped at ${name}: ${stopped[0].failed!}`,
+        `Read the log of ${name}, remove the cause, and restart it.`,
+      ),
+    ),
+  );
+
+function laggingReplicas(view: ClusterView): Problem[] {
+  const behind = view.shards.flatMap(({ keyspace, shard, replicas }) =>
+    replicas
+      .filter(({ role, lag }) => role === "catching up" || (role !== "unreachable" && (lag ?? 0) >= LAGGING_ENTRIES))
+      .map(({ node, lag }) => ({ keyspace, shard, node, lag: lag ?? 0 })),
+  );
+  return alike(behind, ({ node, keyspace }) => `${node} ${keyspace}`).map((replicas) => {
+    const [{ node, keyspace }] = replicas;
+    const most = Math.max(...replicas.map(({ lag }) => lag));
+    return warning(
+      "replica-behind",
+      `${shardsOf(keyspace, replicas.map(({ shard }) => shard))}: ${node} is ${most === 0 ? "catching up" : `up to ${most} log entries behind`}`,
+      `That is normal after a restart or a move; stop no other node meanwhile. If it lasts, check the disk and network of ${node}.`,
+    );
+  });
+}
+
+function quarantinedRequests({ quarantine }: ClusterView): Problem[] {
+  const count = quarantine.cases.filter(({ state }) => state === "quarantined").length;
+  if (count === 0) return [];
+  const text = `${count === 1 ? "A request is" : `${count} requests are`} quarantined for ending or stalling a process`;
+  return [warning("quarantined", text, "See `kvorum quarantine list`, and fix the caller.")];
+}
+
+function mixedVersions(statuses: readonly NodeStatus[]): Problem[] {
+  const versions = alike(statuses, ({ version }) => version).map((same) => `${same[0].version} at ${listOf(same.map(({ name }) => name))}`);
+  if (versions.length < 2) return [];
+  return [warning("mixed-versions", `The nodes run different versions: ${versions.join("; ")}`, "Finish the upgrade: new features wait for the last node.")];
+}

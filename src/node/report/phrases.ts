@@ -1,0 +1,30 @@
+/** Parts of sentences about a cluster, which stay short however large it is. */
+
+export const SYSTEM_KEYSPACE = "(system)";
+const MOST_NAMED = 5;
+
+export function listOf(items: readonly (string | number)[]): string {
+  if (items.length > MOST_NAMED) return `${items.slice(0, 3).join(", ")} and ${items.length - 3} more`;
+  return items.length < 2 ? items.join("") : `${items.slice(0, -1).join(", ")} and ${items.at(-1)!}`;
+}
+
+/** Begins a sentence. */
+export function shardsOf(keyspace: string, shards: readonly number[]): string {
+  if (keyspace === SYSTEM_KEYSPACE) return "The system group";
+  if (shards.length > MOST_NAMED) return `${shards.length} shards of ${keyspace}`;
+  return `${shards.length === 1 ? "Shard" : "Shards"} ${listOf([...shards].sort((a, b) => a - b))} of ${keyspace}`;
+}
+
+export const sentence = (text: string): string => (text.endsWith(".") ? text : `${text}.`);
+
+/** What has the same key can be said in one sentence. No group is empty. */
+export function alike<T>(items: readonly T[], keyOf: (item: T) => string): (readonly [T, ...T[]])[] {
+  const groups = new Map<string, [T, ...T[]]>();
+  for (const item of items) {
+    const key = keyOf(item);
+    const group = groups.get(key);
+    if (group === undefined) groups.set(key, [item]);
+    else group.push(item);
+  }
+  return [...groups.values()];
+}

@@ -1,0 +1,67 @@
+/** The cluster as far as a user may see it. */
+import type { NodeStatus } from "../../../node/api.ts";
+import { outagesOf, presentNodes } from "../../../node/report/availability.ts";
+import { assembleView, needsLeader, type NodeView, type ReplicaView } from "../../../node/report/cluster-view.ts";
+import { diagnose, LAGGING_ENTRIES } from "../../../node/report/diagnosis.ts";
+import { alike, SYSTEM_KEYSPACE } from "../../../node/report/phrases.ts";
+import type { ClusterEvent } from "../../../node/report/timeline.ts";
+import type { Access } from "../../security/access.ts";
+import { visibleStatus } from "../../security/visible.ts";
+import type { Overview } from "./schemas.ts";
+
+export interface Reports {
+  readonly own: NodeStatus;
+  readonly nodes: readonly NodeView[];
+}
+
+export function overviewOf({ own, nodes }: Reports, access: Access): Overview {
+  // Whether a keyspace can be served may depend on the system group, so that counts for everybody.
+  const visible = (status: NodeStatus): NodeStatus => ({
+    ...visibleStatus(status, access),
+    replicas: status.replicas.filter(({ keyspace }) => keyspace === SYSTEM_KEYSPACE || access.sees(keyspace)),
+  });
+  const view = assembleView(
+    { url: "", status: visible(own) },
+    nodes.map((node) => ({ ...node, status: node.status && visible(node.status) })),
+  );
+  const outages = outagesOf(view);
+  const present = presentNodes(view);
+  const placements = new Map(own.keyspaces.map(({ name, placement }) => [name, placement]));
+  const shown = view.shards.filter(({ keyspace }) => access.sees(keyspace));
+  return {
+    ...diagnose(view),
+    seenFrom: own.name,
+    nodes: nodes.map(nodeOf),
+    keyspaces: alike(shown, ({ keyspace }) => keyspace).map((shards) => ({
+      name: shards[0].keyspace,
+      replication: shards[0].replication,
+      placement: placements.get(shards[0].keyspace) ?? null,
+      hasLeaders: needsLeader(shards[0]),
+      shards: shards.map(({ shard, group, leader, term, commitIndex, equal, replicas }) => ({
+        shard,
+        group,
+        health: outages.has(group) ? "unavailable" : replicas.some(isImpaired) ? "degraded" : "healthy",
+        leader: leader !== null && present.has(leader) ? leader : null,
+        term,
+        commitIndex,
+        equal,
+        replicas: replicas.map(({ node, role, lag }) => ({ node, role, lag })),
+      })),
+    })),
+  };
+}
+
+const isImpaired = ({ role, lag, failed }: ReplicaView): boolean =>
+  failed !== null || role === "unreachable" || role === "catching up" || (lag ?? 0) >= LAGGING_ENTRIES;
+
+function nodeOf({ info, status, problem }: NodeView): Overview["nodes"][number] {
+  const { name, membership, zone = null, resp, http, peer } = info;
+  const known = { name, membership, zone, resp, http, peer };
+  if (status === null) return { ...known, state: problem === null ? "silent" : "unreachable", report: null };
+  const { ready, version, uptimeMilliseconds, loopLagMilliseconds, storage } = status;
+  const report = { version, uptimeMilliseconds, loopLagMilliseconds, logBytes: storage.logBytes };
+  return { ...known, state: ready ? "ready" : "not ready", report };
+}
+
+export const visibleEvents = (events: readonly ClusterEvent[], access: Access): ClusterEvent[] =>
+  events.filter(({ kind, keyspace }) => (kind === "quarantine" ? access.everywhere("read") : keyspace === null || access.sees(keyspace)));

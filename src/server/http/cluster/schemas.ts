@@ -1,0 +1,59 @@
+/** What the routes under /v1/cluster answer. */
+import { z } from "zod";
+import type { Diagnosis } from "../../../node/report/diagnosis.ts";
+import { EVENT_KINDS, EVENT_TONES } from "../../../node/report/journal.ts";
+import type { ClusterEvent } from "../../../node/report/timeline.ts";
+
+export const diagnosisSchema = z.object({
+  health: z.enum(["healthy", "degraded", "unavailable"]),
+  summary: z.string(),
+  problems: z.array(z.object({ code: z.string(), severity: z.enum(["critical", "warning"]), text: z.string(), advice: z.string() })).readonly(),
+}) satisfies z.ZodType<Diagnosis>;
+
+export const eventsSchema = z.array(
+  z.object({
+    at: z.int().meta({ description: "When a node first noticed it, in milliseconds since 1970." }),
+    kind: z.enum(EVENT_KINDS),
+    tone: z.enum(EVENT_TONES),
+    text: z.string(),
+    keyspace: z.string().nullable(),
+  }) satisfies z.ZodType<ClusterEvent>,
+);
+
+const node = z.object({
+  name: z.string(),
+  state: z.enum(["ready", "not ready", "silent", "unreachable"]),
+  membership: z.enum(["alive", "suspect", "dead", "left"]).nullable(),
+  zone: z.string().nullable(),
+  resp: z.string(),
+  http: z.string(),
+  peer: z.string(),
+  report: z.object({ version: z.string(), uptimeMilliseconds: z.number(), logBytes: z.number(), loopLagMilliseconds: z.number() }).nullable(),
+});
+
+const shard = z.object({
+  shard: z.int(),
+  group: z.int(),
+  health: diagnosisSchema.shape.health,
+  leader: z.string().nullable(),
+  term: z.int().nullable(),
+  commitIndex: z.int().nullable(),
+  equal: z.boolean().nullable().meta({ description: "Where replicas merge: those that answered hold the same." }),
+  replicas: z.array(z.object({ node: z.string(), role: z.string(), lag: z.int().nullable().meta({ description: "Log entries behind the leader." }) })),
+});
+
+export const overviewSchema = diagnosisSchema.extend({
+  seenFrom: z.string(),
+  nodes: z.array(node),
+  keyspaces: z.array(
+    z.object({
+      name: z.string().meta({ description: "`(system)` is the group that holds the catalog." }),
+      replication: z.string(),
+      placement: z.string().nullable(),
+      hasLeaders: z.boolean(),
+      shards: z.array(shard),
+    }),
+  ),
+});
+
+export type Overview = z.infer<typeof overviewSchema>;
