@@ -11,7 +11,7 @@ import { get } from "node:http";
 import { parseArgs } from "node:util";
 import { Cluster, sleep } from "./lib/cluster.mjs";
 
-const TOPICS = { time: "nodes,history-1s", cluster: "cluster" };
+const TOPICS = { time: "nodes,history-1s", cluster: "cluster,events" };
 const WARM_UP_MS = 3000;
 
 const { values } = parseArgs({

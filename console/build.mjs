@@ -9,7 +9,8 @@ import { apiTypes } from "../scripts/api-types.mjs";
 const here = (path) => fileURLToPath(new URL(path, import.meta.url));
 
 const { openApi } = await import(new URL("../dist/server/http/openapi.js", import.meta.url).href);
-writeFileSync(here("../dist/.http-api.d.ts"), apiTypes(openApi("")));
+const { DEV_ROUTES } = await import(new URL("../dist/cli/dev/routes.js", import.meta.url).href);
+writeFileSync(here("../dist/.http-api.d.ts"), apiTypes(openApi("", DEV_ROUTES)));
 
 // Under a test runner it is "test", which would bundle React's development build.
 process.env.NODE_ENV = "production";

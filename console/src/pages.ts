@@ -1,5 +1,7 @@
 /** The pages, in the order of the navigation. The first is the start page. */
 import type { ComponentType } from "react";
+import { BreakPage, useCanBreak } from "./cluster/break-page.tsx";
+import { ClusterPage } from "./cluster/cluster-page.tsx";
 import { TimePage } from "./time/time-page.tsx";
 
 export interface PageEntry {
@@ -13,7 +15,8 @@ export interface PageEntry {
 }
 
 export const PAGES: readonly PageEntry[] = [
-  // Observe: the cluster
+  { id: "cluster", title: "Cluster", group: "Observe", component: ClusterPage },
+  { id: "break", title: "Break it", group: "Observe", component: BreakPage, useOffered: useCanBreak },
   // Observe: over time
   { id: "time", title: "Time", group: "Observe", component: TimePage },
   // Data

@@ -19,4 +19,3 @@ export async function clusterView(urls: readonly string[]): Promise<ClusterView>
   if (nodes.length === 0) nodes.push(unjoined(reached.status, new URL(reached.url).host));
   return assembleView(reached, nodes);
 }
-

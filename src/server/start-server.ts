@@ -30,6 +30,7 @@ import { makeFirstAdministrator, readAdminPassword } from "./security/first-admi
 import { Security } from "./security/security.ts";
 import { TlsFilesIdentity } from "./security/tls-files.ts";
 import { HeldPorts } from "./held-ports.ts";
+import type { DevLink } from "./dev-link.ts";
 import { ProcessBox } from "./process-box.ts";
 
 export interface RunningServer {
@@ -65,6 +66,7 @@ export async function startServer(
   version: string,
   doors = ALL_DOORS,
   route: (peer: Address) => Address = (peer) => peer,
+  dev?: DevLink,
 ): Promise<RunningServer> {
   const directory = isAbsolute(options.dataDir) ? options.dataDir : resolve(options.dataDir);
   const lock = await lockDirectory(directory);
@@ -91,7 +93,7 @@ export async function startServer(
               ),
           }),
       }),
-      network: createTcpNetwork({ clock, random, log, sockets }),
+      network: createTcpNetwork({ clock, random, log, sockets: dev?.cable.carry(sockets) ?? sockets }),
     };
     const held = new HeldPorts(options.host);
     undo.push(async () => held.releaseAll());
@@ -135,7 +137,7 @@ export async function startServer(
     undo.push(async () => administrator?.stop());
     const behind: Behind = { node, security, log, loopDelays: lag.delays, ...(tls === null ? {} : { tls }) };
     held.releaseAll();
-    const http = ports.http === null ? null : await openHttp(behind, options, ports.http);
+    const http = ports.http === null ? null : await openHttp(behind, options, ports.http, dev);
     if (http !== null) opened.push(() => http.close());
     const shared = new Shared(node, log, respOptions(options));
     shared.notifications.flags = canonicalFlags(options.notifyKeyspaceEvents) ?? "";
@@ -147,6 +149,7 @@ export async function startServer(
         : await openResp({ ...behind, shared }, options, ports.cluster, options.clusterKeyspace);
     if (cluster !== null) opened.push(() => new Promise((done) => cluster.close(done)));
 
+    dev?.follow(node);
     return {
       node,
       addresses: addressesOf(options, ports, http, resp, cluster),
@@ -274,8 +277,10 @@ function openHttp(
   { node, log, ...behind }: Behind,
   options: ServerOptions,
   port: number,
+  dev: DevLink | undefined,
 ): Promise<HttpServer> {
-  const { host, allowedHosts, corsOrigins, openMetrics, console, limits: clientLimits } = options;
+  const { host, allowedHosts, corsOrigins, openMetrics, limits: clientLimits } = options;
+  const console = { ...options.console, ...(dev && { dev: { port: dev.port, here: false } }) };
   const http = { host, port, allowedHosts, corsOrigins, openMetrics, console, clientLimits, ...behind };
   return startHttpServer(node, http, log);
 }

@@ -15,11 +15,13 @@ import {
   type Verb,
 } from "../dev/control.ts";
 import { DEFAULT_BASE_PORT, DEFAULT_DIRECTORY, DEFAULT_NODES, prepareDirectory } from "../dev/directory.ts";
-import { portsFit } from "../dev/layout.ts";
-import { ignoredVariables } from "../dev/environment.ts";
+import type { Gateway } from "../dev/gateway.ts";
+import { gatewayPort, portsFit } from "../dev/layout.ts";
+import { ignoredVariables, nodeEnvironment } from "../dev/environment.ts";
 import { eventText, nodesTable, summaryText, timestamp } from "../dev/report.ts";
 import { CliError, EXIT, usage } from "../failure.ts";
 import { addHelp, choice, command } from "../help.ts";
+import { loadOptions } from "../options/load.ts";
 import { nearest } from "../text/suggest.ts";
 import { plural } from "../text/units.ts";
 import { waitingLine } from "../text/waiting.ts";
@@ -91,6 +93,8 @@ export function defineDev(dev: Command, context: CliContext): void {
     ],
     ["pause", "<nodes...>", "Suspend nodes with SIGSTOP, like a long pause of the machine."],
     ["resume", "<nodes...>", "Resume paused nodes (SIGCONT)."],
+    ["cut", "<nodes...>", "Cut nodes off from the other nodes; clients still reach them."],
+    ["heal", "<nodes...>", "Reconnect nodes that were cut off."],
   ];
   for (const [verb, args, description] of verbs) {
     const sub = command(dev, `${verb} ${args}`)
@@ -184,6 +188,7 @@ class DevRun {
   readonly #wanted: Parameters<typeof prepareDirectory>[0];
   readonly #context: CliContext;
   #cluster: DevCluster | null = null;
+  #gateway: Gateway | null = null;
   #starting = true;
   #stopping: { readonly since: number } | null = null;
   #end: () => void = () => undefined;
@@ -204,7 +209,8 @@ class DevRun {
     try {
       control = await this.#own((reason) => line.update(reason));
       this.#tellIgnored();
-      this.#cluster = this.#create();
+      this.#cluster = await this.#create();
+      if (this.#stopping !== null) await this.#cluster.close(false);
       const view = await this.#cluster.start((reason) => line.update(reason));
       this.#starting = false;
       line.clear();
@@ -217,6 +223,7 @@ class DevRun {
       if (this.#stopping === null) throw error;
     } finally {
       release();
+      await this.#gateway?.close();
       await control?.close();
     }
     this.#context.stdout.write(this.#context.style.dim(`stopped; the data stays in ${this.#flags.dir}\n`));
@@ -251,7 +258,7 @@ class DevRun {
     stdout.write(`${style.yellow(text)}\n`);
   }
 
-  #create(): DevCluster {
+  async #create(): Promise<DevCluster> {
     const { directory } = this.#wanted;
     const marker = prepareDirectory(this.#wanted);
     if (!portsFit(Math.max(...marker.nodes), marker.basePort)) {
@@ -261,13 +268,25 @@ class DevRun {
       );
     }
     const { self, env, stdout, style } = this.#context;
+    // `kvorum dev kill` should not have to load an HTTP server.
+    const { Gateway } = await import("../dev/gateway.ts");
+    const gateway = new Gateway(
+      () => this.#cluster!,
+      await this.#context.createLogger("warn", "dev"),
+      this.#context.version,
+      loadOptions({ flags: new Map(), env: nodeEnvironment(env), configFile: undefined }).options,
+    );
+    this.#gateway = gateway;
+    await gateway.listen(gatewayPort(marker.basePort));
     return new DevCluster({
       directory,
       marker,
       self,
       env,
       logLevel: this.#flags.logLevel,
+      link: { port: gateway.port, onMessage: (message) => gateway.onMessage(message) },
       onEvent: (event) => {
+        gateway.onChange();
         // While starting, what matters is in the waiting line or in the error.
         if (this.#starting && event.type !== "died") return;
         stdout.write(
@@ -280,7 +299,12 @@ class DevRun {
   async #welcome(view: ClusterView, tookMs: number): Promise<void> {
     const { version, stdout, style } = this.#context;
     const nodes = await this.#cluster!.nodeViews();
-    stdout.write(summaryText({ version, directory: this.#flags.dir, nodes, view, tookMs }, style));
+    stdout.write(
+      summaryText(
+        { version, directory: this.#flags.dir, nodes, view, tookMs, gatewayPort: this.#gateway!.port },
+        style,
+      ),
+    );
   }
 
   #onSignal(signal: NodeJS.Signals): void {
@@ -339,15 +363,13 @@ async function askQuietly(directory: string, request: ControlRequest): Promise<C
 async function perform(cluster: DevCluster, request: ControlRequest): Promise<string> {
   switch (request.verb) {
     case "kill":
-      return cluster.kill(cluster.select(request.nodes));
     case "stop":
-      return cluster.stop(cluster.select(request.nodes));
     case "restart":
-      return cluster.restart(cluster.select(request.nodes));
     case "pause":
-      return cluster.pause(cluster.select(request.nodes));
     case "resume":
-      return cluster.resume(cluster.select(request.nodes));
+    case "cut":
+    case "heal":
+      return cluster[request.verb](cluster.select(request.nodes));
     case "add":
       return cluster.add();
     case "status":

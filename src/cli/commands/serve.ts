@@ -1,6 +1,7 @@
 /** `kvorum serve`: one node of a real cluster. */
 import { Option, type Command } from "commander";
 import { OPTION_LEAVES, type OptionLeaf, type ServerOptions } from "../../server/options.ts";
+import { DevLink } from "../../server/dev-link.ts";
 import type { ServerLogger } from "../../server/logger.ts";
 import { leftOutWarnings } from "../../server/processes/left-out.ts";
 import { Supervision } from "../../server/processes/supervision.ts";
@@ -21,6 +22,7 @@ interface ServeFlags {
   readonly config?: string;
   readonly explainConfig?: true;
   readonly supervised?: string;
+  readonly devPort?: string;
   readonly [attribute: string]: unknown;
 }
 
@@ -29,7 +31,9 @@ export function defineServe(serve: Command, context: CliContext): void {
     .option("--config <file>", "YAML file with options (KVORUM_CONFIG)")
     .option("--explain-config", "print every option with its value and where it came from, and exit")
     // One of several processes: the options come from its supervisor, the name is for who looks at a list of processes.
-    .addOption(new Option("--supervised <name>").hideHelp());
+    .addOption(new Option("--supervised <name>").hideHelp())
+    // A node of `kvorum dev`, which listens there.
+    .addOption(new Option("--dev-port <port>").hideHelp());
   const options = OPTION_LEAVES.map((leaf) => ({ leaf, option: flagFor(leaf) }));
   for (const { option } of options) serve.addOption(option);
   serve.action(async (flags: ServeFlags) => {
@@ -46,10 +50,13 @@ export function defineServe(serve: Command, context: CliContext): void {
     } else if (loaded.options.processes > 1) await runProcesses(loaded.options, context, loaded.warnings);
     else {
       const { options: single, warnings } = loaded;
-      await run(single, context, terminalNotices(single, context), [
-        ...warnings,
-        ...leftOutWarnings(single.dataDir, single.name, 1),
-      ]);
+      await run(
+        single,
+        context,
+        terminalNotices(single, context),
+        [...warnings, ...leftOutWarnings(single.dataDir, single.name, 1)],
+        flags.devPort === undefined ? undefined : new DevLink(Number(flags.devPort)),
+      );
     }
   });
   addHelp(
@@ -91,13 +98,14 @@ async function run(
   context: CliContext,
   notices: Notices,
   warnings: readonly string[] = [],
+  dev?: DevLink,
 ): Promise<void> {
   const log = await context.createLogger(options.logLevel, options.name);
   for (const warning of warnings) log.warn({}, warning);
   const end = createEnd();
   const release = context.onSignal((signal) => end.reach({ type: "signal", signal }));
   try {
-    const start = context.startServer(options, log, context.version);
+    const start = context.startServer(options, log, context.version, undefined, undefined, dev);
     await opened(start, notices, end);
     if (end.reached === null) await untilReady(await start, log, notices, end);
     const reason = await end.promise;

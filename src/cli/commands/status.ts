@@ -2,7 +2,13 @@
 import type { Command } from "commander";
 import { clusterView } from "../cluster-status.ts";
 import { diagnose } from "../../node/report/diagnosis.ts";
-import { leadership, needsLeader, type ClusterView, type NodeView, type ShardView } from "../../node/report/cluster-view.ts";
+import {
+  leadership,
+  needsLeader,
+  type ClusterView,
+  type NodeView,
+  type ShardView,
+} from "../../node/report/cluster-view.ts";
 import type { CliContext } from "../context.ts";
 import { ambiguity, parseDuration } from "../../server/notation.ts";
 import { CliError, EXIT, usage } from "../failure.ts";
@@ -118,7 +124,9 @@ export function statusText(view: ClusterView, style: Style): string {
   const cases = view.quarantine.cases.filter(({ state }) => state === "quarantined");
   const quarantine = quarantineText({ held: [], cases }, style);
   const remarks = diagnose(view).problems.flatMap(({ severity, text, advice }) => [
-(severity === "critical" ? style.red : style.yellow)(printable(text)), style.dim(`  ${printable(advice)}`)]);
+    (severity === "critical" ? style.red : style.yellow)(printable(text)),
+    style.dim(`  ${printable(advice)}`),
+  ]);
   return [
     `${head}${trouble}\n`,
     nodeTable(view, style),

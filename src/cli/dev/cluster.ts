@@ -6,7 +6,7 @@ import { fetchMembers, fetchStatus } from "../http-client.ts";
 import type { NodeStatus } from "../../node/api.ts";
 import { isEmpty, lastWords, nextNumber, writeMarker, type Marker } from "./directory.ts";
 import { devNode, HOST, nodeNumber, portsFit, type DevNode, type Entry } from "./layout.ts";
-import { NodeProcess, type ExitInfo, type ProcessState } from "./node-process.ts";
+import { NodeProcess, type ExitInfo, type NodeProcessSettings, type ProcessState } from "./node-process.ts";
 import { waitForPorts } from "./ports.ts";
 
 export type DevEvent =
@@ -18,7 +18,10 @@ export type DevEvent =
     }
   | { readonly type: "started"; readonly node: DevNode; readonly pid: number | null }
   | { readonly type: "ready"; readonly node: DevNode; readonly afterMs: number }
-  | { readonly type: "stopped" | "killed" | "paused" | "resumed" | "removed"; readonly node: DevNode }
+  | {
+      readonly type: "stopped" | "killed" | "paused" | "resumed" | "cut" | "healed" | "removed";
+      readonly node: DevNode;
+    }
   /** Every shard has a living leader again. */
   | { readonly type: "led"; readonly afterMs: number; readonly view: ClusterView }
   | { readonly type: "leaderless"; readonly groups: number; readonly afterMs: number };
@@ -29,6 +32,7 @@ export interface DevClusterSettings {
   readonly self: readonly [program: string, ...args: string[]];
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly logLevel: string;
+  readonly link: NonNullable<NodeProcessSettings["link"]>;
   readonly onEvent: (event: DevEvent) => void;
 }
 
@@ -36,6 +40,7 @@ export interface DevClusterSettings {
 export interface DevNodeView {
   readonly node: DevNode;
   readonly state: ProcessState;
+  readonly isCut: boolean;
   readonly pid: number | null;
   readonly ageMs: number;
   readonly status: NodeStatus | null;
@@ -177,14 +182,20 @@ export class DevCluster {
     return `${list(victims)} stopped${forced}. Bring back: npx kvorum dev restart ${numbers(victims)}`;
   }
 
-  async restart(processes: readonly NodeProcess[]): Promise<string> {
+  /** Does not wait until they are ready, which without a majority they never are. */
+  async relaunch(processes: readonly NodeProcess[]): Promise<void> {
     await Promise.all(processes.map((process) => process.stop(STOP_PATIENCE_MS)));
     await waitForPorts(
       processes.map((process) => process.node),
       () => undefined,
     );
-    const before = performance.now();
+    if (this.#closing) return;
     for (const process of processes) this.#launch(process);
+  }
+
+  async restart(processes: readonly NodeProcess[]): Promise<string> {
+    await this.relaunch(processes);
+    const before = performance.now();
     await Promise.all(processes.map((process) => this.#untilReady(process)));
     return `${list(processes)} ready again after ${((performance.now() - before) / 1_000).toFixed(1)} s`;
   }
@@ -209,6 +220,28 @@ export class DevCluster {
     }
     if (this.#leaderless) this.#watchLeaders();
     return `${list(paused)} running again`;
+  }
+
+  cut(processes: readonly NodeProcess[]): string {
+    const victims = requireAlive(processes, "cut off");
+    for (const process of victims) {
+      process.setCut(true);
+      this.#emit({ type: "cut", node: process.node });
+    }
+    this.#watchLeaders();
+    return `${list(victims)} cut off from the other nodes. Reconnect: npx kvorum dev heal ${numbers(victims)}`;
+  }
+
+  heal(processes: readonly NodeProcess[]): string {
+    const cut = processes.filter(({ isCut }) => isCut);
+    if (cut.length === 0)
+      throw usage(`${list(processes)} not cut off`, "Cut a node off with: npx kvorum dev cut 2");
+    for (const process of cut) {
+      process.setCut(false);
+      this.#emit({ type: "healed", node: process.node });
+    }
+    if (this.#leaderless) this.#watchLeaders();
+    return `${list(cut)} connected again`;
   }
 
   /** One node more, which joins the cluster. */
@@ -248,6 +281,7 @@ export class DevCluster {
         node: process.node,
         state: process.state,
         pid: process.pid,
+        isCut: process.isCut,
         ageMs: process.age,
         exit: process.lastExit,
         status: process.state === "running" ? (await this.#ask(process.node)).status : null,
@@ -272,13 +306,14 @@ export class DevCluster {
   // ---------------------------------------------------------------------------------------------------------------
 
   #process(number: number): NodeProcess {
-    const { directory, self, env, logLevel } = this.#settings;
+    const { directory, self, env, logLevel, link } = this.#settings;
     const node = devNode(number, this.#marker.basePort, directory);
     return new NodeProcess({
       node,
       self,
       env,
       logLevel,
+      link,
       onExit: (exit) => {
         if (exit.expected || this.#closing) return;
         this.#emit({
@@ -351,7 +386,9 @@ export class DevCluster {
       while (mine === this.#leaderWatch && performance.now() - before < LEADER_PATIENCE_MS) {
         const view = await this.view();
         if (mine !== this.#leaderWatch) return;
-        const running = [...this.#processes.values()].filter((process) => process.state === "running");
+        const running = [...this.#processes.values()].filter(
+          ({ state, isCut }) => state === "running" && !isCut,
+        );
         if (running.length === 0) return;
         if (view !== null) {
           open = leaderlessShards(

@@ -14,7 +14,18 @@ import { SOCKET } from "./directory.ts";
 const MAX_SOCKET_PATH = 100;
 const MAX_LINE = 1_000_000;
 
-export const VERBS = ["status", "kill", "stop", "restart", "pause", "resume", "add", "shutdown"] as const;
+export const VERBS = [
+  "status",
+  "kill",
+  "stop",
+  "restart",
+  "pause",
+  "resume",
+  "cut",
+  "heal",
+  "add",
+  "shutdown",
+] as const;
 export type Verb = (typeof VERBS)[number];
 
 export interface ControlRequest {

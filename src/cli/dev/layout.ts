@@ -37,6 +37,9 @@ export function devNode(number: number, basePort: number, directory: string): De
   };
 }
 
+/** Of `kvorum dev` itself: the last of the first node's ten. */
+export const gatewayPort = (basePort: number): number => basePort + PORTS_PER_NODE - 1;
+
 /** 2, "2" and "n2" are the second node; null when it is no node's number. */
 export function nodeNumber(text: string): number | null {
   const match = /^n?([1-9]\d?)$/.exec(text);

@@ -1,6 +1,7 @@
 /** One node of a development cluster as a process of its own. */
 import { spawn, type ChildProcess } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
+import type { FromDevNode, ToDevNode } from "../../server/dev-link.ts";
 import { rotateLog } from "./directory.ts";
 import { nodeEnvironment } from "./environment.ts";
 import { serveArguments, type DevNode, type Entry } from "./layout.ts";
@@ -20,6 +21,8 @@ export interface NodeProcessSettings {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly logLevel: string;
   readonly onExit: (exit: ExitInfo) => void;
+  /** Absent under `kvorum chaos`. */
+  readonly link?: { readonly port: number; readonly onMessage: (message: FromDevNode) => void };
 }
 
 export class NodeProcess {
@@ -29,6 +32,8 @@ export class NodeProcess {
   #state: ProcessState = "stopped";
   #since = performance.now();
   #expected = false;
+  #isCut = false;
+  #hasStarted = false;
   #exited: Promise<void> = Promise.resolve();
   #lastExit: ExitInfo | null = null;
 
@@ -50,6 +55,15 @@ export class NodeProcess {
     return this.#state === "running" || this.#state === "paused";
   }
 
+  get isCut(): boolean {
+    return this.alive && this.#isCut;
+  }
+
+  /** This process has been ready. */
+  get hasStarted(): boolean {
+    return this.#hasStarted;
+  }
+
   get lastExit(): ExitInfo | null {
     return this.#lastExit;
   }
@@ -61,12 +75,13 @@ export class NodeProcess {
 
   start(entry: Entry): void {
     if (this.alive) return;
-    const { node, self, logLevel } = this.#settings;
+    const { node, self, logLevel, link } = this.#settings;
+    const linked = link === undefined ? [] : ["--dev-port", String(link.port)];
     rotateLog(node.logFile);
     const log = openSync(node.logFile, "a", 0o600);
     try {
       const [program, ...first] = self;
-      const child = spawn(program, [...first, ...serveArguments(node, entry, logLevel)], {
+      const child = spawn(program, [...first, ...serveArguments(node, entry, logLevel), ...linked], {
         // The log is what the node writes to standard error; standard output is for people in front of it.
         // A group of its own: Ctrl-C is for `kvorum dev`, which then stops its nodes in order. The channel tells the
         // node when `kvorum dev` is gone.
@@ -115,6 +130,13 @@ export class NodeProcess {
     this.#become("running");
   }
 
+  /** From the other nodes, not from clients. Ends with the process. */
+  setCut(isCut: boolean): void {
+    this.#isCut = isCut;
+    // It fails only when the process has ended, which `onExit` reports.
+    this.#child?.send({ isCut } satisfies ToDevNode, () => undefined);
+  }
+
   #signal(signal: NodeJS.Signals): void {
     this.#child?.kill(signal);
   }
@@ -128,6 +150,12 @@ export class NodeProcess {
     this.#child = child;
     this.#expected = false;
     this.#lastExit = null;
+    this.#isCut = false;
+    this.#hasStarted = false;
+    child.on("message", (message: FromDevNode) => {
+      this.#hasStarted = true;
+      this.#settings.link?.onMessage(message);
+    });
     this.#become("running");
     this.#exited = new Promise((resolve) => {
       const gone = (code: number | null, signal: NodeJS.Signals | null) => {

@@ -14,6 +14,7 @@ export interface Summary {
   readonly nodes: readonly DevNodeView[];
   readonly view: ClusterView;
   readonly tookMs: number;
+  readonly gatewayPort: number;
 }
 
 /** The page that a start ends with. */
@@ -39,6 +40,7 @@ export function summaryText(summary: Summary, style: Style): string {
     ["any node", `redis-cli -p ${writer} set a 1 && redis-cli -p ${reader} get a`],
     ["watch", `npx kvorum status --watch${url}`],
     ["break", `npx kvorum dev kill 2${dir}   ${style.dim("then")}   npx kvorum dev restart 2${dir}`],
+    ["by click", `http://${HOST}:${summary.gatewayPort}/#/break`],
     ["logs", `tail -f ${nodes[0]!.node.logFile}`],
     ["stop", `Ctrl-C ${style.dim("(data stays; --fresh starts over)")}`],
   ] as const;
@@ -72,6 +74,7 @@ export function nodesTable(nodes: readonly DevNodeView[], view: ClusterView | nu
 function stateText(entry: DevNodeView, style: Style): string {
   switch (entry.state) {
     case "running":
+      if (entry.isCut) return style.yellow("cut off");
       return entry.status?.ready === true ? style.green("ready") : style.yellow("starting");
     case "paused":
       return style.yellow(`paused ${duration(entry.ageMs)}`);
@@ -115,6 +118,10 @@ export function eventText(event: DevEvent, style: Style): string {
       return `${style.yellow(`${event.node.name} paused`)}\n`;
     case "resumed":
       return `${event.node.name} goes on\n`;
+    case "cut":
+      return `${style.yellow(`${event.node.name} cut off`)}\n`;
+    case "healed":
+      return `${event.node.name} connected again\n`;
     case "removed":
       return `${event.node.name} was removed from the cluster and is stopped; its files stay in ${event.node.dataDir}\n`;
     case "led": {

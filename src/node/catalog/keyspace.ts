@@ -31,7 +31,7 @@ interface Refusal {
   readonly message: string;
 }
 
-const NAME = /^[a-z][a-z0-9._-]{0,62}$/;
+export const KEYSPACE_NAME = /^[a-z][a-z0-9._-]{0,62}$/;
 const MAX_SHARDS = 1024;
 const MIN_RANGE_BYTES = 1024;
 
@@ -41,7 +41,7 @@ export const majorityOf = (count: number): number => Math.floor(count / 2) + 1;
 /** The keyspace in a cluster of so many nodes, or why there cannot be one. */
 export function keyspaceSpec(wanted: KeyspaceDeclaration, nodes: number): KeyspaceSpec | Refusal {
   const { name, replication = "raft", shards = DEFAULT_SHARDS, placement = "spread" } = wanted;
-  if (!NAME.test(name)) {
+  if (!KEYSPACE_NAME.test(name)) {
     return bad(
       `"${name}" is not a keyspace name: use lower-case letters, digits, dots, dashes and underscores, start with a letter, at most 63.`,
     );

@@ -7,7 +7,9 @@ export type Outage = "no-replica" | "no-majority" | "no-quorum" | "no-lease" | "
 
 /** The names of the nodes that answered. One that is connected and gave no report may be older, or just busy. */
 export const presentNodes = ({ nodes }: ClusterView): ReadonlySet<string> =>
-  new Set(nodes.filter(({ status, problem }) => status !== null || problem === null).map(({ info }) => info.name));
+  new Set(
+    nodes.filter(({ status, problem }) => status !== null || problem === null).map(({ info }) => info.name),
+  );
 
 /** By group; shards that can be served are absent. */
 export function outagesOf(view: ClusterView): ReadonlyMap<number, Outage> {
@@ -37,5 +39,7 @@ function outageOf(shard: ShardView, present: ReadonlySet<string>, hasLeases: boo
   if (promises.views && !hasLeases) return "no-lease";
   // A view shrinks to the replicas that are left.
   if (!promises.views && 2 * working <= voters.length) return "no-majority";
-  return !promises.leader || (shard.leader !== null && present.has(shard.leader)) ? null : "no-leader";
+  // Without a term no replica has reported, and nothing is known about a leader.
+  if (!promises.leader || shard.term === null) return null;
+  return shard.leader !== null && present.has(shard.leader) ? null : "no-leader";
 }

@@ -60,7 +60,10 @@ export interface ClusterView {
 export const needsLeader = ({ merging, perKey }: ShardView): boolean => !merging && !perKey;
 
 /** `reached`: the node whose catalog is believed. */
-export function assembleView(reached: { readonly url: string; readonly status: NodeStatus }, nodes: readonly NodeView[]): ClusterView {
+export function assembleView(
+  reached: { readonly url: string; readonly status: NodeStatus },
+  nodes: readonly NodeView[],
+): ClusterView {
   const { status, url } = reached;
   return {
     cluster: status.cluster,
@@ -102,7 +105,7 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
     { group, keyspace, shard }: Pick<ShardView, "group" | "keyspace" | "shard">,
     members: readonly number[],
     replication: Replication = "raft",
- quorum: QuorumSpec | null = null,
+    quorum: QuorumSpec | null = null,
   ): ShardView => {
     const { ordered, merges: merging = false, perKey = false } = promisesOf(replication);
     const known = reports.get(group) ?? [];
@@ -120,7 +123,9 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
       group,
       keyspace,
       shard,
-replication, quorum, merging,
+      replication,
+      quorum,
+      merging,
       perKey,
       leader: nameOf(leader),
       equal: merging ? sameRoots(known.map(({ replica }) => replica)) : null,
@@ -132,7 +137,7 @@ replication, quorum, merging,
         return {
           node: nameOf(node)!,
           role: own?.role ?? "unreachable",
- votes: !(leading?.replica ?? newest)?.learners.includes(node as NodeId),
+          votes: !(leading?.replica ?? newest)?.learners.includes(node as NodeId),
           lag: node === leading?.node ? 0 : (leading?.replica.lag[String(node)] ?? null),
           failed: own?.failed ?? null,
           exchanged: own?.merging === undefined ? null : latest(own.merging),

@@ -26,10 +26,22 @@ export interface Diagnosis {
 export const LAGGING_ENTRIES = 1000;
 const SLOW_LOOP_MS = 250;
 
-const critical = (code: string, text: string, advice: string): Problem => ({ code, severity: "critical", text: sentence(text), advice });
-const warning = (...words: Parameters<typeof critical>): Problem => ({ ...critical(...words), severity: "warning" });
+const critical = (code: string, text: string, advice: string): Problem => ({
+  code,
+  severity: "critical",
+  text: sentence(text),
+  advice,
+});
+const warning = (...words: Parameters<typeof critical>): Problem => ({
+  ...critical(...words),
+  severity: "warning",
+});
 
-export function diagnose(view: ClusterView): Diagnosis {
+/** `ignored`: codes of warnings. */
+export function diagnose(
+  view: ClusterView,
+  { ignored = [] }: { readonly ignored?: readonly string[] } = {},
+): Diagnosis {
   const statuses = view.nodes.flatMap(({ status }) => status ?? []);
   const outages = [...unservedShards(view), ...heldWrites(view), ...nobodyReady(statuses)];
   const problems = [
@@ -41,11 +53,20 @@ export function diagnose(view: ClusterView): Diagnosis {
     ...laggingReplicas(view),
     ...quarantinedRequests(view),
     ...mixedVersions(statuses),
-  ];
-  if (outages.length > 0) return { health: "unavailable", summary: "Not all requests can be served.", problems };
+  ].filter(({ code }) => !ignored.includes(code));
+  if (outages.length > 0)
+    return { health: "unavailable", summary: "Not all requests can be served.", problems };
   if (problems.length > 0)
-    return { health: "degraded", summary: "All data can be read and written, but the cluster needs attention.", problems };
-  return { health: "healthy", summary: "All nodes are up, and all data can be read and written.", problems };
+    return {
+      health: "degraded",
+      summary: "All data can be read and written, but the cluster needs attention.",
+      problems,
+    };
+  return {
+    health: "healthy",
+    summary: "Healthy: all nodes are up, and all data can be read and written.",
+    problems,
+  };
 }
 
 const CAUSES: Readonly<Record<Exclude<Outage, "held-write">, string>> = {
@@ -69,10 +90,16 @@ function unservedShards(view: ClusterView): Problem[] {
     const holders = new Set(shards.flatMap(({ replicas }) => replicas.map(({ node }) => node)));
     const missing = [...holders].filter((node) => !present.has(node));
     const effect = group === SYSTEM_GROUP ? "cannot change keyspaces, users or members" : "cannot be served";
-    const remedy = missing.length > 0 ? `Bring back ${listOf(missing)}.` : "Check the nodes' logs and the network between them.";
+    const remedy =
+      missing.length > 0
+        ? `Bring back ${listOf(missing)}.`
+        : "Check the nodes' logs and the network between them.";
     return critical(
       outage,
-      `${shardsOf(keyspace, shards.map(({ shard }) => shard))} ${effect}: ${CAUSES[outage]}`,
+      `${shardsOf(
+        keyspace,
+        shards.map(({ shard }) => shard),
+      )} ${effect}: ${CAUSES[outage]}`,
       outage === "no-leader" ? `A failover should end this within seconds. ${remedy}` : remedy,
     );
   });
@@ -91,7 +118,13 @@ const heldWrites = ({ quarantine }: ClusterView): Problem[] =>
 
 function nobodyReady(statuses: readonly NodeStatus[]): Problem[] {
   if (statuses.some(({ ready }) => ready)) return [];
-  return [critical("none-ready", "No node that answers is ready", "See what each of them waits for.")];
+  return [
+    critical(
+      "none-ready",
+      `${listOf(statuses.map(({ name }) => name))} ${statuses.length === 1 ? "is" : "are"} not ready`,
+      "The warnings say why.",
+    ),
+  ];
 }
 
 function missingNodes(view: ClusterView): Problem[] {
@@ -100,13 +133,21 @@ function missingNodes(view: ClusterView): Problem[] {
   return view.nodes.flatMap(({ info: { name, peer, membership }, status }) => {
     if (status !== null) return [];
     if (present.has(name))
-      return warning("node-silent", `${name} is connected, but gave no report`, "It may be paused or overloaded, or run an older version. Check its log.");
+      return warning(
+        "node-silent",
+        `${name} is connected, but gave no report`,
+        "It may be paused or overloaded, or run an older version. Check its log.",
+      );
     const otherwise = isMinority
       ? `If it is running, the network is split: ask ${name} too, as the other side may be serving.`
       : `If it is gone for good, replace it, or run \`kvorum node remove ${name}\`.`;
     return membership === "left"
       ? warning("node-down", `${name} was shut down`, `Start it again. ${otherwise}`)
-      : warning("node-down", `${name} is unreachable`, `Start it again, or check the network to ${peer}. ${otherwise}`);
+      : warning(
+          "node-down",
+          `${name} is unreachable`,
+          `Start it again, or check the network to ${peer}. ${otherwise}`,
+        );
   });
 }
 
@@ -126,27 +167,53 @@ function brokenLinks({ nodes }: ClusterView): Problem[] {
 function* nodeProblems({ name, waiting, obstacle, loopLagMilliseconds: lag }: NodeStatus): Iterable<Problem> {
   const avoid = "Send clients to other nodes meanwhile.";
   if (waiting !== null)
-    yield warning("node-waiting", `${name} waits for ${waiting.reason} (${Math.round(waiting.milliseconds / 1000)} s)`, avoid);
+    yield warning(
+      "node-waiting",
+      `${name} waits for ${waiting.reason} (${Math.round(waiting.milliseconds / 1000)} s)`,
+      avoid,
+    );
   if (obstacle?.problem === "stopping") yield warning("node-stopping", `${name} is shutting down`, avoid);
   if (lag >= SLOW_LOOP_MS)
-    yield warning("node-slow", `The event loop of ${name} runs ${Math.round(lag)} ms late`, "Look for long commands with `SLOWLOG GET`, and check the machine's CPU and memory.");
+    yield warning(
+      "node-slow",
+      `The event loop of ${name} runs ${Math.round(lag)} ms late`,
+      "Look for long commands with `SLOWLOG GET`, and check the machine's CPU and memory.",
+    );
 }
 
 function* storageProblems({ name, obstacle, storage }: NodeStatus): Iterable<Problem> {
   if (obstacle?.problem === "disk-full")
-    yield warning("disk-full", `The disk of ${name} is full`, "Enlarge the volume or delete data. The node accepts writes again as soon as there is room.");
+    yield warning(
+      "disk-full",
+      `The disk of ${name} is full`,
+      "Enlarge the volume or delete data. The node accepts writes again as soon as there is room.",
+    );
   else if (storage.problem !== null)
-    yield warning("storage", `The storage of ${name} has a problem: ${storage.problem}`, "Check its disk and its log, and compare the replicas with `kvorum verify`.");
+    yield warning(
+      "storage",
+      `The storage of ${name} has a problem: ${storage.problem}`,
+      "Check its disk and its log, and compare the replicas with `kvorum verify`.",
+    );
   if (storage.healing !== undefined)
-    yield warning("healing", `${name} is copying its data from the other nodes, since its own was damaged: ${storage.healing}`, "Keep the other nodes running until it is done, and check its disk.");
+    yield warning(
+      "healing",
+      `${name} is copying its data from the other nodes, since its own was damaged: ${storage.healing}`,
+      "Keep the other nodes running until it is done, and check its disk.",
+    );
 }
 
 const stoppedReplicas = (statuses: readonly NodeStatus[]): Problem[] =>
   statuses.flatMap(({ name, replicas }) =>
-    alike(replicas.filter(({ failed }) => failed !== null), ({ keyspace }) => keyspace).map((stopped) =>
+    alike(
+      replicas.filter(({ failed }) => failed !== null),
+      ({ keyspace }) => keyspace,
+    ).map((stopped) =>
       warning(
         "replica-stopped",
-        `${shardsOf(stopped[0].keyspace, stopped.map(({ shard }) => shard))} stopped at ${name}: ${stopped[0].failed!}`,
+        `${shardsOf(
+          stopped[0].keyspace,
+          stopped.map(({ shard }) => shard),
+        )} stopped at ${name}: ${stopped[0].failed!}`,
         `Read the log of ${name}, remove the cause, and restart it.`,
       ),
     ),
@@ -155,7 +222,10 @@ const stoppedReplicas = (statuses: readonly NodeStatus[]): Problem[] =>
 function laggingReplicas(view: ClusterView): Problem[] {
   const behind = view.shards.flatMap(({ keyspace, shard, replicas }) =>
     replicas
-      .filter(({ role, lag }) => role === "catching up" || (role !== "unreachable" && (lag ?? 0) >= LAGGING_ENTRIES))
+      .filter(
+        ({ role, lag }) =>
+          role === "catching up" || (role !== "unreachable" && (lag ?? 0) >= LAGGING_ENTRIES),
+      )
       .map(({ node, lag }) => ({ keyspace, shard, node, lag: lag ?? 0 })),
   );
   return alike(behind, ({ node, keyspace }) => `${node} ${keyspace}`).map((replicas) => {
@@ -163,7 +233,10 @@ function laggingReplicas(view: ClusterView): Problem[] {
     const most = Math.max(...replicas.map(({ lag }) => lag));
     return warning(
       "replica-behind",
-      `${shardsOf(keyspace, replicas.map(({ shard }) => shard))}: ${node} is ${most === 0 ? "catching up" : `up to ${most} log entries behind`}`,
+      `${shardsOf(
+        keyspace,
+        replicas.map(({ shard }) => shard),
+      )}: ${node} is ${most === 0 ? "catching up" : `up to ${most} log entries behind`}`,
       `That is normal after a restart or a move; stop no other node meanwhile. If it lasts, check the disk and network of ${node}.`,
     );
   });
@@ -177,7 +250,15 @@ function quarantinedRequests({ quarantine }: ClusterView): Problem[] {
 }
 
 function mixedVersions(statuses: readonly NodeStatus[]): Problem[] {
-  const versions = alike(statuses, ({ version }) => version).map((same) => `${same[0].version} at ${listOf(same.map(({ name }) => name))}`);
+  const versions = alike(statuses, ({ version }) => version).map(
+    (same) => `${same[0].version} at ${listOf(same.map(({ name }) => name))}`,
+  );
   if (versions.length < 2) return [];
-  return [warning("mixed-versions", `The nodes run different versions: ${versions.join("; ")}`, "Finish the upgrade: new features wait for the last node.")];
+  return [
+    warning(
+      "mixed-versions",
+      `The nodes run different versions: ${versions.join("; ")}`,
+      "Finish the upgrade: new features wait for the last node.",
+    ),
+  ];
 }

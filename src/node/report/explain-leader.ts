@@ -43,7 +43,9 @@ function leaderText(info: LeadershipInfo, nameOf: (node: NodeId) => string): str
     info.follows && rests > 0 && info.reason !== "lingering"
       ? `, and can move in ${duration(rests)} at the earliest`
       : "";
-  return `${reasonText(info, nameOf)}${off} It has led for ${duration(info.leadsForMilliseconds)}${rest}.`;
+  // These reasons are about another node.
+  const who = info.reason === "busy" || info.reason === "unfit" ? nameOf(info.leader) : "It";
+  return `${reasonText(info, nameOf)}${off} ${who} has led for ${duration(info.leadsForMilliseconds)}${rest}.`;
 }
 
 function reasonText(info: LeadershipInfo, nameOf: (node: NodeId) => string): string {

@@ -40,9 +40,17 @@ export class Journal {
     const changes: Change[] =
       before === null
         ? [{ kind: "node", tone: "good", text: `${now.name} started, with version ${now.version}` }]
-        : [...nodeChanges(before, now), ...keyspaceChanges(before, now), ...this.#replicaChanges(before, now), ...ownChanges(before, now), ...quarantineChanges(before, now)];
+        : [
+            ...nodeChanges(before, now),
+            ...keyspaceChanges(before, now),
+            ...this.#replicaChanges(before, now),
+            ...ownChanges(before, now),
+            ...quarantineChanges(before, now),
+          ];
     this.#before = now;
-    this.#leaders = new Map(now.replicas.map(({ group, leader }) => [group, leader ?? this.#leaders.get(group) ?? null]));
+    this.#leaders = new Map(
+      now.replicas.map(({ group, leader }) => [group, leader ?? this.#leaders.get(group) ?? null]),
+    );
     if (changes.length === 0) return;
     const at = Math.max(Math.round(wall), (this.#entries.at(-1)?.at ?? 0) + 1);
     const seen = changes.map((change) => ({ ...change, text: sentence(change.text), at, by: now.name }));
@@ -51,14 +59,19 @@ export class Journal {
 
   #replicaChanges(before: NodeStatus, now: NodeStatus): Change[] {
     const earlier = new Map(before.replicas.map((replica) => [replica.group, replica]));
-    const nameOf = (node: NodeId): string => [...now.nodes, ...before.nodes].find(({ id }) => id === node)?.name ?? `node ${node}`;
+    const nameOf = (node: NodeId): string =>
+      [...now.nodes, ...before.nodes].find(({ id }) => id === node)?.name ?? `node ${node}`;
     const changeOf = ({ group, leader, failed }: ReplicaStatus): Change | null => {
       const old = earlier.get(group);
       if (failed !== null && failed !== old?.failed)
         return { kind: "disk", tone: "bad", text: `the replica at ${now.name} stopped: ${failed}` };
       const last = this.#leaders.get(group) ?? null;
       if (last === null || leader === null || leader === last) return null;
-      return { kind: "leader", tone: "neutral", text: `the leader changed from ${nameOf(last)} to ${nameOf(leader)}` };
+      return {
+        kind: "leader",
+        tone: "neutral",
+        text: `the leader changed from ${nameOf(last)} to ${nameOf(leader)}`,
+      };
     };
     const changed = now.replicas.flatMap((replica) => {
       const change = changeOf(replica);
@@ -88,22 +101,32 @@ function* nodeChanges(before: NodeStatus, now: NodeStatus): Iterable<Change> {
       yield { kind: "member", tone: "good", text: `${name} joined the cluster` };
       continue;
     }
-    if (membership === "left" && old.membership !== "left") yield { kind: "node", tone: "neutral", text: `${name} was shut down` };
+    if (membership === "left" && old.membership !== "left")
+      yield { kind: "node", tone: "neutral", text: `${name} was shut down` };
     if (up && !old.up) yield { kind: "contact", tone: "good", text: `made contact with ${name}` };
     if (!up && old.up) yield { kind: "contact", tone: "bad", text: `lost contact with ${name}` };
-    if (membership === "dead" && old.membership !== "dead") yield { kind: "contact", tone: "bad", text: `declared ${name} dead` };
+    if (membership === "dead" && old.membership !== "dead")
+      yield { kind: "contact", tone: "bad", text: `declared ${name} dead` };
   }
 }
 
-const settingsOf = ({ limits, ack, replicas }: KeyspaceInfo): string => JSON.stringify([limits, ack, replicas]);
-const holdersOf = ({ shardList }: KeyspaceInfo): string => shardList.map(({ replicas }) => replicas.join()).join(" ");
+const settingsOf = ({ limits, ack, replicas }: KeyspaceInfo): string =>
+  JSON.stringify([limits, ack, replicas]);
+const holdersOf = ({ shardList }: KeyspaceInfo): string =>
+  shardList.map(({ replicas }) => replicas.join()).join(" ");
 
-const ofKeyspace = (keyspace: string, what: string): Change => ({ kind: "keyspace", tone: "neutral", keyspace, text: `The keyspace ${keyspace} ${what}` });
+const ofKeyspace = (keyspace: string, what: string): Change => ({
+  kind: "keyspace",
+  tone: "neutral",
+  keyspace,
+  text: `The keyspace ${keyspace} ${what}`,
+});
 
 function* keyspaceChanges(before: NodeStatus, now: NodeStatus): Iterable<Change> {
   // Names come back; groups do not.
   const identity = ({ shardList }: KeyspaceInfo): unknown => shardList[0]?.group;
-  for (const { name } of without(before.keyspaces, now.keyspaces, identity)) yield ofKeyspace(name, "was dropped");
+  for (const { name } of without(before.keyspaces, now.keyspaces, identity))
+    yield ofKeyspace(name, "was dropped");
   const earlier = new Map(before.keyspaces.map((keyspace) => [identity(keyspace), keyspace]));
   for (const keyspace of now.keyspaces) {
     const { name, replication } = keyspace;
@@ -123,7 +146,8 @@ function* ownChanges(before: NodeStatus, { name, storage, waiting, ready }: Node
     yield storage.healing === undefined
       ? { kind: "disk", tone: "good", text: `${name} restored its data` }
       : { kind: "disk", tone: "bad", text: `${name} began to restore damaged data: ${storage.healing}` };
-  if (waiting !== null && before.waiting === null) yield { kind: "node", tone: "bad", text: `${name} began to wait for ${waiting.reason}` };
+  if (waiting !== null && before.waiting === null)
+    yield { kind: "node", tone: "bad", text: `${name} began to wait for ${waiting.reason}` };
   if (ready && !before.ready) yield { kind: "node", tone: "good", text: `${name} became ready again` };
 }
 

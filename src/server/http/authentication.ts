@@ -34,6 +34,9 @@ const NEEDS: Readonly<Record<string, RouteNeed>> = {
   "/metrics": "login",
   "/v1/status": "login",
   "/v1/members": "login",
+  "/v1/cluster": "login",
+  "/v1/cluster/problems": "login",
+  "/v1/cluster/events": "login",
   "/v1/live": "login",
   "/v1/history": "login",
   "/v1/quarantine": "login",
@@ -46,7 +49,11 @@ const NEEDS: Readonly<Record<string, RouteNeed>> = {
 };
 
 /** Routes that a locked console may call with other methods than GET. Its roles are then cut down to `read`. */
-const MAY_ONLY_READ: ReadonlySet<string> = new Set(["/v1/console/writes", "/v1/transactions"]);
+const MAY_ONLY_READ: ReadonlySet<string> = new Set([
+  "/v1/console/writes",
+  "/v1/dev/probes",
+  "/v1/transactions",
+]);
 
 const DATA = "/v1/keyspaces/:keyspace/";
 

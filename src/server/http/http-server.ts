@@ -7,6 +7,7 @@
  *   GET  /health         both
  *   GET  /metrics        Prometheus
  *   GET  /v1/status      `NodeStatus`
+ *   GET  /v1/cluster     all nodes and shards, problems, events: `cluster/`
  *   GET  /v1/members     `MembershipInfo`
  *   GET  /v1/live        snapshots as server-sent events: `live/`
  *   GET  /v1/history     `MetricsHistory`
@@ -31,6 +32,7 @@ import { Security } from "../security/security.ts";
 import { type AccessOptions, guardAccess } from "./access.ts";
 import { type AdministrationOptions, serveAdministration } from "./administration.ts";
 import { authenticate } from "./authentication.ts";
+import { serveCluster } from "./cluster/serve.ts";
 import { serveConsoleFiles } from "./console/files.ts";
 import { serveSessions } from "./console/session-routes.ts";
 import { ConsoleSessions } from "./console/sessions.ts";
@@ -88,7 +90,29 @@ export function buildApp(
   log: Logger,
   onRoute: (method: string, url: string) => void = () => undefined,
 ): FastifyInstance {
-  const { tls } = options;
+  const app = bareApp(log, options.tls);
+  app.addHook("onRoute", ({ method, url }) => {
+    for (const each of [method].flat()) onRoute(each, url);
+  });
+  guardAccess(app, options);
+  const security = options.security ?? new Security({ node, log });
+  const { console = DEFAULT_CONSOLE } = options;
+  const sessions = new ConsoleSessions(node, console.mode);
+  if (console.mode !== "off") serveConsoleFiles(app);
+  const authentication = authenticate(app, security, sessions, options.openMetrics ?? false);
+  if (console.mode !== "off") serveSessions(app, { node, security, authentication, sessions }, console);
+  serveHealth(app, node);
+  serveHistory(app, node);
+  serveLive(app, { ...liveTopics(node), ...serveCluster(app, node, authentication) }, authentication, log);
+  serveAdministration(app, node, security, authentication, options);
+  serveDocuments(app, () => node.status().version);
+  serveData(app, node, authentication);
+  serveWebClients(app, { node, security, log }, options);
+  return app;
+}
+
+/** Limits, bodies and errors, without routes or guards. */
+export function bareApp(log: Logger, tls?: TlsIdentity): FastifyInstance {
   const http = { maxHeaderSize: MAX_HEADER_BYTES, headersTimeout: HEADERS_TIMEOUT_MS };
   const settings = {
     logger: false,
@@ -115,26 +139,9 @@ export function buildApp(
     const body = await readBody(payload, headers, ADMIN_BODY);
     return body instanceof Buffer ? parseJson(body, headers) : body;
   });
-  app.addHook("onRoute", ({ method, url }) => {
-    for (const each of [method].flat()) onRoute(each, url);
-  });
   app.server.on("checkExpectation", answerExpectation);
   answerProblems(app, log);
   refuseBodies(app);
-  guardAccess(app, options);
-  const security = options.security ?? new Security({ node, log });
-  const { console = DEFAULT_CONSOLE } = options;
-  const sessions = new ConsoleSessions(node, console.mode);
-  if (console.mode !== "off") serveConsoleFiles(app);
-  const authentication = authenticate(app, security, sessions, options.openMetrics ?? false);
-  if (console.mode !== "off") serveSessions(app, { node, security, authentication, sessions }, console);
-  serveHealth(app, node);
-  serveHistory(app, node);
-  serveLive(app, liveTopics(node), authentication, log);
-  serveAdministration(app, node, security, authentication, options);
-  serveDocuments(app, node);
-  serveData(app, node, authentication);
-  serveWebClients(app, { node, security, log }, options);
   return app;
 }
 

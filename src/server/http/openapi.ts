@@ -6,6 +6,7 @@ import { z } from "zod";
 import { ERRORS } from "../../core/errors.ts";
 import { adminSchema } from "./admin-schema.ts";
 import { SESSION_ROUTES } from "./console/session-routes.ts";
+import { diagnosisSchema, eventsSchema, overviewSchema } from "./cluster/schemas.ts";
 import { DATA_PATH } from "./data/serve.ts";
 import type { HeaderName, RouteInfo } from "./data/route.ts";
 import { DATA_ROUTES } from "./data/routes.ts";
@@ -164,6 +165,9 @@ const OTHER_ROUTES: readonly RouteInfo[] = [
   get("/health", "health", "Both.", readiness),
   get("/metrics", "metrics", "For Prometheus.", z.string(), "text/plain"),
   get("/v1/status", "status", "The node, its cluster and its replicas.", nodeStatus),
+  get("/v1/cluster", "cluster", "All nodes and shards, with leaders, lag and problems.", overviewSchema),
+  get("/v1/cluster/problems", "clusterProblems", "What is wrong now, and what to do.", diagnosisSchema),
+  get("/v1/cluster/events", "clusterEvents", "What happened lately, the newest first.", eventsSchema),
   get("/v1/members", "members", "Which nodes are alive, as this node sees it.", membershipInfo),
   get("/v1/channels", "channels", "Publish/subscribe at this node, with its hold-back queues.", channelsInfo),
   get("/v1/keyspaces", "keyspaces", "All keyspaces with their shards.", z.array(keyspaceInfo)),
@@ -219,10 +223,10 @@ function get(path: string, id: string, summary: string, schema: z.ZodType, type?
 }
 
 /** The document of a node of this version. */
-export function openApi(version: string): OpenApi {
+export function openApi(version: string, more: readonly RouteInfo[] = []): OpenApi {
   const data = [...DATA_ROUTES, watchRoute].map((route) => ({ ...route, path: `${DATA_PATH}${route.path}` }));
   const paths: Record<string, Record<string, Operation>> = {};
-  for (const route of [...data, transactionRoute, ...OTHER_ROUTES])
+  for (const route of [...data, transactionRoute, ...OTHER_ROUTES, ...more])
     (paths[route.path] ??= {})[route.method.toLowerCase()] = operationOf(route);
   return {
     openapi: "3.1.0",

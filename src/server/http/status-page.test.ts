@@ -33,6 +33,7 @@ const status = (given: Partial<NodeStatus> = {}): NodeStatus => ({
   ...new FakeNode().status(),
   id: nodeId(1),
   nodes: NODES,
+  replicas: [],
   keyspaces: [keyspace({})],
   ...given,
 });
@@ -48,13 +49,17 @@ describe("the status page", () => {
   test("says whether all data can be read and written", () => {
     expect(healthOf({})).toMatch(/^green/);
     expect(healthOf({ nodes: without(3) })).toMatch(/^amber.*All data can be.*n3 is unreachable/);
-    expect(healthOf({ nodes: without(2, 3) })).toMatch(/^red.*1 of 1 shards of default cannot be served/);
+    expect(healthOf({ nodes: without(2, 3) })).toMatch(/^red.*Shard 0 of default cannot be served/);
     const obstacle = { problem: "starting", reason: "n2", milliseconds: 1 } as const;
-    expect(healthOf({ obstacle })).toMatch(/^red.*waits for n2/);
+    expect(healthOf({ obstacle, waiting: obstacle, ready: false })).toMatch(/^red.*waits for n2/);
     const reason = "the disk is full";
     const storage = { healthy: false, problem: reason, logBytes: 0, overlayBytes: 0 };
-    const full = healthOf({ obstacle: { problem: "disk-full", reason, milliseconds: 1 }, storage });
-    expect(full).toMatch(/^red">This node cannot serve requests: the disk is full\.$/);
+    const full = healthOf({
+      obstacle: { problem: "disk-full", reason, milliseconds: 1 },
+      storage,
+      ready: false,
+    });
+    expect(full).toMatch(/^red.*The disk of \w+ is full\.$/);
   });
 
   test("knows what each protocol needs", () => {

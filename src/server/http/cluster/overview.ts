@@ -1,7 +1,12 @@
 /** The cluster as far as a user may see it. */
 import type { NodeStatus } from "../../../node/api.ts";
-import { outagesOf, presentNodes } from "../../../node/report/availability.ts";
-import { assembleView, needsLeader, type NodeView, type ReplicaView } from "../../../node/report/cluster-view.ts";
+import { outagesOf } from "../../../node/report/availability.ts";
+import {
+  assembleView,
+  needsLeader,
+  type NodeView,
+  type ReplicaView,
+} from "../../../node/report/cluster-view.ts";
 import { diagnose, LAGGING_ENTRIES } from "../../../node/report/diagnosis.ts";
 import { alike, SYSTEM_KEYSPACE } from "../../../node/report/phrases.ts";
 import type { ClusterEvent } from "../../../node/report/timeline.ts";
@@ -25,7 +30,6 @@ export function overviewOf({ own, nodes }: Reports, access: Access): Overview {
     nodes.map((node) => ({ ...node, status: node.status && visible(node.status) })),
   );
   const outages = outagesOf(view);
-  const present = presentNodes(view);
   const placements = new Map(own.keyspaces.map(({ name, placement }) => [name, placement]));
   const shown = view.shards.filter(({ keyspace }) => access.sees(keyspace));
   return {
@@ -41,11 +45,17 @@ export function overviewOf({ own, nodes }: Reports, access: Access): Overview {
         shard,
         group,
         health: outages.has(group) ? "unavailable" : replicas.some(isImpaired) ? "degraded" : "healthy",
-        leader: leader !== null && present.has(leader) ? leader : null,
+        // A sleeping leader does not know that it has lost its majority.
+        leader: outages.has(group) && outages.get(group) !== "held-write" ? null : leader,
         term,
         commitIndex,
         equal,
-        replicas: replicas.map(({ node, role, lag }) => ({ node, role, lag })),
+        // A new leader counts its whole log against a replica that it has never heard from.
+        replicas: replicas.map(({ node, role, lag }) => ({
+          node,
+          role,
+          lag: role === "unreachable" ? null : lag,
+        })),
       })),
     })),
   };
@@ -64,4 +74,6 @@ function nodeOf({ info, status, problem }: NodeView): Overview["nodes"][number] 
 }
 
 export const visibleEvents = (events: readonly ClusterEvent[], access: Access): ClusterEvent[] =>
-  events.filter(({ kind, keyspace }) => (kind === "quarantine" ? access.everywhere("read") : keyspace === null || access.sees(keyspace)));
+  events.filter(({ kind, keyspace }) =>
+    kind === "quarantine" ? access.everywhere("read") : keyspace === null || access.sees(keyspace),
+  );

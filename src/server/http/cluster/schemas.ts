@@ -7,7 +7,16 @@ import type { ClusterEvent } from "../../../node/report/timeline.ts";
 export const diagnosisSchema = z.object({
   health: z.enum(["healthy", "degraded", "unavailable"]),
   summary: z.string(),
-  problems: z.array(z.object({ code: z.string(), severity: z.enum(["critical", "warning"]), text: z.string(), advice: z.string() })).readonly(),
+  problems: z
+    .array(
+      z.object({
+        code: z.string(),
+        severity: z.enum(["critical", "warning"]),
+        text: z.string(),
+        advice: z.string(),
+      }),
+    )
+    .readonly(),
 }) satisfies z.ZodType<Diagnosis>;
 
 export const eventsSchema = z.array(
@@ -28,7 +37,14 @@ const node = z.object({
   resp: z.string(),
   http: z.string(),
   peer: z.string(),
-  report: z.object({ version: z.string(), uptimeMilliseconds: z.number(), logBytes: z.number(), loopLagMilliseconds: z.number() }).nullable(),
+  report: z
+    .object({
+      version: z.string(),
+      uptimeMilliseconds: z.number(),
+      logBytes: z.number(),
+      loopLagMilliseconds: z.number(),
+    })
+    .nullable(),
 });
 
 const shard = z.object({
@@ -38,8 +54,17 @@ const shard = z.object({
   leader: z.string().nullable(),
   term: z.int().nullable(),
   commitIndex: z.int().nullable(),
-  equal: z.boolean().nullable().meta({ description: "Where replicas merge: those that answered hold the same." }),
-  replicas: z.array(z.object({ node: z.string(), role: z.string(), lag: z.int().nullable().meta({ description: "Log entries behind the leader." }) })),
+  equal: z
+    .boolean()
+    .nullable()
+    .meta({ description: "Where replicas merge: those that answered hold the same." }),
+  replicas: z.array(
+    z.object({
+      node: z.string(),
+      role: z.string(),
+      lag: z.int().nullable().meta({ description: "Log entries behind the leader." }),
+    }),
+  ),
 });
 
 export const overviewSchema = diagnosisSchema.extend({

@@ -14,6 +14,10 @@ const state = z.looseObject({
   color: z.enum(CONSOLE_COLORS),
   writes: z.enum(["allowed", "locked", "never"]),
   unlockMilliseconds: z.int().meta({ description: "How long unlocking lasts." }),
+  dev: z
+    .object({ port: z.int(), here: z.boolean() })
+    .nullable()
+    .meta({ description: "Under `kvorum dev`: the port that has /v1/dev, and whether it is this one." }),
   needsLogin: z.boolean().meta({ description: "If so, the fields below are empty." }),
   user: z.string().nullable(),
   grants: z.array(z.object({ keyspace: z.string(), role: z.enum(["read", "write", "admin"]) })).readonly(),
@@ -70,8 +74,10 @@ export const SESSION_ROUTES: readonly RouteInfo[] = [
   },
 ];
 
+type Self = Pick<NodeStatus, "id" | "name" | "version" | "cluster">;
+
 interface Behind {
-  readonly node: KvorumNode;
+  readonly node: Pick<KvorumNode, "nodes"> & { status(): Self };
   readonly security: Security;
   readonly authentication: Authentication;
   readonly sessions: ConsoleSessions;
@@ -83,7 +89,7 @@ export function serveSessions(
   settings: ConsoleSettings,
 ): void {
   // A status describes every replica. What is needed of it does not change once the node belongs to a cluster.
-  let self: Pick<NodeStatus, "id" | "name" | "version" | "cluster"> | undefined;
+  let self: Self | undefined;
   app.get("/v1/console", async (request, reply): Promise<z.infer<typeof state>> => {
     void reply.header("cache-control", "no-store");
     const access = await authentication.identify(request);
@@ -92,6 +98,7 @@ export function serveSessions(
     return {
       name: settings.name ?? (status?.cluster ? `Cluster ${status.cluster.slice(0, 8)}` : "Kvorum"),
       color: settings.color,
+      dev: settings.dev ?? null,
       writes: sessions.writes(consoleToken(request)),
       unlockMilliseconds: UNLOCK_MS,
       needsLogin: access === null,

@@ -6,6 +6,8 @@ export interface ConsoleSettings {
   /** Null: made of the cluster's id. */
   readonly name: string | null;
   readonly color: (typeof CONSOLE_COLORS)[number];
+  /** Under `kvorum dev`: its own port, and whether this is that one. */
+  readonly dev?: { readonly port: number; readonly here: boolean };
 }
 
 export const DEFAULT_CONSOLE: ConsoleSettings = { mode: "on", name: null, color: "gray" };

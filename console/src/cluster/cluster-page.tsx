@@ -1,0 +1,70 @@
+/** The start page; with `?node=`, `?keyspace=` or `?group=`, one part of the cluster. */
+import type { ReactNode } from "react";
+import { useLive } from "../live/use-live.ts";
+import { Empty, href, Page, plural, usePlace } from "../ui/index.ts";
+import { WhatHappened } from "./events.tsx";
+import { Health } from "./health.tsx";
+import { KeyspaceDetail, Keyspaces } from "./keyspaces.tsx";
+import { NodeDetail, Nodes } from "./nodes.tsx";
+import { Freshness, isSystem, type Overview } from "./overview.tsx";
+import { ShardDetail } from "./shards.tsx";
+import "./cluster.css";
+
+/** As after loading a page: the link that was followed is gone. */
+function startAtTop(view: HTMLElement | null): void {
+  scrollTo(0, 0);
+  if (document.activeElement === document.body) view?.closest("main")?.focus({ preventScroll: true });
+}
+
+export function ClusterPage(): ReactNode {
+  const live = useLive<Overview>("cluster");
+  const { query } = usePlace();
+  const { data } = live;
+  if (data !== undefined && query.size > 0) {
+    const [title, detail] = detailOf(data, query);
+    return (
+      <div key={title} ref={startAtTop}>
+        <Page title={title} back={{ href: href(["cluster"]), label: "Cluster" }}>
+          <Freshness live={live} />
+          {detail}
+        </Page>
+      </div>
+    );
+  }
+  return (
+    <Page
+      title="Cluster"
+      description={data && `${plural(data.nodes.length, "node")}, as seen from ${data.seenFrom}`}
+    >
+      <Health live={live} />
+      {data && (
+        <>
+          <Nodes overview={data} />
+          <div className="grid">
+            <WhatHappened />
+            <Keyspaces overview={data} />
+          </div>
+        </>
+      )}
+    </Page>
+  );
+}
+
+function detailOf(overview: Overview, query: URLSearchParams): [title: string, detail: ReactNode] {
+  const node = overview.nodes.find(({ name }) => name === query.get("node"));
+  if (node) return [`Node ${node.name}`, <NodeDetail overview={overview} node={node} />];
+  for (const keyspace of overview.keyspaces) {
+    const shard = keyspace.shards.find(({ group }) => String(group) === query.get("group"));
+    if (shard)
+      return [
+        isSystem(keyspace) ? "System group" : `Shard ${shard.shard} of ${keyspace.name}`,
+        <ShardDetail keyspace={keyspace} shard={shard} />,
+      ];
+    if (keyspace.name === query.get("keyspace"))
+      return [`Keyspace ${keyspace.name}`, <KeyspaceDetail overview={overview} keyspace={keyspace} />];
+  }
+  return [
+    "Not found",
+    <Empty title="No such node, keyspace or shard">It was removed, or your roles do not cover it.</Empty>,
+  ];
+}

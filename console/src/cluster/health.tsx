@@ -1,0 +1,33 @@
+/** What is wrong right now, and what to do. */
+import type { ReactNode } from "react";
+import { Badge } from "../ui/index.ts";
+import { Freshness, HEALTH_TONES, type LiveOverview } from "./overview.tsx";
+import { useFirst } from "./use-first.tsx";
+
+const withCommands = (advice: string): ReactNode =>
+  advice.split("`").map((part, index) => (index % 2 === 0 ? part : <code key={index}>{part}</code>));
+
+export function Health({ live }: { readonly live: LiveOverview }): ReactNode {
+  const { data, state, error } = live;
+  const [problems, more] = useFirst(data?.problems ?? [], 6, "problems");
+  if (data === undefined || state === "offline" || error !== null) return <Freshness live={live} />;
+  return (
+    <section className="cluster-health" data-tone={HEALTH_TONES[data.health]} aria-label="Health">
+      <p role="status">{data.summary}</p>
+      {problems.length > 0 && (
+        <ul>
+          {problems.map(({ severity, text, advice }, index) => (
+            <li key={index}>
+              <Badge tone={severity === "critical" ? "bad" : "warn"}>{severity}</Badge>
+              <div>
+                <strong>{text}</strong>
+                <p className="muted">{withCommands(advice)}</p>
+              </div>
+            </li>
+          ))}
+        </ul>
+      )}
+      {more}
+    </section>
+  );
+}

@@ -1,0 +1,142 @@
+import type { ReactNode } from "react";
+import { useApi } from "../api/index.ts";
+import { Badge, Card, Empty, Facts, formatCount, href, Loaded, plural } from "../ui/index.ts";
+import { HEALTH_TONES, isSystem, type Keyspace, type Overview, shardHref } from "./overview.tsx";
+import { ShardTable } from "./shards.tsx";
+import { useFirst } from "./use-first.tsx";
+
+/** More shards than this are drawn as small squares without names. */
+const MOST_TILES = 24;
+const SERIES = 6;
+
+interface Props {
+  readonly overview: Overview;
+  readonly keyspace: Keyspace;
+}
+
+export function Keyspaces({ overview }: Pick<Props, "overview">): ReactNode {
+  const systemLast = overview.keyspaces.toSorted((a, b) => Number(isSystem(a)) - Number(isSystem(b)));
+  const [keyspaces, more] = useFirst(systemLast, 12, "keyspaces");
+  return (
+    <Card title="Shards and their leaders">
+      {keyspaces.length === 0 && (
+        <Empty title="No keyspaces">There are none yet, or your roles cover none.</Empty>
+      )}
+      {keyspaces.map((keyspace) => (
+        <div key={keyspace.name} className="cluster-keyspace">
+          <div className="row">
+            <h3>
+              <a
+                href={
+                  isSystem(keyspace)
+                    ? shardHref(keyspace.shards[0]!)
+                    : href(["cluster"], { keyspace: keyspace.name })
+                }
+              >
+                {isSystem(keyspace) ? "System group" : keyspace.name}
+              </a>
+            </h3>
+            <Summary keyspace={keyspace} />
+          </div>
+          <ShardMap overview={overview} keyspace={keyspace} />
+        </div>
+      ))}
+      {more}
+    </Card>
+  );
+}
+
+function Summary({ keyspace: { replication, shards, hasLeaders } }: Pick<Props, "keyspace">): ReactNode {
+  return (
+    <>
+      <span className="muted">
+        {replication} · {plural(shards.length, "shard")}
+        {!hasLeaders && " · needs no leaders"}
+      </span>
+      {(["unavailable", "degraded"] as const).map((health) => {
+        const count = shards.filter((shard) => shard.health === health).length;
+        return (
+          count > 0 && (
+            <Badge key={health} tone={HEALTH_TONES[health]}>
+              {formatCount(count)} {health}
+            </Badge>
+          )
+        );
+      })}
+    </>
+  );
+}
+
+/** Coloured by leader. The squares of a dense map are for the mouse; the table of shards has the same links. */
+function ShardMap({ overview: { nodes }, keyspace: { name, shards, hasLeaders } }: Props): ReactNode {
+  const series = new Map(nodes.map((node, index) => [node.name, (index % SERIES) + 1]));
+  const isDense = shards.length > MOST_TILES;
+  return (
+    <>
+      <div className="cluster-map" data-dense={isDense} aria-hidden={isDense}>
+        {shards.map((shard) => (
+          <a
+            key={shard.group}
+            href={shardHref(shard)}
+            tabIndex={isDense ? -1 : undefined}
+            data-leader={series.get(shard.leader ?? "")}
+            data-health={shard.health}
+            title={`Shard ${shard.shard} of ${name}: ${shard.health}${shard.leader === null ? "" : `, led by ${shard.leader}`}`}
+          >
+            {!isDense && (
+              <>
+                {shard.shard} {hasLeaders && <strong>{shard.leader ?? "none"}</strong>}
+              </>
+            )}
+          </a>
+        ))}
+      </div>
+      {isDense && hasLeaders && (
+        <p className="cluster-legend">
+          {[...series].map(([node, color]) => (
+            <span key={node} data-leader={color}>
+              {node} leads {formatCount(shards.filter(({ leader }) => leader === node).length)}
+            </span>
+          ))}
+        </p>
+      )}
+    </>
+  );
+}
+
+export function KeyspaceDetail({ overview, keyspace }: Props): ReactNode {
+  const explanation = useApi("GET /v1/keyspaces/{keyspace}/explain", { params: { keyspace: keyspace.name } });
+  return (
+    <>
+      <Card>
+        <div className="row">
+          <Summary keyspace={keyspace} />
+        </div>
+        <ShardMap overview={overview} keyspace={keyspace} />
+      </Card>
+      <ShardTable keyspaces={[keyspace]} />
+      <Card title="Guarantees">
+        <Loaded query={explanation}>
+          {(said) => (
+            <div className="cluster-guarantees">
+              <Facts
+                items={{
+                  Protocol: said.summary,
+                  Writes: said.acknowledged.text,
+                  Reads: said.reads.text,
+                  Failures: said.survives.text,
+                  Failover: said.failover.text,
+                  Conflicts: said.conflicts.text,
+                  Quorum: said.quorum?.text,
+                  Ranges: said.ranges?.text,
+                  Risk: said.risk?.text,
+                  Staleness: said.staleness?.text,
+                }}
+              />
+            </div>
+          )}
+        </Loaded>
+      </Card>
+    </>
+  );
+}

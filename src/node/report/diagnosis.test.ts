@@ -1,0 +1,95 @@
+import { describe, expect, test } from "vitest";
+import { REPLICATIONS } from "../../core/replications.ts";
+import { PEER_VERSION } from "../../core/world.ts";
+import { Story } from "../../sim/stories.testkit.ts";
+import type { NodeStatus } from "../api.ts";
+import { outagesOf } from "./availability.ts";
+import { assembleView, type ClusterView } from "./cluster-view.ts";
+import { diagnose } from "./diagnosis.ts";
+
+/** From n1, whose own status is changed as given. */
+function viewOf(story: Story, changes: Partial<NodeStatus> = {}): ClusterView {
+  const own = { ...story.host("n1").node!.status(), ...changes };
+  const nodes = own.nodes.map((info) => {
+    const status = info.name === "n1" ? own : (story.host(info.name).node?.status() ?? null);
+    return { info, status, problem: status === null ? "unreachable" : null };
+  });
+  return assembleView({ url: "", status: own }, nodes);
+}
+
+const texts = (view: ClusterView): string[] => diagnose(view).problems.map(({ text }) => text);
+
+describe("the diagnosis", () => {
+  test.each([3, 1])(
+    "calls a shard of %i replicas unavailable exactly when clients fail, in every protocol",
+    (replicas) => {
+      const story = new Story({ peerVersion: PEER_VERSION, defaultShards: 1 });
+      for (const name of REPLICATIONS)
+        expect(
+          story.admin("n1", {
+            type: "keyspace-create",
+            spec: { name, replication: name, shards: 1, replicas },
+          }).ok,
+        ).toBe(true);
+      story.pass(5000);
+      expect(diagnose(viewOf(story))).toMatchObject({ health: "healthy", problems: [] });
+      for (const victim of ["n3", "n2"]) {
+        story.host(victim).crash();
+        story.pass(10_000);
+        const view = viewOf(story);
+        const outages = outagesOf(view);
+        const said = view.shards
+          .slice(2)
+          .filter(({ group }) => !outages.has(group))
+          .map(({ keyspace }) => keyspace);
+        const served = REPLICATIONS.filter(
+          (name) =>
+            story.do("n1", `set ${name}:k ${victim}`) === "OK" && story.do("n1", `get ${name}:k`) === victim,
+        );
+        expect(said.sort(), `without ${victim}`).toEqual(served.sort());
+      }
+    },
+  );
+
+  test("says once what holds for many shards, and whom to bring back", () => {
+    const story = new Story();
+    story.host("n3").crash();
+    story.pass(5000);
+    expect(diagnose(viewOf(story))).toMatchObject({
+      health: "degraded",
+      problems: [{ text: "n3 is unreachable." }],
+    });
+    story.host("n2").crash();
+    expect(diagnose(viewOf(story)).problems[0]).toEqual({
+      code: "no-majority",
+      severity: "critical",
+      text: "8 shards of default cannot be served: no majority of the replicas is available.",
+      advice: "Bring back n2 and n3.",
+    });
+  });
+
+  test("names what is wrong with nodes that run", () => {
+    const story = new Story();
+    story.pass(5000);
+    const { nodes, replicas } = story.host("n1").node!.status();
+    const said = (changes: Partial<NodeStatus>): string => texts(viewOf(story, changes)).join("\n");
+    expect(said({ version: "9" })).toMatch(/different versions: 9 at n1; .* at n2 and n3/);
+    expect(said({ loopLagMilliseconds: 900 })).toBe("The event loop of n1 runs 900 ms late.");
+    expect(said({ obstacle: { problem: "disk-full", reason: "", milliseconds: 1 } })).toBe(
+      "The disk of n1 is full.",
+    );
+    expect(said({ nodes: nodes.map((node) => ({ ...node, up: node.name !== "n2" })) })).toMatch(
+      /^n1 cannot reach n2/,
+    );
+    expect(said({ replicas: replicas.map((replica) => ({ ...replica, lag: { 2: 5000, 3: 5 } })) })).toMatch(
+      /of default: n2 is up to 5000 log entries behind\.$/,
+    );
+  });
+
+  test("does not take an older node, which gives no report, for a missing one", () => {
+    const view = viewOf(new Story());
+    const nodes = view.nodes.map((node, index) => (index === 0 ? node : { ...node, status: null }));
+    const { problems } = diagnose(assembleView({ url: "", status: nodes[0]!.status! }, nodes));
+    expect(problems.map(({ code }) => code)).toEqual(["node-silent", "node-silent"]);
+  });
+});

@@ -1,0 +1,90 @@
+/** Keeps this node's journal, and collects the statuses and journals of the others while somebody asks for them. */
+import type { NodeId } from "../../../core/ids.ts";
+import type { Millis } from "../../../core/machine.ts";
+import type { KvorumNode, NodeStatus } from "../../../node/api.ts";
+import { unjoined } from "../../../node/report/cluster-view.ts";
+import { Journal, MAX_EVENTS, type Observation } from "../../../node/report/journal.ts";
+import { type ClusterEvent, timelineOf } from "../../../node/report/timeline.ts";
+import type { Reports } from "./overview.ts";
+
+/** A status costs time for each replica, so nodes with many of them are looked at less often. */
+const LOOK_MS = { least: 250, perReplica: 3 };
+const REUSE_MS_PER_REPLICA = 2;
+
+export class ClusterObserver {
+  readonly #node: KvorumNode;
+  readonly #journal = new Journal();
+  /** By name, so that what a node has told outlives its process. */
+  #journals = new Map<string, readonly Observation[]>();
+  #reports: Promise<Reports> | null = null;
+  #reportsUntil: Millis = 0;
+  #events: Promise<readonly ClusterEvent[]> | null = null;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(node: KvorumNode) {
+    this.#node = node;
+  }
+
+  start(): void {
+    this.#node.inquiries.serve("status", () => briefly(this.#node.status()));
+    this.#node.inquiries.serve("journal", (since: Millis) => this.#journal.since(since));
+    this.#lookIn(0);
+  }
+
+  stop(): void {
+    clearTimeout(this.#timer);
+  }
+
+  reports(): Promise<Reports> {
+    if (this.#reports === null || performance.now() >= this.#reportsUntil)
+      this.#reports = this.#collectReports();
+    return this.#reports;
+  }
+
+  events(): Promise<readonly ClusterEvent[]> {
+    return (this.#events ??= this.#collectEvents().finally(() => (this.#events = null)));
+  }
+
+  #lookIn(delay: Millis): void {
+    this.#timer = setTimeout(() => {
+      const status = this.#node.status();
+      this.#journal.look(Date.now(), status);
+      this.#lookIn(Math.max(LOOK_MS.least, LOOK_MS.perReplica * status.replicas.length));
+    }, delay).unref();
+  }
+
+  async #collectReports(): Promise<Reports> {
+    const own = this.#node.status();
+    this.#reportsUntil = Infinity;
+    const nodes = await Promise.all(
+      own.nodes.map(async (info) => {
+        const status = info.id === own.id ? own : await this.#ask<NodeStatus>(info.id, "status", null);
+        return { info, status, problem: status !== null || info.up ? null : "unreachable" };
+      }),
+    );
+    const replicas = nodes.reduce((sum, { status }) => sum + (status?.replicas.length ?? 0), 0);
+    this.#reportsUntil = performance.now() + REUSE_MS_PER_REPLICA * replicas;
+    return { own, nodes: nodes.length === 0 ? [unjoined(own, "")] : nodes };
+  }
+
+  async #collectEvents(): Promise<readonly ClusterEvent[]> {
+    const journals = this.#node.nodes().map(async ({ id, name }) => {
+      const known = this.#journals.get(name) ?? [];
+      const news = await this.#ask<readonly Observation[]>(id, "journal", known.at(-1)?.at ?? 0);
+      return [name, [...known, ...(news ?? [])].slice(-MAX_EVENTS)] as const;
+    });
+    this.#journals = new Map(await Promise.all(journals));
+    return timelineOf([...this.#journals.values()].flat());
+  }
+
+  #ask<Answer>(node: NodeId, topic: string, question: unknown): Promise<Answer | null> {
+    return new Promise((done) => this.#node.inquiries.ask<Answer>(node, topic, question, done));
+  }
+}
+
+/** Without what the asking node has in its own catalog, or does not show. */
+const briefly = (status: NodeStatus): NodeStatus => ({
+  ...status,
+  keyspaces: [],
+  replicas: status.replicas.map((replica) => ({ ...replica, detail: null })),
+});

@@ -1,0 +1,33 @@
+import { expect, test } from "vitest";
+import { Access, FULL_ACCESS } from "../../security/access.ts";
+import { fakeStatus } from "../fake-node.testkit.ts";
+import { overviewOf, visibleEvents } from "./overview.ts";
+import { overviewSchema } from "./schemas.ts";
+
+const stranger = new Access("ann", [{ keyspace: "carts", role: "admin" }]);
+
+test("neither shards nor problems name a keyspace that the user may not see", () => {
+  const own = fakeStatus();
+  const nodes = own.nodes.map((info) =>
+    info.id === own.id
+      ? { info, status: own, problem: null }
+      : { info, status: null, problem: "unreachable" },
+  );
+  const all = overviewOf({ own, nodes }, FULL_ACCESS);
+  expect(overviewSchema.parse(all)).toEqual(all);
+  expect(all.problems[0]!.text).toContain("of default");
+  expect(all.keyspaces[1]!.shards[1]).toMatchObject({ health: "unavailable", leader: null });
+  expect(JSON.stringify(overviewOf({ own, nodes }, stranger))).not.toContain("default");
+});
+
+test("nor do events, and quarantined requests are for those who may read everywhere", () => {
+  const open = { at: 1, kind: "node", tone: "bad", text: "", keyspace: null } as const;
+  const events = [
+    open,
+    { ...open, keyspace: "carts" },
+    { ...open, keyspace: "default" },
+    { ...open, kind: "quarantine" },
+  ] as const;
+  expect(visibleEvents(events, stranger)).toEqual(events.slice(0, 2));
+  expect(visibleEvents(events, FULL_ACCESS)).toEqual(events);
+});

@@ -1,0 +1,54 @@
+/** The whole cluster through any one node: its state, its problems, and what happened lately. */
+import type { FastifyInstance } from "fastify";
+import type { KvorumNode } from "../../../node/api.ts";
+import type { Authentication } from "../authentication.ts";
+import { type Topic, topic } from "../live/hub.ts";
+import { ClusterObserver } from "./observer.ts";
+import { overviewOf, visibleEvents } from "./overview.ts";
+
+const EVERY_MS = 1000;
+
+/** While the reports of a large cluster are reused, so is their JSON. */
+function overviewTopic(observer: ClusterObserver): Topic {
+  const snapshots = new WeakMap<object, ReturnType<Topic["snapshot"]>>();
+  return {
+    every: EVERY_MS,
+    snapshot(name) {
+      const reports = observer.reports();
+      if (!snapshots.has(reports))
+        snapshots.set(
+          reports,
+          topic({ every: EVERY_MS, read: () => reports, visible: overviewOf }).snapshot(name),
+        );
+      return snapshots.get(reports)!;
+    },
+  };
+}
+
+/** Returns the same as topics of `/v1/live`. */
+export function serveCluster(
+  app: FastifyInstance,
+  node: KvorumNode,
+  authentication: Authentication,
+): Readonly<Record<string, Topic>> {
+  const observer = new ClusterObserver(node);
+  app.addHook("onReady", async () => observer.start());
+  app.addHook("onClose", async () => observer.stop());
+  app.get("/v1/cluster", async (request) =>
+    overviewOf(await observer.reports(), authentication.accessOf(request)),
+  );
+  app.get("/v1/cluster/problems", async (request) => {
+    const { health, summary, problems } = overviewOf(
+      await observer.reports(),
+      authentication.accessOf(request),
+    );
+    return { health, summary, problems };
+  });
+  app.get("/v1/cluster/events", async (request) =>
+    visibleEvents(await observer.events(), authentication.accessOf(request)),
+  );
+  return {
+    cluster: overviewTopic(observer),
+    events: topic({ every: EVERY_MS, read: () => observer.events(), visible: visibleEvents }),
+  };
+}

@@ -1,0 +1,28 @@
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { accessibilityProblems, useBrowser } from "./browser.testkit.ts";
+import { type ServedNode, serveNode } from "./node.testkit.ts";
+
+const open = useBrowser();
+let node: ServedNode;
+beforeAll(async () => void (node = await serveNode({ name: "solo", defaultShards: 30 })));
+afterAll(() => node.close());
+
+test("the start page leads to a shard, and says why its leader leads", async () => {
+  const page = await open(node.url, { phone: true, dark: true });
+  await page.getByText("solo leads 30").waitFor();
+  await page.getByText("solo started").waitFor();
+  expect(await accessibilityProblems(page)).toEqual([]);
+  await page.getByRole("link", { name: "default", exact: true }).click();
+  await page.getByLabel("Shard or leader").fill("29");
+  await page.getByRole("link", { name: "default/29" }).click();
+  await page.getByRole("heading", { name: "Why solo leads" }).waitFor();
+  await page.getByText("It has led for").waitFor();
+
+  await page.goto(`${node.url}/#/break`);
+  await page.getByText("Not available here").waitFor();
+  expect(await page.getByRole("link", { name: "Break it" }).count()).toBe(0);
+});
+
+test("a node has no route that breaks it", async () => {
+  expect((await fetch(`${node.url}/v1/dev/faults`, { method: "POST" })).status).toBe(404);
+});
