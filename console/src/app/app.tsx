@@ -38,10 +38,10 @@ export function App(): ReactNode {
 
 function Pages(): ReactNode {
   const { name } = useSession();
-  const { path } = usePlace();
+  const { path, query } = usePlace();
   const page = path.length === 0 ? PAGES[0] : PAGES.find(({ id }) => id === path[0]);
   const main = useRef<HTMLElement>(null);
-  const place = path.join("/");
+  const place = `${path.join("/")}?${query}`;
   const before = useRef({ page, place });
   useEffect(() => {
     document.title = `${page?.title ?? "No such page"} · ${name} · Kvorum`;
@@ -49,7 +49,7 @@ function Pages(): ReactNode {
   // As after loading a page, start at its top; but leave the focus where the page still has it.
   useEffect(() => {
     const moved = before.current.place !== place;
-    const focused = main.current!.contains(document.activeElement);
+    const focused = document.activeElement?.closest("main, [role=dialog]");
     if (before.current.page !== page || (moved && !focused)) scrollTo(0, 0);
     if (moved && !focused) main.current!.focus({ preventScroll: true });
     before.current = { page, place };

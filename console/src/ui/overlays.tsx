@@ -58,7 +58,7 @@ type Asked = Question & { readonly answer: (yes: boolean) => void };
 
 interface Shown {
   readonly question: Asked | null;
-  readonly toast: { readonly message: string | Error } | null;
+  readonly toast: { readonly message: string | Error; readonly faded?: true } | null;
 }
 
 const TOAST_MS = 6_000;
@@ -86,11 +86,12 @@ export function confirm(question: Question): Promise<boolean> {
   });
 }
 
-/** The outcome of an action. An error stays until it is dismissed or the next outcome replaces it. */
+/** The outcome of an action, until the next one. A success fades from sight, but a screen reader can still look it up. */
 export function notify(message: string | Error): void {
   const toast = { message };
   show({ toast });
-  if (typeof message === "string") setTimeout(() => shown.toast === toast && show({ toast: null }), TOAST_MS);
+  if (typeof message === "string")
+    setTimeout(() => shown.toast === toast && show({ toast: { message, faded: true } }), TOAST_MS);
 }
 
 function Confirmation({ title, body, action, danger, typed = "", answer }: Asked): ReactNode {
@@ -117,7 +118,12 @@ export function Overlays(): ReactNode {
     <>
       {question && <Confirmation key={question.title} {...question} />}
       {/* As the top layer it stays usable while a dialog is open. */}
-      <section className="toast" aria-label="Outcome" aria-live="polite" data-react-aria-top-layer>
+      <section
+        className={toast?.faded ? "toast faded" : "toast"}
+        aria-label="Outcome"
+        aria-live="polite"
+        data-react-aria-top-layer
+      >
         {toast && (
           <>
             {typeof toast.message === "string" ? (
