@@ -23,13 +23,33 @@ export function command(parent: Command, name: string): Command {
   return parent.command(name).option("--debug", "show stack traces with errors (KVORUM_DEBUG=1)");
 }
 
+type Examples = readonly (readonly [line: string, meaning: string])[];
+
 /** Examples below the options, aligned. */
 export function addHelp(
   target: Command,
-  examples: readonly (readonly [line: string, meaning: string])[],
+  examples: Examples,
   notes = "",
 ): void {
   const widest = Math.max(...examples.map(([line]) => line.length));
   const lines = examples.map(([line, meaning]) => `  ${line.padEnd(widest)}  ${meaning}`.trimEnd());
   target.addHelpText("after", `\nExamples:\n${lines.join("\n")}${notes === "" ? "" : `\n\n${notes}`}`);
+}
+
+/** Gives `parent` its help. Returns what adds a subcommand that asks a node, with the examples that concern it. */
+export function subcommands(
+  parent: Command,
+  examples: Examples,
+  notes: string,
+): (name: string, description: string) => Command {
+  addHelp(parent, examples, notes);
+  return (name, description) => {
+    const sub = command(parent, name)
+      .description(description)
+      .option("--json", "print JSON")
+      .option(...URL_OPTION);
+    const own = examples.filter(([line]) => line.startsWith(`kvorum ${parent.name()} ${sub.name()}`));
+    addHelp(sub, own, notes);
+    return sub;
+  };
 }

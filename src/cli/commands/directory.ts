@@ -6,7 +6,7 @@ import type { CliContext } from "../context.ts";
 import { listDirectories, polled, RemoteDirectory } from "../directories/remote.ts";
 import { directoriesText, directoryText, placementsText, settingsText } from "../directories/text.ts";
 import { CliError, usage } from "../failure.ts";
-import { addHelp, command, URL_OPTION } from "../help.ts";
+import { subcommands } from "../help.ts";
 import { nodeUrls, type Reached, reachNode } from "../http-client.ts";
 import { oneLine } from "../queues/text.ts";
 import type { Style } from "../text/style.ts";
@@ -49,21 +49,13 @@ const EXAMPLES = [
 ] as const;
 
 export function defineDirectory(parent: Command, { env, stdout, style }: CliContext): void {
-  addHelp(parent, EXAMPLES, NAMES);
+  const subcommand = subcommands(parent, EXAMPLES, NAMES);
   function add(
     name: string,
     description: string,
     run: (reached: Reached, words: readonly string[], flags: Flags) => Promise<Outcome>,
   ): Command {
-    const sub = command(parent, name)
-      .description(description)
-      .option("--json", "print JSON")
-      .option(...URL_OPTION);
-    addHelp(
-      sub,
-      EXAMPLES.filter(([line]) => line.startsWith(`kvorum directory ${sub.name()}`)),
-      NAMES,
-    );
+    const sub = subcommand(name, description);
     return sub.action(async () => {
       const flags = sub.opts<Flags>();
       const [json, text] = await run(await reachNode(nodeUrls(flags.url, env)), sub.args, flags);

@@ -9,7 +9,7 @@ import { headText, type LedgerHead, parseHead } from "../../data/ledger/verify.t
 import { ambiguity, parseNumber } from "../../server/notation.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, codeOf, messageOf, usage } from "../failure.ts";
-import { addHelp, command, URL_OPTION } from "../help.ts";
+import { subcommands } from "../help.ts";
 import { nodeUrls, reachNode } from "../http-client.ts";
 import { appendAll, stepsOfLines } from "../ledger/append.ts";
 import { checkedPages, misfit } from "../ledger/checking.ts";
@@ -47,19 +47,7 @@ const EXAMPLES = [
 ] as const;
 
 export function defineLedger(ledger: Command, context: CliContext): void {
-  addHelp(ledger, EXAMPLES, NAMES);
-  const add = (name: string, description: string): Command => {
-    const sub = command(ledger, name)
-      .description(description)
-      .option("--json", "print JSON")
-      .option(...URL_OPTION);
-    addHelp(
-      sub,
-      EXAMPLES.filter(([line]) => line.startsWith(`kvorum ledger ${sub.name()}`)),
-      NAMES,
-    );
-    return sub;
-  };
+  const add = subcommands(ledger, EXAMPLES, NAMES);
   add("ls [keyspace]", "List ledgers with their heads.")
     .alias("list")
     .action((keyspace: string | undefined, flags: Flags) => list(keyspace, flags, context));

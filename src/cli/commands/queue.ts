@@ -4,7 +4,7 @@ import { JOB_STATES, type JobState, MOST_AT_ONCE } from "../../data/queues/limit
 import type { Round } from "../../data/queues/replies.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, oneOf, usage } from "../failure.ts";
-import { addHelp, command, URL_OPTION } from "../help.ts";
+import { subcommands } from "../help.ts";
 import { nodeUrls, reachNode } from "../http-client.ts";
 import { findQueue, type Found, listQueues, orderedKeyspaces, type RemoteQueue } from "../queues/remote.ts";
 import { jobsText, jobText, oneLine, queuesText } from "../queues/text.ts";
@@ -39,19 +39,7 @@ export function defineQueue(queue: Command, context: CliContext): void {
     ["kvorum queue pause jobs", ""],
     ["kvorum queue resume jobs", ""],
   ] as const;
-  addHelp(queue, examples, NAMES);
-  const add = (name: string, description: string): Command => {
-    const sub = command(queue, name)
-      .description(description)
-      .option("--json", "print JSON")
-      .option(...URL_OPTION);
-    addHelp(
-      sub,
-      examples.filter(([line]) => line.startsWith(`kvorum queue ${sub.name()}`)),
-      NAMES,
-    );
-    return sub;
-  };
+  const add = subcommands(queue, examples, NAMES);
   add("ls [keyspace]", "List queues, their jobs by state, and how long the oldest has been waiting.")
     .alias("list")
     .action((keyspace: string | undefined, flags: Flags) => list(keyspace, flags, context));
