@@ -3,6 +3,14 @@ import type { ComponentType } from "react";
 import { BreakPage, useCanBreak } from "./cluster/break-page.tsx";
 import { ClusterPage } from "./cluster/cluster-page.tsx";
 import { TimePage } from "./time/time-page.tsx";
+import { ChannelsPage } from "./channels/page.tsx";
+import { LedgersPage } from "./ledgers/page.tsx";
+import { LocksPage } from "./locks/page.tsx";
+import { QuarantinePage } from "./quarantine/page.tsx";
+import { QueuesPage } from "./queues/page.tsx";
+import { ServicesPage } from "./services/page.tsx";
+import { TransactionsPage } from "./transactions/page.tsx";
+import { UsersPage } from "./users/page.tsx";
 
 export interface PageEntry {
   /** The first part of its addresses: `#/id/…`. */
@@ -21,5 +29,13 @@ export const PAGES: readonly PageEntry[] = [
   { id: "time", title: "Time", group: "Observe", component: TimePage },
   // Data
   // Coordination
+  { id: "locks", title: "Locks", group: "Coordination", component: LocksPage },
+  { id: "queues", title: "Queues", group: "Coordination", component: QueuesPage },
+  { id: "ledgers", title: "Ledgers", group: "Coordination", component: LedgersPage },
+  { id: "services", title: "Services", group: "Coordination", component: ServicesPage },
+  { id: "channels", title: "Channels", group: "Coordination", component: ChannelsPage },
+  { id: "transactions", title: "Transactions", group: "Coordination", component: TransactionsPage },
+  { id: "users", title: "Users", group: "Manage", component: UsersPage },
+  { id: "quarantine", title: "Quarantine", group: "Manage", component: QuarantinePage },
   // Manage
 ];

@@ -26,11 +26,7 @@ export function command(parent: Command, name: string): Command {
 type Examples = readonly (readonly [line: string, meaning: string])[];
 
 /** Examples below the options, aligned. */
-export function addHelp(
-  target: Command,
-  examples: Examples,
-  notes = "",
-): void {
+export function addHelp(target: Command, examples: Examples, notes = ""): void {
   const widest = Math.max(...examples.map(([line]) => line.length));
   const lines = examples.map(([line, meaning]) => `  ${line.padEnd(widest)}  ${meaning}`.trimEnd());
   target.addHelpText("after", `\nExamples:\n${lines.join("\n")}${notes === "" ? "" : `\n\n${notes}`}`);

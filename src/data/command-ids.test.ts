@@ -73,6 +73,9 @@ const GIVEN: Readonly<Record<number, string>> = {
   // Ranges
   600: ".range-expect .range-freeze .range-release .range-adopt .range-flush .range-keys .range-elements",
   607: ".range-import .range-purge .range-scan .range-sizes .range-sample .range-revisions",
+
+  // Listings for operators
+  700: ".locks .prepared",
 };
 
 test("every command keeps the number that it was given", () => {

@@ -36,6 +36,7 @@ import { sortedSetCommands } from "./sorted-sets/commands.ts";
 import { streamCommands } from "./streams/commands.ts";
 import { stringPartCommands } from "./string-parts.ts";
 import { stringCommands } from "./strings.ts";
+import { preparedCommand } from "./transactions/in-doubt.ts";
 import { partCommand, transferCommands, versionedCommand } from "./transactions/commands.ts";
 import { stepCommands } from "./ranges/steps.ts";
 import { sliceCommands } from "./ranges/transfer.ts";
@@ -78,6 +79,7 @@ const all: readonly CommandSpec[] = [
   versionedCommand(findCommand),
   partCommand(findCommand),
   ...transferCommands,
+  preparedCommand,
   ...scriptCommands(findCommand),
   ...siblingCommands,
   ...stepCommands,

@@ -182,18 +182,19 @@ export function isKeySpace(space: string): boolean {
 }
 
 /** Types whose keys can be listed without a scan. */
-export const INDEXED_TYPES = [QUEUE, LEDGER, DIRECTORY] as const;
+export const INDEXED_TYPES = [QUEUE, LEDGER, DIRECTORY, LOCK] as const;
 export type IndexedType = (typeof INDEXED_TYPES)[number];
 
 const INDEX_LETTERS: Readonly<Record<IndexedType, string>> = {
   [QUEUE]: "q",
   [LEDGER]: "g",
   [DIRECTORY]: "y",
+  [LOCK]: "o",
 };
 
 export function indexedTypeOf(header: Header | undefined): IndexedType | null {
   const type = header === undefined ? STRING : headerType(header);
-  return type === QUEUE || type === LEDGER || type === DIRECTORY ? type : null;
+  return type === QUEUE || type === LEDGER || type === DIRECTORY || type === LOCK ? type : null;
 }
 
 export const indexedTypeNamed = (name: string): IndexedType | undefined =>

@@ -17,6 +17,7 @@ import {
   type IndexedType,
   indexSpaceOf,
   LEDGER,
+  LOCK,
   QUEUE,
   SET,
   typeName,
@@ -161,6 +162,7 @@ export const scanCommands: readonly CommandSpec[] = [
   indexScan(QUEUE, { id: 495, name: ".queues" }),
   indexScan(LEDGER, { id: 551, name: ".ledgers" }),
   indexScan(DIRECTORY, { id: 577, name: ".directories" }),
+  indexScan(LOCK, { id: 700, name: ".locks" }),
   elementScan(HASH, { id: 23, name: ".hscan" }),
   elementScan(SET, { id: 24, name: ".sscan" }),
   readCommand({

@@ -278,6 +278,8 @@ export type AdminRequest =
   | { readonly type: "node-remove"; readonly node: string }
   /** Moves the leadership of one shard (or of all that `from` leads) to the node named `to`. */
   | { readonly type: "transfer-leader"; readonly group: GroupId; readonly to: string }
+  /** Ends what a shard has prepared of a transaction, as its decider says. */
+  | { readonly type: "transaction-settle"; readonly group: GroupId; readonly id: string }
   /** Compares the replicas of one shard; whoever turns out to be wrong heals. */
   | { readonly type: "verify"; readonly group: GroupId };
 

@@ -53,6 +53,7 @@ import { Trouble } from "./storage/trouble.ts";
 import type { NodeOptions } from "./options.ts";
 import { Report, type Vitals } from "./report/report.ts";
 import { Running, type RunningHost } from "./running.ts";
+import { settle } from "./transactions/settle.ts";
 import { Requests, type RequestsHost } from "./requests/requests.ts";
 import type { Router } from "./requests/router.ts";
 import { RoutingTable } from "./requests/routing-table.ts";
@@ -668,6 +669,7 @@ export class Node implements KvorumNode {
       return;
     }
     if (request.type === "verify") this.#verify(running, request.group, done);
+    else if (request.type === "transaction-settle") settle(this.#requests, request.group, request.id, done);
     else running.administration.execute(request, done);
   }
 

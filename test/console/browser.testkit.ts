@@ -84,7 +84,8 @@ function watch(page: Page): readonly string[] {
 export async function accessibilityProblems(page: Page): Promise<string[]> {
   if (!(await page.evaluate(() => "axe" in window))) await page.evaluate(axe.source);
   const { violations } = await page.evaluate<axe.AxeResults>(
-    `axe.run({ resultTypes: ["violations"], preload: false })`,
+    // For some seconds, an announcement of react-aria refers to a button that may be gone.
+    `axe.run({ exclude: ["[data-live-announcer]"] }, { resultTypes: ["violations"], preload: false })`,
   );
   const tooWide = await page.evaluate(() => document.documentElement.scrollWidth > innerWidth);
   return violations

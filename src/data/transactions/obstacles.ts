@@ -45,7 +45,8 @@ export function obstaclesToRead(
 ): readonly Obstacle<AttemptId>[] {
   const claim = claimOf(read);
   if (claim === NO_CLAIM) {
-    if (waited) return [];
+    // The listing of prepared parts must not wait for them to end.
+    if (waited || (read.kind === "command" && read.spec.name === ".prepared")) return [];
     return [...shard.transactions.prepared].flatMap(
       ([
         holder,

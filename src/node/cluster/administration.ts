@@ -97,7 +97,7 @@ export class Administration {
   }
 
   execute(
-    request: Exclude<AdminRequest, { readonly type: "verify" }>,
+    request: Exclude<AdminRequest, { readonly type: "verify" | "transaction-settle" }>,
     done: (result: AdminResult) => void,
   ): void {
     if (request.type === "keyspace-create" || request.type === "keyspace-drop") {

@@ -29,6 +29,7 @@ type Done = (reply: Reply) => void;
 const MOST_PARTS = 16;
 
 const LISTED_TYPES: ReadonlyMap<string, string> = new Map([
+  [".locks", "lock"],
   [".queues", "queue"],
   [".ledgers", "ledger"],
   [".directories", "directory"],

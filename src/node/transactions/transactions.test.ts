@@ -1,7 +1,9 @@
 import { describe, expect, test } from "vitest";
 import { extent } from "../../../test/extent.ts";
-import { binaryBytes } from "../../core/bytes.ts";
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { NULL_ARRAY } from "../../core/reply.ts";
+import { preparedOf, type PreparedPart } from "../../data/transactions/in-doubt.ts";
+import { commandCall } from "../../sim/workloads/workload.ts";
 import { TransactionStory } from "./transactions.testkit.ts";
 
 const ALL = "incr a:k; incr b:k; incr c:k";
@@ -135,4 +137,44 @@ describe.each([
       story.pass(3000);
     }
   });
+});
+
+test("settling what a hanging coordinator has left follows the decider, whenever it hangs", () => {
+  const story = new TransactionStory({ replicas: 1 });
+  const [participant, decider] = [story.leaderOf("a:k"), story.leaderOf("b:k")];
+  const coordinator = story.cluster.hosts.find((host) => host !== participant && host !== decider)!;
+  const group = participant.node!.groupOfKey(binaryBytes("a:k"))!;
+  const counts = (): number[] => (story.exec(decider.name, "get a:k; get b:k") as string[]).map(Number);
+  const settled = (id: string): string => {
+    const result = story.admin(decider.name, { type: "transaction-settle", group, id });
+    return result.ok ? result.detail : result.message;
+  };
+  const outcomes = new Set<string>();
+  for (let round = 0; round < 16; round++) {
+    const asked = story.begin(coordinator.name, "incr a:k; incr b:k");
+    story.untilPrepared();
+    story.pass(round / 4);
+    coordinator.clock!.pause();
+    story.pass(100);
+    let parts: PreparedPart[] | null = null;
+    decider.node!.executeOn(
+      group,
+      commandCall(".prepared", "", "9"),
+      {},
+      (reply) => (parts = preparedOf(reply)),
+    );
+    story.until("the listing", () => parts !== null);
+    for (const { id, keys } of parts!) {
+      expect(keys.map((key) => binaryString(key))).toEqual(["a:k"]);
+      const outcome = settled(id);
+      outcomes.add(outcome);
+      expect([story.metric("transactions_prepared"), settled(id)]).toEqual([0, "not in doubt"]);
+      expect(counts()).toEqual(outcome === "committed" ? [round + 1, round + 1] : [round, round]);
+    }
+    coordinator.clock!.resume();
+    story.answers([asked]);
+    expect(counts()).toEqual([round + 1, round + 1]);
+    story.pass(500);
+  }
+  expect(outcomes).toEqual(new Set(["committed", "aborted"]));
 });

@@ -8,12 +8,14 @@ import type { AdminInput } from "../security/administer.ts";
 import { MAX_PASSWORD_BYTES, MIN_PASSWORD_LENGTH } from "../security/password.ts";
 import { issuesOf } from "./problems.ts";
 import { quarantineRequests } from "./quarantine-schema.ts";
+import { transactionId } from "./data/in-doubt.ts";
 import { bytes } from "./data/inputs.ts";
 
 const name = z.string().min(1).max(128);
 const count = z.int().min(1);
 const key = bytes.transform((given) => given.toString("latin1"));
 const shard = z.int().min(0);
+const group = z.int().min(1).max(0xffff_ffff).transform(groupId);
 const someLimits = z.strictObject({
   maxKeyBytes: count.exactOptional(),
   maxValueBytes: count.exactOptional(),
@@ -62,10 +64,8 @@ export const adminSchema = z.discriminatedUnion("type", [
     group: z.int().min(0).max(0xffff_ffff).transform(groupId),
     to: name,
   }),
-  z.strictObject({
-    type: z.literal("verify"),
-    group: z.int().min(1).max(0xffff_ffff).transform(groupId),
-  }),
+  z.strictObject({ type: z.literal("verify"), group }),
+  z.strictObject({ type: z.literal("transaction-settle"), group, id: transactionId }),
   z.strictObject({
     type: z.literal("user-put"),
     name,

@@ -367,3 +367,16 @@ test("a login at a node that knows no users yet is told so, not that the passwor
   await addUser("ada", "ada's password", []);
   expect((await ask("GET", "/v1/status", ROOT)).text).toContain("Wrong user name, password or token");
 });
+
+test("channels take a role in every keyspace, and settling a transaction takes an administrator", async () => {
+  await addUser("ada", "ada's password", [{ keyspace: "default", role: "admin" }]);
+  await addUser("bob", SECRET, [{ keyspace: "*", role: "read" }]);
+  const bob = basic("bob", SECRET);
+  expect(await status("GET", "/v1/channels/listen?channel=c", ADA)).toBe(403);
+  expect(await status("GET", "/v1/channels/subscriptions", ADA)).toBe(403);
+  expect(await status("GET", "/v1/channels/subscriptions", bob)).toBe(200);
+  expect(await status("POST", "/v1/channels/publish", bob, { channel: "c", message: "" })).toBe(403);
+  expect(await status("POST", "/v1/admin", ADA, { type: "transaction-settle", group: 1, id: "1.1.1" })).toBe(
+    403,
+  );
+});

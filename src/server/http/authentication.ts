@@ -15,8 +15,8 @@ import { type ConsoleSessions, consoleToken } from "./console/sessions.ts";
 import { errorAnswer } from "./errors.ts";
 import { type HttpProblem, httpProblem, problem } from "./problems.ts";
 
-/** `data`: reading or writing in the keyspace that the path names, by the method. `sees`: being told about it. */
-type RouteNeed = "open" | "login" | "admin" | "data" | "sees";
+/** A role: in every keyspace. `data`: reading or writing in the keyspace that the path names, by the method. `sees`: being told about it. */
+type RouteNeed = "open" | "login" | Role | "data" | "sees";
 
 /** Also of a body's content, where that matters: see `administration.ts`. A route that is missing is for administrators. */
 const NEEDS: Readonly<Record<string, RouteNeed>> = {
@@ -41,6 +41,9 @@ const NEEDS: Readonly<Record<string, RouteNeed>> = {
   "/v1/history": "login",
   "/v1/quarantine": "login",
   "/v1/channels": "login",
+  "/v1/channels/subscriptions": "read",
+  "/v1/channels/listen": "read",
+  "/v1/channels/publish": "write",
   "/v1/keyspaces": "login",
   "/v1/admin": "login",
   "/v1/transactions": "login",
@@ -200,8 +203,10 @@ function needOf(request: FastifyRequest, openMetrics: boolean): Need | null {
       return null;
     case "login":
       return { type: "login" };
+    case "read":
+    case "write":
     case "admin":
-      return { type: "everywhere", role: "admin" };
+      return { type: "everywhere", role: need };
     case "sees":
     case "data": {
       const { keyspace } = request.params as { readonly keyspace: string };

@@ -11,7 +11,7 @@
  *   GET  /v1/members     `MembershipInfo`
  *   GET  /v1/live        snapshots as server-sent events: `live/`
  *   GET  /v1/history     `MetricsHistory`
- *   GET  /v1/channels    `ChannelsInfo`
+ *   GET  /v1/channels    `ChannelsInfo`; below it publish/subscribe: `channels/serve.ts`
  *   GET  /v1/keyspaces   `KeyspaceInfo[]`
  *   GET  /v1/users       names and grants
  *   POST /v1/admin       an `AdminInput`; answers `{ ok: true, detail }` or an error
@@ -37,6 +37,7 @@ import { serveConsoleFiles } from "./console/files.ts";
 import { serveSessions } from "./console/session-routes.ts";
 import { ConsoleSessions } from "./console/sessions.ts";
 import { type ConsoleSettings, DEFAULT_CONSOLE } from "./console/settings.ts";
+import { serveChannels } from "./channels/serve.ts";
 import { serveData } from "./data/serve.ts";
 import { serveDocuments } from "./documents.ts";
 import { serveHealth } from "./health.ts";
@@ -107,6 +108,7 @@ export function buildApp(
   serveAdministration(app, node, security, authentication, options);
   serveDocuments(app, () => node.status().version);
   serveData(app, node, authentication);
+  serveChannels(app, node, authentication);
   serveWebClients(app, { node, security, log }, options);
   return app;
 }

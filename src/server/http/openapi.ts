@@ -4,7 +4,9 @@
  */
 import { z } from "zod";
 import { ERRORS } from "../../core/errors.ts";
+import { ROLES } from "../../node/catalog/users.ts";
 import { adminSchema } from "./admin-schema.ts";
+import { channelRoutes } from "./channels/serve.ts";
 import { SESSION_ROUTES } from "./console/session-routes.ts";
 import { diagnosisSchema, eventsSchema, overviewSchema } from "./cluster/schemas.ts";
 import { DATA_PATH } from "./data/serve.ts";
@@ -51,6 +53,7 @@ const GROUPS: Readonly<Record<string, string>> = {
   Queues: "Jobs, each leased to one worker at a time: for producers, workers and operators.",
   Directories: "Which server of a service owns which key: for its servers, its clients and operators.",
   Batches: "Several operations in one atomic step: within a shard, or as a transaction over any.",
+  Channels: "Publish/subscribe, shared with Redis clients.",
   Watching: "Changes as they happen.",
   Cluster: "State and administration of the cluster.",
   Console:
@@ -101,7 +104,7 @@ const lostFile = z.looseObject({
 });
 const userInfo = z.looseObject({
   name: z.string(),
-  grants: z.array(z.looseObject({ keyspace: z.string(), role: z.string() })),
+  grants: z.array(z.looseObject({ keyspace: z.string(), role: z.enum(ROLES) })),
 });
 const readiness = z.looseObject({
   ready: z.boolean(),
@@ -170,6 +173,7 @@ const OTHER_ROUTES: readonly RouteInfo[] = [
   get("/v1/cluster/events", "clusterEvents", "What happened lately, the newest first.", eventsSchema),
   get("/v1/members", "members", "Which nodes are alive, as this node sees it.", membershipInfo),
   get("/v1/channels", "channels", "Publish/subscribe at this node, with its hold-back queues.", channelsInfo),
+  ...channelRoutes,
   get("/v1/keyspaces", "keyspaces", "All keyspaces with their shards.", z.array(keyspaceInfo)),
   get("/v1/users", "users", "The users and their roles, without passwords.", z.array(userInfo)),
   get("/v1/quarantine", "quarantine", "Requests that have ended or stalled a process.", quarantineInfo),
@@ -205,12 +209,12 @@ const OTHER_ROUTES: readonly RouteInfo[] = [
     id: "administer",
     group: "Cluster",
     summary:
-      "Create, alter and drop keyspaces; remove nodes; move leaders; set and delete users; release quarantined requests",
+      "Create, alter and drop keyspaces; remove nodes; move leaders; set and delete users; settle transactions; release quarantined requests",
     query: z.strictObject({}),
     headers: [],
     body: adminSchema,
     answers: {
-      200: { description: "Done.", schema: z.looseObject({ ok: z.literal(true) }) },
+      200: { description: "Done.", schema: z.looseObject({ ok: z.literal(true), detail: z.string() }) },
       409: { description: "It contradicts the current state.", schema: null },
     },
   },

@@ -1,9 +1,10 @@
 /** Listing the keys of a keyspace. */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { z } from "zod";
 import { promisesOf } from "../../../core/replications.ts";
 import type { KeyspaceInfo } from "../../../node/api.ts";
 import { readShard } from "./calls.ts";
-import { bytesOut, cursorOut, jsonOf, PAGING, READING } from "./inputs.ts";
+import { bytesOut, cursorOut, type JsonBytes, jsonOf, PAGING, READING } from "./inputs.ts";
 import { notACursor, pageOf } from "./pages.ts";
 import { type Checked, type DataRoute, route } from "./route.ts";
 
@@ -22,6 +23,7 @@ const TYPES = {
 
 /** The commands that list the keys of a type without a scan. */
 const INDEXES: Readonly<Record<string, string>> = {
+  lock: ".locks",
   queue: ".queues",
   ledger: ".ledgers",
   directory: ".directories",
@@ -77,7 +79,7 @@ const list = route(
 export const keyRoutes: readonly DataRoute[] = [list];
 
 /** Keys as they are called outside; an empty `type` stands for all. */
-export async function keyPage(
+async function keyPage(
   request: Checked<z.infer<z.ZodObject<typeof LISTING>>, unknown>,
   type: string,
 ): Promise<{ readonly keys: readonly Uint8Array[]; readonly cursor: string | null }> {
@@ -102,6 +104,25 @@ export async function keyPage(
     position = more ? { group: position.group, from: page.next! } : shardAfter(keyspace, position.group);
   }
   return { keys, cursor: position === null ? null : formatCursor(position) };
+}
+
+/** Describing a key can take milliseconds, so other requests are served in between. */
+const DESCRIBED_AT_ONCE = 8;
+
+/** A page of the keys of one type, each with what `describe` says of it, given the key as the shards know it. */
+export async function describedPage<Facts extends object>(
+  request: Parameters<typeof keyPage>[0],
+  type: string,
+  describe: (key: Uint8Array) => Promise<Facts>,
+): Promise<{ readonly described: readonly (Facts & { key: JsonBytes })[]; readonly cursor: string | null }> {
+  const { keys, cursor } = await keyPage(request, type);
+  const one = async (key: Uint8Array) => ({ key: jsonOf(key), ...(await describe(request.keyOf(key))) });
+  const described = [];
+  for (let at = 0; at < keys.length; at += DESCRIBED_AT_ONCE) {
+    described.push(...(await Promise.all(keys.slice(at, at + DESCRIBED_AT_ONCE).map(one))));
+    await nextTurn();
+  }
+  return { described, cursor };
 }
 
 const begins = (key: Uint8Array, prefix: Uint8Array): boolean =>

@@ -13,7 +13,7 @@ import type { RawEntry } from "../../../data/ledger/verify.ts";
 import { httpProblem } from "../problems.ts";
 import { commandCall, read } from "./calls.ts";
 import { bounded, bytes, bytesOut, cursorOut, jsonOf, PAGING, READING } from "./inputs.ts";
-import { keyPage, LISTING } from "./keys.ts";
+import { describedPage, LISTING } from "./keys.ts";
 import { operationKind, operationRoutes } from "./operation-kind.ts";
 import { check, type DataRoute, route } from "./route.ts";
 
@@ -82,12 +82,10 @@ const list = route(
     }),
   },
   async (request) => {
-    const { keys, cursor } = await keyPage(request, "ledger");
-    const ledgers = keys.map(async (key) => ({
-      key: jsonOf(key),
-      ...headOf(await read(request, commandCall("ledger.head", request.keyOf(key)))),
-    }));
-    return { body: { ledgers: await Promise.all(ledgers), cursor } };
+    const { described, cursor } = await describedPage(request, "ledger", async (key) =>
+      headOf(await read(request, commandCall("ledger.head", key))),
+    );
+    return { body: { ledgers: described, cursor } };
   },
 );
 

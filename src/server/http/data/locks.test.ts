@@ -59,3 +59,16 @@ test("requests that contradict themselves are told why", async () => {
   const keyed = await door.ask("POST", `${LOCK}/acquire?wait=1s`, BOB, { "idempotency-key": "a" });
   expect(keyed.code()).toBe("contradiction");
 });
+
+test("locks are listed with their holders, however many other keys there are, until they are released", async () => {
+  const operations = Array.from({ length: 100 }, (_, i) => ({ op: "put", key: `a{report}${i}`, value: "" }));
+  expect((await door.ask("POST", "/other/batch", { operations })).status).toBe(200);
+  const listed = async () => (await door.ask("GET", "/other/locks?limit=2")).json();
+  const holder = { owner: "ann", token, permits: 1, ttl: expect.any(Number) };
+  expect(await listed()).toEqual({
+    locks: [{ key: "report", holder, holders: 1, waiting: 0 }],
+    cursor: null,
+  });
+  await door.ask("POST", `${LOCK}/release`, { token });
+  expect(await listed()).toEqual({ locks: [], cursor: null });
+});

@@ -4,7 +4,8 @@ import { binaryString } from "../../../core/bytes.ts";
 import { MOST_HOLDERS } from "../../../data/locks/limits.ts";
 import { infoOf } from "../../../data/locks/replies.ts";
 import { block, commandCall, malformed, read, write } from "./calls.ts";
-import { bytes, bytesOut, COMMON, jsonDuration, jsonOf, wait } from "./inputs.ts";
+import { bytes, bytesOut, COMMON, cursorOut, jsonDuration, jsonOf, wait } from "./inputs.ts";
+import { describedPage, LISTING } from "./keys.ts";
 import { type DataRoute, route } from "./route.ts";
 
 const group = "Locks";
@@ -122,6 +123,47 @@ const holder = z.strictObject({
   value: bytesOut,
 });
 
+const listed = z.strictObject({
+  key: bytesOut,
+  holder: holder.omit({ value: true }).nullable().describe("The oldest; null while it passes to a waiter."),
+  holders: z.int(),
+  waiting: z.int(),
+});
+
+const list = route(
+  {
+    method: "GET",
+    path: "/locks",
+    id: "listLocks",
+    group,
+    summary: "List the locks that are held or waited for",
+    description:
+      "Other keys add nothing to its cost. Pages can be short or empty: only a null cursor marks the end.",
+    query: LISTING,
+    body: "none",
+    answers: {
+      200: {
+        description: "A page of locks.",
+        schema: z.strictObject({ locks: z.array(listed), cursor: cursorOut }),
+      },
+    },
+  },
+  async (request) => {
+    const { described, cursor } = await describedPage(request, "lock", async (key) => {
+      const { holders, waiting } = infoOf(await read(request, commandCall("lock.info", key)));
+      const [first] = holders;
+      const oldest = first && {
+        owner: jsonOf(first.owner),
+        token: first.token,
+        permits: first.permits,
+        ttl: first.ttl,
+      };
+      return { holder: oldest ?? null, holders: holders.length, waiting };
+    });
+    return { body: { locks: described, cursor } };
+  },
+);
+
 const inspect = route(
   {
     method: "GET",
@@ -159,4 +201,4 @@ const inspect = route(
   },
 );
 
-export const lockRoutes: readonly DataRoute[] = [acquire, renew, release, check, inspect];
+export const lockRoutes: readonly DataRoute[] = [list, acquire, renew, release, check, inspect];

@@ -2,6 +2,7 @@
 import { batchRoutes } from "./batch.ts";
 import { counterRoutes } from "./counters.ts";
 import { explainRoutes } from "./explain.ts";
+import { inDoubtRoute } from "./in-doubt.ts";
 import { keyRoutes } from "./keys.ts";
 import { ledgerRoutes } from "./ledgers.ts";
 import { lockRoutes } from "./locks.ts";
@@ -39,5 +40,6 @@ export const DATA_ROUTES: readonly DataRoute[] = [
   ...queueRoutes,
   ...directoryRoutes,
   ...batchRoutes,
+  inDoubtRoute,
   ...explainRoutes,
 ];

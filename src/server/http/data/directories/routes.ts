@@ -4,17 +4,8 @@ import { directoryCalls } from "../../../../data/directory/calls.ts";
 import { BATCH } from "../../../../data/directory/limits.ts";
 import type { DirectoryInfo } from "../../../../data/directory/replies.ts";
 import { block, read } from "../calls.ts";
-import {
-  bounded,
-  bytesOut,
-  cursorOut,
-  type JsonBytes,
-  jsonDuration,
-  jsonOf,
-  PAGING,
-  READING,
-} from "../inputs.ts";
-import { keyPage, LISTING } from "../keys.ts";
+import { bounded, bytesOut, cursorOut, type JsonBytes, jsonDuration, PAGING, READING } from "../inputs.ts";
+import { describedPage, LISTING } from "../keys.ts";
 import { ask, optionalBody } from "../queues/define.ts";
 import { text } from "../queues/schemas.ts";
 import { type DataRoute, route } from "../route.ts";
@@ -45,14 +36,10 @@ const reads: readonly DataRoute[] = [
       },
     },
     async (request) => {
-      const { keys, cursor } = await keyPage(request, "directory");
-      const directories: ListedDirectory[] = [];
-      for (const key of keys)
-        directories.push({
-          key: jsonOf(key),
-          ...(await ask(read, { ...request, key: request.keyOf(key) }, directoryCalls.info())),
-        });
-      return { body: { directories, cursor } };
+      const { described, cursor } = await describedPage(request, "directory", (key) =>
+        ask(read, { ...request, key }, directoryCalls.info()),
+      );
+      return { body: { directories: described, cursor } };
     },
   ),
   route(

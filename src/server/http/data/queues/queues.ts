@@ -1,18 +1,14 @@
 /** For those who look after queues. */
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { z } from "zod";
 import { queueCalls } from "../../../../data/queues/calls.ts";
 import { MOST_AT_ONCE } from "../../../../data/queues/limits.ts";
 import type { QueueStats } from "../../../../data/queues/replies.ts";
 import { read } from "../calls.ts";
-import { bounded, bytesOut, cursorOut, type JsonBytes, jsonOf, READING } from "../inputs.ts";
-import { keyPage, LISTING } from "../keys.ts";
+import { bounded, bytesOut, cursorOut, type JsonBytes, READING } from "../inputs.ts";
+import { describedPage, LISTING } from "../keys.ts";
 import { type DataRoute, route } from "../route.ts";
 import { action, ask, group, optionalBody } from "./define.ts";
 import { LIMITS, state, STATS, text } from "./schemas.ts";
-
-/** Counting a queue with many due jobs takes milliseconds, so other requests are served in between. */
-const COUNTED_AT_ONCE = 8;
 
 export interface ListedQueue extends QueueStats {
   readonly key: JsonBytes;
@@ -40,17 +36,10 @@ const list = route(
     },
   },
   async (request) => {
-    const { keys, cursor } = await keyPage(request, "queue");
-    const counted = async (key: Uint8Array): Promise<ListedQueue> => ({
-      key: jsonOf(key),
-      ...(await ask(read, { ...request, key: request.keyOf(key) }, queueCalls.stats())),
-    });
-    const queues: ListedQueue[] = [];
-    for (let at = 0; at < keys.length; at += COUNTED_AT_ONCE) {
-      queues.push(...(await Promise.all(keys.slice(at, at + COUNTED_AT_ONCE).map(counted))));
-      await nextTurn();
-    }
-    return { body: { queues, cursor } };
+    const { described, cursor } = await describedPage(request, "queue", (key) =>
+      ask(read, { ...request, key }, queueCalls.stats()),
+    );
+    return { body: { queues: described, cursor } };
   },
 );
 

@@ -1,0 +1,163 @@
+/** Things that live in keyspaces, listed over all of them. */
+import type { ComponentType, ReactNode } from "react";
+import { promisesOf, type Replication } from "../../../src/core/replications.ts";
+import { ApiError, hasCode, hasRole, type Need, useApi, useSession } from "../api/index.ts";
+import { type Column, href, Loaded, Select, usePlace } from "../ui/index.ts";
+import { Frame, ListPage, PrefixField, Primer, REFRESH, type Subject, useParameter } from "./frame.tsx";
+import { PAGE_ROWS, Paged, type Rows } from "./paged.tsx";
+import { base64url, fromQuery, inQuery, type JsonBytes, Line, lineOf } from "./values.tsx";
+
+/** A page ends after so many, however few rows they found. */
+const MOST_REQUESTS = 32;
+
+interface Listing {
+  readonly params: { readonly keyspace: string };
+  readonly query: { readonly cursor: string | undefined; readonly limit: string; readonly timeout: string };
+}
+
+type Lister<Row> = (input: Listing, signal: AbortSignal) => Promise<Rows<Row>>;
+export type Placed<Row> = Row & { readonly keyspace: string };
+
+interface Position {
+  readonly index: number;
+  readonly cursor?: string;
+}
+
+/** One keyspace after the other. One that fails does not hide the rest. */
+async function across<Row>(
+  keyspaces: readonly string[],
+  list: Lister<Row>,
+  from: Position,
+  signal: AbortSignal,
+): Promise<Rows<Placed<Row>, Position>> {
+  const rows: Placed<Row>[] = [];
+  const gaps = new Set<string>();
+  let at = from;
+  for (let left = MOST_REQUESTS; left > 0 && at.index < keyspaces.length && rows.length < PAGE_ROWS; left--) {
+    const keyspace = keyspaces[at.index]!;
+    const query = { cursor: at.cursor, limit: String(PAGE_ROWS - rows.length), timeout: "3s" };
+    const page = await list({ params: { keyspace }, query }, signal).catch((error: unknown): Rows<Row> => {
+      if (!(error instanceof ApiError) || error.status === 0 || hasCode(error, "unauthenticated"))
+        throw error;
+      return { rows: [], cursor: null, gaps: [error.message] };
+    });
+    for (const row of page.rows) rows.push({ ...row, keyspace });
+    for (const gap of page.gaps ?? []) gaps.add(`${keyspace}: ${gap}`);
+    at = page.cursor === null ? { index: at.index + 1 } : { index: at.index, cursor: page.cursor };
+  }
+  return { rows, gaps: [...gaps], cursor: at.index < keyspaces.length ? at : null };
+}
+
+interface KeyspaceListProps<Row> {
+  readonly subject: Subject;
+  readonly list: Lister<Row>;
+  /** The keyspace's goes after the first. */
+  readonly columns: readonly Column<Placed<Row>>[];
+  readonly nameOf: (row: Row) => JsonBytes;
+  /** What `list` filters by; absent if it cannot. */
+  readonly prefix?: string;
+}
+
+export function KeyspaceList<Row>({
+  subject,
+  list,
+  columns,
+  nameOf,
+  prefix,
+}: KeyspaceListProps<Row>): ReactNode {
+  const session = useSession();
+  const [chosen, choose] = useParameter("keyspace");
+  const query = useApi("GET /v1/keyspaces", {}, { everyMs: 6 * REFRESH.everyMs });
+  const names = (query.data ?? [])
+    .filter(({ replication }) => promisesOf(replication as Replication).ordered)
+    .map(({ name }) => name)
+    .filter((keyspace) => hasRole(session, { role: "read", keyspace }));
+  const keyspaces = chosen === "" ? names : [chosen];
+  return (
+    <ListPage subject={subject}>
+      <div className="row">
+        <Select
+          label="Keyspace"
+          value={chosen}
+          onChange={choose}
+          options={[{ value: "", label: "All keyspaces" }, ...new Set([...names, ...keyspaces])]}
+        />
+        {prefix !== undefined && <PrefixField />}
+      </div>
+      <Loaded query={query}>
+        {() => (
+          <Paged<Placed<Row>, Position>
+            label={subject.title}
+            of={[keyspaces, prefix]}
+            load={(from, signal) => across(keyspaces, list, from ?? { index: 0 }, signal)}
+            columns={columns.toSpliced(1, 0, { header: "Keyspace", cell: ({ keyspace }) => keyspace })}
+            rowKey={(row) => JSON.stringify([row.keyspace, nameOf(row)])}
+            empty={<Primer subject={subject} />}
+          />
+        )}
+      </Loaded>
+    </ListPage>
+  );
+}
+
+/** What a detail knows of its key. */
+export interface Keyed {
+  /** For `DetailPage`. */
+  readonly heading: { readonly subject: Subject; readonly title: string; readonly description: string };
+  /** For the routes below the key. */
+  readonly at: {
+    readonly params: { readonly keyspace: string; readonly key: string };
+    readonly query: { readonly keyEncoding: "base64url" };
+  };
+  /** To change it. */
+  readonly need: Need;
+}
+
+/** `at` with further parameters in its query. */
+export function asking<const Query extends object>(
+  at: Keyed["at"],
+  query: Query,
+): Keyed["at"] & { readonly query: Query } {
+  return { ...at, query: { ...at.query, ...query } };
+}
+
+interface KeyedPageProps<Row> extends Pick<KeyspaceListProps<Row>, "subject" | "list" | "columns"> {
+  readonly detail: ComponentType<Keyed>;
+}
+
+/** The keys of one type, or with `?keyspace=…&key=…` one of them. */
+export function KeyedPage<Row extends { readonly key: JsonBytes }>({
+  subject,
+  list,
+  columns,
+  detail: Detail,
+}: KeyedPageProps<Row>): ReactNode {
+  const { query } = usePlace();
+  const [key, keyspace] = [fromQuery(query, "key"), query.get("keyspace") ?? "default"];
+  // Stale reads need no majority, and let idle shards sleep.
+  const filter = { prefix: query.get("prefix") ?? "", consistency: "stale" };
+  const link = (row: Placed<Row>): ReactNode => (
+    <a href={href([subject.id], { keyspace: row.keyspace, ...inQuery("key", row.key) })}>
+      <Line value={row.key} />
+    </a>
+  );
+  return (
+    <Frame selected={key === null ? null : JSON.stringify([keyspace, key])}>
+      {key === null ? (
+        <KeyspaceList<Row>
+          subject={subject}
+          list={(input, signal) => list({ ...input, query: { ...input.query, ...filter } }, signal)}
+          columns={[{ header: "Name", cell: link }, ...columns]}
+          nameOf={(row) => row.key}
+          prefix={filter.prefix}
+        />
+      ) : (
+        <Detail
+          heading={{ subject, title: lineOf(key, 256), description: `In the keyspace ${keyspace}` }}
+          at={{ params: { keyspace, key: base64url(key) }, query: { keyEncoding: "base64url" } }}
+          need={{ role: "write", keyspace }}
+        />
+      )}
+    </Frame>
+  );
+}

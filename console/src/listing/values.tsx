@@ -1,0 +1,59 @@
+/** Names and values that users wrote, as the HTTP API has them. */
+import type { ReactNode } from "react";
+import { binaryString } from "../../../src/core/bytes.ts";
+import { formatCount } from "../ui/index.ts";
+
+export type JsonBytes = string | { readonly base64: string };
+
+const LINE_CHARACTERS = 80;
+const BLOCK_CHARACTERS = 20_000;
+
+/** For paths, which cannot hold every name as it is. */
+export function base64url(name: JsonBytes): string {
+  const base64 = typeof name === "string" ? btoa(binaryString(new TextEncoder().encode(name))) : name.base64;
+  return base64.replaceAll("+", "-").replaceAll("/", "_") || "=";
+}
+
+/** In a link, a name that is not text goes into the parameter with the suffix 64. */
+export const inQuery = (parameter: string, name: JsonBytes): Record<string, string> =>
+  typeof name === "string" ? { [parameter]: name } : { [`${parameter}64`]: name.base64 };
+
+export function fromQuery(query: URLSearchParams, parameter: string): JsonBytes | null {
+  const base64 = query.get(`${parameter}64`);
+  return base64 === null ? query.get(parameter) : { base64 };
+}
+
+function textOf(value: JsonBytes, most: number): string {
+  if (typeof value === "string") return value.slice(0, most + 1);
+  return atob(value.base64)
+    .slice(0, most + 1)
+    .replace(/[^ -~]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
+}
+
+export function lineOf(value: JsonBytes, most = LINE_CHARACTERS): string {
+  const text = textOf(value, most);
+  return text.length > most ? `${text.slice(0, most)}…` : text || '""';
+}
+
+export const Line = ({ value }: { readonly value: JsonBytes }): ReactNode => <code>{lineOf(value)}</code>;
+
+/** Nothing for null. */
+export function Block({
+  title,
+  value,
+}: {
+  readonly title: string;
+  readonly value: JsonBytes | null;
+}): ReactNode {
+  if (value === null) return null;
+  const text = lineOf(value, BLOCK_CHARACTERS);
+  return (
+    <>
+      <h3>{title}</h3>
+      <pre>{text}</pre>
+      {text.length > BLOCK_CHARACTERS && (
+        <p className="muted">Cut after {formatCount(BLOCK_CHARACTERS)} characters.</p>
+      )}
+    </>
+  );
+}

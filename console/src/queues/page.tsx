@@ -1,0 +1,114 @@
+import type { ReactNode } from "react";
+import { JOB_STATES } from "../../../src/data/queues/limits.ts";
+import { call, type Output, useApi } from "../api/index.ts";
+import {
+  counted,
+  DetailPage,
+  type Keyed,
+  KeyedPage,
+  REFRESH,
+  type Subject,
+  useParameter,
+} from "../listing/index.ts";
+import { Badge, Card, type Column, Facts, formatCount, formatDuration, Loaded, Tabs } from "../ui/index.ts";
+import { AddJob, PauseOrResume, RetryAll } from "./actions.tsx";
+import { Jobs } from "./jobs.tsx";
+
+type Stats = Output<"GET /v1/keyspaces/{keyspace}/queues/{key}">;
+type Listed = Output<"GET /v1/keyspaces/{keyspace}/queues">["queues"][number];
+
+const QUEUES: Subject = {
+  id: "queues",
+  title: "Queues",
+  description: "Jobs that wait, run or have failed for good.",
+  primer: {
+    title: "No queues yet",
+    sentence:
+      "A queue leases each job to one worker at a time, and retries it until it succeeds or runs out of attempts. The first job creates it:",
+    snippet: `kvorum exec QUEUE.ADD mail '{"to":"ada"}'`,
+  },
+};
+
+const stateOf = ({ paused }: Stats): ReactNode => (
+  <Badge tone={paused ? "warn" : "good"}>{paused ? "paused" : "running"}</Badge>
+);
+const longestWait = ({ waiting, oldestAge }: Stats): string | null =>
+  waiting > 0 ? formatDuration(oldestAge) : null;
+
+const COLUMNS: readonly Column<Listed>[] = [
+  { header: "State", cell: stateOf },
+  counted("Waiting", ({ waiting }) => waiting),
+  counted("Delayed", ({ delayed }) => delayed),
+  counted("Active", ({ active }) => active),
+  {
+    header: "Dead",
+    end: true,
+    cell: ({ dead }) => (dead > 0 ? <Badge tone="bad">{formatCount(dead)}</Badge> : 0),
+  },
+  { header: "Longest wait", end: true, cell: longestWait },
+];
+
+export const QueuesPage = (): ReactNode => (
+  <KeyedPage<Listed>
+    subject={QUEUES}
+    columns={COLUMNS}
+    detail={Queue}
+    list={async (input, signal) => {
+      const { queues, cursor } = await call("GET /v1/keyspaces/{keyspace}/queues", input, signal);
+      return { rows: queues, cursor };
+    }}
+  />
+);
+
+const factsOf = (stats: Stats): Record<string, ReactNode> => ({
+  State: stateOf(stats),
+  "Longest wait": longestWait(stats),
+  "Total added": formatCount(stats.totals.added),
+  "Total completed": formatCount(stats.totals.completed),
+  "Failed attempts": formatCount(stats.totals.failed),
+  Concurrency: stats.concurrency ?? "no limit",
+  Rate:
+    stats.rate === null ? "no limit" : `${formatCount(stats.rate.max)} in ${formatDuration(stats.rate.per)}`,
+  Schedules: stats.schedules,
+});
+
+function Queue(queue: Keyed): ReactNode {
+  const query = useApi("GET /v1/keyspaces/{keyspace}/queues/{key}", queue.at, REFRESH);
+  const [wanted, setState] = useParameter("state");
+  const state = JOB_STATES.find((each) => each === wanted) ?? "waiting";
+  const actions = query.data && (
+    <>
+      <RetryAll {...queue} dead={query.data.dead} />
+      <PauseOrResume {...queue} paused={query.data.paused} />
+      <AddJob {...queue} />
+    </>
+  );
+  return (
+    <DetailPage {...queue.heading} actions={actions}>
+      <Loaded query={query}>
+        {(stats) => (
+          <>
+            <Card>
+              <Facts items={factsOf(stats)} />
+            </Card>
+            <Tabs
+              label="Jobs by state"
+              value={state}
+              onChange={setState}
+              tabs={JOB_STATES.map((id) => ({
+                id,
+                label: (
+                  <>
+                    {id} <Badge>{formatCount(stats[id])}</Badge>
+                  </>
+                ),
+              }))}
+            >
+              <Jobs {...queue} state={state} />
+            </Tabs>
+          </>
+        )}
+      </Loaded>
+    </DetailPage>
+  );
+}

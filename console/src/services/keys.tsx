@@ -1,0 +1,124 @@
+import type { ReactNode } from "react";
+import { call, type Output } from "../api/index.ts";
+import {
+  asking,
+  FormButton,
+  type Keyed,
+  Line,
+  lineOf,
+  PAGE_ROWS,
+  Paged,
+  type Rows,
+  useParameter,
+} from "../listing/index.ts";
+import { Badge, Card, type Column, Empty, Field, Select } from "../ui/index.ts";
+
+type Placement = Output<"GET /v1/keyspaces/{keyspace}/directories/{key}/owners">;
+
+interface KeysProps extends Keyed {
+  /** The names of all servers, and of those that take keys. */
+  readonly servers: readonly string[];
+  readonly up: readonly string[];
+}
+
+const COLUMNS: readonly Column<Placement>[] = [
+  { header: "Key", cell: ({ key }) => <Line value={key} /> },
+  {
+    header: "Owner",
+    cell: ({ owners, moving }) => (
+      <>
+        {owners.map(({ name }) => name).join(", ")} {moving && <Badge tone="info">moving</Badge>}
+      </>
+    ),
+  },
+  { header: "Fencing token", end: true, cell: ({ owners }) => owners.map(({ token }) => token).join(", ") },
+];
+
+export function Keys(props: KeysProps): ReactNode {
+  const { at, servers } = props;
+  const [server, setServer] = useParameter("server");
+  const [wanted, setWanted] = useParameter("find");
+  const load = async (from: string | undefined, signal: AbortSignal): Promise<Rows<Placement>> => {
+    if (wanted !== "") {
+      const found = await call(
+        "GET /v1/keyspaces/{keyspace}/directories/{key}/owners",
+        asking(at, { of: wanted }),
+        signal,
+      );
+      return { rows: found.owners.length === 0 ? [] : [found], cursor: null };
+    }
+    const input = asking(at, { server: server || undefined, cursor: from, limit: String(PAGE_ROWS) });
+    const { keys, cursor } = await call("GET /v1/keyspaces/{keyspace}/directories/{key}/keys", input, signal);
+    // A shared key may come once for each of its servers.
+    return { rows: [...new Map(keys.map((each) => [each.key, each])).values()], cursor };
+  };
+  const options = [...new Set(["", ...servers, server])].map((value) => ({
+    value,
+    label: value || "All servers",
+  }));
+  const filters = (
+    <>
+      <Select
+        label="Server"
+        hideLabel
+        value={server}
+        onChange={setServer}
+        options={options}
+        isDisabled={wanted !== ""}
+      />
+      <Field
+        label="Exact key"
+        placeholder="Exact key"
+        hideLabel
+        type="search"
+        value={wanted}
+        onChange={setWanted}
+      />
+    </>
+  );
+  return (
+    <Card title="Keys" actions={filters}>
+      <Paged<Placement>
+        label="Keys"
+        of={[at, server, wanted]}
+        load={load}
+        rowKey={({ key }) => key}
+        columns={[
+          ...COLUMNS,
+          { header: "Action", end: true, cell: (row) => <Move {...props} placement={row} /> },
+        ]}
+        empty={<Empty title="No key found">A key gets its owner when a client first looks it up.</Empty>}
+      />
+    </Card>
+  );
+}
+
+function Move({
+  at,
+  need,
+  up,
+  placement: { key, owners },
+}: KeysProps & { readonly placement: Placement }): ReactNode {
+  const others = up.filter((server) => owners.every(({ name }) => name !== server));
+  if (others.length === 0) return null;
+  return (
+    <FormButton
+      small
+      label="Move"
+      title={`Move ${lineOf(key)}`}
+      need={need}
+      initial={{ to: others[0]! }}
+      done="Its owner is told to hand the key over."
+      submit={({ to }) =>
+        call("POST /v1/keyspaces/{keyspace}/directories/{key}/move", { ...at, body: { key, to } })
+      }
+    >
+      {(bind) => (
+        <>
+          <p>Its owner hands it over with its state. Requests for the key wait meanwhile.</p>
+          <Select label="To" options={others} {...bind("to")} />
+        </>
+      )}
+    </FormButton>
+  );
+}

@@ -1,0 +1,166 @@
+import type { ReactNode } from "react";
+import { type Grant, ROLES } from "../../../src/node/catalog/users.ts";
+import { call, type Need, type Output, useSession } from "../api/index.ts";
+import { FormButton } from "../listing/index.ts";
+import { ActionButton, Button, Field, href, navigate, Notice, Select } from "../ui/index.ts";
+
+export type User = Output<"GET /v1/users">[number];
+
+const ADMIN: Need = { role: "admin" };
+const NO_PASSWORD = { password: "", repeated: "" };
+
+const put = (user: { name: string; password?: string; grants?: readonly Grant[] }): Promise<unknown> =>
+  call("POST /v1/admin", { body: { type: "user-put", ...user } });
+
+interface Bound<Value> {
+  readonly value: Value;
+  readonly onChange: (value: Value) => void;
+}
+
+/** Twice: a typo could lock the only administrator out. */
+function Password({ bind }: { readonly bind: (name: keyof typeof NO_PASSWORD) => Bound<string> }): ReactNode {
+  const secret = { type: "password", autoComplete: "new-password", isRequired: true };
+  const same = (text: string): string | null =>
+    text === bind("password").value ? null : "The passwords differ.";
+  return (
+    <>
+      <Field
+        label="New password"
+        description="At least 8 characters."
+        minLength={8}
+        {...secret}
+        {...bind("password")}
+      />
+      <Field label="Repeat it" validate={same} {...secret} {...bind("repeated")} />
+    </>
+  );
+}
+
+function Grants({ value, onChange }: Bound<readonly Grant[]>): ReactNode {
+  const change = (at: number, part: Partial<Grant>): void =>
+    onChange(value.with(at, { ...value[at]!, ...part }));
+  return (
+    <>
+      <p className="muted">
+        A role holds in a keyspace, in a pattern such as <code>shop-*</code>, or with <code>*</code> in all.
+      </p>
+      {value.map((grant, at) => (
+        <div key={at} className="row listing-form">
+          <Select
+            label={`Role ${at + 1}`}
+            hideLabel
+            options={ROLES}
+            value={grant.role}
+            onChange={(role) => change(at, { role })}
+          />
+          <Field
+            label={`Keyspace ${at + 1}`}
+            placeholder="keyspace"
+            hideLabel
+            isRequired
+            mono
+            value={grant.keyspace}
+            onChange={(text) => change(at, { keyspace: text.trim().toLowerCase() })}
+          />
+          <Button
+            variant="quiet"
+            aria-label={`Remove role ${at + 1}`}
+            onPress={() => onChange(value.toSpliced(at, 1))}
+          >
+            ×
+          </Button>
+        </div>
+      ))}
+      <div>
+        <Button small onPress={() => onChange([...value, { role: "read", keyspace: "" }])}>
+          Add a role
+        </Button>
+      </div>
+    </>
+  );
+}
+
+export function AddUser({ isFirst }: { readonly isFirst: boolean }): ReactNode {
+  const usual: readonly Grant[] = [{ role: isFirst ? "admin" : "read", keyspace: "*" }];
+  return (
+    <FormButton
+      label="Add user"
+      variant="primary"
+      need={ADMIN}
+      initial={{ name: "", grants: usual, ...NO_PASSWORD }}
+      done="The user is added."
+      submit={async ({ name: typed, password, grants }) => {
+        const name = typed.trim();
+        // The node would replace that user's password and roles.
+        if ((await call("GET /v1/users")).some((user) => user.name === name))
+          throw new Error(`There is a user ${name} already.`);
+        await put({ name, password, grants });
+      }}
+    >
+      {(bind) => (
+        <>
+          {isFirst && (
+            <Notice tone="warn" title="Every client will need a login">
+              Programs without one are refused at once, and the cluster cannot go back to having no users.
+              This first one is its administrator.
+            </Notice>
+          )}
+          <Field label="Name" isRequired autoFocus {...bind("name")} />
+          <Password bind={bind} />
+          {!isFirst && <Grants {...bind("grants")} />}
+        </>
+      )}
+    </FormButton>
+  );
+}
+
+export function UserActions({ name, grants }: User): ReactNode {
+  const own = useSession().user === name ? " That includes your own session." : "";
+  const remove = async (): Promise<void> => {
+    await call("POST /v1/admin", { body: { type: "user-delete", name } });
+    navigate(href(["users"]));
+  };
+  const ending = `All logins of ${name} end at once, and its token stops working if it has one.${own}`;
+  return (
+    <>
+      <FormButton
+        label="Change roles"
+        need={ADMIN}
+        initial={{ grants }}
+        submit={(values) => put({ name, ...values })}
+        done="The roles are changed."
+      >
+        {(bind) => (
+          <>
+            <p>
+              Changes apply at once, also to open connections of {name}.{own}
+            </p>
+            <Grants {...bind("grants")} />
+          </>
+        )}
+      </FormButton>
+      <FormButton
+        label="Change password"
+        need={ADMIN}
+        initial={NO_PASSWORD}
+        submit={({ password }) => put({ name, password })}
+        done="The password is changed."
+      >
+        {(bind) => (
+          <>
+            <p>{ending}</p>
+            <Password bind={bind} />
+          </>
+        )}
+      </FormButton>
+      <ActionButton
+        need={ADMIN}
+        run={remove}
+        confirm={{ title: `Remove ${name}?`, body: ending, action: "Remove", danger: true }}
+        done="The user is removed."
+      >
+        Remove
+      </ActionButton>
+    </>
+  );
+}

@@ -1,0 +1,46 @@
+/** Recovery on an operator's request, without its patience. The outcome is the decider's: nobody can force one. */
+import { binaryBytes } from "../../core/bytes.ts";
+import type { GroupId } from "../../core/ids.ts";
+import { Failure } from "../../core/reply.ts";
+import { internalCall } from "../../data/internal-call.ts";
+import { preparedOf, type PreparedPart } from "../../data/transactions/in-doubt.ts";
+import { type AttemptId, VERDICT } from "../../data/transactions/steps.ts";
+import type { AdminResult, KvorumNode } from "../api.ts";
+import { finishAt, insist, type Shards } from "./shards.ts";
+
+type Host = Pick<KvorumNode, "executeOn"> & { readonly shards: Shards };
+
+export function settle(host: Host, group: GroupId, id: string, done: (result: AdminResult) => void): void {
+  const { shards } = host;
+  const fail = (code: string, message: string): void => done({ ok: false, code, message });
+
+  function whilePrepared(next: (part: PreparedPart) => void): void {
+    const call = internalCall(".prepared", binaryBytes(id), binaryBytes("1"));
+    host.executeOn(group, call, {}, (reply) => {
+      if (reply instanceof Failure) return fail(reply.code ?? "bad-request", reply.message);
+      const [part] = preparedOf(reply);
+      return part?.id === id ? next(part) : done({ ok: true, detail: "not in doubt" });
+    });
+  }
+
+  const finish = (attempt: AttemptId, commit: boolean): void =>
+    finishAt(shards, [group], attempt, commit, (finished) => {
+      const detail = commit ? "committed" : "aborted";
+      if (finished) done({ ok: true, detail });
+      else fail("timeout", `It is ${detail}, but group ${group} has not confirmed that its keys are free.`);
+    });
+
+  whilePrepared((part) => {
+    if (shards.isGone(part.decider)) return finish(part.id, false);
+    return insist(shards, part.decider, { type: "inquire", id: part.id }, (outcome) => {
+      if (outcome instanceof Failure)
+        fail(
+          "timeout",
+          `Only group ${part.decider} knows the outcome, and it does not answer. Bring its nodes back.`,
+        );
+      else if (outcome[0] === VERDICT.done) finish(part.id, true);
+      // A commit that was finished and forgotten meanwhile looks like an abort (T4).
+      else whilePrepared(() => finish(part.id, false));
+    });
+  });
+}

@@ -1,0 +1,70 @@
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { FakeNode } from "../../resp/fake-node.testkit.ts";
+import { Door } from "../data/door.testkit.ts";
+
+let node: FakeNode;
+let door: Door;
+beforeEach(async () => {
+  node = new FakeNode();
+  door = await Door.open(node);
+});
+afterEach(() => door.close());
+
+const ask = (method: string, path: string, body?: object) => door.ask(method, `/../channels/${path}`, body);
+const listen = (query: string) => fetch(`${door.url}/v1/channels/listen?${query}`);
+
+/** Ends the stream by closing the endpoint. */
+async function heard(stream: Response): Promise<[string, unknown][]> {
+  const [text] = await Promise.all([stream.text(), door.close()]);
+  return [...text.matchAll(/event: (\w+)\ndata: (.*)/g)].map(([, name, data]) => [name!, JSON.parse(data!)]);
+}
+
+test("a pattern hears what is published to its channels, bytes included", async () => {
+  const stream = await listen("pattern=news:*");
+  const sent = { channel: "news:ä", message: { base64: "/wo=" } };
+  expect((await ask("POST", "publish", sent)).json()).toEqual({ receivers: 1 });
+  expect((await ask("POST", "publish", { channel: "b", message: "x".repeat(1e5) })).json()).toEqual({
+    receivers: 0,
+  });
+  expect(await heard(stream)).toMatchObject([
+    ["start", {}],
+    ["message", sent],
+    ["end", { code: "closing" }],
+  ]);
+});
+
+test("what exceeds the rate is counted", async () => {
+  const stream = await listen("channel=c&rate=1");
+  for (const message of "abc") node.channels.tellHere(Buffer.from("c"), Buffer.from(message));
+  expect((await heard(stream)).slice(1, -1)).toMatchObject([
+    ["message", { message: "a" }],
+    ["dropped", { count: 2 }],
+  ]);
+});
+
+test("a listener that leaves is unsubscribed, and one without a name is refused", async () => {
+  const stream = await listen("channel=c");
+  expect(node.channels.describe().channels).toBe(1);
+  await stream.body!.cancel();
+  await expect.poll(() => node.channels.describe().channels).toBe(0);
+  for (const query of ["", "channel=a&pattern=b", "channel=a&rate=0"])
+    expect((await ask("GET", `listen?${query}`)).status).toBe(400);
+});
+
+test("pages of subscriptions have each name with the prefix once, in order", async () => {
+  const names = Array.from({ length: 50 }, (_, i) => `ä${(i * 37) % 50}`);
+  const listener = { onMessage: () => undefined, onInterrupted: () => undefined };
+  for (const name of [...names, "other"]) node.channels.subscribe(Buffer.from(name), listener);
+  node.channels.subscribePattern(Buffer.from("ä*"), listener);
+  const listed: unknown[] = [];
+  for (let cursor: string | null = "e"; cursor !== null;) {
+    const answer = await ask("GET", `subscriptions?prefix=ä&limit=4&cursor=${cursor}`);
+    const page = answer.json() as { subscriptions: unknown[]; cursor: string | null };
+    listed.push(...page.subscriptions);
+    ({ cursor } = page);
+  }
+  expect(listed).toEqual([
+    { name: "ä*", subscribers: 0, pattern: true },
+    ...names.sort().map((name) => ({ name, subscribers: 1, pattern: false })),
+  ]);
+});

@@ -1,0 +1,121 @@
+/** Publish/subscribe over HTTP: docs/CHANNELS.md. */
+import type { IncomingMessage } from "node:http";
+import type { FastifyInstance, FastifyRequest } from "fastify";
+import { z } from "zod";
+import { Failure } from "../../../core/reply.ts";
+import type { KvorumNode, PublishOutcome } from "../../../node/api.ts";
+import type { Authentication } from "../authentication.ts";
+import { parseJson, readBody } from "../body.ts";
+import { malformed, problemOf } from "../data/calls.ts";
+import { bytes, COMMON, decimal } from "../data/inputs.ts";
+import { check, decodeName, type RouteInfo } from "../data/route.ts";
+import { beginStream, EVENT_STREAM } from "../event-stream.ts";
+import { problem } from "../problems.ts";
+import { Listening, messageEvent } from "./listening.ts";
+import { pageOfSubscriptions, subscriptionsPage, subscriptionsQuery } from "./subscriptions.ts";
+
+const MOST_STREAMS = 256;
+/** The largest message fits in base64. */
+const MESSAGE_BODY = { bytes: 2 << 20, of: "a message" };
+
+const SHARED = { group: "Channels", headers: [], body: "none" } as const;
+
+const list = {
+  ...SHARED,
+  method: "GET",
+  path: "/v1/channels/subscriptions",
+  id: "listSubscriptions",
+  summary: "List the channels and patterns that somebody listens to",
+  description: "By name, over all nodes that answer within 250 ms. Shard channels are left out.",
+  query: subscriptionsQuery,
+  answers: { 200: { description: "A page of them.", schema: subscriptionsPage } },
+} satisfies RouteInfo;
+
+const publish = {
+  ...SHARED,
+  method: "POST",
+  path: "/v1/channels/publish",
+  id: "publish",
+  summary: "Publish a message",
+  query: z.strictObject({}),
+  body: z.strictObject({ channel: bytes, message: bytes }),
+  answers: { 200: { description: "It is on its way.", schema: z.strictObject({ receivers: z.int() }) } },
+} satisfies RouteInfo;
+
+const listen = {
+  ...SHARED,
+  method: "GET",
+  path: "/v1/channels/listen",
+  id: "listen",
+  summary: "Listen to a channel or a pattern",
+  description:
+    "Server-sent events. `start`: later messages are heard. `message`: one of them. `dropped`: `count` messages were " +
+    "left out here, as they exceeded `rate` or 1 MiB was unread. `end`: why the stream ends.",
+  query: z.strictObject({
+    channel: z.string().min(1).optional().describe("The name of a channel."),
+    pattern: z.string().min(1).optional().describe("Or a pattern, such as `news:*`."),
+    rate: decimal.pipe(z.int().min(1)).optional().describe("The most messages a second. Default: all."),
+    keyEncoding: COMMON.keyEncoding.describe("Of `channel` and `pattern`."),
+  }),
+  answers: {
+    200: {
+      description: "The stream; the data of its `message` events.",
+      schema: messageEvent,
+      type: EVENT_STREAM,
+    },
+  },
+} satisfies RouteInfo;
+
+export const channelRoutes: readonly RouteInfo[] = [list, publish, listen];
+
+export function serveChannels(app: FastifyInstance, node: KvorumNode, authentication: Authentication): void {
+  app.get(list.path, async (request) => {
+    const query = check(list.query, request.query, "the query");
+    return new Promise((done) => node.channels.listeners((nodes) => done(pageOfSubscriptions(nodes, query))));
+  });
+  void app.register(async (inner) => {
+    inner.removeAllContentTypeParsers();
+    inner.addContentTypeParser("*", async ({ headers }: FastifyRequest, payload: IncomingMessage) => {
+      const body = await readBody(payload, headers, MESSAGE_BODY);
+      return body instanceof Buffer ? parseJson(body, headers) : body;
+    });
+    inner.post(publish.path, async (request) => {
+      const { channel, message } = check(publish.body, request.body, "the body");
+      const outcome = await new Promise<PublishOutcome>((done) =>
+        node.channels.publish(channel, message, done),
+      );
+      if (outcome instanceof Failure) throw problemOf(outcome);
+      return { receivers: outcome };
+    });
+  });
+  serveListening(app, node, authentication);
+}
+
+function serveListening(app: FastifyInstance, node: KvorumNode, authentication: Authentication): void {
+  const open = new Set<Listening>();
+  app.addHook("preClose", async () => {
+    for (const listening of open) listening.end("closing");
+  });
+  app.get(listen.path, { exposeHeadRoute: false }, async (request, reply) => {
+    const {
+      channel,
+      pattern,
+      keyEncoding,
+      rate = Infinity,
+    } = check(listen.query, request.query, "the query");
+    const isPattern = pattern !== undefined;
+    if (isPattern === (channel !== undefined))
+      throw malformed("the query", "expected either channel or pattern");
+    const name = decodeName(channel ?? pattern!, "the name", keyEncoding);
+    const failure = await new Promise<Failure | null>((done) => node.channels.join(name, done));
+    if (failure !== null) throw problemOf(failure);
+    if (open.size >= MOST_STREAMS)
+      throw problem("overloaded", `At most ${MOST_STREAMS} can listen to a node's channels over HTTP.`);
+    const stream = beginStream(reply);
+    if (stream.destroyed) return;
+    const listening = new Listening(node.channels, { name, isPattern, rate }, stream);
+    open.add(listening);
+    stream.on("close", () => open.delete(listening));
+    authentication.whenRevoked(request, (code) => listening.end(code));
+  });
+}
