@@ -3,21 +3,25 @@
  *
  *   npm run build && node bench/console.mjs [--shards 8] [--seconds 10] [--viewers 1] [--pages time,cluster] [--port 17800]
  *
- * Viewers follow at the first node the topics that a page follows. Linux only.
+ * Viewers follow at the first node the topics that a page follows, and ask for their session as it does. Linux only.
+ * Beside the mean stands the median of slices: one full garbage collection, which idle nodes have too, outweighs a short run.
  */
 import { once } from "node:events";
 import { readdirSync, readFileSync } from "node:fs";
 import { get } from "node:http";
 import { parseArgs } from "node:util";
 import { Cluster, sleep } from "./lib/cluster.mjs";
+import { median } from "./lib/micro.mjs";
 
 const TOPICS = { time: "nodes,history-1s", cluster: "cluster,events" };
-const WARM_UP_MS = 3000;
+const WARM_UP_MS = 2000;
+const SESSION_EVERY_MS = 5000;
+const SLICE_SECONDS = 4;
 
 const { values } = parseArgs({
   options: {
     shards: { type: "string", default: "8" },
-    seconds: { type: "string", default: "10" },
+    seconds: { type: "string", default: "12" },
     viewers: { type: "string", default: "1" },
     pages: { type: "string", default: "time,cluster" },
     port: { type: "string", default: "17800" },
@@ -33,19 +37,15 @@ if (shards > 1) await cluster.admin({ type: "keyspace-create", spec: { name: "ma
 await cluster.untilAsleep();
 await sleep(2 * WARM_UP_MS);
 
-const closed = await measure();
-console.log(`${shards} shards, no console: ${shown(closed)} of a core`);
+console.log(`${shards} shards, no console: ${await measure()}`);
 for (const page of values.pages.split(",")) {
   const streams = await Promise.all(Array.from({ length: viewers }, () => follow(TOPICS[page])));
   await sleep(WARM_UP_MS);
   const [{ socket }] = streams;
   const before = socket.bytesRead;
   const open = await measure();
-  const added = open.map((percent, i) => percent - closed[i]);
   const rate = Math.round((socket.bytesRead - before) / seconds);
-  console.log(
-    `${viewers} on "${page}": ${shown(open)}, which is ${shown(added)} more; ${rate} bytes/s to each`,
-  );
+  console.log(`${viewers} on "${page}": ${open}; ${rate} bytes/s to each`);
   for (const stream of streams) stream.destroy();
 }
 await cluster.stop();
@@ -53,14 +53,23 @@ await cluster.stop();
 async function follow(topics) {
   const [response] = await once(get(`http://127.0.0.1:${port + 1}/v1/live?topics=${topics}`), "response");
   if (response.statusCode !== 200) throw new Error(`${topics}: status ${response.statusCode}`);
-  return response.resume();
+  const askSession = () => get(`http://127.0.0.1:${port + 1}/v1/console`, (answer) => answer.resume());
+  const timer = setInterval(askSession, SESSION_EVERY_MS);
+  return response.on("close", () => clearInterval(timer)).resume();
 }
 
 /** For each node, in percent of one core. */
 async function measure() {
-  const before = cluster.nodes.map(nanoseconds);
-  await sleep(seconds * 1000);
-  return cluster.nodes.map((node, i) => (nanoseconds(node) - before[i]) / (seconds * 1e7));
+  const slices = cluster.nodes.map(() => []);
+  for (let passed = 0; passed < seconds; passed += SLICE_SECONDS) {
+    const before = cluster.nodes.map(nanoseconds);
+    await sleep(SLICE_SECONDS * 1000);
+    cluster.nodes.forEach((node, i) =>
+      slices[i].push((nanoseconds(node) - before[i]) / (SLICE_SECONDS * 1e7)),
+    );
+  }
+  const means = slices.map((all) => all.reduce((sum, each) => sum + each) / all.length);
+  return `mean ${shown(means)} of a core; median ${shown(slices.map(median))}`;
 }
 
 /** Of all threads. The ticks of /proc/PID/stat are too coarse for this. */
