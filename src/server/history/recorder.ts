@@ -13,9 +13,14 @@ export function recordHistory(node: Pick<Node, "takeVitals" | "inquiries">, loop
   node.inquiries.serve(HISTORY_INQUIRY, (window: Window) => archive.read(window));
   node.takeVitals();
   let before = readClocks();
+  let memory = process.memoryUsage();
   return inPeriods(step, () => {
     const now = readClocks();
-    const { rss, heapUsed } = process.memoryUsage();
+    try {
+      memory = process.memoryUsage();
+    } catch {
+      // It opens a file in /proc. A node that is out of descriptors goes on, with the last reading.
+    }
     // The middle of the step that has just ended, as timers fire a little early or late.
     archive.add(Date.now() - step / 2, {
       ...node.takeVitals(),
@@ -23,8 +28,8 @@ export function recordHistory(node: Pick<Node, "takeVitals" | "inquiries">, loop
       nodes: 1,
       cpu: (now.cpuMicroseconds - before.cpuMicroseconds) / 1000,
       loopDelay: Math.round(10 * loop.takeLongest()) / 10,
-      memory: rss,
-      heap: heapUsed,
+      memory: memory.rss,
+      heap: memory.heapUsed,
     });
     before = now;
   });

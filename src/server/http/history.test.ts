@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import type { MetricsHistory } from "../history/series.ts";
 import { defaultOptions } from "../options.ts";
 import { memoryLog, TestClient } from "../resp/client.testkit.ts";
@@ -35,6 +35,15 @@ test("requests over RESP and HTTP, and the resources of the process, are in the 
     await expect
       .poll(async () => (await history("range=1h")).total[metric].some(Boolean), { interval: 300 })
       .toBe(true);
+});
+
+test("sampling survives a process without file descriptors", async () => {
+  const usage = vi.spyOn(process, "memoryUsage").mockImplementation(() => {
+    throw new Error("EMFILE");
+  });
+  onTestFinished(() => usage.mockRestore());
+  // An exception in the timer would fail the run.
+  await expect.poll(() => usage.mock.calls.length).toBeGreaterThan(0);
 });
 
 test.each([
