@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import { build } from "vite";
 import { apiTypes } from "../scripts/api-types.mjs";
+import { playgroundPage } from "./build-playground.mjs";
 
 const here = (path) => fileURLToPath(new URL(path, import.meta.url));
 
@@ -23,3 +24,4 @@ for (const name of readdirSync(assets)) {
   writeFileSync(`${path}.gz`, gzipSync(readFileSync(path), { level: 9 }));
   rmSync(path);
 }
+writeFileSync(here("../dist/console/playground.html.gz"), gzipSync(await playgroundPage(), { level: 9 }));

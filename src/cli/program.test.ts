@@ -42,6 +42,7 @@ describe("help", () => {
     ["keyspace", "describe"],
     ["node"],
     ["node", "transfer-leader"],
+    ["playground"],
     ["proxy"],
     ["quarantine"],
     ["quarantine", "release"],

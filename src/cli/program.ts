@@ -136,6 +136,11 @@ const COMMANDS: readonly (readonly [usage: string, description: string, load: ()
     async () => (await import("./commands/bench.ts")).defineBench,
   ],
   [
+    "playground",
+    "Watch and break the real protocols in a browser: lessons and free play, without a cluster.",
+    async () => (await import("./commands/playground.ts")).definePlayground,
+  ],
+  [
     "sim",
     "Run simulated clusters under faults, seed after seed, and check every history.",
     async () => (await import("./commands/sim.ts")).defineSim,

@@ -112,9 +112,17 @@ export interface Narration {
   readonly text: string;
 }
 
+/** A Raft follower of shard 0 has heard no leader `since` then, and campaigns within `timeout` of it. */
+export interface Silence {
+  readonly node: string;
+  readonly since: Millis;
+  readonly timeout: Millis;
+}
+
 export interface Frame {
   readonly time: Millis;
   readonly nodes: readonly NodeView[];
+  readonly silences: readonly Silence[];
   readonly links: readonly LinkView[];
   /** Those in force, with what is left of their counts. */
   readonly intercepts: readonly InterceptAction[];

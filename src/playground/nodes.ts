@@ -1,9 +1,10 @@
 /** A machine as a frame shows it, through all its restarts. */
 import type { Node } from "../node/node.ts";
+import { Raft } from "../protocols/raft/raft.ts";
 import type { Replica } from "../replication/replica.ts";
 import type { SimulatedClock } from "../sim/simulated-clock.ts";
 import type { SimulatedHost } from "../sim/simulated-host.ts";
-import type { NodeView } from "./frame.ts";
+import type { NodeView, Silence } from "./frame.ts";
 import { ReplicaObserver, unlessSame } from "./replicas.ts";
 import { bytesOf, textOf } from "./text.ts";
 import { replicasAt, type World } from "./world.ts";
@@ -88,6 +89,17 @@ export class NodeObserver {
       delivered: this.#delivered,
       heldBack: unlessSame(before.heldBack, this.#heldBack()),
     }));
+  }
+
+  /** Apart from the view, which would otherwise change with every heartbeat. */
+  silence(): Silence | null {
+    const { state, name, replicas } = this.#view;
+    if (state !== "up" || replicas[0]?.shard !== 0) return null;
+    const machine: unknown = replicasAt(this.#host)[0]?.machine;
+    const silence = machine instanceof Raft ? machine.silence : null;
+    return (
+      silence && { ...silence, node: name, since: silence.since + this.#world.now - this.#host.clock!.now() }
+    );
   }
 
   #state(): NodeView["state"] {

@@ -99,6 +99,10 @@ export class Recording {
     const isNews = acted || lastNews === time || nodes !== last?.nodes || narration !== last.narration;
     if (!isNews && messages === last?.messages) return;
     if (last?.time === time) moments.pop();
-    moments.push({ isNews, frame: { time, nodes, links, intercepts, messages, operations, narration } });
+    const silences = this.#nodes().flatMap((node) => node.silence() ?? []);
+    moments.push({
+      isNews,
+      frame: { time, nodes, silences, links, intercepts, messages, operations, narration },
+    });
   }
 }

@@ -153,6 +153,7 @@ test("the package can be imported, required and compiled against, and has what u
   const files = (await run("tar", "tzf", file)).stdout;
   expect(files).not.toMatch(/\.map$|\.test\.|testkit|experiments|error-page|buildinfo|build-stamp|http-api/m);
   expect(files).toMatch(/dist\/console\/index\.html$/m);
+  expect(files).toMatch(/dist\/console\/playground\.html\.gz$/m);
   expect(files).toMatch(/dist\/console\/assets\/index-.*\.js\.gz$/m);
   expect(readFileSync(join(installed, "kvorum/dist/console/LICENSES.md"), "utf8")).toContain("react-dom");
   await worksWithPostgres(join(ROOT, "node_modules/.bin/tsc"), MODERN.slice(0, 2));

@@ -11,7 +11,7 @@
  */
 import { unreachable } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
-import type { LogIndex, PlainData } from "../../core/machine.ts";
+import type { LogIndex, PlainData, Millis } from "../../core/machine.ts";
 import { LogMachine } from "../ordered/machine.ts";
 import type { Configuration } from "./configuration.ts";
 import {
@@ -73,6 +73,13 @@ export class Raft extends LogMachine<RaftVocabulary, Replica> {
 
   get role(): Role {
     return this.replica.role;
+  }
+
+  /** For observers: since when a follower has heard no leader, and its longest election timeout. Null if none runs. */
+  get silence(): { readonly since: Millis; readonly timeout: Millis } | null {
+    const { electionPhase, quietSince, role, asleep, options } = this.replica;
+    const waits = role === "follower" && !asleep && electionPhase !== "off";
+    return waits ? { since: quietSince, timeout: options.electionTimeoutMax } : null;
   }
 
   /** Has waited for a leader as long as others must be given: when the election timer fires next, it campaigns. */

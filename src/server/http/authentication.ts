@@ -22,6 +22,7 @@ type RouteNeed = "open" | "login" | Role | "data" | "sees";
 const NEEDS: Readonly<Record<string, RouteNeed>> = {
   "/": "login",
   "/assets/:file": "open",
+  "/playground": "open",
   "/v1/console": "open",
   "/v1/console/login": "open",
   "/v1/console/logout": "open",

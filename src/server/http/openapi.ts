@@ -157,6 +157,7 @@ const OTHER_ROUTES: readonly RouteInfo[] = [
     "text/html",
   ),
   get("/assets/{file}", "consoleAsset", "A script, style sheet or image of the console.", z.string(), "*/*"),
+  get("/playground", "playground", "The playground: simulated nodes in a page.", z.string(), "text/html"),
   ...SESSION_ROUTES,
   get("/health/live", "live", "Is the process running?", z.strictObject({ live: z.boolean() })),
   get(

@@ -141,6 +141,7 @@ describe("the files", () => {
     const packed = await app.inject({ url, headers: { "accept-encoding": "gzip, br" } });
     expect(packed.headers["cache-control"]).toContain("immutable");
     expect(gunzipSync(packed.rawPayload).toString()).toBe((await app.inject(url)).body);
+    expect((await app.inject("/playground")).body.slice(0, 1000)).toContain("Kvorum playground");
     for (const name of ["gone.js", "..%2Findex.html", `..%2Fassets%2F${url.split("/").at(-1)}`])
       expect((await app.inject(`/assets/${name}`)).statusCode).toBe(404);
   });

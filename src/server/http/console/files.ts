@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import { extname } from "node:path";
 import { promisify } from "node:util";
 import { gunzip } from "node:zlib";
-import type { FastifyInstance, FastifyRequest } from "fastify";
+import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { names } from "../data/accept.ts";
 import { HTML_TYPE } from "../html.ts";
 import { httpProblem } from "../problems.ts";
@@ -20,6 +20,13 @@ const PAGE_HEADERS = {
   "cross-origin-opener-policy": "same-origin",
   "x-content-type-options": "nosniff",
   vary: "accept",
+};
+
+/** The page carries the rest of its policy itself, so that it holds on any host. */
+export const PLAYGROUND_HEADERS = {
+  ...PAGE_HEADERS,
+  "content-security-policy": "frame-ancestors 'none'",
+  vary: "accept-encoding",
 };
 
 const ASSET_HEADERS = {
@@ -48,15 +55,25 @@ export function serveConsoleFiles(app: FastifyInstance): void {
       (error: unknown) => reply.send(error),
     );
   });
-  app.get<{ Params: { file: string } }>("/assets/:file", async ({ params: { file }, headers }, reply) => {
+  app.get<{ Params: { file: string } }>("/assets/:file", async ({ params: { file } }, reply) => {
     const type = TYPES[extname(file)];
     if (type === undefined || !/^[\w-]{1,100}\.\w+$/.test(file)) throw httpProblem("not-found");
     const packed = await read(`assets/${file}.gz`);
-    void reply.headers(ASSET_HEADERS).type(type);
-    return names(headers["accept-encoding"], "gzip")
-      ? reply.header("content-encoding", "gzip").send(packed)
-      : reply.send(await promisify(gunzip)(packed));
+    return send(reply.headers(ASSET_HEADERS).type(type), packed);
   });
+  app.get("/playground", async (_request, reply) => {
+    const packed = await readPlayground();
+    return send(reply.headers(PLAYGROUND_HEADERS), packed);
+  });
+}
+
+/** Compressed with gzip. */
+export const readPlayground = (): Promise<Buffer> => read("playground.html.gz");
+
+async function send(reply: FastifyReply, packed: Buffer): Promise<FastifyReply> {
+  return names(reply.request.headers["accept-encoding"], "gzip")
+    ? reply.header("content-encoding", "gzip").send(packed)
+    : reply.send(await promisify(gunzip)(packed));
 }
 
 async function read(path: string): Promise<Buffer> {

@@ -1,0 +1,135 @@
+/** A lesson's question, its steps so far, and one button that always leads on. */
+import { type ReactNode, useEffect, useRef, useState } from "react";
+import { LESSONS } from "../../../../src/playground/lessons/lessons.ts";
+import type { Conclusion, LessonInfo, LessonView } from "../../../../src/playground/lessons/view.ts";
+import { Prose } from "../controls.tsx";
+import { type Player, type PlayerProps, usePlayer } from "../player.ts";
+import { go, lessonLink } from "../route.ts";
+import { classes } from "../words.ts";
+
+function wayOn(
+  player: Player,
+  info: LessonInfo,
+  view: LessonView,
+): readonly [label: string, press: () => void] {
+  switch (view.phase) {
+    case "act":
+      return [view.button, () => player.act(...view.actions)];
+    case "watch":
+      return ["Skip to the result", () => player.finishStep()];
+    case "strayed":
+      return ["Back to the lesson", () => player.rewind(view.back)];
+    case "done": {
+      const next = LESSONS[LESSONS.findIndex(({ id }) => id === info.id) + 1];
+      return next === undefined
+        ? ["All lessons", () => go("#")]
+        : ["Next lesson", () => go(lessonLink(next.id))];
+    }
+  }
+}
+
+export function LessonPanel({ player, info }: PlayerProps & { readonly info: LessonInfo }): ReactNode {
+  const view = usePlayer(player, "lesson")!;
+  const [guess, setGuess] = useState<number | null>(null);
+  const text = useRef<HTMLDivElement>(null);
+  const done = view.steps.filter(({ outcome }) => outcome !== null);
+  const outcomes = done.length + (view.phase === "strayed" ? 1 : 0);
+  useEffect(() => {
+    // The latest outcome is what to read first.
+    const latest = text.current!.querySelectorAll<HTMLElement>(".outcome")[outcomes - 1];
+    text.current!.scrollTop = (latest?.offsetTop ?? 0) - 12;
+    // On a phone it is the page that scrolls.
+    if (view.phase !== "strayed") scrollTo(0, 0);
+  }, [outcomes, view.phase]);
+  const [label, press] = wayOn(player, info, view);
+  const again = view.phase === "act" || view.phase === "done" ? done.at(-1) : view.steps.at(-1);
+  return (
+    <section className="lesson" aria-label="Lesson" data-phase={view.phase}>
+      <div className="text stack" ref={text} tabIndex={0}>
+        <fieldset disabled={view.phase === "done"}>
+          <legend>
+            <Prose text={info.question} />
+          </legend>
+          {info.choices.map((choice, i) => (
+            <label key={choice} className="toggle">
+              <input type="radio" name="guess" checked={guess === i} onChange={() => setGuess(i)} />
+              <span>
+                <Prose text={choice} />
+              </span>
+            </label>
+          ))}
+        </fieldset>
+        <div className="stack" aria-live="polite">
+          <ol className="steps">
+            {view.steps.map(({ text, outcome, start }, i) => (
+              <li key={i} aria-current={outcome === null && "step"}>
+                <button
+                  title={`Go back to step ${i + 1}`}
+                  aria-label={`Go back to step ${i + 1}`}
+                  onClick={() => player.rewind(start)}
+                >
+                  {i + 1}
+                </button>
+                <p>
+                  <Prose text={text} />
+                </p>
+                {outcome !== null && (
+                  <p className="outcome">
+                    <Prose text={outcome} />
+                  </p>
+                )}
+              </li>
+            ))}
+          </ol>
+          {view.phase === "strayed" && (
+            <p className="outcome strayed">
+              <Prose text={view.reason} />
+            </p>
+          )}
+          {view.phase === "done" && <Answer info={info} conclusion={view.conclusion} guess={guess} />}
+        </div>
+      </div>
+      <footer>
+        <progress aria-label="Steps done" max={info.steps} value={done.length} />
+        <button aria-disabled={again === undefined} onClick={() => again && player.rewind(again.start)}>
+          Undo
+        </button>
+        <button className={classes("onward", view.phase !== "watch" && "primary")} onClick={press}>
+          <Prose text={label} />
+        </button>
+      </footer>
+    </section>
+  );
+}
+
+interface AnswerProps {
+  readonly info: LessonInfo;
+  readonly conclusion: Conclusion;
+  readonly guess: number | null;
+}
+
+const Answer = ({ info, conclusion, guess }: AnswerProps): ReactNode => (
+  <div className="answer">
+    <h2>
+      The answer
+      {guess !== null && (guess === conclusion.answer ? ", as you predicted" : " is not your prediction")}
+    </h2>
+    <small>
+      <Prose text={info.question} />
+    </small>
+    <strong>
+      <Prose text={info.choices[conclusion.answer]!} />
+    </strong>
+    <p>
+      <Prose text={conclusion.explanation} />
+    </p>
+    <h2>In practice</h2>
+    <p>
+      <Prose text={conclusion.inPractice} />
+    </p>
+    <h2>Try next</h2>
+    <p>
+      <Prose text={conclusion.tryNext} />
+    </p>
+  </div>
+);

@@ -1,0 +1,37 @@
+import "../ui/tokens.css";
+import "../ui/base.css";
+import "./page.css";
+import "./stage/stage.css";
+import "./panels/panels.css";
+import "./lesson/lesson.css";
+import { createRoot } from "react-dom/client";
+import { restoreTheme } from "../ui/theme.ts";
+import { App } from "./app.tsx";
+import { Player } from "./player.ts";
+import { readRoute } from "./route.ts";
+import { explain } from "./words.ts";
+
+const root = createRoot(document.getElementById("root")!);
+let player: Player | null = null;
+let visits = 0;
+
+/** Shows what the address says. One that is refused leaves the page as it is. */
+function visit(): void {
+  let problem: string | null = null;
+  try {
+    const route = readRoute(location.hash);
+    const next = route === null ? null : new Player(route);
+    player?.close();
+    player = next;
+    visits++;
+  } catch (error) {
+    problem = explain(error);
+    player?.save();
+  }
+  scrollTo(0, 0);
+  root.render(<App key={visits} player={player} problem={problem} />);
+}
+
+restoreTheme();
+addEventListener("hashchange", visit);
+visit();
