@@ -3,6 +3,9 @@ import type { ComponentType } from "react";
 import { BreakPage, useCanBreak } from "./cluster/break-page.tsx";
 import { ClusterPage } from "./cluster/cluster-page.tsx";
 import { TimePage } from "./time/time-page.tsx";
+import { CommandPage } from "./data/command/command-page.tsx";
+import { DataPage } from "./data/data-page.tsx";
+import { KeyspacesPage } from "./data/keyspaces-page.tsx";
 import { ChannelsPage } from "./channels/page.tsx";
 import { LedgersPage } from "./ledgers/page.tsx";
 import { LocksPage } from "./locks/page.tsx";
@@ -28,6 +31,9 @@ export const PAGES: readonly PageEntry[] = [
   // Observe: over time
   { id: "time", title: "Time", group: "Observe", component: TimePage },
   // Data
+  { id: "data", title: "Keys", group: "Data", component: DataPage },
+  { id: "keyspaces", title: "Keyspaces", group: "Data", component: KeyspacesPage },
+  { id: "command", title: "Command line", group: "Data", component: CommandPage },
   // Coordination
   { id: "locks", title: "Locks", group: "Coordination", component: LocksPage },
   { id: "queues", title: "Queues", group: "Coordination", component: QueuesPage },

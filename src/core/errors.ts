@@ -307,6 +307,11 @@ export const HTTP_ERRORS = {
     sentence: "The key does not exist.",
     hint: "Write it first.",
   },
+  unconfirmed: {
+    status: 428,
+    sentence: "The command is dangerous.",
+    hint: 'If you mean it, send it again with "confirmed": true.',
+  },
   "precondition-failed": {
     status: 412,
     sentence: "The key does not have the version that If-Match or If-None-Match asks for.",

@@ -29,6 +29,7 @@ import { Shared } from "./resp/shared.ts";
 import { makeFirstAdministrator, readAdminPassword } from "./security/first-administrator.ts";
 import { Security } from "./security/security.ts";
 import { TlsFilesIdentity } from "./security/tls-files.ts";
+import type { CommandOptions } from "./http/commands/routes.ts";
 import { HeldPorts } from "./held-ports.ts";
 import type { DevLink } from "./dev-link.ts";
 import { ProcessBox } from "./process-box.ts";
@@ -137,11 +138,13 @@ export async function startServer(
     undo.push(async () => administrator?.stop());
     const behind: Behind = { node, security, log, loopDelays: lag.delays, ...(tls === null ? {} : { tls }) };
     held.releaseAll();
-    const http = ports.http === null ? null : await openHttp(behind, options, ports.http, dev);
+    let resp: RespServer | null = null;
+    const http =
+      ports.http === null ? null : await openHttp({ ...behind, resp: () => resp }, options, ports.http, dev);
     if (http !== null) opened.push(() => http.close());
     const shared = new Shared(node, log, respOptions(options));
     shared.notifications.flags = canonicalFlags(options.notifyKeyspaceEvents) ?? "";
-    const resp = ports.resp === null ? null : await openResp({ ...behind, shared }, options, ports.resp);
+    resp = ports.resp === null ? null : await openResp({ ...behind, shared }, options, ports.resp);
     if (resp !== null) opened.push(() => new Promise((done) => resp.close(done)));
     const cluster =
       ports.cluster === null
@@ -274,7 +277,7 @@ interface Behind {
 }
 
 function openHttp(
-  { node, log, ...behind }: Behind,
+  { node, log, ...behind }: Behind & CommandOptions,
   options: ServerOptions,
   port: number,
   dev: DevLink | undefined,

@@ -1,7 +1,7 @@
 /** An action that needs input: a button that opens a form, which stays open until it has succeeded. */
 import { type ReactNode, useState } from "react";
 import type { Need } from "../api/index.ts";
-import { Button, type ButtonProps, Dialog, useAction } from "../ui/index.ts";
+import { type ButtonProps, OpenButton, WriteDialog } from "../ui/index.ts";
 
 /** Gives the props that tie a control to a field. */
 type Bind<Values> = <Name extends keyof Values>(
@@ -36,34 +36,27 @@ export function FormButton<Values extends object>({
   ...look
 }: FormButtonProps<Values>): ReactNode {
   const [draft, setDraft] = useState<{ readonly values: Values; readonly key: string } | null>(null);
-  const { run, refusal, isPending } = useAction(need);
   const edit = (values: Values): void => setDraft({ values, key: newKey() });
-  const send = async (): Promise<void> => {
-    if (await run(() => submit(draft!.values, { "idempotency-key": draft!.key }), { done })) setDraft(null);
-  };
   return (
-    <span title={refusal ?? undefined}>
-      <Button {...look} isDisabled={refusal !== null} onPress={() => edit(initial)}>
+    <>
+      <OpenButton {...look} need={need} onPress={() => edit(initial)}>
         {label}
-      </Button>
-      {refusal !== null && <span className="sr-only">{refusal}</span>}
+      </OpenButton>
       {draft && (
-        <Dialog
+        <WriteDialog
           title={title}
+          need={need}
+          action={label}
+          done={done}
+          write={() => submit(draft.values, { "idempotency-key": draft.key })}
           onClose={() => setDraft(null)}
-          onSubmit={() => void send()}
-          actions={
-            <Button type="submit" variant="primary" isPending={isPending}>
-              {label}
-            </Button>
-          }
         >
           {children((name) => ({
             value: draft.values[name],
             onChange: (value) => edit({ ...draft.values, [name]: value }),
           }))}
-        </Dialog>
+        </WriteDialog>
       )}
-    </span>
+    </>
   );
 }

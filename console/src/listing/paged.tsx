@@ -1,7 +1,7 @@
 /** A table that holds and refreshes one page at a time, so that its cost does not grow as the visitor goes on. */
 import { useQuery } from "@tanstack/react-query";
 import { type ReactNode, useState } from "react";
-import { Button, type Column, Empty, Loaded, Notice, Table } from "../ui/index.ts";
+import { type Column, Empty, Loaded, Notice, Pager, Table } from "../ui/index.ts";
 import { REFRESH } from "./frame.tsx";
 
 export const PAGE_ROWS = 25;
@@ -48,24 +48,13 @@ function Pages<Row, Cursor>({ of, load, empty, ...table }: PagedProps<Row, Curso
         </Notice>
       )}
       <Loaded query={query}>{({ rows }) => <Table {...table} rows={rows} empty={nothing} />}</Loaded>
-      {!isSingle && (
-        <nav className="row end" aria-label={`Pages of ${table.label}`}>
-          <span className="muted" aria-live="polite">
-            Page {trail.length + 1}
-          </span>
-          <Button small isDisabled={trail.length === 0} onPress={() => setTrail(trail.slice(0, -1))}>
-            Previous
-          </Button>
-          <Button
-            small
-            isDisabled={cursor === null}
-            isPending={query.isPlaceholderData}
-            onPress={() => setTrail([...trail, cursor!])}
-          >
-            Next
-          </Button>
-        </nav>
-      )}
+      <Pager
+        of={table.label}
+        trail={trail}
+        onChange={setTrail}
+        next={cursor}
+        isPending={query.isPlaceholderData}
+      />
     </>
   );
 }

@@ -1,18 +1,13 @@
 /** Names and values that users wrote, as the HTTP API has them. */
 import type { ReactNode } from "react";
-import { binaryString } from "../../../src/core/bytes.ts";
+import type { Bytes } from "../data/text/bytes.ts";
 import { formatCount } from "../ui/index.ts";
 
-export type JsonBytes = string | { readonly base64: string };
+export { inUrl as base64url } from "../data/text/bytes.ts";
+export type JsonBytes = Bytes;
 
 const LINE_CHARACTERS = 80;
 const BLOCK_CHARACTERS = 20_000;
-
-/** For paths, which cannot hold every name as it is. */
-export function base64url(name: JsonBytes): string {
-  const base64 = typeof name === "string" ? btoa(binaryString(new TextEncoder().encode(name))) : name.base64;
-  return base64.replaceAll("+", "-").replaceAll("/", "_") || "=";
-}
 
 /** In a link, a name that is not text goes into the parameter with the suffix 64. */
 export const inQuery = (parameter: string, name: JsonBytes): Record<string, string> =>

@@ -48,6 +48,7 @@ const NEEDS: Readonly<Record<string, RouteNeed>> = {
   "/v1/keyspaces": "login",
   "/v1/admin": "login",
   "/v1/transactions": "login",
+  "/v1/commands": "login",
   "/v1/users": "admin",
   "/v1/keyspaces/:keyspace/explain": "sees",
 };
@@ -57,6 +58,7 @@ const MAY_ONLY_READ: ReadonlySet<string> = new Set([
   "/v1/console/writes",
   "/v1/dev/probes",
   "/v1/transactions",
+  "/v1/commands",
 ]);
 
 const DATA = "/v1/keyspaces/:keyspace/";
@@ -81,6 +83,8 @@ export interface Authentication {
   accessNow(request: FastifyRequest): Access | null;
   /** For an open route: what the caller may do. Null: log in first. */
   identify(request: FastifyRequest): Promise<Access | null>;
+  /** For acting in the caller's name at another endpoint, which knows nothing of a console's lock. */
+  callerOf(request: FastifyRequest): Pick<Caller, "principal" | "address">;
   /** Throws an `HttpProblem` if the request is from a console that may not write. */
   demandUnlocked(request: FastifyRequest): void;
   /** For what only the body or a header tells. Throws an `HttpProblem` unless the caller has the role. */
@@ -171,6 +175,7 @@ export function authenticate(
       const outcome = await logIn(security, sessions, request, address);
       return security.access(outcome?.ok ? outcome.principal : null, address);
     },
+    callerOf,
     demandUnlocked,
     demand(request, keyspace, role) {
       const { access, address } = callerOf(request);

@@ -16,6 +16,7 @@
  *   GET  /v1/users       names and grants
  *   POST /v1/admin       an `AdminInput`; answers `{ ok: true, detail }` or an error
  *   /v1/keyspaces/…      reading, writing, watching and explaining: `data/routes.ts`, `data/watch.ts`
+ *   /v1/commands         one Redis command at a time: `commands/`
  *   /v1/client           typed clients in web pages, by WebSocket: `web-clients.ts`
  *   GET  /v1/openapi.json, /v1/docs   what all of these take and answer
  *
@@ -33,6 +34,7 @@ import { type AccessOptions, guardAccess } from "./access.ts";
 import { type AdministrationOptions, serveAdministration } from "./administration.ts";
 import { authenticate } from "./authentication.ts";
 import { serveCluster } from "./cluster/serve.ts";
+import { type CommandOptions, serveCommands } from "./commands/routes.ts";
 import { serveConsoleFiles } from "./console/files.ts";
 import { serveSessions } from "./console/session-routes.ts";
 import { ConsoleSessions } from "./console/sessions.ts";
@@ -48,7 +50,7 @@ import { parseJson, readBody, refuseBodies } from "./body.ts";
 import { serveWebClients, type WebClientLimits } from "./web-clients.ts";
 import { answerClientError, answerExpectation, answerProblems, answerUnreadable } from "./problems.ts";
 
-export interface HttpOptions extends AccessOptions, AdministrationOptions {
+export interface HttpOptions extends AccessOptions, AdministrationOptions, CommandOptions {
   readonly console?: ConsoleSettings;
   /** 0: any free port. */
   readonly port: number;
@@ -109,6 +111,7 @@ export function buildApp(
   serveDocuments(app, () => node.status().version);
   serveData(app, node, authentication);
   serveChannels(app, node, authentication);
+  serveCommands(app, authentication, options);
   serveWebClients(app, { node, security, log }, options);
   return app;
 }

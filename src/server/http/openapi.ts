@@ -7,6 +7,7 @@ import { ERRORS } from "../../core/errors.ts";
 import { ROLES } from "../../node/catalog/users.ts";
 import { adminSchema } from "./admin-schema.ts";
 import { channelRoutes } from "./channels/serve.ts";
+import { COMMAND_ROUTES } from "./commands/routes.ts";
 import { SESSION_ROUTES } from "./console/session-routes.ts";
 import { diagnosisSchema, eventsSchema, overviewSchema } from "./cluster/schemas.ts";
 import { DATA_PATH } from "./data/serve.ts";
@@ -54,6 +55,8 @@ const GROUPS: Readonly<Record<string, string>> = {
   Directories: "Which server of a service owns which key: for its servers, its clients and operators.",
   Batches: "Several operations in one atomic step: within a shard, or as a transaction over any.",
   Channels: "Publish/subscribe, shared with Redis clients.",
+  Browsing:
+    "For tools such as the console: finding, counting, showing and editing keys of any type; Redis commands.",
   Watching: "Changes as they happen.",
   Cluster: "State and administration of the cluster.",
   Console:
@@ -159,6 +162,7 @@ const OTHER_ROUTES: readonly RouteInfo[] = [
   get("/assets/{file}", "consoleAsset", "A script, style sheet or image of the console.", z.string(), "*/*"),
   get("/playground", "playground", "The playground: simulated nodes in a page.", z.string(), "text/html"),
   ...SESSION_ROUTES,
+  ...COMMAND_ROUTES,
   get("/health/live", "live", "Is the process running?", z.strictObject({ live: z.boolean() })),
   get(
     "/health/ready",

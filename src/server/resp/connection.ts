@@ -141,6 +141,7 @@ export class Connection implements OperationClient {
   readonly keptLocks: KeptLocks;
 
   readonly #socket: Socket;
+  readonly #writer: ReplyWriter;
   readonly #parser: RequestParser;
   readonly #order = new CommandOrder();
   readonly #window: Window;
@@ -176,11 +177,12 @@ export class Connection implements OperationClient {
   #transaction: Transaction | null = null;
   #watches = new Watches();
 
-  constructor(id: number, socket: Socket, server: ConnectionHost) {
+  constructor(id: number, socket: Socket, server: ConnectionHost, writer = server.writer) {
     this.id = id;
     this.server = server;
     this.cluster = server.door.keyspace;
     this.#socket = socket;
+    this.#writer = writer;
     this.address = socket.remoteAddress ?? "?";
     this.peer = `${socket.remoteAddress ?? "?"}:${socket.remotePort ?? 0}`;
     this.local = `${socket.localAddress ?? "?"}:${socket.localPort ?? 0}`;
@@ -477,7 +479,8 @@ export class Connection implements OperationClient {
   flush(): void {
     this.#flushScheduled = false;
     if (this.#closed) return;
-    const { writer, stats } = this.server;
+    const { stats } = this.server;
+    const writer = this.#writer;
     const slots = this.#slots;
     while (this.#socket.writableLength < WRITE_BYTES) {
       let slot = slots[this.#head];

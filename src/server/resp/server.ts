@@ -10,6 +10,8 @@ import { createServer, type AddressInfo, type Server, type ServerOpts, type Sock
 import { createServer as createTlsServer } from "node:tls";
 import { findCommand, publicCommands } from "../../data/commands.ts";
 import { invariant } from "../../core/assert.ts";
+import type { Reply } from "../../core/reply.ts";
+import { failureReply } from "../../data/failures.ts";
 import type { Logger } from "../../core/world.ts";
 import type { CommandSpec } from "../../data/contract.ts";
 import type { KvorumNode } from "../../node/api.ts";
@@ -27,6 +29,7 @@ import { newStats, type RespOptions, type RespStats } from "./options.ts";
 import type { Command, DataCommand, Door } from "./session.ts";
 import { SESSION_COMMANDS } from "./session/index.ts";
 import { Shared } from "./shared.ts";
+import { runSingle, type SingleCommand } from "./single-command.ts";
 import { ReplyWriter } from "./writer.ts";
 
 export interface RespServerSettings {
@@ -51,6 +54,8 @@ export interface RespServer {
   listen(done: (error: Error | null) => void): void;
   /** A connection that came in elsewhere, as if it had come in here. Nothing of it was read yet. */
   take(socket: Socket): void;
+  /** One command of a caller who has logged in elsewhere. */
+  run(command: SingleCommand): Promise<Reply>;
   /** Takes no more clients and commands, answers what is under way (for at most `closeTimeout`), then closes. */
   close(done: () => void): void;
   /** Where it listens, as host:port; null while it does not. */
@@ -71,7 +76,7 @@ export function createRespServer(settings: RespServerSettings): RespServer {
 /** One table for all servers of a process: commands are immutable. */
 let table: { readonly commands: CommandTable; readonly probe: DataCommand } | null = null;
 
-function commandTable(): { readonly commands: CommandTable; readonly probe: DataCommand } {
+export function commandTable(): { readonly commands: CommandTable; readonly probe: DataCommand } {
   if (table === null) {
     const spec = findCommand(".version");
     invariant(spec !== undefined, "src/data has a command .version");
@@ -195,6 +200,13 @@ class RespDoor implements RespServer, ConnectionHost {
     this.#server.emit("connection", socket);
   }
 
+  async run(command: SingleCommand): Promise<Reply> {
+    if (this.#onEmpty !== null) return failureReply("closing");
+    if (this.stats.connections >= this.options.maxConnections)
+      return failureReply("overloaded", "The node has as many clients as it takes.");
+    return runSingle(command, (socket, writer) => this.#connect(socket, writer));
+  }
+
   close(done: () => void): void {
     for (const timer of this.#timers) timer.stop();
     this.#timers = [];
@@ -292,11 +304,16 @@ class RespDoor implements RespServer, ConnectionHost {
       return;
     }
     socket.setKeepAlive(true, this.options.keepAlive);
-    const connection = new Connection(this.#nextId++, socket, this);
+    this.#connect(socket, this.writer);
+  }
+
+  #connect(socket: Socket, writer: ReplyWriter): Connection {
+    const connection = new Connection(this.#nextId++, socket, this, writer);
     this.clients.set(connection.id, connection);
     this.stats.totalConnections++;
     this.#count();
     if (this.#onEmpty !== null) connection.closeAfterReply();
+    return connection;
   }
 
   #flush(): void {

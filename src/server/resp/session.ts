@@ -118,6 +118,8 @@ interface SessionCommandBase extends CommandManual {
   /** As in Redis' COMMAND: counts the name; negative means "at least". */
   readonly arity: number;
   readonly flags: readonly string[];
+  /** Its arguments, for help. */
+  readonly syntax?: string;
   /** Default: `RO access`. */
   readonly keyFlags?: readonly KeyFlags[];
   /** By name. */

@@ -1,7 +1,7 @@
 /** Small helpers to read arguments and to make replies. */
 import { InvariantError } from "../../core/assert.ts";
 import { Failure, Status, type Reply } from "../../core/reply.ts";
-import type { Args } from "../../data/contract.ts";
+import type { Args, SubcommandFacts } from "../../data/contract.ts";
 import { printable, textOf, unknownSubcommand, wrongArity } from "./failures.ts";
 import type { ImmediateCommand, Session } from "./session.ts";
 import { HELP, helpHeading } from "../../data/subcommands.ts";
@@ -59,8 +59,11 @@ export function container(
     arity: -2,
     flags: ["noscript", "loading", "stale"],
     multi: "queue",
-    subcommands: new Map([
-      ...[...all].map(([name, { arity, help }]) => [name, { arity, summary: help[1] }] as const),
+    subcommands: new Map<string, SubcommandFacts>([
+      ...[...all].map(
+        ([name, { arity, help }]) =>
+          [name, { arity, summary: help[1], syntax: help[0].slice(name.length + 1) }] as const,
+      ),
       ["help", HELP],
     ]),
     admin: new Set([...all].flatMap(([name, { admin }]) => (admin === true ? [name] : []))),

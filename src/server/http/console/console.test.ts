@@ -52,6 +52,7 @@ describe("a locked console", () => {
   test("is refused by every route that could write", async () => {
     const { routes, outcome, node } = await serve();
     const bodies: Readonly<Record<string, object>> = {
+      "POST /v1/commands": { command: "DEL x" },
       "POST /v1/transactions": {
         operations: [
           { op: "get", key: "x" },

@@ -1,5 +1,8 @@
 /** Everything under /v1/keyspaces/{keyspace}. */
 import { batchRoutes } from "./batch.ts";
+import { editRoute } from "./browsing/edit.ts";
+import { inspectRoutes } from "./browsing/inspect.ts";
+import { searchRoutes } from "./browsing/search.ts";
 import { counterRoutes } from "./counters.ts";
 import { explainRoutes } from "./explain.ts";
 import { inDoubtRoute } from "./in-doubt.ts";
@@ -25,6 +28,9 @@ export const DATA_ROUTES: readonly DataRoute[] = [
   ...keyRoutes,
   ...rangeRoutes,
   ...registerRoutes,
+  ...searchRoutes,
+  ...inspectRoutes,
+  editRoute,
   ...counterRoutes,
   ...setRoutes,
   ...listRoutes,

@@ -38,6 +38,7 @@ const COUNT_TIMEOUT_MS = 200;
 export const INFO: OrderedCommand = {
   kind: "ordered",
   name: "info",
+  syntax: "[section ...]",
   besideCommit: true,
   arity: -1,
   group: "server",

@@ -34,6 +34,7 @@ export const KEYSPACE_COMMANDS: readonly OrderedCommand[] = [
   {
     kind: "ordered",
     name: "keys",
+    syntax: "pattern",
     besideCommit: true,
     arity: 2,
     group: "generic",
@@ -107,6 +108,7 @@ function flush(name: "flushall" | "flushdb"): OrderedCommand {
   return {
     kind: "ordered",
     name,
+    syntax: "[SYNC|ASYNC]",
     arity: -1,
     group: "server",
     since: "1.0.0",
@@ -185,7 +187,9 @@ class Listing {
   }
 
   #take(portion: Portion, page: Page): Failure | null {
-    const { maxListedKeys } = this.#session.server.options;
+    const { id, server } = this.#session;
+    if (!server.clients.has(id)) return new Failure("ERR the client has left");
+    const { maxListedKeys } = server.options;
     for (const key of keysIn(portion, page)) this.#keys.push(key);
     if (this.#keys.length > maxListedKeys)
       return new Failure(`ERR more than ${maxListedKeys} keys match: use SCAN`);

@@ -23,6 +23,7 @@ const PUBLISH: OrderedCommand = {
   ...facts,
   kind: "ordered",
   name: "publish",
+  syntax: "channel message",
   arity: 3,
   flags: ["pubsub", "loading", "stale", "fast"],
   summary: "Sends a message to a channel's subscribers at all nodes",

@@ -25,6 +25,7 @@ export const SCAN_COMMANDS: readonly OrderedCommand[] = [
   {
     kind: "ordered",
     name: "scan",
+    syntax: "cursor [MATCH pattern] [COUNT count] [TYPE type]",
     besideCommit: true,
     arity: -2,
     group: "generic",
@@ -103,6 +104,7 @@ function elementScan(name: "hscan" | "sscan" | "zscan", group: string, summary: 
   return {
     kind: "ordered",
     name,
+    syntax: "key cursor [MATCH pattern] [COUNT count]",
     arity: -3,
     group,
     since: "2.8.0",

@@ -1,0 +1,35 @@
+import { call, type Input, type Need, type Output } from "../../api/index.ts";
+import { type Bytes, inUrl } from "../text/bytes.ts";
+
+export type Contents = Output<"GET /v1/keyspaces/{keyspace}/keys/{key}/contents">;
+export type KeyType = Contents["type"];
+export type Element = Contents["elements"][number];
+export type Shown = Element["name"];
+
+type Edit = Input<"POST /v1/keyspaces/{keyspace}/keys/{key}/edit">["body"];
+export type Change = Edit["change"];
+
+export interface Target {
+  readonly keyspace: string;
+  readonly key: Bytes;
+}
+
+export const addressOf = ({ keyspace, key }: Target) =>
+  ({ params: { keyspace, key: inUrl(key) }, query: { keyEncoding: "base64url" } }) as const;
+
+interface Seen {
+  readonly value?: Shown | undefined;
+  readonly siblings?: Contents["siblings"];
+}
+
+/** Whether an edit that began with one would be refused because of the other. */
+export const differs = (a: Seen, b: Seen): boolean =>
+  a.value?.digest !== b.value?.digest || inUrl(a.siblings?.token ?? "") !== inUrl(b.siblings?.token ?? "");
+
+export const writing = ({ keyspace }: Pick<Target, "keyspace">): Need => ({ role: "write", keyspace });
+
+export const edit = (target: Target, change: Change, create?: Edit["create"]): Promise<unknown> =>
+  call("POST /v1/keyspaces/{keyspace}/keys/{key}/edit", {
+    ...addressOf(target),
+    body: { change, ...(create && { create }) },
+  });

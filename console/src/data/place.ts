@@ -1,0 +1,41 @@
+/** The address of the Data page. */
+import { href, usePlace } from "../ui/index.ts";
+import type { KeyType } from "./key/calls.ts";
+import { type Bytes, fromBinary } from "./text/bytes.ts";
+
+export const EDITED_TYPES = ["string", "hash", "list", "set", "zset", "stream"] as const;
+export type EditedType = (typeof EDITED_TYPES)[number];
+
+/** The other types have pages of their own. */
+export const PAGE_OF = { lock: "locks", queue: "queues", ledger: "ledgers", directory: "services" } as const;
+
+export const TYPES = [...EDITED_TYPES, ...Object.keys(PAGE_OF)] as readonly KeyType[];
+
+export const isEdited = (type: KeyType): type is EditedType => !(type in PAGE_OF);
+
+export interface DataPlace {
+  readonly keyspace: string;
+  readonly q?: string;
+  readonly type?: KeyType | undefined;
+  readonly key?: Bytes | undefined;
+}
+
+export const dataHref = ({ keyspace, q, type, key }: DataPlace, page = "data"): string =>
+  href([page], {
+    keyspace,
+    q: q || undefined,
+    type,
+    ...(typeof key === "object" ? { key64: key.base64 } : { key }),
+  });
+
+export function useDataPlace(): Required<DataPlace> {
+  const { query } = usePlace();
+  const key64 = query.get("key64") ?? "";
+  const isBinary = /^[A-Za-z\d+/]+={0,2}$/.test(key64) && key64.length % 4 === 0;
+  return {
+    keyspace: query.get("keyspace") ?? "default",
+    q: query.get("q") ?? "",
+    type: TYPES.find((type) => type === query.get("type")),
+    key: isBinary ? fromBinary(atob(key64)) : (query.get("key") ?? undefined),
+  };
+}

@@ -1,0 +1,101 @@
+/** Scans go on by one bounded request after the other, so the node stops working as soon as the page stops asking. */
+import { useInfiniteQuery } from "@tanstack/react-query";
+import { type ReactNode, useEffect, useState } from "react";
+import { queryClient } from "../api/index.ts";
+import { Button, ErrorNotice } from "../ui/index.ts";
+
+/** Then it waits to be told to go on. */
+const STEPS_UNASKED = 50;
+/** A longer scan is not repeated unasked. */
+const STEPS_REFRESHED = 1;
+
+interface Step {
+  readonly cursor: string | null;
+}
+
+interface Scanning<T> {
+  readonly key: readonly unknown[];
+  readonly from?: string | undefined;
+  readonly step: (cursor: string | undefined, signal: AbortSignal) => Promise<T>;
+  readonly isEnough?: (steps: readonly T[]) => boolean;
+  readonly everyMs?: number;
+}
+
+export interface Scan<T> {
+  readonly steps: readonly T[];
+  readonly state: "running" | "stopped" | "done";
+  /** Once it is done: where the next page begins. */
+  readonly next: string | null;
+  readonly error: Error | null;
+  readonly stop: () => void;
+  readonly resume: () => void;
+}
+
+const isLong = ({ state }: { state: { data: { pages: unknown[] } | undefined } }): boolean =>
+  (state.data?.pages.length ?? 0) > STEPS_REFRESHED;
+
+export function useScan<T extends Step>({ key, from, step, isEnough, everyMs }: Scanning<T>): Scan<T> {
+  const queryKey = ["scan", ...key, from];
+  const id = JSON.stringify(queryKey);
+  const [budget, setBudget] = useState({ id, steps: STEPS_UNASKED });
+  const allowed = budget.id === id ? budget.steps : STEPS_UNASKED;
+  const { data, error, isFetching, hasNextPage, fetchNextPage, refetch } = useInfiniteQuery({
+    queryKey,
+    queryFn: ({ pageParam, signal }) => step(pageParam || undefined, signal),
+    initialPageParam: from ?? "",
+    getNextPageParam: (last: T) => last.cursor,
+    enabled: allowed > 0,
+    staleTime: (query) => (isLong(query) && everyMs === undefined ? "static" : 0),
+    refetchInterval: (query) => (isLong(query) ? false : (everyMs ?? false)),
+    gcTime: 60_000,
+  });
+  const steps = data?.pages ?? [];
+  const isDone = steps.length > 0 && (!hasNextPage || isEnough?.(steps) === true);
+  const runs = !isDone && error === null && steps.length < allowed;
+  useEffect(() => {
+    if (runs && steps.length > 0 && !isFetching) void fetchNextPage({ cancelRefetch: false });
+  }, [runs, steps.length, isFetching, fetchNextPage]);
+  return {
+    steps,
+    error,
+    next: isDone ? steps.at(-1)!.cursor : null,
+    state: isDone ? "done" : runs ? "running" : "stopped",
+    stop() {
+      setBudget({ id, steps: 0 });
+      void queryClient.cancelQueries({ queryKey });
+    },
+    resume() {
+      setBudget({ id, steps: steps.length + STEPS_UNASKED });
+      if (error !== null) void (hasNextPage && !isDone ? fetchNextPage() : refetch());
+    },
+  };
+}
+
+/** Short scans only. Resolves when the page has the answers. */
+export const refresh = (what: "keys" | "prefixes" | "contents"): Promise<void> =>
+  queryClient.invalidateQueries({ queryKey: ["scan", what] });
+
+export const isScanning = (what: "keys"): boolean => queryClient.isFetching({ queryKey: ["scan", what] }) > 0;
+
+export const scanAnew = (): void => void queryClient.resetQueries({ queryKey: ["scan"] });
+
+/** `doing`: "counting", "searching". */
+export function ScanControl({
+  scan,
+  doing,
+}: {
+  readonly scan: Scan<Step>;
+  readonly doing: string;
+}): ReactNode {
+  if (scan.error !== null) return <ErrorNotice error={scan.error} retry={scan.resume} />;
+  if (scan.state === "done") return null;
+  const runs = scan.state === "running";
+  return (
+    <div className="row">
+      {runs && <span className="spinner" />}
+      <Button small onPress={runs ? scan.stop : scan.resume}>
+        {runs ? "Stop" : "Continue"} {doing}
+      </Button>
+    </div>
+  );
+}

@@ -1,0 +1,214 @@
+import { beforeAll, describe, expect, test, vi } from "vitest";
+import { as, served } from "../../../../../test/queues/served.testkit.ts";
+import { PATIENCE_MS } from "../../../../../test/patience.ts";
+import type { Reply } from "../../../../core/reply.ts";
+import { commandCall } from "../calls.ts";
+import { type JsonBytes, jsonOf } from "../inputs.ts";
+import { SHOWN_BYTES } from "./shown.ts";
+import { feignSibling } from "./sibling.testkit.ts";
+
+const { ask, node } = served();
+
+interface Shown {
+  readonly data: JsonBytes;
+  readonly digest: string;
+}
+interface Contents {
+  readonly ttl: number | null;
+  readonly value: Shown;
+  readonly elements: readonly { readonly name: Shown; readonly value?: Shown }[];
+}
+
+const run = (...words: Parameters<typeof commandCall>): Promise<Reply> =>
+  new Promise((done) => node().execute(commandCall(...words), { timeout: PATIENCE_MS }, done));
+
+async function get<T>(path: string): Promise<T & { readonly cursor: string | null }> {
+  const { status, text } = await ask(`GET /v1/keyspaces/${path}${path.includes("?") ? "&" : "?"}timeout=25s`);
+  expect(status === 200 || text).toBe(true);
+  return JSON.parse(text) as T & { readonly cursor: string | null };
+}
+
+async function pages<T>(path: string): Promise<T[]> {
+  const all = [await get<T>(path)];
+  while (all.at(-1)!.cursor !== null) all.push(await get<T>(`${path}&cursor=${all.at(-1)!.cursor}`));
+  return all;
+}
+
+const found = async (path: string): Promise<JsonBytes[]> =>
+  (await pages<{ keys: { key: JsonBytes }[] }>(path)).flatMap(({ keys }) => keys.map(({ key }) => key));
+const contents = (key: string, keyspace = "default") => get<Contents>(`${keyspace}/keys/${key}/contents`);
+const edit = async (key: string, change: object, create?: object, keyspace = "default"): Promise<number> =>
+  (await ask(`POST /v1/keyspaces/${keyspace}/keys/${key}/edit?timeout=25s`, { change, create })).status;
+const numbered = (count: number, name: (i: number) => string): string[] =>
+  Array.from({ length: count }, (_, i) => name(i));
+
+beforeAll(async () => {
+  for (const spec of [
+    { name: "sorted", placement: "range" },
+    { name: "agreed", replication: "paxos" },
+    { name: "carts", replication: "quorum", conflicts: "siblings" },
+  ])
+    expect(
+      await ask("POST /v1/admin", { type: "keyspace-create", spec: { ...spec, shards: 2 } }),
+    ).toMatchObject({ ok: true });
+});
+
+describe.each(["jobs", "likes", "sorted", "agreed", "carts"])("in %s", (keyspace) => {
+  test("a search gives every match once, in order over all shards", async () => {
+    const users = numbered(90, (i) => `user:${i}`).sort();
+    await Promise.all(
+      [...users, "", "user", "user;", "a*b", "axb"].map((key) => run("set", `${keyspace}:${key}`, "x")),
+    );
+    expect(await found(`${keyspace}/search?match=user:*&limit=23`)).toEqual(users);
+    expect(await found(`${keyspace}/search?match=*7&limit=4`)).toEqual(
+      users.filter((key) => key.endsWith("7")),
+    );
+    expect(await found(`${keyspace}/search?match=a%5C**`)).toEqual(["a*b"]);
+    expect(await found(`${keyspace}/search?type=hash`)).toEqual([]);
+    expect(await get(`${keyspace}/search?limit=1`)).toMatchObject({
+      keys: [{ key: "", type: "string", size: 1, ttl: null }],
+    });
+    expect(await get(`${keyspace}/size`)).toEqual({ keys: 95 });
+  });
+
+  test("saving keeps the expiry, and does not overwrite what the editor has not seen", async () => {
+    const save = (value: string, was?: string, create?: object) =>
+      edit("note", { op: "setValue", value, was }, create, keyspace);
+    expect(await save("a")).toBe(404);
+    expect(await save("a", undefined, { ttl: "1h" })).toBe(204);
+    expect(await save("z", undefined, {})).toBe(412);
+    const { digest } = (await contents("note", keyspace)).value;
+    expect([await save("b", digest), await save("c", digest)]).toEqual([204, 412]);
+    expect(await contents("note", keyspace)).toMatchObject({ value: { data: "b" }, ttl: expect.any(Number) });
+    expect(await edit("note", { op: "expire", ttl: null }, undefined, keyspace)).toBe(204);
+    expect((await contents("note", keyspace)).ttl).toBeNull();
+  });
+});
+
+test("counts add up over steps, also for a group that a step ends in", async () => {
+  const keys = numbered(42_000, (i) => `first:{a}:${i < 30_000 ? "big" : i}:${i}`);
+  await run(
+    "mset",
+    keys.flatMap((key) => [key, ""]),
+  );
+  const steps = await pages<{ keys: number; groups: { prefix: string; keys: number }[] }>(
+    "first/prefixes?match={a}:*",
+  );
+  const sum = (counts: readonly { keys: number }[]): number =>
+    counts.reduce((all, each) => all + each.keys, 0);
+  expect([steps.length, sum(steps)]).toEqual([2, 42_000]);
+  expect(steps[0]!.groups.length).toBeLessThanOrEqual(102);
+  expect(sum(steps.flatMap(({ groups }) => groups.filter(({ prefix }) => prefix === "{a}:big:")))).toBe(
+    30_000,
+  );
+});
+
+test("collections come page by page", async () => {
+  const names = numbered(150, (i) => String(1000 + i));
+  await run(
+    "hset",
+    "h",
+    names.flatMap((name) => [name, "v"]),
+  );
+  for (const prefix of ["", "likes:"]) {
+    await run("sadd", `${prefix}s`, names);
+    await run(
+      "zadd",
+      `${prefix}z`,
+      names.flatMap((name) => [`-${name}.1`, name]),
+    );
+  }
+  await run("rpush", "l", names);
+  await Promise.all(names.map((name) => run("xadd", "x", `${name}-0`, "f", "v")));
+  const all = async (key: string, match = "", keyspace = "default") =>
+    (await pages<Contents>(`${keyspace}/keys/${key}/contents?limit=56&match=${match}`))
+      .flatMap(({ elements }) => elements)
+      .map(({ name, value }) => [name.data, value?.data]);
+  expect(await all("h")).toEqual(names.map((name) => [name, "v"]));
+  expect(await all("l")).toEqual(names.map((name, i) => [String(i), name]));
+  expect(await all("x")).toEqual(names.toReversed().map((name) => [`${name}-0`, undefined]));
+  for (const keyspace of ["default", "likes"]) {
+    expect(await all("s", "", keyspace)).toEqual(names.map((name) => [name, undefined]));
+    expect(await all("z", "", keyspace)).toEqual(names.toReversed().map((name) => [name, `-${name}.1`]));
+    expect(await all("z", "*149", keyspace)).toEqual([["1149", "-1149.1"]]);
+  }
+});
+
+test("large values are cut between characters, and end a page early", async () => {
+  const large = "€".repeat(100_000);
+  await run("set", "large", large);
+  const { value } = await contents("large");
+  expect(value).toMatchObject({ data: "€".repeat(SHOWN_BYTES / 3), size: 300_000, cut: true });
+  expect(await edit("large", { op: "setValue", value: "", was: value.digest })).toBe(204);
+  await run(
+    "rpush",
+    "heavy",
+    numbered(6, () => "x".repeat(SHOWN_BYTES)),
+  );
+  expect((await contents("heavy")).elements).toHaveLength(4);
+});
+
+test.each([
+  ["other", 204, "mine"],
+  ["name", 412, "theirs"],
+])("a write to the field %s between check and change ends in %i", async (field, status, kept) => {
+  await run("hset", field, "name", "old");
+  const was = (await contents(field)).elements[0]!.value!.digest;
+  const spy = vi.spyOn(node(), "transaction").mockImplementationOnce((...args) => {
+    void run("hset", field, field, "theirs").then(() => node().transaction(...args));
+  });
+  expect(await edit(field, { op: "setField", field: "name", value: "mine", was })).toBe(status);
+  spy.mockRestore();
+  expect((await contents(field)).elements[0]!.value!.data).toBe(kept);
+});
+
+test("an element of a list is removed by its place, unless the list has shifted", async () => {
+  await run("rpush", "chores", "a", "b", "a", "c");
+  const remove = {
+    op: "removeElement",
+    index: 2,
+    was: (await contents("chores")).elements[2]!.value!.digest,
+  };
+  expect([await edit("chores", remove), await edit("chores", remove)]).toEqual([204, 412]);
+  expect((await contents("chores")).elements.map(({ value }) => value!.data)).toEqual(["a", "b", "c"]);
+});
+
+test("a set keeps its expiry when its only member is replaced, and renaming replaces no key", async () => {
+  await edit("one", { op: "addMember", member: "a" }, { ttl: "1h" });
+  const replace = { op: "addMember", member: "b", replaces: "a" };
+  expect([await edit("one", replace), await edit("one", replace)]).toEqual([204, 412]);
+  await run("set", "two", "x");
+  expect(await edit("one", { op: "rename", to: "two" })).toBe(412);
+  expect(await edit("one", { op: "rename", to: "three" })).toBe(204);
+  expect(await contents("three")).toMatchObject({
+    ttl: expect.any(Number),
+    elements: [{ name: { data: "b" } }],
+  });
+});
+
+test("siblings go only by being resolved, which keeps the expiry", async () => {
+  const change = (what: object) => edit("ada", what, undefined, "carts");
+  const token = async () => ((await run(".siblings", "carts:ada")) as [Uint8Array])[0];
+  const nothingSeen = await token();
+  await run("set", "carts:ada", "b", "EX", 3600);
+  feignSibling(node(), "a");
+  expect([await change({ op: "expire", ttl: "1h" }), await change({ op: "setValue", value: "c" })]).toEqual([
+    412, 412,
+  ]);
+  expect(await contents("ada", "carts")).toMatchObject({
+    siblings: { values: [{ data: "b" }, { data: "a" }] },
+  });
+  expect(await change({ op: "resolve", token: jsonOf(nothingSeen), value: "late" })).toBe(412);
+  expect(await change({ op: "resolve", token: jsonOf(await token()), value: "ab" })).toBe(204);
+  expect(await contents("ada", "carts")).toMatchObject({ value: { data: "ab" }, ttl: expect.any(Number) });
+});
+
+test("roles hold", async () => {
+  const status = async (route: string, body?: object) => (await ask(route, body, as("reader"))).status;
+  expect(await status("GET /v1/keyspaces/jobs/keys/a/location")).toBe(200);
+  expect(await status("GET /v1/keyspaces/default/search")).toBe(403);
+  expect(await status("POST /v1/keyspaces/jobs/keys/a/edit", { change: { op: "increment", by: 1 } })).toBe(
+    403,
+  );
+  expect(await edit("any", { op: "rename", to: "jobs:taken" })).toBe(400);
+});

@@ -1,0 +1,243 @@
+/**
+ * Changes by somebody who has looked at a key. They depend on the element that was seen, not on the key's version: a person could never
+ * edit one field of a hash in which another counts.
+ */
+import { randomUUID } from "node:crypto";
+import { z } from "zod";
+import { unreachable } from "../../../../core/assert.ts";
+import { isMerging } from "../../../../core/replications.ts";
+import type { Reply } from "../../../../core/reply.ts";
+import type { CommandCall } from "../../../../data/contract.ts";
+import { HttpProblem, httpProblem, problem } from "../../problems.ts";
+import { commandCall, noSuchKey, transact, write, type WriteRequest } from "../calls.ts";
+import { bounded, bytes, integer, jsonDuration, WRITING } from "../inputs.ts";
+import { type DataRoute, route } from "../route.ts";
+import { scoreText } from "./elements.ts";
+import { type Ask, asking, digestOf, siblingsOf, summaryOf } from "./shown.ts";
+
+/** For a key that others change between the check and the write. */
+const ATTEMPTS = 20;
+
+const was = z.string().nullable().optional().meta({
+  description:
+    "The digest that the value must still have; null: there must be none. Default: whatever it is.",
+});
+const index = z.int().min(0);
+
+const op = <Name extends string, Shape extends z.ZodRawShape>(name: Name, shape: Shape) =>
+  z.strictObject({ op: z.literal(name), ...shape });
+
+const change = z.discriminatedUnion("op", [
+  op("setValue", { value: bytes, was }),
+  op("increment", { by: integer }),
+  op("setField", { field: bytes, value: bytes, was }),
+  op("removeField", { field: bytes, was }),
+  op("addMember", { member: bytes, replaces: bytes.optional() }),
+  op("removeMember", { member: bytes }),
+  op("setScore", { member: bytes, score: z.string(), was }),
+  op("removeScore", { member: bytes, was }),
+  op("pushElement", { value: bytes, at: z.enum(["head", "tail"]) }),
+  op("setElement", { index, value: bytes, was }),
+  op("removeElement", { index, was }),
+  op("appendEntry", {
+    fields: bounded(1000, z.array(z.strictObject({ field: bytes, value: bytes })).min(1)),
+  }),
+  op("removeEntry", { id: z.string() }),
+  op("resolve", { token: bytes, value: bytes, field: bytes.optional() }),
+  op("expire", { ttl: jsonDuration.nullable() }),
+  op("rename", { to: bytes }),
+]);
+
+const body = z.strictObject({
+  change,
+  create: z
+    .strictObject({ ttl: jsonDuration.optional() })
+    .optional()
+    .meta({ description: "The key must not exist yet. Without this, it must." }),
+});
+
+type Request = WriteRequest<z.infer<typeof body>>;
+
+interface Plan {
+  readonly calls: readonly CommandCall[];
+  /** Reads what `was` is compared with. */
+  readonly present?: () => Promise<Reply>;
+}
+
+function planOf({ key, keyOf, body: { change: edit } }: Request, ask: Ask): Plan {
+  const call = (...[name, ...args]: Parameters<typeof commandCall>): CommandCall =>
+    commandCall(name, key, ...args);
+  const score = (member: Uint8Array) => async (): Promise<Reply> => {
+    const reply = await ask("zscore", member);
+    return reply === null ? null : scoreText(reply);
+  };
+  switch (edit.op) {
+    case "setValue":
+      return { calls: [call("set", edit.value, "KEEPTTL")], present: () => ask("get") };
+    case "increment":
+      return { calls: [call("incrby", edit.by)] };
+    case "setField":
+      return { calls: [call("hset", edit.field, edit.value)], present: () => ask("hget", edit.field) };
+    case "removeField":
+      return { calls: [call("hdel", edit.field)], present: () => ask("hget", edit.field) };
+    case "addMember": {
+      const { member, replaces = member } = edit;
+      // In this order the set is never empty, which would cost it its expiry.
+      return { calls: [call("sadd", member), ...(member.equals(replaces) ? [] : [call("srem", replaces)])] };
+    }
+    case "removeMember":
+      return { calls: [call("srem", edit.member)] };
+    case "setScore":
+      return { calls: [call("zadd", edit.score, edit.member)], present: score(edit.member) };
+    case "removeScore":
+      return { calls: [call("zrem", edit.member)], present: score(edit.member) };
+    case "pushElement":
+      return { calls: [call(edit.at === "head" ? "lpush" : "rpush", edit.value)] };
+    case "setElement":
+      return { calls: [call("lset", edit.index, edit.value)], present: () => ask("lindex", edit.index) };
+    case "removeElement": {
+      // No command removes by index.
+      const mark = randomUUID();
+      return {
+        calls: [call("lset", edit.index, mark), call("lrem", 1, mark)],
+        present: () => ask("lindex", edit.index),
+      };
+    }
+    case "appendEntry":
+      return {
+        calls: [
+          call(
+            "xadd",
+            "*",
+            edit.fields.flatMap(({ field, value }) => [field, value]),
+          ),
+        ],
+      };
+    case "removeEntry":
+      return { calls: [call("xdel", edit.id)] };
+    case "resolve":
+      return { calls: [call(".resolve", edit.token, edit.value, edit.field ?? [])] };
+    case "expire":
+      return { calls: [edit.ttl === null ? call("persist") : call("pexpire", edit.ttl)] };
+    case "rename":
+      return { calls: [call("renamenx", keyOf(edit.to))] };
+    default:
+      return unreachable(edit);
+  }
+}
+
+const taken = (): HttpProblem =>
+  httpProblem("precondition-failed", {
+    message: "That name is taken.",
+    hint: "Choose another, or edit what is there.",
+  });
+
+const changed = (): HttpProblem =>
+  httpProblem("precondition-failed", {
+    message: "It has been changed since you read it.",
+    hint: "Read it again.",
+  });
+
+/** Throws unless the key is as the editor saw it. */
+async function verify(
+  { body: { change: edit, create } }: Request,
+  ask: Ask,
+  { present }: Plan,
+): Promise<void> {
+  const expected = "was" in edit && create === undefined ? edit.was : undefined;
+  const replaced = edit.op === "addMember" ? edit.replaces : undefined;
+  const [exists, now, isMember] = await Promise.all([
+    ask("exists"),
+    expected === undefined ? null : present?.(),
+    replaced && ask("sismember", replaced),
+  ]);
+  if (create !== undefined && exists === 1) throw taken();
+  if (create === undefined && exists === 0) throw noSuchKey();
+  if (isMember === 0) throw changed();
+  if ((now instanceof Uint8Array ? digestOf(now) : null) !== (expected ?? null))
+    throw expected === null ? taken() : changed();
+}
+
+async function editAtomically(request: Request, ask: Ask, plan: Plan): Promise<void> {
+  const {
+    key,
+    body: { change: edit, create },
+  } = request;
+  const isConditional = create !== undefined || "was" in edit || "replaces" in edit;
+  const expiry = create?.ttl === undefined ? [] : [commandCall("pexpire", key, create.ttl)];
+  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    const watched = isConditional ? [{ key, version: Number(await ask(".version")) }] : [];
+    await verify(request, ask, plan);
+    let replies: readonly Reply[] | null;
+    try {
+      replies = await transact(request, [...plan.calls, ...expiry], watched, { mode: "atomic" });
+    } catch (error) {
+      if (error instanceof HttpProblem && error.body.error.code === "precondition-failed") continue;
+      throw error;
+    }
+    if (edit.op === "rename" && replies?.[0] === 0) throw taken();
+    if (replies !== null) return;
+  }
+  throw httpProblem("precondition-failed", {
+    message: "The key changes too often to check what would be overwritten.",
+    hint: "Try again, or write it unconditionally.",
+  });
+}
+
+/** Replicas that merge have no conditions: the check sees only what has arrived by then. */
+async function editMerging(request: Request, ask: Ask, plan: Plan): Promise<void> {
+  const {
+    key,
+    body: { change: edit, create },
+  } = request;
+  if (create?.ttl !== undefined && edit.op !== "setValue")
+    throw problem("contradiction", "In a keyspace that merges, only strings can be created with an expiry.");
+  await verify(request, ask, plan);
+  if (edit.op === "resolve") {
+    // A replica's write replaces its own earlier ones, also those that the token does not name.
+    const [token] = (await ask(".siblings", ...(edit.field ? [edit.field] : []))) as [Uint8Array];
+    if (!edit.token.equals(token)) throw changed();
+  }
+  // Any other write of a register, also of its expiry, would replace all siblings.
+  const hasSiblings = async (): Promise<boolean> =>
+    request.incoming.keyspace.conflicts === "siblings" &&
+    (await siblingsOf(ask, ...(edit.op === "setField" ? [edit.field] : []))) !== undefined;
+  const rewrites =
+    edit.op === "expire"
+      ? (await summaryOf(ask))?.type === "string"
+      : edit.op === "setValue" || edit.op === "setField";
+  if (rewrites && (await hasSiblings()))
+    throw httpProblem("precondition-failed", {
+      message: "It has concurrent values, which this would discard.",
+      hint: "Resolve them first.",
+    });
+  // Resolving writes a value without an expiry.
+  const ttl = edit.op === "resolve" ? Number(await ask("pttl")) : (create?.ttl ?? -1);
+  for (const call of plan.calls) await write(request, call);
+  if (ttl >= 0 && !(await hasSiblings())) await write(request, commandCall("pexpire", key, ttl));
+}
+
+export const editRoute: DataRoute = route(
+  {
+    method: "POST",
+    path: "/keys/{key}/edit",
+    id: "editKey",
+    group: "Browsing",
+    summary: "Change a key or one of its elements, unless somebody else has",
+    description:
+      "The key keeps its expiry. Check and change are one atomic step, except in keyspaces that merge.",
+    query: WRITING,
+    body,
+    answers: {
+      204: { description: "Done.", schema: null },
+      404: { description: "There is no such key.", schema: null },
+      412: { description: "It has changed, or the name is taken; nothing was done.", schema: null },
+    },
+  },
+  async (request) => {
+    const ask = asking(request, request.key);
+    const edit = isMerging(request.incoming.keyspace.replication) ? editMerging : editAtomically;
+    await edit(request, ask, planOf(request, ask));
+    return { status: 204 };
+  },
+);

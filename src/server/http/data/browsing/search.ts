@@ -1,0 +1,116 @@
+/** Finding keys, and counting them by prefix. */
+import { z } from "zod";
+import { binaryBytes } from "../../../../core/bytes.ts";
+import { readShard } from "../calls.ts";
+import { bytesOut, cursorOut, jsonOf, PAGING, READING } from "../inputs.ts";
+import { type DataRoute, route } from "../route.ts";
+import { asking, summary, summaryOf } from "./shown.ts";
+import { cursorAt, literalPrefix, patternOf, SEARCH, walk } from "./walk.ts";
+
+const LARGEST_GROUPS = 100;
+/** Sizing a string may load it. */
+const KEYS_AT_ONCE = 25;
+
+const search = route(
+  {
+    method: "GET",
+    path: "/search",
+    id: "searchKeys",
+    group: "Browsing",
+    summary: "Keys that fit a pattern, in byte order, with type, size and expiry",
+    description:
+      "Only keys that begin as the pattern does are looked at, about 40,000 for one request. So pages can be short, or " +
+      "empty: only a null cursor marks the end.",
+    query: { ...SEARCH, limit: PAGING.limit },
+    body: "none",
+    answers: {
+      200: {
+        description: "A page of keys.",
+        schema: z.strictObject({ keys: z.array(summary.extend({ key: bytesOut })), cursor: cursorOut }),
+      },
+    },
+  },
+  async (request) => {
+    const { limit } = request.query;
+    const stretch = await walk(request, limit);
+    const sorted = stretch.keys.toSorted();
+    const names = sorted.slice(0, limit).map(binaryBytes);
+    const describe = async (key: Uint8Array): Promise<object[]> => {
+      const found = await summaryOf(asking(request, request.keyOf(key)));
+      return found === null ? [] : [{ key: jsonOf(key), ...found }];
+    };
+    const keys: object[] = [];
+    while (names.length > 0)
+      keys.push(...(await Promise.all(names.splice(0, KEYS_AT_ONCE).map(describe))).flat());
+    return { body: { keys, cursor: sorted.length > limit ? cursorAt(sorted[limit]!) : stretch.cursor } };
+  },
+);
+
+const prefixes = route(
+  {
+    method: "GET",
+    path: "/prefixes",
+    id: "countPrefixes",
+    group: "Browsing",
+    summary: "Count the keys that fit a pattern, grouped up to their next colon",
+    description:
+      "One step of about 40,000 keys; add up the steps until the cursor is null. A step names its 100 largest groups, and " +
+      "its first and last, which other steps may continue: so the sums of the 100 largest of all are exact.",
+    query: SEARCH,
+    body: "none",
+    answers: {
+      200: {
+        description: "The counts of this step.",
+        schema: z.strictObject({
+          keys: z.int(),
+          groups: z.array(z.strictObject({ prefix: bytesOut, keys: z.int() })),
+          cursor: cursorOut,
+        }),
+      },
+    },
+  },
+  async (request) => {
+    const { keys, cursor } = await walk(request);
+    const groups = groupsOf(keys, literalPrefix(patternOf(request.query)).length).map(([prefix, count]) => ({
+      prefix: jsonOf(binaryBytes(prefix)),
+      keys: count,
+    }));
+    return { body: { keys: keys.length, groups, cursor } };
+  },
+);
+
+function groupsOf(keys: readonly string[], common: number): readonly (readonly [string, number])[] {
+  const counts = new Map<string, number>();
+  let first: string | undefined;
+  let last = "";
+  for (const key of keys) {
+    const prefix = key.slice(0, key.indexOf(":", common) + 1);
+    if (prefix === "") continue;
+    counts.set(prefix, (counts.get(prefix) ?? 0) + 1);
+    if (first === undefined || prefix < first) first = prefix;
+    if (prefix > last) last = prefix;
+  }
+  return [...counts]
+    .sort((a, b) => b[1] - a[1])
+    .filter(([prefix], rank) => rank < LARGEST_GROUPS || prefix === first || prefix === last);
+}
+
+const size = route(
+  {
+    method: "GET",
+    path: "/size",
+    id: "countKeys",
+    group: "Browsing",
+    summary: "How many keys there are, without a scan",
+    query: READING,
+    body: "none",
+    answers: { 200: { description: "The sum of all shards.", schema: z.strictObject({ keys: z.int() }) } },
+  },
+  async (request) => {
+    const { shardList } = request.incoming.keyspace;
+    const counts = await Promise.all(shardList.map(({ group }) => readShard(request, group, ".dbsize", [])));
+    return { body: { keys: counts.map(Number).reduce((sum, count) => sum + count, 0) } };
+  },
+);
+
+export const searchRoutes: readonly DataRoute[] = [search, prefixes, size];

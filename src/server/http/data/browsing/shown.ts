@@ -1,0 +1,103 @@
+/** What is told of a key, and of values that may be too large to show. */
+import { createHash } from "node:crypto";
+import { z } from "zod";
+import type { Reply, Status } from "../../../../core/reply.ts";
+import { HttpProblem } from "../../problems.ts";
+import { commandCall, read } from "../calls.ts";
+import { bytesOut, jsonOf } from "../inputs.ts";
+
+export const keyType = z.enum([
+  "string",
+  "hash",
+  "list",
+  "set",
+  "zset",
+  "stream",
+  "lock",
+  "queue",
+  "ledger",
+  "directory",
+]);
+
+export type KeyType = z.infer<typeof keyType>;
+
+export const SHOWN_BYTES = 256 * 1024;
+
+export const shown = z.strictObject({
+  data: bytesOut,
+  size: z.int().meta({ description: "In bytes, of the whole." }),
+  cut: z.boolean().meta({ description: "`data` is only its beginning." }),
+  digest: z.string().meta({ description: "For `was` in an edit." }),
+});
+
+export const digestOf = (value: Uint8Array, size = value.length): string =>
+  createHash("sha256")
+    .update(`${size}:`)
+    .update(value.subarray(0, SHOWN_BYTES))
+    .digest("base64url")
+    .slice(0, 22);
+
+/** Text is cut between characters, so that it stays text. */
+export function cutAt(value: Uint8Array, most: number): Uint8Array {
+  let end = most;
+  while (end > Math.max(most - 3, 0) && ((value[end] ?? 0) & 0xc0) === 0x80) end--;
+  return value.subarray(0, end);
+}
+
+export function show(
+  value: Uint8Array,
+  { size = value.length, most = SHOWN_BYTES } = {},
+): z.infer<typeof shown> {
+  return { data: jsonOf(cutAt(value, most)), size, cut: value.length > most, digest: digestOf(value, size) };
+}
+
+/** Reads one key. */
+export type Ask = (command: string, ...args: readonly (Uint8Array | string | number)[]) => Promise<Reply>;
+
+export const asking =
+  (request: Parameters<typeof read>[0], key: Uint8Array): Ask =>
+  (command, ...args) =>
+    read(request, commandCall(command, key, ...args));
+
+export const summary = z.strictObject({
+  type: keyType,
+  ttl: z.int().nullable().meta({ description: "Milliseconds left; null: it does not expire." }),
+  size: z.int().nullable().meta({ description: "Bytes of a string, elements of a collection." }),
+});
+
+const SIZES: Readonly<Partial<Record<KeyType, string>>> = {
+  string: "strlen",
+  hash: "hlen",
+  list: "llen",
+  set: "scard",
+  zset: "zcard",
+  stream: "xlen",
+};
+
+/** Null: there is no such key. */
+export async function summaryOf(ask: Ask): Promise<z.infer<typeof summary> | null> {
+  const [status, left] = await Promise.all([ask("type"), ask("pttl")]);
+  const type = (status as Status).text as KeyType | "none";
+  if (type === "none") return null;
+  const ttl = Number(left) < 0 ? null : Number(left);
+  const command = SIZES[type];
+  try {
+    return { type, ttl, size: command === undefined ? null : Number(await ask(command)) };
+  } catch (error) {
+    // A key that was replaced just now must not fail a whole page.
+    if (error instanceof HttpProblem && error.body.error.code === "wrong-type")
+      return { type, ttl, size: null };
+    throw error;
+  }
+}
+
+export const siblings = z
+  .strictObject({ token: bytesOut, values: z.array(shown) })
+  .optional()
+  .meta({ description: "Concurrent values, the latest first, if there are several." });
+
+export async function siblingsOf(ask: Ask, ...field: Uint8Array[]): Promise<z.infer<typeof siblings>> {
+  const [token, all] = (await ask(".siblings", ...field)) as [Uint8Array, (Uint8Array | null)[]];
+  const values = all.filter((value) => value !== null);
+  return values.length < 2 ? undefined : { token: jsonOf(token), values: values.map((value) => show(value)) };
+}

@@ -1,0 +1,109 @@
+/**
+ * The keys of all shards in byte order, a bounded stretch at a time. The shard that lags furthest is read next, and everything before its
+ * position is complete. So one key is the whole cursor, however many shards there are.
+ */
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { z } from "zod";
+import { binaryBytes, binaryString } from "../../../../core/bytes.ts";
+import type { GroupId } from "../../../../core/ids.ts";
+import { readShard } from "../calls.ts";
+import { PAGING, READING } from "../inputs.ts";
+import { cursorOf, fromCursor, pageOf } from "../pages.ts";
+import { type Checked, decodeName } from "../route.ts";
+import { keyType } from "./shown.ts";
+
+/** About as many keys are looked at for one request, and at most as many bytes of them kept. */
+const MOST_KEYS = 40_000;
+const MOST_BYTES = 8 * 1024 * 1024;
+/** One read, which takes about a millisecond. */
+const STEP_KEYS = 1000;
+const LEAST_STEP_KEYS = 16;
+const SHARDS_AT_ONCE = 8;
+
+export const match = z.string().max(1024).default("").meta({
+  description: "A pattern as in SCAN, such as `user:*`; encoded as `keyEncoding` says. Default: everything.",
+});
+
+export const SEARCH = {
+  ...READING,
+  cursor: PAGING.cursor,
+  match,
+  type: keyType.optional().meta({ description: "Only keys of this type, as TYPE names it." }),
+};
+
+type Search = z.infer<z.ZodObject<typeof SEARCH>>;
+
+export const patternOf = (query: Pick<Search, "match" | "keyEncoding">): Uint8Array =>
+  query.match === "" ? binaryBytes("*") : decodeName(query.match, "match", query.keyEncoding);
+
+/** What every match of a pattern begins with. */
+export const literalPrefix = (pattern: Uint8Array): string =>
+  /^(?:\\.|[^*?[\\])*/s.exec(binaryString(pattern))![0].replace(/\\(.)/gs, "$1");
+
+interface Lane {
+  readonly group: GroupId;
+  /** Where its next read begins. */
+  from: string;
+  step: number;
+}
+
+interface Stretch {
+  /** Binary strings without the keyspace's prefix, unsorted. */
+  readonly keys: readonly string[];
+  /** The matches before it are complete; null: all are. */
+  readonly cursor: string | null;
+}
+
+export const cursorAt = (key: string): string => cursorOf(binaryBytes(key))!;
+
+/** Ends early once it has the first `wanted` matches. */
+export async function walk(request: Checked<Search, unknown>, wanted = Infinity): Promise<Stretch> {
+  const { query, incoming } = request;
+  const { addressing, keyspace } = incoming;
+  const pattern = addressing.insidePrefix(patternOf(query));
+  const prefix = literalPrefix(pattern);
+  const resumed = binaryString(addressing.insidePrefix(fromCursor(query.cursor)));
+  const hidden = addressing.insidePrefix(new Uint8Array(0)).length;
+  const share = Math.ceil(Math.min(2 * wanted, MOST_KEYS / 4) / keyspace.shardList.length);
+  const step = Math.min(Math.max(share, LEAST_STEP_KEYS), STEP_KEYS);
+  const from = resumed < prefix ? prefix : resumed;
+  const lanes = new Set<Lane>(keyspace.shardList.map(({ group }) => ({ group, from, step })));
+  const found: string[] = [];
+  const spent = { keys: 0, bytes: 0, isGone: false };
+  incoming.whenGone(() => (spent.isGone = true));
+
+  const advance = async (lane: Lane): Promise<void> => {
+    const args = [
+      binaryBytes(lane.from),
+      binaryBytes(`${lane.step}`),
+      pattern,
+      binaryBytes(query.type ?? ""),
+    ];
+    const { next, elements } = pageOf(await readShard(request, lane.group, ".scan", args));
+    for (const element of elements) {
+      if (addressing.outside(element) !== null) found.push(binaryString(element));
+      spent.bytes += element.length;
+    }
+    spent.keys += lane.step;
+    lane.step = Math.min(2 * lane.step, STEP_KEYS);
+    if (next !== null) lane.from = binaryString(next);
+    if (next === null || !lane.from.startsWith(prefix)) lanes.delete(lane);
+    await nextTurn();
+  };
+  const before = (end: string | null): string[] => (end === null ? found : found.filter((key) => key < end));
+  const stretch = (end: string | null): Stretch => ({
+    keys: before(end).map((key) => key.slice(hidden)),
+    cursor: end === null ? null : cursorAt(end.slice(hidden)),
+  });
+
+  const unread = [...lanes];
+  while (unread.length > 0 && !spent.isGone) await Promise.all(unread.splice(0, SHARDS_AT_ONCE).map(advance));
+  while (lanes.size > 0) {
+    const last = [...lanes].reduce((a, b) => (b.from < a.from ? b : a));
+    const isEnough = found.length >= wanted && before(last.from).length >= wanted;
+    if (isEnough || spent.isGone || spent.keys >= MOST_KEYS || spent.bytes >= MOST_BYTES)
+      return stretch(last.from);
+    await advance(last);
+  }
+  return stretch(null);
+}
