@@ -8,7 +8,7 @@ export const addAndRemove: Lesson = {
   topic: "Merging",
   question:
     "You like a post at one node, then take it back at another. The nodes settle conflicts by timestamp. Is the like gone?",
-  choices: ["Yes, always", "That depends on which message arrives last", "That depends on the nodes' clocks"],
+  choices: ["Yes, always", "That depends on the nodes' clocks", "That depends on which message arrives last"],
   steps: 6,
   setup: { protocol: "gossip", nodes: 2, seed: 1, conflicts: "timestamps" },
   script,
@@ -63,7 +63,7 @@ function* script(scene: Scene): Script {
       `Both nodes have \`${scene.value("n2", "fans")}\`. They agree, but not on what Bob wanted.`,
   };
   return {
-    answer: 2,
+    answer: 1,
     explanation: `Timestamps and tombstones make the order of arrival irrelevant, so the nodes agreed both times. But the later timestamp need not belong to the later click. Bob's clicks were ${gap()} ms apart and the clocks 5 seconds, so his like looked newer than its removal.`,
     inPractice:
       "This keyspace was created with `--conflicts timestamps`. By default, Kvorum's merging sets use no clocks: a removal deletes only the additions that its node has seen, so both likes would have stayed. If the last click must always win, use a `raft` keyspace.",

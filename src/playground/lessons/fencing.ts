@@ -10,9 +10,9 @@ export const fencing: Lesson = {
   question:
     "You check that you still hold a lock, and then write. Can your write overwrite the work of the next holder?",
   choices: [
+    "Yes, unless the store checks the lock as it writes",
     "No, that is what the lock is for",
     "Only if a clock is wrong",
-    "Yes, unless the store checks the lock as it writes",
   ],
   steps: 6,
   setup: { protocol: "raft", nodes: 3, seed: 1 },
@@ -77,7 +77,7 @@ function* script(scene: Scene): Script {
       `\`plain\` now says \`${scene.value("n1", "plain")}\`: Bob's work is gone, although he holds the lock. \`fenced\` still says \`${scene.value("n1", "fenced")}\`, because the write with the old token was refused.`,
   };
   return {
-    answer: 2,
+    answer: 0,
     explanation: `Ada held the lock when she checked, and even when she sent her writes. But any amount of time can pass before a write lands, whether the pause is in your program, in the network or in a server. Only the store can check and write in a single step. It saw token ${scene.result(first)} when the lock had passed to ${scene.result(second)}, and refused.`,
     inPractice:
       "Pass `{ fence: held }` with every write that a lock protects, or put `LOCK.CHECK` inside the same `MULTI`. To protect another system, send it the token, and have it refuse any that is lower than the highest it has seen.",

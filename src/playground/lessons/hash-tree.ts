@@ -40,7 +40,7 @@ function wayDown(ours: MerkleTree, theirs: MerkleTree): TreeFigure["levels"] {
 
 const drawn = (levels: TreeFigure["levels"]): TreeFigure => ({
   kind: "tree",
-  caption: "n1's hashes, marked where n2's were found to differ",
+  caption: "n1's hashes, marked where n2's were found to differ; zero means no keys",
   levels,
 });
 

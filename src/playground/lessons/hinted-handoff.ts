@@ -63,9 +63,10 @@ function* script(scene: Scene): Script {
     outcome: () => `${standIn} is keeping \`${cart(standIn)}\` for ${absent}.`,
   };
   yield {
-    text: `This time the neighbour is out. Crash ${standIn}, and restart ${absent}.`,
+    text: `This time the neighbour is out. Crash ${standIn}, and restart ${absent}. Anti-entropy would soon find what is missing, so have its \`compare\` messages lost as well.`,
     task: task(
       `Crash ${standIn}, restart ${absent}`,
+      { type: "intercept", label: "compare" },
       { type: "crash", node: standIn },
       { type: "restart", node: absent },
     ),
@@ -82,9 +83,9 @@ function* script(scene: Scene): Script {
     shows: () => scene.result(alone) === "tea",
     outcome: () => `\`${scene.result(alone)}\`, in ${scene.elapsed} ms: quick, and out of date.`,
   };
-  const both = request("Bob", absent, "GET cart");
+  const both = request("Bob", absent, "GET cart", { quorum: 2 });
   yield {
-    text: `Send \`GET cart\` to ${absent} with this keyspace's usual R = 2, and watch what ${absent} has stored.`,
+    text: `Send \`GET cart\` to ${absent} again, now with R = 2, and watch what ${absent} has stored.`,
     task: task("Read from two replicas", both),
     possible: () => cart(absent) === "tea",
     speed: "slow",
@@ -94,7 +95,7 @@ function* script(scene: Scene): Script {
   };
   return {
     answer: 2,
-    explanation: `The first read had nothing to compare with, and returned \`${scene.result(alone)}\`. The second found \`${scene.result(both)}\` at another replica, and repaired ${absent} on the way. Hints cover short absences, and read repair covers the keys that people read. Anti-entropy, which was slowed down for this lesson, covers the rest.`,
+    explanation: `The first read had nothing to compare with, and returned \`${scene.result(alone)}\`. The second found \`${scene.result(both)}\` at another replica, and repaired ${absent} on the way. Hints cover short absences, and read repair covers the keys that people read. Anti-entropy, which you kept out of the way, covers the rest.`,
     inPractice:
       "You may know the rule that reads are fresh if R + W > N. Here 1 + 3 > 3, and Bob still got tea, because one of the three copies was at a stand-in. If you rely on that rule, create the `quorum` keyspace with `--strict`: it refuses such writes.",
     tryNext: `Write a third value, and then restart ${standIn}. Does its old hint overwrite the newer cart?`,

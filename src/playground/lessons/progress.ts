@@ -148,7 +148,11 @@ export class Progress {
   }
 
   #show(phase: Phase): void {
-    const view = { ...phase, steps: this.#steps, figure: this.#figure?.() ?? null };
+    let figure = this.#figure?.() ?? null;
+    // The visitor may play on, while the figure stays as the explanation describes it.
+    if (figure !== null && phase.phase === "done")
+      figure = { ...figure, caption: `${figure.caption} (at the end of the lesson)` };
+    const view = { ...phase, steps: this.#steps, figure };
     if (JSON.stringify(view) !== JSON.stringify(this.moments.at(-1)?.view))
       this.moments.push({ mark: this.#mark, view });
   }

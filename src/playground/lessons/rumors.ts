@@ -9,7 +9,7 @@ export const rumors: Lesson = {
   topic: "Merging",
   question:
     "Each node passes news to random peers, and stops when it meets one that already knows. If no message is lost, does everyone hear it?",
-  choices: ["Yes, sooner or later", "Not always: the rumor can die first"],
+  choices: ["Not always: the rumor can die first", "Yes, sooner or later"],
   steps: 3,
   setup: { protocol: "gossip", nodes: 7, seed: 1, fanout: 1, rumorRounds: 1, antiEntropy: 3000, latency: 5 },
   script,
@@ -67,7 +67,7 @@ function* script(scene: Scene): Script {
       `${scene.elapsed} ms and ${counted(scene.sent({ type: "compare" }).length, "comparison")} later, all seven know. The rumor was never told again.`,
   };
   return {
-    answer: 1,
+    answer: 0,
     explanation: `The more nodes know a rumor, the likelier a teller is to pick one of them and give up. This one missed ${missed.length} of ${scene.names.length} nodes on a perfect network. More persistent tellers would miss fewer, but waste more messages. Anti-entropy is slow, but it never stops, so it finds whoever is left. Rumors give you speed, and anti-entropy gives you certainty.`,
     inPractice:
       "`gossip` keyspaces use both. This lesson made rumors easy to discourage: normally a node tells two peers per round, and gives up after two wasted rounds. Expect a write to reach the other replicas within milliseconds, but allow for seconds.",

@@ -13,7 +13,7 @@ export const sendToAll: Lesson = {
     "Yes, unless one crashes",
     "Not necessarily, even if none crashes",
   ],
-  steps: 6,
+  steps: 7,
   setup: { protocol: "gossip", nodes: 3, seed: 1 },
   script,
 };
@@ -53,11 +53,17 @@ function* script(scene: Scene): Script {
     text: "Ada still owes n3 her write. Retry it.",
     task: task("Retry at n3", scene.retry(ada.at(-1)!)),
     shows: () => scene.succeeded(...ada, ...bob) && price("n1") !== price("n3"),
+    outcome: () => "All six requests have been answered with OK, and there is nothing left to retry.",
+  };
+  const [here, there] = [request("Ada", "n1", "GET price"), request("Bob", "n3", "GET price")];
+  yield {
+    text: "So what is the price? Send `GET price` to n1 and to n3.",
+    task: task("Read at n1 and n3", here, there),
     outcome: () =>
-      `All six requests have been answered with OK, and there is nothing left to retry. Yet n1 says ${price("n1")} and n3 says ${price("n3")}.`,
+      `n1 says ${scene.result(here)} and n3 says ${scene.result(there)}. A single server could never have given both answers, and the linearizability checker has noticed.`,
   };
   yield {
-    text: "No client knows that anything is wrong. Heal the network, so that the nodes can compare notes.",
+    text: "Waiting will not fix this. Heal the network, so that the nodes can compare notes.",
     task: task("Heal the network", { type: "heal" }),
     until: () => scene.hasConverged,
     outcome: () =>

@@ -9,9 +9,9 @@ export const splitVote: Lesson = {
   question:
     "Raft's leader dies. Both survivors stand for election at once, and each votes for itself. What breaks the tie?",
   choices: [
+    "Nothing: they try again after a random wait",
     "The lower node number wins",
     "Both lead until they notice each other",
-    "Nothing: they try again after a random wait",
   ],
   steps: 5,
   setup: { protocol: "raft", nodes: 3, seed: 1 },
@@ -77,7 +77,7 @@ function* script(scene: Scene): Script {
       `\`${scene.result(write)}\`, after ${scene.elapsed} ms. Two nodes out of three are enough.`,
   };
   return {
-    answer: 2,
+    answer: 0,
     explanation: `The tie in term ${tied} was never broken. Raft abandoned that term, and ${winner} won term ${term(winner)} by chance. One vote per node and term makes two winners impossible, and random timeouts make a long run of ties unlikely. A split vote costs time, but never data.`,
     inPractice:
       "Elections work well when a message takes much less time than the timeouts vary. Kvorum's defaults suit nodes in one region; over longer distances, raise the election timeouts. Give requests enough time to outlast more than one election.",

@@ -28,9 +28,11 @@ function essence(action: Action, asked: Action): string {
     );
     return JSON.stringify([action.node, commands, action.requestId === true, action.quorum]);
   }
+  // Lessons break one link at a time, or their goals notice what is still broken.
+  if (action.type === "heal" || (action.type === "mend" && action.oneWay !== true)) return "heal";
   const fields = new Map<string, unknown>(Object.entries(action));
   if (asked.type === "retry" && asked.node === undefined) fields.delete("node");
-  if ((action.type === "cut" || action.type === "mend" || action.type === "slow") && action.oneWay !== true) {
+  if ((action.type === "cut" || action.type === "slow") && action.oneWay !== true) {
     const [from, to] = [action.from, action.to].sort();
     fields.set("from", from).set("to", to).delete("oneWay");
   }

@@ -84,6 +84,7 @@ it.each<[Action, Action, boolean]>([
   [{ type: "cut", from: "n2", to: "n1", oneWay: false }, { type: "cut", from: "n1", to: "n2" }, true],
   [{ type: "cut", from: "n1", to: "n2", oneWay: true }, { type: "cut", from: "n1", to: "n2" }, false],
   [{ type: "retry", operation: 1, node: "n1" }, { type: "retry", operation: 1 }, true],
+  [{ type: "mend", from: "n1", to: "n2" }, { type: "heal" }, true],
   [{ type: "retry", operation: 2 }, { type: "retry", operation: 1 }, false],
 ])("%j for %j: %s", (done, asked, expected) => {
   expect(fulfils(done, asked)).toBe(expected);

@@ -9,9 +9,9 @@ export const twoPhaseCommit: Lesson = {
   question:
     "A shard has prepared its half of a transfer when the coordinator dies. What should the shard do?",
   choices: [
+    "Hold the key until it learns what was decided",
     "Abort after a timeout",
     "Commit, since it has agreed to",
-    "Hold the key until it learns what was decided",
   ],
   steps: 6,
   setup: { protocol: "raft", nodes: 3, shards: 2, seed: 1 },
@@ -96,10 +96,10 @@ function* script(scene: Scene): Script {
     outcome: () => `Shard 0 asked again, learned of the commit, and did its half: ${balances()}.`,
   };
   return {
-    answer: 2,
+    answer: 0,
     explanation: `Both times, shard 0 had prepared and then lost its coordinator. Committing on its own would have destroyed ${balance(1)} the first time, and aborting would have created ${balance(1)} the second. It has to find out. In textbook two-phase commit the decision is on the coordinator's disk, so everyone waits for that one machine. Kvorum puts it in a shard's replicated log, where it can be read without the coordinator.`,
     inPractice:
       "Transactions are all or nothing whichever node dies, but their keys stay held while the deciding shard has no majority. Give keys that change together the same `{tag}`: they then share a shard, and need no two-phase commit.",
-    tryNext: `Go back to step 3, pause ${coordinator} instead of crashing it, and read \`${from}\`. How long is the key held when the coordinator only hangs?`,
+    tryNext: `Go back to step 3, and pause ${coordinator} instead of crashing it. How long does \`${from}\` stay locked when the coordinator only hangs?`,
   };
 }
