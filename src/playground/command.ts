@@ -13,6 +13,9 @@ export type Command =
 /** Up to a semicolon outside of quotes, which open only at the start of a word. */
 const PART = /(?:(?<=\s)"(?:\\.|[^"\\])*"|(?<=\s)'(?:\\.|[^'\\])*'|[^;])+/g;
 
+/** A negative count repeats members, so a small value could make a huge reply. */
+const MOST_DRAWS = 1000;
+
 export function parseCommand(line: string): Command {
   const parts = (line.match(PART) ?? []).map(wordsOf).filter((words) => words.length > 0);
   if (parts.length === 0) throw new PlaygroundError("Type a command, such as SET x 1.");
@@ -46,5 +49,7 @@ function callOf(words: readonly Uint8Array[]): CommandCall {
   if (spec.script !== undefined) throw new PlaygroundError("The playground runs no scripts.");
   const args = words.slice(1);
   if (!admitsArguments(spec.arity, args.length)) throw new PlaygroundError(`Write ${shown} ${spec.syntax}`);
+  if (/^[shz]rand/.test(name) && args[1] !== undefined && Number(textOf(args[1])) < -MOST_DRAWS)
+    throw new PlaygroundError(`In the playground ${shown} draws at most ${MOST_DRAWS} times.`);
   return { spec, args };
 }

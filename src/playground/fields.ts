@@ -53,8 +53,8 @@ export const SETUP_FIELDS: Readonly<Record<keyof Setup, Field>> = {
   ack,
   answer: optional(oneOf(ANSWERS)),
   order: optional(oneOf(ORDERINGS)),
-  latency: optional(whole(1, 50)),
-  jitter: optional(whole(0, 50)),
+  latency: optional(whole(1, 40)),
+  jitter: optional(whole(0, 10)),
   electionSpread: optional(whole(0, 1000)),
   keys: optional(whole(0, LIMITS.keys)),
   channels: optional({

@@ -32,7 +32,7 @@ const JUDGED: ReadonlySet<string> = new Set(
 );
 
 const BUDGET = { steps: 50_000, memory: 1_000_000 };
-/** For one judgement with its explanation, which runs between two frames. Running a command counts for 100 steps. */
+/** For one judgement with its explanation, which runs between two frames. Running a command counts for 50 steps. */
 const MOST_STEPS = 500_000;
 const MOST_QUOTED = 4;
 
@@ -153,7 +153,7 @@ function modelOf(
     step(state, { effect, calls, output }) {
       const situation = state.contents + effect;
       let next = known.get(situation);
-      work.left -= next === undefined ? 100 : 1;
+      work.left -= next === undefined ? 50 * (calls.length + keys.length) : 1;
       if (work.left < 0) throw new TooMuchWork();
       if (next === undefined) {
         const { copy, replies } = runOn(state, calls, keys);

@@ -62,8 +62,11 @@ function plain(value: unknown): PlainData {
   return typeof value === "object" && value !== null ? plainFields(value) : ((value ?? null) as PlainData);
 }
 
-const plainFields = (object: object): Wording["fields"] =>
-  Object.fromEntries(Object.entries(object).map(([key, value]) => [key, plain(value)]));
+function plainFields(object: object): Wording["fields"] {
+  const fields: Record<string, PlainData> = {};
+  for (const key in object) fields[key] = plain(Reflect.get(object, key));
+  return fields;
+}
 
 function worded<M extends { readonly type: string }>(
   { type, ...fields }: M,
@@ -178,7 +181,11 @@ function broadcast(
   payloadText: (payload: Uint8Array) => string,
   nameOf: NameOf,
 ): Wording {
-  if (message.type === "status") return worded(message);
+  if (message.type === "status") {
+    const receipts = message.receipts.filter(({ lane, have }) => lane === "data" && have > 0);
+    const have = receipts.map((it) => `${nameOf(it.origin.node)}'s #${it.have}`).join(", ");
+    return worded({ type: message.type, asks: message.asks, have });
+  }
   const items = message.items.map((item) =>
     item.lane === "data"
       ? payloadText(item.payload)

@@ -5,16 +5,10 @@ import type { Replica } from "../replication/replica.ts";
 import type { SimulatedClock } from "../sim/simulated-clock.ts";
 import type { SimulatedHost } from "../sim/simulated-host.ts";
 import type { NodeView, Silence } from "./frame.ts";
-import { ReplicaObserver, unlessSame } from "./replicas.ts";
+import { ReplicaObserver } from "./replicas.ts";
+import { unlessSame } from "./sharing.ts";
 import { bytesOf, textOf } from "./text.ts";
 import { replicasAt, type World } from "./world.ts";
-
-/** `next`, unless `before` has the very same members. */
-export const unlessIdentical = <T extends object>(before: T, next: T): T =>
-  Object.keys(before).length === Object.keys(next).length &&
-  Object.entries(next).every(([key, value]) => Reflect.get(before, key) === value)
-    ? before
-    : next;
 
 export class NodeObserver {
   readonly #world: World;
@@ -80,12 +74,12 @@ export class NodeObserver {
     const running = node?.running ?? null;
     const replicas =
       running === null ? kept.replicas : replicasAt(this.#host).map((it) => this.#observer(it).look(keys));
-    return (this.#view = unlessIdentical(before, {
+    return (this.#view = unlessSame(before, {
       name,
       state,
       id: running?.identity.node ?? kept.id,
       waiting: state === "starting" ? (node?.status().waiting?.reason ?? null) : null,
-      replicas: unlessIdentical(before.replicas, replicas),
+      replicas: unlessSame(before.replicas, replicas),
       delivered: this.#delivered,
       heldBack: unlessSame(before.heldBack, this.#heldBack()),
     }));
@@ -127,8 +121,10 @@ export class NodeObserver {
   }
 
   #heldBack(): readonly string[] {
-    if (this.#world.setup.channels === undefined) return [];
-    const groups = this.#host.node?.channels.describe().groups ?? [];
+    const channels = this.#world.setup.channels && this.#host.node?.channels;
+    // Counting them costs far less than describing them.
+    if (channels === undefined || channels.metrics().gauges["channel_messages_held_back"] === 0) return [];
+    const { groups } = channels.describe();
     return groups.flatMap(({ heldBack, detail }) =>
       heldBack === 0 ? [] : (detail as Pick<NodeView, "heldBack">).heldBack,
     );

@@ -32,6 +32,7 @@ export class Playground {
   #history: History;
   #recording: Recording;
   #time: Millis = 0;
+  #reached: Millis = 0;
   readonly #judgements = new WeakMap<readonly OperationView[], Judgement>();
 
   /** Begins at time 0. Throws `PlaygroundError`. */
@@ -52,7 +53,7 @@ export class Playground {
 
   /** The furthest time reached, or that of the last action. */
   get end(): Millis {
-    return Math.max(this.#time, this.#recording.world.now, this.#history.actions.at(-1)?.at ?? 0);
+    return Math.max(this.#reached, this.#history.actions.at(-1)?.at ?? 0);
   }
 
   /** Time has reached `LIMITS.duration` or `LIMITS.messages`. */
@@ -74,6 +75,7 @@ export class Playground {
     const wanted = time > 0 ? time : 0;
     recording.extendTo(wanted);
     this.#time = recording.isFull ? Math.min(wanted, recording.world.now) : wanted;
+    this.#reached = Math.max(this.#reached, this.#time);
   }
 
   advance(by: Millis): void {
@@ -119,6 +121,7 @@ export class Playground {
     const recording = this.#live();
     recording.act(action);
     this.#recording = recording;
+    this.#reached = this.#time;
     this.#history = history;
   }
 

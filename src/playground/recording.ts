@@ -6,7 +6,8 @@ import { Clients } from "./clients.ts";
 import type { Frame } from "./frame.ts";
 import { type Action, type History, LIMITS, PlaygroundError, type TimedAction } from "./history.ts";
 import { narrate } from "./narrate.ts";
-import { NodeObserver, unlessIdentical } from "./nodes.ts";
+import { NodeObserver } from "./nodes.ts";
+import { unlessSame } from "./sharing.ts";
 import { Traffic } from "./traffic.ts";
 import { World } from "./world.ts";
 
@@ -85,7 +86,7 @@ export class Recording {
     const { world, traffic, moments } = this;
     const { keys, operations } = this.#clients;
     const last = moments.at(-1)?.frame;
-    const nodes = unlessIdentical(
+    const nodes = unlessSame(
       last?.nodes ?? [],
       this.#nodes().map((node) => node.look(keys, acted)),
     );

@@ -1,6 +1,7 @@
 /** A running replica as a frame shows it. */
 import { binaryString } from "../core/bytes.ts";
 import type { NodeId } from "../core/ids.ts";
+import type { LogEntry } from "../core/ordered.ts";
 import type { Replication } from "../core/replications.ts";
 import { callsOf, decodeBatch } from "../data/batch.ts";
 import { ShardApplier } from "../node/shard-applier.ts";
@@ -11,6 +12,7 @@ import type { SimulatedHost } from "../sim/simulated-host.ts";
 import { keysOf } from "./command.ts";
 import type { EntryView, Facts, ReplicaView, ValueView } from "./frame.ts";
 import { shardOfGroup } from "./messages.ts";
+import { unlessSame } from "./sharing.ts";
 import { ballotText, bytesOf, clip, entryText, keyText, type NameOf, textOf } from "./text.ts";
 import { contentText, valueAt } from "./values.ts";
 import type { World } from "./world.ts";
@@ -32,10 +34,6 @@ const ROLES: Readonly<Partial<Record<Replication, Readonly<Record<string, string
   chain: { leader: "head" },
   paxos: { holder: "acceptor" },
 };
-
-/** `next`, unless `before` says the same. */
-export const unlessSame = <T>(before: T | undefined, next: T): T =>
-  before !== undefined && JSON.stringify(before) === JSON.stringify(next) ? before : next;
 
 export class ReplicaObserver {
   readonly #world: World;
@@ -103,9 +101,7 @@ export class ReplicaObserver {
           : { name: "term", number: term },
       members: (status.members ?? voters).map(nameOf),
       commitIndex: isOrdered ? commitIndex : 0,
-      facts: Object.fromEntries(
-        Object.entries(facts).flatMap(([name, fact]) => (fact ? [[name, String(fact)]] : [])),
-      ),
+      facts: presentFacts(facts),
     };
   }
 
@@ -137,6 +133,15 @@ export class ReplicaObserver {
   }
 }
 
+function presentFacts(all: Readonly<Record<string, string | number | null | undefined>>): Facts {
+  const facts: Record<string, string> = {};
+  for (const name in all) if (all[name]) facts[name] = String(all[name]);
+  return facts;
+}
+
+/** Each entry is in many frames. */
+const ENTRY_TEXTS = new WeakMap<LogEntry, string>();
+
 function logOf(
   { machine: { log, commitIndex }, hasViews }: OrderedReplica,
   nameOf: NameOf,
@@ -144,7 +149,9 @@ function logOf(
   return log.entries.slice(-SHOWN_ENTRIES).map((entry, i, { length }) => {
     const index = log.lastIndex - length + 1 + i;
     const term = hasViews ? epochOf(entry.term) : entry.term;
-    return { index, term, kind: entry.kind, text: entryText(entry, nameOf), committed: index <= commitIndex };
+    const text = (entry.kind === "command" && ENTRY_TEXTS.get(entry)) || entryText(entry, nameOf);
+    ENTRY_TEXTS.set(entry, text);
+    return { index, term, kind: entry.kind, text, committed: index <= commitIndex };
   });
 }
 

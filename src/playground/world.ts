@@ -140,7 +140,9 @@ export class World {
   #await(condition: () => boolean): void {
     while (!condition()) {
       if (this.now > START_LIMIT_MS)
-        throw new PlaygroundError("This cluster does not come to rest: try another seed or milder settings.");
+        throw new PlaygroundError(
+          "This cluster has not settled within 30 seconds: try another seed, fewer keys or more frequent anti-entropy.",
+        );
       this.runTo(this.now + 50);
     }
   }

@@ -1,0 +1,31 @@
+/** `node bench/playground-replay.mjs`: the playground without drawing, with 7 nodes and five writes a virtual second. Needs `npm run build`. */
+import { REPLICATIONS } from "../dist/core/replications.js";
+import { Playground } from "../dist/playground/playground.js";
+
+function milliseconds(work) {
+  const start = performance.now();
+  work();
+  return Number((performance.now() - start).toFixed(2));
+}
+
+const actions = Array.from({ length: 50 }, (_, i) => ({
+  at: i * 200,
+  action: { type: "request", client: "Ann", node: `n${(i % 7) + 1}`, command: "INCR x" },
+}));
+const rows = {};
+for (const protocol of REPLICATIONS) {
+  let playground;
+  const start = milliseconds(
+    () => (playground = new Playground({ setup: { protocol, nodes: 7, seed: 1 }, actions })),
+  );
+  const frames = Array.from({ length: 600 }, () => milliseconds(() => playground.advance(1000 / 60)));
+  const judge = milliseconds(() => playground.judge());
+  playground.advance(-100);
+  rows[protocol] = {
+    "start, ms": start,
+    "frame in real time, p99": frames.sort((a, b) => a - b)[594],
+    judge,
+    "branch after 10 s": milliseconds(() => playground.act({ type: "crash", node: "n1" })),
+  };
+}
+console.table(rows);

@@ -1,0 +1,62 @@
+import { expect, test } from "vitest";
+import { answer, ask, play } from "./playground.testkit.ts";
+
+test.each([
+  [false, "2", "violated"],
+  [true, "1", "linearizable"],
+])("a retry after a lost answer, request id %s, counts to %s", (requestId, count, verdict) => {
+  const playground = play("raft");
+  playground.act({ type: "intercept", to: "Ann", count: 1 });
+  expect(ask(playground, "n1", "INCR likes", { requestId }).state).toBe("unknown");
+  playground.act({ type: "retry", operation: 1, node: "n2" });
+  expect([answer(playground).result, playground.judge().verdict]).toEqual([count, verdict]);
+});
+
+test("a retry that fails leaves the first attempt in doubt", () => {
+  const playground = play("raft");
+  playground.act({ type: "intercept", to: "Ann", count: 1 });
+  ask(playground, "n1", "SET x 1");
+  playground.act({ type: "crash", node: "n3" });
+  playground.act({ type: "retry", operation: 1, node: "n3" });
+  expect(answer(playground).state).toBe("unknown");
+  expect([ask(playground, "n1", "GET x").result, playground.judge().verdict]).toEqual(["1", "linearizable"]);
+});
+
+test("a stale read contradicts only the write before it, and only from then on", () => {
+  const playground = play("raft", { keys: 3 });
+  playground.act({ type: "isolate", node: "n3" });
+  for (const command of ["GET k1", "SADD s a", "SET k1 new"]) ask(playground, "n1", command);
+  ask(playground, "n3", "GET k1", { client: "Bob", consistency: "stale" });
+  expect(playground.judge()).toEqual({
+    verdict: "violated",
+    operations: [3, 4],
+    sentence: expect.stringContaining("Ann got OK for SET k1 new; after that Bob got v1 for GET k1."),
+  });
+  playground.advance(-1);
+  expect(playground.judge().verdict).toBe("linearizable");
+});
+
+test.each(["raft", "gossip"] as const)(
+  "one node of %s is a single copy; what expires is left out",
+  (protocol) => {
+    const playground = play(protocol, { nodes: 1, shards: 2 });
+    const commands =
+      "SET a 5,INCR a,DECR a; INCR b,MGET a b,SADD s b a,SMEMBERS s,HSET h g 1 f 2,HGETALL h,DEL a,ZADD z 1 m,ZRANGE z 0 -1,SET t 1 PX 1,GET t";
+    for (const command of commands.split(",")) ask(playground, "n1", command);
+    expect(playground.judge()).toMatchObject({
+      verdict: "linearizable",
+      sentence: expect.stringMatching(/Not checked.*: t\.$/),
+    });
+  },
+);
+
+test("gives up on too many possible orders", () => {
+  const playground = play("raft", { nodes: 1 });
+  playground.act({ type: "intercept", to: "Bob" });
+  for (let i = 0; i < 30; i++)
+    playground.act({ type: "request", client: "Bob", node: "n1", command: `APPEND x ${i}` });
+  playground.act({ type: "retry", operation: 1 });
+  playground.advance(100);
+  ask(playground, "n1", "GET x");
+  expect(playground.judge().sentence).toContain("Too many operations overlap");
+});

@@ -1,0 +1,14 @@
+import { crc32 as native } from "node:zlib";
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import { tries } from "../../test/extent.ts";
+import { crc32, portableCrc32 } from "./platform.ts";
+
+test("Node uses zlib's checksum, and the portable one equals it", () => {
+  expect(crc32).toBe(native);
+  const data = fc.oneof(fc.uint8Array({ minLength: 1 }), fc.string({ unit: "grapheme", minLength: 1 }));
+  fc.assert(
+    fc.property(data, fc.nat(), (bytes, seed) => portableCrc32(bytes, seed) === native(bytes, seed)),
+    tries(),
+  );
+});
