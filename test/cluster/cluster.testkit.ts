@@ -182,6 +182,7 @@ export class TestCluster {
       const states = await Promise.all(
         this.nodes.filter((node) => node.isRunning).map((node) => node.status()),
       );
+      if (states.length === 0) throw new Error("all nodes have ended");
       return states.every((state) => state?.ready === true);
     }, "all nodes to be ready");
   }
