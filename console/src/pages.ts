@@ -28,13 +28,10 @@ export interface PageEntry {
 export const PAGES: readonly PageEntry[] = [
   { id: "cluster", title: "Cluster", group: "Observe", component: ClusterPage },
   { id: "break", title: "Break it", group: "Observe", component: BreakPage, useOffered: useCanBreak },
-  // Observe: over time
   { id: "time", title: "Time", group: "Observe", component: TimePage },
-  // Data
   { id: "data", title: "Keys", group: "Data", component: DataPage },
   { id: "keyspaces", title: "Keyspaces", group: "Data", component: KeyspacesPage },
   { id: "command", title: "Command line", group: "Data", component: CommandPage },
-  // Coordination
   { id: "locks", title: "Locks", group: "Coordination", component: LocksPage },
   { id: "queues", title: "Queues", group: "Coordination", component: QueuesPage },
   { id: "ledgers", title: "Ledgers", group: "Coordination", component: LedgersPage },
@@ -43,5 +40,4 @@ export const PAGES: readonly PageEntry[] = [
   { id: "transactions", title: "Transactions", group: "Coordination", component: TransactionsPage },
   { id: "users", title: "Users", group: "Manage", component: UsersPage },
   { id: "quarantine", title: "Quarantine", group: "Manage", component: QuarantinePage },
-  // Manage
 ];

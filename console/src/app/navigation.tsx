@@ -1,4 +1,4 @@
-/** A column beside the page; on a phone, a menu above it. */
+/** A column beside the page; on a phone, a strip above it that unfolds. */
 import { type ReactNode, useState } from "react";
 import { logOut, useSession } from "../api/index.ts";
 import { type PageEntry, PAGES } from "../pages.ts";
