@@ -32,10 +32,23 @@ const actions = [
   { at: 310, action: { type: "restart", node: `n${nodes}` } },
 ].sort((a, b) => a.at - b.at);
 
+/** Runs in the page: every frame is told that 1/60 s has passed, so that it does the same work on a slow machine. */
+function steadyFrames() {
+  const request = requestAnimationFrame;
+  let [frames, last] = [0, 0];
+  globalThis.requestAnimationFrame = (callback) =>
+    request((time) => {
+      if (time !== last) frames++;
+      last = time;
+      callback((frames * 1000) / 60, time);
+    });
+}
+
 /** Runs in the page. */
 async function gapsBetweenFrames(duration) {
-  const times = [await new Promise(requestAnimationFrame)];
-  while (times.at(-1) - times[0] < duration) times.push(await new Promise(requestAnimationFrame));
+  const frame = () => new Promise((resolve) => requestAnimationFrame((_, time) => resolve(time)));
+  const times = [await frame()];
+  while (times.at(-1) - times[0] < duration) times.push(await frame());
   return times.slice(1).map((time, i) => time - times[i]);
 }
 
@@ -43,6 +56,7 @@ async function measure(url, protocol) {
   const page = await browser.newPage({ viewport: { width: 1280, height: 800 } });
   const session = await page.context().newCDPSession(page);
   const history = encodeHistory({ setup: { protocol, nodes: Number(nodes), seed: 1 }, actions });
+  await page.addInitScript(steadyFrames);
   const opened = performance.now();
   await page.goto(`${url}#at=1&history=${history}`);
   await page.getByRole("timer").waitFor();

@@ -26,6 +26,7 @@ interface Settings {
 interface State extends Frame {
   /** Of the nodes. */
   readonly names: readonly string[];
+  readonly clients: readonly string[];
   readonly end: number;
   readonly actions: readonly TimedAction[];
   readonly judgement: Judgement;
@@ -260,6 +261,7 @@ export class Player {
       end,
       nodes: kept(before?.nodes, nodes),
       names: kept(before?.names, nodes.map(({ name }) => name)),
+      clients: kept(before?.clients, [...new Set(operations.map(({ client }) => client))]),
       links: kept(before?.links, frame.links),
       intercepts: kept(before?.intercepts, frame.intercepts),
       messages: kept(before?.messages, messages),

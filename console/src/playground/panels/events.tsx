@@ -1,5 +1,6 @@
 /** The history in sentences. Screen readers announce each as it is added. */
-import { type ReactNode, useLayoutEffect, useRef } from "react";
+import { memo, type ReactNode, useLayoutEffect, useRef } from "react";
+import type { Narration } from "../../../../src/playground/frame.ts";
 import { Panel } from "../controls.tsx";
 import { type PlayerProps, usePlayer } from "../player.ts";
 import { seconds } from "../words.ts";
@@ -16,13 +17,19 @@ export function Events({ player }: PlayerProps): ReactNode {
     <Panel title="Events">
       <div className="events" role="log" aria-label="Narration" tabIndex={0} ref={box}>
         {lines.size === 0 && <small>Nothing has happened yet.</small>}
-        {[...lines].map(([key, { at, kind, text }]) => (
-          <p key={key} className={`by-${kind}`}>
-            <small aria-hidden>{seconds(at)}</small>
-            {text}
-          </p>
+        {[...lines].map(([key, line]) => (
+          <Line key={key} {...line} />
         ))}
       </div>
     </Panel>
   );
 }
+
+const Line = memo(function Line({ at, kind, text }: Narration): ReactNode {
+  return (
+    <p className={`by-${kind}`}>
+      <small aria-hidden>{seconds(at)}</small>
+      {text}
+    </p>
+  );
+});

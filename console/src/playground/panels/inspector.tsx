@@ -127,7 +127,11 @@ function Actor({ player, select, name }: StageProps & { readonly name: string })
   return (
     <>
       <h2>
-        {name} <small>{node && (node.waiting ?? statusOf(node))}</small>
+        {name}{" "}
+        <small>
+          {node && (node.waiting ?? statusOf(node))}
+          {node?.state === "up" && node.replicas.length === 0 && ": remove another node to make room"}
+        </small>
       </h2>
       {node && (
         <div className="row">

@@ -1,6 +1,6 @@
 /** What the clients saw, as bars from invocation to completion, and the checker's verdict on it. */
-import { type ReactNode, useEffect, useRef } from "react";
-import type { Judgement } from "../../../../src/playground/frame.ts";
+import { memo, type ReactNode, useEffect, useRef } from "react";
+import type { Judgement, OperationView } from "../../../../src/playground/frame.ts";
 import { Panel } from "../controls.tsx";
 import { type PlayerProps, usePlayer } from "../player.ts";
 import { classes, outcomeOf, seconds } from "../words.ts";
@@ -39,39 +39,11 @@ export function Operations({ player }: PlayerProps): ReactNode {
       </p>
       <ol className="operations" ref={box} tabIndex={0}>
         {operations.map((operation, i) => {
-          const { id, client, node, command, state, attempts, invokedAt, completedAt, result } = operation;
+          const { id, state, invokedAt, completedAt } = operation;
           const contradicts = judgement.operations.includes(id);
-          const unanswered = state === "failed" || state === "unknown";
           return (
             <li key={id} className={classes(state, contradicts && "contradicts")}>
-              <div className="row">
-                <small>
-                  {client} at {node}
-                </small>
-                <code>
-                  {command} → <b>{outcomeOf(operation)}</b>
-                </code>
-                {attempts > 1 && (
-                  <span className="tag" data-tone="neutral">
-                    {attempts} attempts
-                  </span>
-                )}
-                {contradicts && (
-                  <span className="tag" data-tone="bad">
-                    contradiction
-                  </span>
-                )}
-                {unanswered && (
-                  <button
-                    className="chip"
-                    aria-label={`Retry ${command}`}
-                    onClick={() => player.act({ type: "retry", operation: id })}
-                  >
-                    Retry
-                  </button>
-                )}
-              </div>
-              {unanswered && <small title={result ?? ""}>{result?.split(". ")[0]}</small>}
+              <Summary player={player} operation={operation} contradicts={contradicts} />
               <div
                 className="track"
                 role="img"
@@ -87,3 +59,45 @@ export function Operations({ player }: PlayerProps): ReactNode {
     </Panel>
   );
 }
+
+interface SummaryProps extends PlayerProps {
+  readonly operation: OperationView;
+  readonly contradicts: boolean;
+}
+
+const Summary = memo(function Summary({ player, operation, contradicts }: SummaryProps): ReactNode {
+  const { id, client, node, command, state, attempts, result } = operation;
+  const unanswered = state === "failed" || state === "unknown";
+  return (
+    <>
+      <div className="row">
+        <small>
+          {client} at {node}
+        </small>
+        <code>
+          {command} → <b>{outcomeOf(operation)}</b>
+        </code>
+        {attempts > 1 && (
+          <span className="tag" data-tone="neutral">
+            {attempts} attempts
+          </span>
+        )}
+        {contradicts && (
+          <span className="tag" data-tone="bad">
+            contradiction
+          </span>
+        )}
+        {unanswered && (
+          <button
+            className="chip"
+            aria-label={`Retry ${command}`}
+            onClick={() => player.act({ type: "retry", operation: id })}
+          >
+            Retry
+          </button>
+        )}
+      </div>
+      {unanswered && <small title={result ?? ""}>{result?.split(". ")[0]}</small>}
+    </>
+  );
+});

@@ -1,5 +1,5 @@
 /** What every node holds. Logs are aligned by index, so that a divergence is a column that differs. */
-import { type ReactNode, useLayoutEffect, useRef, useState } from "react";
+import { memo, type ReactNode, useLayoutEffect, useRef, useState } from "react";
 import type { EntryView, Facts, NodeView, ReplicaView } from "../../../../src/playground/frame.ts";
 import { Choice, FactList, Panel } from "../controls.tsx";
 import { type PlayerProps, usePlayer } from "../player.ts";
@@ -58,10 +58,7 @@ function Logs({ rows }: { readonly rows: readonly Row[] }): ReactNode {
             {rows.map(({ node, replica }) => (
               <tr key={node.name} className={node.state}>
                 <th scope="row">{node.name}</th>
-                {indexes.map((index) => {
-                  const entry = replica?.log.find((each) => each.index === index);
-                  return <td key={index}>{entry && <Entry entry={entry} epoch={epoch} />}</td>;
-                })}
+                <Cells log={replica?.log} columns={indexes.join()} epoch={epoch} />
               </tr>
             ))}
           </tbody>
@@ -71,6 +68,20 @@ function Logs({ rows }: { readonly rows: readonly Row[] }): ReactNode {
     </>
   );
 }
+
+interface CellsProps {
+  readonly log: readonly EntryView[] | undefined;
+  /** Indexes with commas between them, which compare by value. */
+  readonly columns: string;
+  readonly epoch: string;
+}
+
+const Cells = memo(function Cells({ log, columns, epoch }: CellsProps): ReactNode {
+  return columns.split(",").map((column) => {
+    const entry = log?.find(({ index }) => index === Number(column));
+    return <td key={column}>{entry && <Entry entry={entry} epoch={epoch} />}</td>;
+  });
+});
 
 function Entry({ entry, epoch }: { readonly entry: EntryView; readonly epoch: string }): ReactNode {
   const { term, text, committed } = entry;

@@ -8,6 +8,7 @@ const CLIENTS = ["Ada", "Bob", "Cleo"];
 
 export function RequestForm({ player }: PlayerProps): ReactNode {
   const names = usePlayer(player, "names");
+  const clients = usePlayer(player, "clients");
   const operations = usePlayer(player, "operations");
   const [client, setClient] = useState(CLIENTS[0]!);
   const [chosen, setNode] = useState("");
@@ -42,7 +43,7 @@ export function RequestForm({ player }: PlayerProps): ReactNode {
         <Choice
           label="Client"
           value={client}
-          options={[...new Set([...CLIENTS, ...operations.map((each) => each.client)])]}
+          options={[...new Set([...CLIENTS, ...clients])]}
           onChange={setClient}
         />
         <Choice label="To node" value={node} options={names} onChange={setNode} />

@@ -26,6 +26,7 @@ interface Props {
 }
 
 const MOST_DRAWN = 150;
+const MOST_LABELS = 12;
 /** Beyond this many messages, a label is only the type. */
 const MOST_FULL_LABELS = 6;
 /** Of the monospaced type in labels; measuring text would force a layout. */
@@ -53,7 +54,10 @@ export function Messages({ layout, messages, time, selected, hinted, select }: P
     const text = shorten(isBrief ? message.type : message.label, 26);
     const width = text.length * LETTER_WIDTH + 12;
     const x = Math.max(width / 2, Math.min(layout.width - width / 2, point.x));
-    const label = isBackground(message) ? null : findRoom({ x, y: point.y, width }, labels);
+    const label =
+      isBackground(message) || labels.length >= MOST_LABELS
+        ? null
+        : findRoom({ x, y: point.y, width }, labels);
     if (label !== null) labels.push(label);
     return (
       <g

@@ -41,6 +41,7 @@ function Drawing({ size, ...props }: StageProps & { readonly size: Size }): Reac
   const { player, selection, select } = props;
   const nodes = usePlayer(player, "nodes");
   const names = usePlayer(player, "names");
+  const clients = usePlayer(player, "clients");
   const faults = usePlayer(player, "links");
   const operations = usePlayer(player, "operations");
   const lesson = usePlayer(player, "lesson");
@@ -48,15 +49,7 @@ function Drawing({ size, ...props }: StageProps & { readonly size: Size }): Reac
     () => [...new Map(operations.map((each) => [each.client, each])).values()],
     [operations],
   );
-  const layout = useMemo(
-    () =>
-      layOut(
-        size,
-        names,
-        latest.map(({ client }) => client),
-      ),
-    [size, names, latest],
-  );
+  const layout = useMemo(() => layOut(size, names, clients), [size, names, clients]);
 
   const chosen = selection !== null && "name" in selection ? selection.name : null;
   const viewBox = `0 0 ${layout.width} ${layout.height}`;
