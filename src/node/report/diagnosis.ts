@@ -2,7 +2,7 @@
 import { SYSTEM_GROUP } from "../../core/ids.ts";
 import type { NodeStatus } from "../api.ts";
 import { type Outage, outagesOf, presentNodes } from "./availability.ts";
-import type { ClusterView } from "./cluster-view.ts";
+import { type ClusterView, needsLeader } from "./cluster-view.ts";
 import { alike, listOf, sentence, shardsOf } from "./phrases.ts";
 
 interface Problem {
@@ -18,7 +18,7 @@ interface Problem {
 export interface Diagnosis {
   readonly health: "healthy" | "degraded" | "unavailable";
   readonly summary: string;
-  /** Critical ones first. */
+  /** Outages first. */
   readonly problems: readonly Problem[];
 }
 
@@ -43,9 +43,10 @@ export function diagnose(
   { ignored = [] }: { readonly ignored?: readonly string[] } = {},
 ): Diagnosis {
   const statuses = view.nodes.flatMap(({ status }) => status ?? []);
-  const outages = [...unservedShards(view), ...heldWrites(view), ...nobodyReady(statuses)];
   const problems = [
-    ...outages,
+    ...unservedShards(view),
+    ...nobodyReady(statuses),
+    ...heldWrites(view),
     ...missingNodes(view),
     ...brokenLinks(view),
     ...statuses.flatMap((status) => [...nodeProblems(status), ...storageProblems(status)]),
@@ -54,7 +55,7 @@ export function diagnose(
     ...quarantinedRequests(view),
     ...mixedVersions(statuses),
   ].filter(({ code }) => !ignored.includes(code));
-  if (outages.length > 0)
+  if (problems.some(({ severity }) => severity === "critical"))
     return { health: "unavailable", summary: "Not all requests can be served.", problems };
   if (problems.length > 0)
     return {
@@ -105,9 +106,10 @@ function unservedShards(view: ClusterView): Problem[] {
   });
 }
 
-const heldWrites = ({ quarantine }: ClusterView): Problem[] =>
-  quarantine.held.map(({ keyspace, shard, fingerprint, index, awaited }) =>
-    critical(
+/** Without a common log, the other replicas go on serving. */
+const heldWrites = ({ quarantine, shards }: ClusterView): Problem[] =>
+  quarantine.held.map(({ group, keyspace, shard, fingerprint, index, awaited }) =>
+    (shards.some((each) => each.group === group && needsLeader(each)) ? critical : warning)(
       "held-write",
       `${shardsOf(keyspace, [shard])} has stopped before the quarantined write ${fingerprint} in log entry ${index}`,
       awaited.length > 0
