@@ -21,7 +21,7 @@ export function ClusterPage(): ReactNode {
   const { query } = usePlace();
   const { data } = live;
   if (data !== undefined && query.size > 0) {
-    const [title, detail] = detailOf(data, query);
+    const { title, detail } = detailOf(data, query);
     return (
       <div key={title} ref={startAtTop}>
         <Page title={title} back={{ href: href(["cluster"]), label: "Cluster" }}>
@@ -50,21 +50,26 @@ export function ClusterPage(): ReactNode {
   );
 }
 
-function detailOf(overview: Overview, query: URLSearchParams): [title: string, detail: ReactNode] {
+function detailOf(overview: Overview, query: URLSearchParams): { title: string; detail: ReactNode } {
   const node = overview.nodes.find(({ name }) => name === query.get("node"));
-  if (node) return [`Node ${node.name}`, <NodeDetail overview={overview} node={node} />];
+  if (node) return { title: `Node ${node.name}`, detail: <NodeDetail overview={overview} node={node} /> };
   for (const keyspace of overview.keyspaces) {
     const shard = keyspace.shards.find(({ group }) => String(group) === query.get("group"));
     if (shard)
-      return [
-        isSystem(keyspace) ? "System group" : `Shard ${shard.shard} of ${keyspace.name}`,
-        <ShardDetail keyspace={keyspace} shard={shard} />,
-      ];
+      return {
+        title: isSystem(keyspace) ? "System group" : `Shard ${shard.shard} of ${keyspace.name}`,
+        detail: <ShardDetail keyspace={keyspace} shard={shard} />,
+      };
     if (keyspace.name === query.get("keyspace"))
-      return [`Keyspace ${keyspace.name}`, <KeyspaceDetail overview={overview} keyspace={keyspace} />];
+      return {
+        title: `Keyspace ${keyspace.name}`,
+        detail: <KeyspaceDetail overview={overview} keyspace={keyspace} />,
+      };
   }
-  return [
-    "Not found",
-    <Empty title="No such node, keyspace or shard">It was removed, or your roles do not cover it.</Empty>,
-  ];
+  return {
+    title: "Not found",
+    detail: (
+      <Empty title="No such node, keyspace or shard">It was removed, or your roles do not cover it.</Empty>
+    ),
+  };
 }

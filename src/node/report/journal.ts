@@ -33,10 +33,11 @@ export class Journal {
     return this.#entries.filter(({ at }) => at > time);
   }
 
-  look(wall: Millis, now: NodeStatus): void {
+  /** Returns whether something has happened. */
+  look(wall: Millis, now: NodeStatus): boolean {
     const before = this.#before;
     // Until it is ready a node replays its log, and what changes then is no news.
-    if (before === null && !now.ready) return;
+    if (before === null && !now.ready) return false;
     const changes: Change[] =
       before === null
         ? [{ kind: "node", tone: "good", text: `${now.name} started, with version ${now.version}` }]
@@ -51,10 +52,11 @@ export class Journal {
     this.#leaders = new Map(
       now.replicas.map(({ group, leader }) => [group, leader ?? this.#leaders.get(group) ?? null]),
     );
-    if (changes.length === 0) return;
+    if (changes.length === 0) return false;
     const at = Math.max(Math.round(wall), (this.#entries.at(-1)?.at ?? 0) + 1);
     const seen = changes.map((change) => ({ ...change, text: sentence(change.text), at, by: now.name }));
     this.#entries = [...this.#entries, ...seen].slice(-MAX_EVENTS);
+    return true;
   }
 
   #replicaChanges(before: NodeStatus, now: NodeStatus): Change[] {

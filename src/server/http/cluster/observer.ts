@@ -9,7 +9,7 @@ import type { Reports } from "./overview.ts";
 
 /** A status costs time for each replica, so nodes with many of them are looked at less often. */
 const LOOK_MS = { least: 250, perReplica: 3 };
-const REUSE_MS_PER_REPLICA = 2;
+const REUSE_MS_PER_REPLICA = 4;
 
 export class ClusterObserver {
   readonly #node: KvorumNode;
@@ -18,6 +18,7 @@ export class ClusterObserver {
   #journals = new Map<string, readonly Observation[]>();
   #reports: Promise<Reports> | null = null;
   #reportsUntil: Millis = 0;
+  #hasNews = false;
   #events: Promise<readonly ClusterEvent[]> | null = null;
   #timer: NodeJS.Timeout | undefined;
 
@@ -36,7 +37,7 @@ export class ClusterObserver {
   }
 
   reports(): Promise<Reports> {
-    if (this.#reports === null || performance.now() >= this.#reportsUntil)
+    if (this.#reports === null || this.#hasNews || performance.now() >= this.#reportsUntil)
       this.#reports = this.#collectReports();
     return this.#reports;
   }
@@ -48,7 +49,7 @@ export class ClusterObserver {
   #lookIn(delay: Millis): void {
     this.#timer = setTimeout(() => {
       const status = this.#node.status();
-      this.#journal.look(Date.now(), status);
+      if (this.#journal.look(Date.now(), status)) this.#hasNews = true;
       this.#lookIn(Math.max(LOOK_MS.least, LOOK_MS.perReplica * status.replicas.length));
     }, delay).unref();
   }
@@ -56,6 +57,7 @@ export class ClusterObserver {
   async #collectReports(): Promise<Reports> {
     const own = this.#node.status();
     this.#reportsUntil = Infinity;
+    this.#hasNews = false;
     const nodes = await Promise.all(
       own.nodes.map(async (info) => {
         const status = info.id === own.id ? own : await this.#ask<NodeStatus>(info.id, "status", null);
