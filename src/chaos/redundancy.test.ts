@@ -69,6 +69,12 @@ describe("redundancy", () => {
     expect(redundancyMissing(cluster({ lag: { "2": 5 } }))).toBe(null);
   });
 
+  test("is not while any replica still needs a majority of the former voters", () => {
+    const statuses = cluster();
+    Object.assign(statuses[2]!.replicas[1]!, { outgoing: [1, 2, 9] });
+    expect(redundancyMissing(statuses)).toBe("group 5 still needs its former voters");
+  });
+
   const cases: readonly (readonly [Told, RegExp])[] = [
     [{ led: false }, /shard 0 of k has no leader/],
     [{ voters: [1, 2] }, /2 of 3 voters/],

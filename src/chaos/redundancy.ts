@@ -10,6 +10,7 @@ export function redundancyMissing(statuses: readonly NodeStatus[]): string | nul
   const present = new Set(statuses.map(({ id }) => id));
   const leaders = new Map<number, ReplicaStatus>();
   for (const replica of statuses.flatMap(({ replicas }) => replicas)) {
+    if (replica.outgoing !== undefined) return `group ${replica.group} still needs its former voters`;
     if (replica.role !== "leader") continue;
     const known = leaders.get(replica.group);
     if (known === undefined || known.term < replica.term) leaders.set(replica.group, replica);

@@ -10,6 +10,8 @@ export interface ReplicaDescription {
   readonly commitIndex: number;
   readonly appliedIndex: number;
   readonly voters: readonly NodeId[];
+  /** While the voters change: the former ones, of whom a majority is still needed too. */
+  readonly outgoing?: readonly NodeId[];
   readonly learners: readonly NodeId[];
   /** At the leader: how many entries each other replica is behind. */
   readonly lag: Readonly<Record<string, number>>;

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Redis } from "ioredis";
 import { freePorts } from "../../src/chaos/free-ports.ts";
+import { redundancyMissing } from "../../src/chaos/redundancy.ts";
 import { PATIENCE_MS } from "../patience.ts";
 import type { AdminRequest, AdminResult, NodeStatus } from "../../src/node/api.ts";
 
@@ -54,6 +55,8 @@ export class TestNode {
         `--peer-port=${peer}`,
         // Several, so that every node leads some.
         "--default-shards=8",
+        // On a busy machine an election can outlast the default.
+        "--limits-request-timeout=30s",
         ...this.args,
       ],
       { stdio: ["ignore", "pipe", "pipe"] },
@@ -81,7 +84,7 @@ export class TestNode {
   async status(): Promise<NodeStatus | null> {
     try {
       const response = await fetch(`http://127.0.0.1:${this.ports.http}/v1/status`, {
-        signal: AbortSignal.timeout(2000),
+        signal: AbortSignal.timeout(10_000),
       });
       return (await response.json()) as NodeStatus;
     } catch {
@@ -185,6 +188,14 @@ export class TestCluster {
       if (states.length === 0) throw new Error("all nodes have ended");
       return states.every((state) => state?.ready === true);
     }, "all nodes to be ready");
+  }
+
+  /** Until the cluster can spare a node again. */
+  async untilWhole(): Promise<void> {
+    await until(async () => {
+      const states = await Promise.all(this.nodes.map((node) => node.status()));
+      return states.every((state) => state !== null) && redundancyMissing(states) === null;
+    }, "all shards to have all replicas");
   }
 
   /** The node that leads most shards right now. */

@@ -77,11 +77,7 @@ describe("a cluster of three processes", () => {
     rmSync(victim.directory, { recursive: true });
     victim.start();
     await cluster.untilReady();
-    await until(async () => {
-      const status = await victim.status();
-      const shards = status?.replicas.filter((replica) => replica.keyspace === "default") ?? [];
-      return shards.length === 8 && shards.every((replica) => replica.voters.includes(status!.id!));
-    }, "the new directory to vote in every shard");
+    await cluster.untilWhole();
     await writers.stop();
     // Whatever is acknowledged survives without the two others' memory of it: only the new directory and one more are up.
     await cluster.nodes[0]!.signal("SIGKILL");

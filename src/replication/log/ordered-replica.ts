@@ -278,7 +278,7 @@ export class OrderedReplica implements Hosted {
 
   describe(): ReplicaDescription {
     const machine = this.#machine;
-    const { voters, learners } = machine.configuration;
+    const { voters, outgoing, learners } = machine.configuration;
     return {
       role: this.#failure === null ? machine.role : "failed",
       term: machine.term,
@@ -287,6 +287,7 @@ export class OrderedReplica implements Hosted {
       commitIndex: machine.commitIndex,
       appliedIndex: this.appliedIndex,
       voters,
+      ...(outgoing.length > 0 && { outgoing }),
       learners,
       lag: this.isLeader
         ? Object.fromEntries([...machine.peersLag()].map(([node, lag]) => [String(node), lag]))
