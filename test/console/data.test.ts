@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import type { Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Reply } from "../../src/core/reply.ts";
@@ -112,6 +113,14 @@ test("any bytes are a key or a value, and markup stays text", async () => {
   await field(page, "Value").fill("00 FE");
   await press(page, "Save");
   await expect.poll(async () => [...((await run("get", binary)) as Uint8Array)]).toEqual([0, 0xfe]);
+  const [download] = await Promise.all([page.waitForEvent("download"), press(page, "Download")]);
+  expect([...readFileSync(await download.path())]).toEqual([0, 0xfe]);
+  await choose(page, "(empty)");
+  await page
+    .locator("input[type=file]")
+    .setInputFiles({ name: "a.bin", mimeType: "application/octet-stream", buffer: binary });
+  await submit(page, "Replace");
+  await expect.poll(() => field(page, "Value").inputValue()).toBe("41 ff");
   await choose(page, "..");
   await press(page, "Delete");
   await submit(page, "Delete");

@@ -1,6 +1,6 @@
 /** Searching a keyspace: the prefixes with their counts, and the keys a page at a time. */
 import { type KeyboardEvent, type ReactNode, useEffect, useState } from "react";
-import { call, type Input } from "../api/index.ts";
+import { call, type Input, useApi } from "../api/index.ts";
 import {
   Badge,
   Button,
@@ -91,13 +91,24 @@ function Prefixes(): ReactNode {
   }
   const largest = [...counts].sort((a, b) => b[1] - a[1] || (a[0] < b[0] ? -1 : 1)).slice(0, LARGEST_GROUPS);
   const total = scan.steps.reduce((sum, { keys }) => sum + keys, 0);
+  // The shards know how many keys they have long before these are grouped.
+  const isAll = /^\*?$/.test(place.q) && place.type === undefined && scan.state !== "done";
+  const size = useApi(
+    "GET /v1/keyspaces/{keyspace}/size",
+    { params: { keyspace: place.keyspace } },
+    { enabled: isAll },
+  );
+  const summary =
+    isAll && size.data && size.data.keys > total
+      ? `${plural(size.data.keys, "key")}, ${Math.floor((100 * total) / size.data.keys)}% grouped`
+      : plural(total, "key") + (scan.state === "done" ? "" : " so far");
   const parent = isPrefix(place.q) ? place.q.replace(/[^:]*:?\*?$/, "") : "";
   return (
     <>
       <div className="data-spread">
         <div className="row">
           <strong role="status" aria-busy={scan.state === "running"}>
-            {plural(total, "key") + (scan.state === "done" ? "" : " so far")}
+            {summary}
           </strong>
           {place.q !== "" && (
             <a href={dataHref({ ...place, q: parent })}>{parent === "" ? "All keys" : `Up to ${parent}`}</a>

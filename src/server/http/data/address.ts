@@ -3,9 +3,8 @@
  * how Redis clients write it and how requests find their shard (`RoutingTable.keyspaceOfKey`); here the path names the
  * keyspace, and keys go without. Keys of the default keyspace have no such beginning.
  */
+import { binaryString } from "../../../core/bytes.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
-
-const COLON = 0x3a;
 
 export class Addressing {
   readonly keyspace: string;
@@ -40,9 +39,12 @@ export class Addressing {
 
   /** The other keyspace whose name stands before the first colon. */
   owner(key: Uint8Array): string | null {
-    const colon = key.indexOf(COLON);
-    if (colon <= 0) return null;
-    const name = Buffer.from(key.subarray(0, colon)).toString("latin1");
+    return this.ownerOfText(binaryString(key));
+  }
+
+  /** The same for a binary string. */
+  ownerOfText(key: string): string | null {
+    const name = key.slice(0, Math.max(key.indexOf(":"), 0));
     return this.#others.has(name) ? name : null;
   }
 }

@@ -15,7 +15,7 @@ import { keyType } from "./shown.ts";
 /** About as many keys are looked at for one request, and at most as many bytes of them kept. */
 const MOST_KEYS = 40_000;
 const MOST_BYTES = 8 * 1024 * 1024;
-/** One read, which takes about a millisecond. */
+/** One read; others are served between two of them. */
 const STEP_KEYS = 1000;
 const LEAST_STEP_KEYS = 16;
 const SHARDS_AT_ONCE = 8;
@@ -81,7 +81,8 @@ export async function walk(request: Checked<Search, unknown>, wanted = Infinity)
     ];
     const { next, elements } = pageOf(await readShard(request, lane.group, ".scan", args));
     for (const element of elements) {
-      if (addressing.outside(element) !== null) found.push(binaryString(element));
+      const key = binaryString(element);
+      if (addressing.ownerOfText(key) === null) found.push(key);
       spent.bytes += element.length;
     }
     spent.keys += lane.step;
