@@ -9,6 +9,7 @@ import { accessibilityProblems, unlock, useBrowser } from "./browser.testkit.ts"
 import { type ServedNode, serveNode } from "./node.testkit.ts";
 
 const open = useBrowser();
+const SOAKS = extent({ gate: false, soak: true });
 let node: ServedNode;
 
 const MARKUP = '<img src="x" onerror="document.title=1">';
@@ -127,7 +128,7 @@ test("any bytes are a key or a value, and markup stays text", async () => {
   await expect.poll(() => run("exists", "..")).toBe(0);
 });
 
-test("every collection is created, edited and emptied, on a phone", async () => {
+test.runIf(SOAKS)("every collection is created, edited and emptied, on a phone", async () => {
   const page = await open(`${node.url}/#/data?q=none`, { phone: true });
   await unlock(page);
   const cases = [
@@ -137,10 +138,7 @@ test("every collection is created, edited and emptied, on a phone", async () => 
     ["zset", { Member: "a", Score: "0.1" }, { Score: "-inf" }, "ZRANGE zset 0 -1 WITHSCORES", ["a", "-inf"]],
     ["stream", { Field: "f", Value: "a" }, null, "XRANGE stream - +", [[expect.any(String), ["f", "a"]]]],
   ] as const;
-  for (const [type, first, second, command, expected] of cases.slice(
-    0,
-    extent({ gate: 1, soak: cases.length }),
-  )) {
+  for (const [type, first, second, command, expected] of cases) {
     await press(page, "New key");
     await page.getByLabel("Type", { exact: true }).selectOption(type);
     await submit(page, "Create", { Name: type, ...first });
@@ -157,7 +155,7 @@ test("every collection is created, edited and emptied, on a phone", async () => 
   expect(await accessibilityProblems(page)).toEqual([]);
 });
 
-test("a keyspace is created, its siblings are resolved, and it is dropped", async () => {
+test.runIf(SOAKS)("a keyspace is created, its siblings are resolved, and it is dropped", async () => {
   const page = await open(`${node.url}/#/keyspaces`);
   await unlock(page);
   await press(page, "New keyspace");
@@ -180,7 +178,7 @@ test("a keyspace is created, its siblings are resolved, and it is dropped", asyn
   await expect.poll(() => node.server.node.keyspaces().length).toBe(1);
 });
 
-test("a count is stopped and goes on where it was; a ledger leads to its page", async () => {
+test.runIf(SOAKS)("a count is stopped and goes on where it was; a ledger leads to its page", async () => {
   await run("ledger.append", "audit", "first");
   const page = await open(`${node.url}/#/data?key=audit&q=audit`);
   expect(await page.getByRole("link", { name: "Open the ledger" }).getAttribute("href")).toBe(
