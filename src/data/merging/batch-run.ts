@@ -12,6 +12,7 @@ export function* batchSteps(batch: Batch, work: Writing, observer?: BatchObserve
   const { operations, seed } = batch;
   work.now = batch.time;
   work.maxValueBytes = batch.maxValueBytes;
+  work.upgraded = batch.upgraded === true;
   work.meta.observeReceived(batch.time);
   work.begin();
   const replies: Reply[] = [];

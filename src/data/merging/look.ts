@@ -194,6 +194,8 @@ export class Look {
 /** A batch of commands at work: what it wrote and removed. */
 export class Writing extends Look {
   maxValueBytes = 0;
+  /** See `BatchHeader`. */
+  upgraded = false;
   /** By address. */
   readonly #changed = new Map<string, Held>();
   #dots: Dot[] = [];

@@ -29,6 +29,7 @@ export class Replica {
   readonly #conflicts: Conflicts;
   /** How often the last run let others go on. */
   pauses = 0;
+  upgraded = true;
   time = 1_700_000_000_000;
   seed = 1;
 
@@ -68,7 +69,12 @@ export class Replica {
   write(...calls: readonly CommandCall[]): readonly Reply[] {
     const builder = new BatchBuilder();
     for (const each of calls) builder.add({ kind: "command", ...each });
-    const payload = builder.finish({ time: this.time, seed: this.seed++, maxValueBytes: 1 << 20 });
+    const payload = builder.finish({
+      time: this.time,
+      seed: this.seed++,
+      maxValueBytes: 1 << 20,
+      upgraded: this.upgraded,
+    });
     return this.apply({ type: "command", payload });
   }
 

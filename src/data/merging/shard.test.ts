@@ -368,6 +368,22 @@ test("a damaged or foreign delta is refused before anything changes", () => {
   expect(() => new Replica(2, 10, a.records, a.shard.encodeMeta())).toThrow(CodecError);
 });
 
+test.each([
+  [true, "eggs"],
+  [false, "milk and bread"],
+])(
+  "resolving is refused if it would drop an unseen write of the same replica; upgraded: %s",
+  (upgraded, kept) => {
+    const [a] = two();
+    a.upgraded = upgraded;
+    a.run("SET", "cart", "milk");
+    const [token] = a.read(call(".siblings", "cart")).reply as [Uint8Array];
+    a.run("SET", "cart", "eggs");
+    expect(a.run(".resolve", "cart", token, "milk and bread")).toHaveProperty(upgraded ? "error" : "status");
+    expect(a.run("GET", "cart")).toBe(kept);
+  },
+);
+
 test("the application sees concurrent values, and its write replaces those that it has seen and no other", () => {
   const [a, b] = two();
   a.run("SET", "cart", "milk");

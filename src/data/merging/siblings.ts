@@ -1,6 +1,6 @@
 /**
  * Concurrent writes seen and resolved by the application, in keyspaces made with `conflicts: siblings`. The token says what its reader
- * saw: a write with it replaces that, and stands beside whatever came since.
+ * saw: a write with it replaces that, and stands beside whatever came since at other replicas.
  *
  * Of what the reader saw elsewhere only that is replaced which has arrived here; the rest shows up as siblings once it comes. A token that
  * could hide events to come would let a client make writes of others disappear.
@@ -18,6 +18,11 @@ import type { Look, MergingCommand, Writing } from "./look.ts";
 const NO_SIBLINGS = new Failure(
   "ERR this keyspace shows only one of concurrent writes; create it with conflicts: siblings to see all",
   "contradiction",
+);
+
+const WOULD_REPLACE_UNSEEN = new Failure(
+  "ERR this replica has taken another write since the token was read; read the siblings again",
+  "conflict",
 );
 
 interface Place {
@@ -64,6 +69,11 @@ function resolve(work: Writing, args: Args): Reply {
   const key = keyArg(args, 0);
   const other = place.kind === STRING ? work.string(key) : work.size(key, FIELD);
   if (other instanceof Failure) return other;
+  // A cell holds one write of each replica. Version 0.1.0 dropped the unseen one, and its log has to replay as it ran.
+  const own = work
+    .cell(key, place.kind, place.part)
+    ?.writes.find(({ dot }) => dot.replica === work.meta.clock.node);
+  if (work.upgraded && own !== undefined && !knows(seen, own.dot)) return WOULD_REPLACE_UNSEEN;
   work.changeCell(
     key,
     place.kind,

@@ -461,6 +461,7 @@ export class MergingReplica implements Hosted {
       time: this.#host.proposalTime(),
       seed: Math.floor(this.#host.random.next() * 2 ** 32),
       maxValueBytes: this.#host.maxValueBytes(this.group),
+      upgraded: this.#host.isUpgraded(),
     });
     this.#step({ type: "propose", id, command, w });
   }

@@ -194,7 +194,7 @@ async function editMerging(request: Request, ask: Ask, plan: Plan): Promise<void
     throw problem("contradiction", "In a keyspace that merges, only strings can be created with an expiry.");
   await verify(request, ask, plan);
   if (edit.op === "resolve") {
-    // A replica's write replaces its own earlier ones, also those that the token does not name.
+    // Whoever resolves by hand expects one value to remain, not a new sibling.
     const [token] = (await ask(".siblings", ...(edit.field ? [edit.field] : []))) as [Uint8Array];
     if (!edit.token.equals(token)) throw changed();
   }
