@@ -15,6 +15,8 @@ interface Promises {
   readonly merges?: true;
   /** Replicas agree on each key by itself: one key is linearizable, has versions and exactly-once writes, and nothing spans keys. */
   readonly perKey?: true;
+  /** With `perKey`: the data is in another engine, and nodes store none of it. It has a feed of changes, so locks and watching work too. */
+  readonly external?: true;
   /** Of each shard one replica decides, and the others and all nodes know which. Otherwise any replica can be asked. */
   readonly leader: boolean;
   /** What a read may ask for; the first one is what it gets otherwise. */
