@@ -339,7 +339,11 @@ describe("kvorum node", () => {
     for (const group of ["2", "system", "all"]) {
       expect(await fakeProcess().run("node", "transfer-leader", group, "--to", "n1", "--url", url)).toBe(0);
     }
-    expect(nodes[0]!.adminRequests.map((request) => "to" in request && [request.group, request.to])).toEqual([
+    expect(
+      nodes[0]!.adminRequests.map(
+        (request) => request.type === "transfer-leader" && [request.group, request.to],
+      ),
+    ).toEqual([
       [2, "n1"],
       [0, "n1"],
       [0, "n1"],

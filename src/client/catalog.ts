@@ -23,8 +23,18 @@ export function drift(declared: Declarations, { keyspaces }: Topology): KvorumEr
 /** Replication is compared even where it is left out: the calls of an ordered keyspace promise more than a merging one keeps. */
 function differencesOf(options: KeyspaceOptions, actual: KeyspaceInfo): string[] {
   const { replication = "raft", replicas, shards, limits, quorum, conflicts, placement, ack } = options;
+  // A program that was written before a migration between ordered protocols still starts after it.
+  const hasMigrated =
+    actual.formerly?.includes(replication) === true &&
+    replication !== actual.replication &&
+    promisesOf(actual.replication).ordered;
   const pairs = {
-    replication: [replication, actual.replication],
+    ...(!hasMigrated && {
+      replication: [replication, actual.replication],
+      ack: [ack, actual.ack],
+      answer: [options.answer, actual.answer],
+      order: [options.order, actual.order],
+    }),
     replicas: [replicas, actual.replicas],
     shards: [shards, actual.shards],
     maxKeyBytes: [limits?.maxKeyBytes, actual.limits.maxKeyBytes],
@@ -36,9 +46,6 @@ function differencesOf(options: KeyspaceOptions, actual: KeyspaceInfo): string[]
     sloppy: [quorum?.sloppy, actual.quorum?.sloppy],
     conflicts: [conflicts, actual.conflicts],
     placement: [placement, actual.placement],
-    ack: [ack, actual.ack],
-    answer: [options.answer, actual.answer],
-    order: [options.order, actual.order],
   };
   return Object.entries(pairs)
     .filter(([, [wanted, found]]) => wanted !== undefined && wanted !== found)

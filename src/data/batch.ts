@@ -79,6 +79,11 @@ export type Transaction = Extract<Operation, { readonly kind: "transaction" }>;
 export const callsOf = (operation: Operation): readonly CommandCall[] =>
   operation.kind === "transaction" ? operation.calls : [operation];
 
+export const isLasting = (operation: Operation): boolean =>
+  operation.kind === "command"
+    ? operation.spec.lasting
+    : operation.step !== undefined || operation.calls.some(({ spec }) => spec.lasting);
+
 /** Follows a batch that is being applied. */
 export interface BatchObserver {
   onOperationDone(): void;

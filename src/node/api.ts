@@ -22,6 +22,8 @@ import type { Crossing } from "../core/crossings.ts";
 import type { Layout } from "../placement/layout.ts";
 import type { RangeRequest } from "./catalog/ranges.ts";
 import type { Inquiries } from "./report/inquiries.ts";
+import type { Migration } from "../core/migration.ts";
+import type { MigrationRequest } from "./catalog/migration.ts";
 
 export interface CallOptions {
   /** Milliseconds until the caller gets `timeout`. Default: the node's `requestTimeout`. */
@@ -91,6 +93,10 @@ export interface KeyspaceSpec extends ReplicationChoice {
   readonly placement: Placement;
   /** Only with placement `range`. */
   readonly layout?: Layout;
+  /** The one under way, or else the last one. */
+  readonly migration?: Migration;
+  /** The protocols that it has migrated from. */
+  readonly formerly?: readonly ReplicationChoice["replication"][];
 }
 
 /** A keyspace that is to be created: the catalog has defaults for what is left out, and refuses what contradicts itself. */
@@ -268,6 +274,7 @@ export type AdminRequest =
   /** Spreads its shards evenly over the nodes that there are now. */
   | { readonly type: "keyspace-spread"; readonly name: string }
   | RangeRequest
+  | MigrationRequest
   /** A user with a verifier in place of the password: see `src/server/security`. */
   | UserSet
   | UserDelete

@@ -493,6 +493,7 @@ export class Node implements KvorumNode {
       router.retryParked();
       this.#requests.ranges.retry();
       running.ranges.tend();
+      running.migrations.follow();
     });
   }
 

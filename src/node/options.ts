@@ -102,7 +102,7 @@ export interface NodeOptions {
   readonly observe?: (event: ReplicaEvent) => void;
 }
 
-export type ReplicaEvent =
+export type ReplicaEvent = { readonly era?: number } & (
   | { readonly type: "leader"; readonly node: NodeId; readonly group: GroupId; readonly term: number }
   | {
       /** After every step of a machine: its log as it is now, not to be kept. */
@@ -119,7 +119,8 @@ export type ReplicaEvent =
       readonly group: GroupId;
       readonly index: LogIndex;
       readonly command: Uint8Array;
-    };
+    }
+);
 
 export const DEFAULT_TIMINGS: RaftTimings = {
   electionTimeoutMin: 300,

@@ -8,7 +8,7 @@
 import { type GroupId, type NodeId, SYSTEM_GROUP, writeId } from "../core/ids.ts";
 import type { GroupMembers } from "../core/merging.ts";
 import { promisesOf } from "../core/replications.ts";
-import type { DiskError, Logger } from "../core/world.ts";
+import { DiskError, type Logger } from "../core/world.ts";
 import type { ShardRecords } from "../storage/state/records.ts";
 import type { StateStore } from "../storage/state/state-store.ts";
 import type { WriteAheadLog } from "../storage/log/write-ahead-log.ts";
@@ -25,11 +25,15 @@ const RETRY_FULL_MS = 500;
 /** Replicas that are opened in one turn: the node goes on serving while a keyspace of a thousand shards comes. */
 const OPENED_AT_ONCE = 50;
 
+/** Of each group: enough for the first words of its founders. */
+const MOST_EARLY_MESSAGES = 32;
+
 export interface ReplicaSetHost extends OpeningHost {
   /** Before it starts. */
   onOpened(replica: Replica): void;
   /** It is gone from here; what it has counted still counts. */
   onDeleted(replica: Replica): void;
+  onDamaged(problem: DiskError): void;
   /** The founding members, on a node that is one of them. */
   readonly founders: readonly NodeId[] | null;
 }
@@ -48,6 +52,8 @@ export class ReplicaSet {
   readonly #logger: Logger;
   /** To be opened in the next turns. */
   readonly #unopened = new Set<GroupId>();
+  /** Messages of an era that is about to begin here: their repetition would lengthen the pause. */
+  readonly #early = new Map<GroupId, (() => void)[]>();
   #closed = false;
 
   constructor(host: ReplicaSetHost, log: WriteAheadLog, state: StateStore, recovered: RecoveredLog) {
@@ -68,8 +74,20 @@ export class ReplicaSet {
     return replica?.kind === "ordered" ? replica : undefined;
   }
 
+  /** A replica hears only those of its own era. */
+  deliver(from: NodeId, group: GroupId, era: number, message: Uint8Array): void {
+    const replica = this.#forMessage(group, message);
+    if (replica?.kind !== "ordered" || replica.era === era) replica?.onMessage(from, message);
+    else if (era > replica.era && replica.sealedBy !== null) {
+      const early = this.#early.get(group) ?? [];
+      const copy = message.slice();
+      if (early.length < MOST_EARLY_MESSAGES) early.push(() => this.deliver(from, group, era, copy));
+      this.#early.set(group, early);
+    }
+  }
+
   /** The replica that a message of its group's protocol is for. A hint for another node makes this one stand in for it. */
-  forMessage(group: GroupId, message: Uint8Array): Replica | null {
+  #forMessage(group: GroupId, message: Uint8Array): Replica | null {
     const replica = this.#replicas.get(group);
     if (replica !== undefined) return replica;
     return invitesStandIn(message) ? this.standIn(group) : null;
@@ -92,7 +110,7 @@ export class ReplicaSet {
   startRecovered(): void {
     for (const group of new Set([SYSTEM_GROUP, ...this.#recovered.groupsAlone()])) {
       const founders = group === SYSTEM_GROUP ? (this.#host.founders ?? []) : [];
-      this.#open(PROTOCOLS.raft, group, founders, null);
+      this.#open(PROTOCOLS.raft, group, founders, null, this.#recovered.eraOf(group) ?? 0);
     }
     // Nobody will ever write a checkpoint of these: the log must not keep its oldest segments for them.
     for (const group of this.#recovered.deleted()) this.#log.drop(group);
@@ -106,7 +124,7 @@ export class ReplicaSet {
     const { self } = this.#host;
     const keyspaces = new Map(catalog.keyspaces.map((keyspace) => [keyspace.name, keyspace]));
     for (const group of catalog.groups)
-      if (this.#recovered.has(group.id) && group.replicas.includes(self))
+      if (this.#recovered.eraOf(group.id) === eraOf(group) && group.replicas.includes(self))
         this.#follow(catalog, group, keyspaces.get(group.keyspace)!);
   }
 
@@ -180,13 +198,51 @@ export class ReplicaSet {
   #follow(catalog: Catalog, group: CatalogGroup, keyspace: CatalogKeyspace): Replica | null {
     const present = this.#replicas.get(group.id);
     const members = membersOf(catalog, group, keyspace);
+    const era = eraOf(group);
+    if ((this.ordered(group.id)?.era ?? this.#recovered.eraOf(group.id) ?? era) < era)
+      return this.#enterEra(group, { keyspace, members });
     if (present !== undefined) {
       present.onMembers(members);
       return present;
     }
     if (this.#deleting.has(group.id)) return null;
     const founders = isFounder(group, this.#host.self) ? group.founders : [];
-    return this.#open(PROTOCOLS[keyspace.replication], group.id, founders, { keyspace, members });
+    return this.#open(PROTOCOLS[keyspace.replication], group.id, founders, { keyspace, members }, era);
+  }
+
+  /** What is here is of an earlier era. A founder keeps its state and begins a new log behind it; anybody else begins anew. */
+  #enterEra(
+    { id: group, founders, era }: CatalogGroup,
+    shard: NonNullable<Opening["shard"]>,
+  ): Replica | null {
+    const { self } = this.#host;
+    const { number, base } = era!;
+    const old = this.ordered(group);
+    if (!founders.includes(self)) {
+      if (old === undefined) this.#forget(group, false);
+      else this.#delete(group, false);
+      return null;
+    }
+    if (old?.failure) return old;
+    const stored = this.#state.storedIndex(group);
+    if (stored !== base) {
+      const problem = `group ${group} was sealed after entry ${base}, and the store has its entries up to ${stored}`;
+      this.#host.onDamaged(new DiskError("corrupt", "state", problem));
+      return null;
+    }
+    this.#recovered.take(group);
+    const writes = old?.abdicate() ?? [];
+    // The applier has the changes that watchers may still ask for.
+    const host = { ...this.#host, era: number, ...(old && { createApplier: () => old.applier }) };
+    const records = this.#state.openGroup(group);
+    const opening = { group, state: this.#state, records, recovered: undefined, founders, base, shard };
+    const replica = this.#start(PROTOCOLS[shard.keyspace.replication].open(host, opening), opening);
+    if (founders[0] === self) this.ordered(group)!.inherit(writes);
+    else for (const request of writes) request.fail("not-leader");
+    const early = this.#early.get(group) ?? [];
+    this.#early.delete(group);
+    for (const deliver of early) deliver();
+    return replica;
   }
 
   #open(
@@ -194,12 +250,16 @@ export class ReplicaSet {
     group: GroupId,
     founders: readonly NodeId[],
     shard: Opening["shard"],
+    era: number,
   ): Replica | null {
     const recovered = this.#recovered.take(group);
     const records = this.#openRecords(group, recovered === undefined);
     if (records === null) return null;
     const opening = { group, state: this.#state, records, recovered, founders, shard };
-    const replica = protocol.open(this.#host, opening);
+    return this.#start(protocol.open(era === 0 ? this.#host : { ...this.#host, era }, opening), opening);
+  }
+
+  #start(replica: Replica, { group, recovered, shard }: Opening): Replica {
     this.#replicas.set(group, replica);
     this.#host.onOpened(replica);
     if (recovered === undefined) replica.writeCheckpoint();
@@ -223,6 +283,7 @@ export class ReplicaSet {
   #delete(group: GroupId, dropped: boolean): void {
     const replica = this.#replicas.get(group)!;
     this.#replicas.delete(group);
+    this.#early.delete(group);
     this.#host.onDeleted(replica);
     // Where the group only moved, others can answer what was waiting here.
     replica.close(dropped ? "unknown-keyspace" : "not-leader");
@@ -265,9 +326,11 @@ export class ReplicaSet {
   }
 }
 
+const eraOf = ({ era }: CatalogGroup): number => era?.number ?? 0;
+
 /** Founded the group, and still has what it founded it with. */
 const isFounder = (group: CatalogGroup, self: NodeId): boolean =>
-  group.founders.includes(self) && !group.departed.includes(self);
+  group.era === undefined && group.founders.includes(self) && !group.departed.includes(self);
 
 /** Who may stand in: every other node, each shard beginning elsewhere so that they share the work. */
 function membersOf(

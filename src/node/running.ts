@@ -67,6 +67,7 @@ import type { QuarantineMessage } from "./quarantine/messages.ts";
 import { Quarantine } from "./quarantine/quarantine.ts";
 import { RangeKeeper } from "./ranges/keeper.ts";
 import type { Inquiries } from "./report/inquiries.ts";
+import { isSealLifted, Migrations } from "./migration/migrations.ts";
 
 export interface RunningHost {
   readonly world: World;
@@ -119,6 +120,7 @@ export class Running {
   readonly recovery: Recovery;
   readonly quarantine: Quarantine;
   readonly ranges: RangeKeeper;
+  readonly migrations: Migrations;
   readonly #host: RunningHost;
   readonly #elections: Elections;
   /** Tells this life of the node from others. */
@@ -155,6 +157,7 @@ export class Running {
     this.coordinator = new Coordinator(host.requests.shards, identity.node, this.#epoch);
     this.recovery = this.#createRecovery();
     this.ranges = this.#createRangeKeeper();
+    this.migrations = this.#createMigrations();
     this.#elections = new Elections(clock, random, () => this.#lateness());
     this.replicas = new ReplicaSet(this.#replicaSetHost(), log, state, recovered);
     this.administration = this.#createAdministration();
@@ -272,6 +275,20 @@ export class Running {
     });
   }
 
+  #createMigrations(): Migrations {
+    const { world, table } = this.#host;
+    return new Migrations({
+      clock: world.clock,
+      self: this.identity.node,
+      table,
+      replica: (group) => this.replicas.ordered(group),
+      isUp: (node) => this.#isUp(node),
+      isStopped: () => this.#stopped,
+      flush: (groups, done) => this.state.flush(done, groups),
+      change: (command, done) => this.administration.change(command, ({ ok }) => done(ok)),
+    });
+  }
+
   #replicaSetHost(): ReplicaSetHost {
     const { world, options, transport, requests, table, onDeleted } = this.#host;
     const { clock, random, log: logger } = world;
@@ -297,6 +314,11 @@ export class Running {
       },
       schedule: (replica) => loop.scheduleReplica(replica),
       onLeaderChange: (replica) => this.#onLeaderChange(replica),
+      mayPassSeal: ({ group, era }, step) => {
+        this.migrations.hurry();
+        return isSealLifted(table(), group, era, step);
+      },
+      onDamaged: (problem) => this.#host.storageFailed(problem),
       leaseUntil: (group) => this.views.leaseUntil(group),
       onViewReport: (replica, report) => this.#onViewReport(replica, report),
       handOver: (replica, to, done) => handOverPlace(replica, to, this.views, clock, done),
@@ -340,10 +362,11 @@ export class Running {
     const { node } = this.identity;
     if (observe === undefined) return {};
     return {
-      onApply: ({ group }, index, command) => observe({ type: "applied", node, group, index, command }),
-      onStep: ({ group, machine }) => {
+      onApply: ({ group, era }, index, command) =>
+        observe({ type: "applied", node, group, era, index, command }),
+      onStep: ({ group, era, machine }) => {
         const { term, commitIndex, log } = machine;
-        observe({ type: "stepped", node, group, term, commitIndex, log });
+        observe({ type: "stepped", node, group, era, term, commitIndex, log });
       },
     };
   }
@@ -587,7 +610,7 @@ export class Running {
     const frame: PeerFrame = decodePeerFrame(bytes);
     switch (frame.kind) {
       case "protocol":
-        this.replicas.forMessage(frame.group, frame.message)?.onMessage(from, frame.message);
+        this.replicas.deliver(from, frame.group, frame.era ?? 0, frame.message);
         break;
       case "requests":
         this.router.onRequests(from, frame.epoch, frame.requests);
@@ -642,12 +665,19 @@ export class Running {
 
   #onLeaderChange(replica: OrderedReplica): void {
     this.#host.counters.leaderChanges++;
-    const { group, machine } = replica;
+    const { group, era, machine } = replica;
     if (replica.isLeader)
-      this.#host.options.observe?.({ type: "leader", node: this.identity.node, group, term: machine.term });
+      this.#host.options.observe?.({
+        type: "leader",
+        node: this.identity.node,
+        group,
+        era,
+        term: machine.term,
+      });
     this.router.retryParked();
     if (group === SYSTEM_GROUP) this.views.onSystemLeader();
     if (group === SYSTEM_GROUP) this.ranges.tend();
+    this.migrations.hurry();
     if (replica.isReady && replica.applier instanceof ShardApplier) replica.applier.onLead();
   }
 

@@ -3,6 +3,7 @@
  */
 import { CodecError } from "../core/bytes.ts";
 import type { GroupId, NodeId } from "../core/ids.ts";
+import type { LogIndex } from "../core/machine.ts";
 import type { GroupMembers } from "../core/merging.ts";
 import type { Replication, ReplicationChoice } from "../core/replications.ts";
 import { quorumCodec } from "../protocols/quorum/index.ts";
@@ -34,6 +35,8 @@ export interface Opening {
   readonly recovered: readonly Uint8Array[] | undefined;
   /** With whom the group begins, this node among them; empty: it has to learn from others what there is. */
   readonly founders: readonly NodeId[];
+  /** Only when it founds an era: the state is durable up to there, and the log begins behind it. */
+  readonly base?: LogIndex;
   /** By the catalog. Null: the catalog is not known yet, or the group is its own. */
   readonly shard: { readonly keyspace: ReplicationChoice; readonly members: GroupMembers } | null;
 }

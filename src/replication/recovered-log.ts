@@ -2,14 +2,19 @@
 import type { GroupId } from "../core/ids.ts";
 import type { LogRecord } from "../storage/log/write-ahead-log.ts";
 import { formatOf } from "./record-formats.ts";
+import { decodeEra } from "./era.ts";
 
 export class RecoveredLog {
   readonly #groups = new Map<GroupId, Uint8Array[]>();
   readonly #deleted = new Set<GroupId>();
+  readonly #eras = new Map<GroupId, number>();
 
   /** A checkpoint starts a group's description anew; an empty one says that the group was deleted here. */
   visit(record: LogRecord): void {
     if (record.checkpoint) this.#groups.delete(record.group);
+    const era = decodeEra(record.bytes);
+    if (record.checkpoint) this.#eras.set(record.group, era ?? 0);
+    if (era !== null) return;
     if (record.bytes.length === 0) {
       this.#deleted.add(record.group);
       return;
@@ -31,6 +36,11 @@ export class RecoveredLog {
   /** The records of all groups that were not taken yet. */
   all(): Iterable<readonly [GroupId, readonly Uint8Array[]]> {
     return this.#groups;
+  }
+
+  /** Of the records that were not taken yet; undefined where there are none. */
+  eraOf(group: GroupId): number | undefined {
+    return this.has(group) ? (this.#eras.get(group) ?? 0) : undefined;
   }
 
   has(group: GroupId): boolean {

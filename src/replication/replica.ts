@@ -32,11 +32,15 @@ export interface ReplicaHost {
   /** Of the protocol between nodes that it speaks. */
   versionOf(node: NodeId): number;
   /** What the others get of a message of the group. */
-  frameOf(group: GroupId, message: Uint8Array): Uint8Array;
+  frameOf(group: GroupId, message: Uint8Array, era?: number): Uint8Array;
   send(to: NodeId, frame: Uint8Array): void;
   /** The replica has work for the end of this turn: `flushTurn` will be called. */
   schedule(replica: Replica): void;
   onLeaderChange(replica: OrderedReplica): void;
+  /** Of the replica that this host is given to (era.ts). Default 0. */
+  readonly era?: number;
+  /** The replica has reached a seal. False: it has to stay before it. */
+  mayPassSeal(replica: OrderedReplica, step: number): boolean;
   /** Where protocols have views: until then this node may answer clients of the group. */
   leaseUntil(group: GroupId): Millis;
   /** Members of its present view, or a learner, have what they lacked: the system group has to know. */

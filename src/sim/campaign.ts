@@ -26,6 +26,7 @@ export interface Chosen {
   readonly order?: Ordering;
   readonly mesh?: Mesh;
   readonly placement?: "range";
+  readonly migrate?: readonly Replication[];
   readonly shards?: number;
   readonly keep?: readonly number[];
   readonly faults?: readonly FaultName[];

@@ -25,8 +25,16 @@ export class ConsensusObserver {
   readonly #seen = new Map<string, Seen>();
   readonly #elected = new Set<string>();
   readonly #hashes = new WeakMap<Entry, string>();
+  /** Each era has logs and terms of its own. */
+  readonly #laterEras = new Map<number, ConsensusObserver>();
 
   observe(event: ReplicaEvent, time: number): void {
+    const { era = 0 } = event;
+    if (era > 0) {
+      if (!this.#laterEras.has(era)) this.#laterEras.set(era, new ConsensusObserver());
+      this.#laterEras.get(era)!.observe({ ...event, era: 0 }, time);
+      return;
+    }
     const { node, group } = event;
     switch (event.type) {
       case "applied":
@@ -62,7 +70,8 @@ export class ConsensusObserver {
   refusals(): readonly Refused[] {
     return this.#observers
       .map((observer) => observer.verdict())
-      .filter((verdict): verdict is Refused => verdict.ok === false);
+      .filter((verdict): verdict is Refused => verdict.ok === false)
+      .concat([...this.#laterEras.values()].flatMap((later) => later.refusals()));
   }
 
   #tell(event: GroupEvent): void {

@@ -38,6 +38,7 @@ import { checkedChoice } from "./checked-choice.ts";
 import { compareReplicas } from "./compare-replicas.ts";
 import { PEER_VERSION } from "../core/world.ts";
 import { Reshaper, SMALL_RANGES } from "./reshaper.ts";
+import { Migrator } from "./migrator.ts";
 
 export interface SimulationOptions {
   readonly seed: number;
@@ -67,6 +68,8 @@ export interface SimulationOptions {
   readonly shards: number;
   /** Its ranges then split, merge and move all the time. */
   readonly placement?: "range";
+  /** It then migrates all the time, among these protocols and its own. */
+  readonly migrate?: readonly Replication[];
   /** Also puts nodes and typed clients into zones. */
   readonly mesh?: Mesh;
   /** On top of what the mix says. */
@@ -83,6 +86,8 @@ export interface SimulationResult {
   readonly acknowledged: number;
   /** Of a keyspace that is placed by range: how many ranges have moved. */
   readonly moves?: number;
+  /** Those that were completed, such as `raft to chain`. */
+  readonly migrations?: readonly string[];
   /** What struck, in its order. */
   readonly strikes: readonly StrikeReport[];
   readonly knobs: readonly string[];
@@ -145,7 +150,8 @@ export function simulate(options: SimulationOptions): SimulationResult {
   // The checker of watchers takes each key to have one shard for good.
   const prefixes = placement === undefined ? workload.watched : undefined;
   const isNew =
-    (workload.conflicts ?? placement) !== undefined || promisesOf(options.replication).since === PEER_VERSION;
+    (workload.conflicts ?? placement ?? options.migrate) !== undefined ||
+    promisesOf(options.replication).since === PEER_VERSION;
   const upgraded = isNew && { peerVersion: PEER_VERSION };
   // Nobody uses the default keyspace: one shard of it costs least.
   const clusterOptions = {
@@ -161,6 +167,9 @@ export function simulate(options: SimulationOptions): SimulationResult {
   const cluster = new SimulatedCluster(clusterOptions);
   const { scheduler } = cluster;
   const reshaper = placement && new Reshaper(cluster, KEYSPACE);
+  const own = { ...checkedChoice(options), ...(options.ack && { ack: options.ack }) };
+  const others = options.migrate?.map((replication) => checkedChoice({ replication }));
+  const migrator = others && new Migrator(cluster, KEYSPACE, [own, ...others]);
   const clients = new Clients(cluster, workload, {
     clients: options.clients,
     pause: workload.pause,
@@ -195,6 +204,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
   watchers.start();
   clients.start();
   nemesis.start();
+  migrator?.start();
   // Moves cost more than all else in a history: a workload that runs with every protocol gets fewer.
   reshaper?.start(options.placement === undefined ? 2000 : 300);
   scheduler.run(scheduler.now() + options.duration);
@@ -207,12 +217,14 @@ export function simulate(options: SimulationOptions): SimulationResult {
   scheduler.run(healedAt + 1000);
   clients.stop();
   reshaper?.stop();
+  migrator?.stop();
   if (!scheduler.runUntil(() => clients.idle, deadline))
     problems.push("some operations got no answer after everything had healed");
   scheduler.runUntil(() => nemesis.settled, deadline);
   const allReady = (): boolean => cluster.hosts.every((host) => host.node?.ready === true);
   if (!scheduler.runUntil(allReady, deadline)) problems.push(notReady(cluster));
   problems.push(...(reshaper?.settle(HEAL_LIMIT_MS) ?? []));
+  problems.push(...(migrator?.settle(HEAL_LIMIT_MS) ?? []));
   problems.push(...failedReplicas(cluster), ...cluster.violations());
   if (workload.settle !== undefined) scheduler.run(scheduler.now() + workload.settle);
 
@@ -228,7 +240,8 @@ export function simulate(options: SimulationOptions): SimulationResult {
   }
 
   problems.push(...openTransactions(cluster));
-  if (workload.comparesReplicas === true) problems.push(...compareReplicas(cluster));
+  if (workload.comparesReplicas === true || migrator !== undefined)
+    problems.push(...compareReplicas(cluster));
 
   const operations = pairOperations(clients.events);
   const lively = checkLiveness(withoutExcused(operations, nemesis), {
@@ -251,6 +264,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
     operations,
     acknowledged: clients.events.filter((event) => event.type === "ok").length,
     ...(reshaper?.layout && { moves: reshaper.layout.totals.moves }),
+    ...(migrator && { migrations: [...migrator.switches.values()] }),
     strikes: nemesis.done,
     knobs: turned,
     timeline: cluster.timeline.events,

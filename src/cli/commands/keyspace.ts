@@ -1,7 +1,7 @@
 /** `kvorum keyspace`: create, list, describe, alter, drop. */
 import { ACKS, CONFLICTS, REPLICATIONS, promisesOf } from "../../core/replications.ts";
 import type { Command } from "commander";
-import { type KeyspaceDeclaration, type KeyspaceInfo, PLACEMENTS } from "../../node/api.ts";
+import { type KeyspaceDeclaration, type KeyspaceInfo, type NodeInfo, PLACEMENTS } from "../../node/api.ts";
 import { summaryOf } from "../../node/catalog/keyspace.ts";
 import { explainKeyspace } from "../../node/report/explain.ts";
 import type { AdminInput } from "../../server/security/administer.ts";
@@ -19,6 +19,8 @@ import { nearest } from "../text/suggest.ts";
 import { bytes, duration, plural } from "../text/units.ts";
 import { wrap } from "../text/wrap.ts";
 import { rootsText } from "./status.ts";
+import { migrate } from "../migrate.ts";
+import { migrationText } from "../text/migration.ts";
 
 interface UrlFlag {
   readonly url?: string;
@@ -32,7 +34,7 @@ interface LimitFlags extends UrlFlag {
 }
 
 interface CreateFlags extends LimitFlags, FrontEndFlags {
-  readonly replication: string;
+  readonly replication?: string;
   readonly replicas?: string;
   readonly n?: string;
   readonly r?: string;
@@ -53,6 +55,7 @@ export function defineKeyspace(keyspace: Command, context: CliContext): void {
   ]);
   addCreate(keyspace, context);
   addLook(keyspace, context);
+  addAlter(keyspace, context);
   addChange(keyspace, context);
 }
 
@@ -67,12 +70,8 @@ const RANGE_LOAD = [
   "placement range: a range with more requests a second splits (default: 5000)",
 ] as const;
 
-function addCreate(keyspace: Command, context: CliContext): void {
-  const create = command(keyspace, "create <name>")
-    .description("Create a keyspace. It contains all keys that start with NAME: from then on.")
-    .option("--replication <protocol>", `how its shards are replicated: ${REPLICATIONS.join(", ")}`, "raft")
-    .option("--replicas <count>", "copies of each shard (default: 3, or all nodes when there are fewer)")
-    .option("--n <count>", "the same")
+const addChoices = (to: Command): Command =>
+  to
     .option("--r <count>", "quorum: replicas that a read asks (default: a majority)")
     .option(
       "--w <count>",
@@ -81,7 +80,15 @@ function addCreate(keyspace: Command, context: CliContext): void {
     .option("--strict", "quorum: no other nodes stand in for replicas that cannot be reached")
     .option("--ack <who>", ACK_HELP)
     .option(...answerOption("first"))
-    .option(...ORDER_OPTION)
+    .option(...ORDER_OPTION);
+
+function addCreate(keyspace: Command, context: CliContext): void {
+  const create = command(keyspace, "create <name>")
+    .description("Create a keyspace. It contains all keys that start with NAME: from then on.")
+    .option("--replication <protocol>", `how its shards are replicated: ${REPLICATIONS.join(", ")}`, "raft")
+    .option("--replicas <count>", "copies of each shard (default: 3, or all nodes when there are fewer)")
+    .option("--n <count>", "the same");
+  addChoices(create)
     .option(
       "--conflicts <policy>",
       `gossip, quorum: what concurrent writes become: ${CONFLICTS.join(", ")} (default: latest)`,
@@ -177,36 +184,60 @@ function addLook(keyspace: Command, context: CliContext): void {
       const found = status.keyspaces.find((info) => info.name === name);
       if (found === undefined) throw noSuchKeyspace(name, status.keyspaces);
       if (flags.json === true) context.stdout.write(`${JSON.stringify(found, null, 2)}\n`);
-      else context.stdout.write(await describeText(found, urls, context));
+      else context.stdout.write(await describeText(found, status.nodes, urls, context));
     });
   addHelp(describe, [["kvorum keyspace describe default", ""]]);
 }
 
-function addChange(keyspace: Command, context: CliContext): void {
+function addAlter(keyspace: Command, context: CliContext): void {
   const alter = command(keyspace, "alter <name>")
-    .description("Change the limits of a keyspace, or what it waits for. Existing values are not affected.")
-    .option("--ack <who>", ACK_HELP)
+    .description(
+      "Change the limits of a keyspace, what it waits for, or its protocol, while it serves. Existing values are not affected.",
+    )
+    .option("--replication <protocol>", "migrate to this protocol")
+    .option("--no-wait", "return once the migration has begun")
+    .option("--cancel", "call off the migration that is under way");
+  addChoices(alter)
     .option("--max-value-bytes <bytes>", "largest value, such as 1048576 or 1MiB")
     .option("--max-key-bytes <bytes>", "longest key, at most 64KiB")
     .option(...RANGE_BYTES)
     .option(...RANGE_LOAD)
     .option(...URL_OPTION)
-    .action(async (name: string, flags: LimitFlags & { readonly ack?: string }) => {
+    .action(async (name: string, flags: CreateFlags & { readonly wait: boolean; readonly cancel?: true }) => {
       const limits = limitsOf(flags);
-      const ack = oneOf("--ack", ACKS, flags.ack);
-      if (Object.keys(limits).length === 0 && ack === undefined) {
-        throw usage("there is nothing to change", "Give --max-value-bytes, --max-key-bytes or --ack.");
-      }
-      const { url } = await reachNode(nodeUrls(flags.url, context.env));
-      await send(context, url, {
-        type: "keyspace-alter",
-        name,
-        limits,
-        ...(ack === undefined ? {} : { ack }),
-      });
+      const { name: _name, replication, ack, ...others } = declarationOf(name, flags);
+      const acks = ack && { ack };
+      if (replication === undefined && Object.keys(others).length > 0)
+        throw usage(
+          "--r, --w, --strict, --answer and --order are chosen by a migration",
+          "Give --replication too.",
+        );
+      const alters = Object.keys(limits).length > 0 || (ack !== undefined && replication === undefined);
+      const changes = [alters, replication, flags.cancel].filter(Boolean).length;
+      if (changes === 0)
+        throw usage(
+          "there is nothing to change",
+          "Give --replication, --max-value-bytes, --max-key-bytes or --ack.",
+        );
+      if (changes > 1)
+        throw usage("limits, --replication and --cancel do not go together", "Give one at a time.");
+      const urls = nodeUrls(flags.url, context.env);
+      if (replication !== undefined)
+        return migrate(context, urls, name, { replication, ...acks, ...others }, flags.wait);
+      const { url } = await reachNode(urls);
+      return send(
+        context,
+        url,
+        alters ? { type: "keyspace-alter", name, limits, ...acks } : { type: "migration-cancel", name },
+      );
     });
-  addHelp(alter, [["kvorum keyspace alter carts --max-value-bytes 1MiB", ""]]);
+  addHelp(alter, [
+    ["kvorum keyspace alter carts --max-value-bytes 1MiB", ""],
+    ["kvorum keyspace alter carts --replication chain", "while clients write"],
+  ]);
+}
 
+function addChange(keyspace: Command, context: CliContext): void {
   const spread = command(keyspace, "spread <name>")
     .description(
       "Spread the shards of a keyspace evenly over all present nodes, for example after some joined. It keeps serving; `kvorum status` shows the progress.",
@@ -306,6 +337,7 @@ function listText(keyspaces: readonly KeyspaceInfo[], context: CliContext): stri
 
 async function describeText(
   info: KeyspaceInfo,
+  nodes: readonly NodeInfo[],
   urls: readonly string[],
   context: CliContext,
 ): Promise<string> {
@@ -320,6 +352,7 @@ async function describeText(
         : `those that start with ${info.name}:`,
     ],
     ["replication", summaryOf(info)],
+    ...(info.migration ? [["migration", migrationText(info, nodes)]] : []),
     ["writes", promise.acknowledged.text],
     ["reads", promise.reads.text],
     ["survives", promise.survives.text],

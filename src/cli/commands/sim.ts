@@ -1,6 +1,6 @@
 /** `kvorum sim`: simulated clusters under faults, seed after seed, until something is wrong or the time is over. */
 import { MESHES } from "../../core/mesh.ts";
-import { ACKS, REPLICATIONS, isReplication } from "../../core/replications.ts";
+import { ACKS, REPLICATIONS, isReplication, promisesOf } from "../../core/replications.ts";
 import { availableParallelism } from "node:os";
 import type { Command } from "commander";
 import { FAULT_NAMES, FAULTS } from "../../sim/faults/table.ts";
@@ -46,6 +46,7 @@ interface SimFlags extends FrontEndFlags {
   readonly w?: string;
   readonly strict?: true;
   readonly placement?: string;
+  readonly migrate?: string;
   readonly shards?: string;
   readonly crashAt?: string;
   readonly every?: string;
@@ -93,6 +94,10 @@ export function defineSim(sim: Command, context: CliContext): void {
     .option(...ORDER_OPTION)
     .option("--strict", "with quorum: no stand-ins for replicas that cannot be reached")
     .option("--placement <rule>", "range: its ranges split, merge and move all the time")
+    .option(
+      "--migrate <protocols>",
+      "it migrates all the time, among its own protocol and these, such as chain,active",
+    )
     .option("--shards <count>", "of that keyspace (default: drawn from the seed)")
     .option("--mesh <mesh>", "full, subset or proxy: how nodes and typed clients connect, in three zones")
     .option("--jobs <count>", "simulations side by side (default: one for each core)")
@@ -133,6 +138,8 @@ function chosenFrom(flags: SimFlags): Chosen {
   const faults = faultsOf(flags.faults);
   const crash = crashOf(flags.crashAt);
   const ack = oneOf("--ack", ACKS, flags.ack);
+  const ordered = REPLICATIONS.filter((name) => promisesOf(name).ordered);
+  const migrate = flags.migrate?.split(",").map((name) => oneOf("--migrate", ordered, name)!);
   const placement = oneOf("--placement", ["range"] as const, flags.placement);
   const callAck = oneOf("--call-ack", ACKS, flags.callAck);
   const mesh = oneOf("--mesh", MESHES, flags.mesh);
@@ -148,6 +155,7 @@ function chosenFrom(flags: SimFlags): Chosen {
     ...(callAck === undefined ? {} : { callAck }),
     ...(r === undefined && w === undefined && flags.strict === undefined ? {} : { quorum }),
     ...(mesh === undefined ? {} : { mesh }),
+    ...(migrate === undefined ? {} : { migrate }),
     ...(placement === undefined ? {} : { placement }),
     ...(shards === undefined ? {} : { shards }),
     ...(workload === undefined ? {} : { workload }),

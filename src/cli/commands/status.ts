@@ -21,6 +21,8 @@ import type { Style } from "../text/style.ts";
 import { bytes, duration, plural } from "../text/units.ts";
 import { quarantineText } from "../text/quarantine.ts";
 import { summaryOfLayout } from "../../node/report/explain-ranges.ts";
+import { isUnderWay } from "../../core/migration.ts";
+import { migrationText } from "../text/migration.ts";
 
 interface StatusFlags {
   readonly url?: string;
@@ -134,7 +136,15 @@ export function statusText(view: ClusterView, style: Style): string {
     ...(quarantine === "" ? [] : [quarantine]),
     ...(view.shards.length === 0 ? [] : [shardTable(view.shards, style)]),
     ...rangeLines(view),
+    ...migrationLines(view),
   ].join("\n");
+}
+
+function migrationLines(view: ClusterView): string[] {
+  const { keyspaces = [], nodes = [] } = view.nodes.find(({ status }) => status?.ready)?.status ?? {};
+  return keyspaces
+    .filter(({ migration }) => isUnderWay(migration))
+    .map((keyspace) => `${migrationText(keyspace, nodes)}\n`);
 }
 
 function rangeLines({ nodes }: ClusterView): string[] {

@@ -31,6 +31,7 @@ import { deleteUser, setUser, type UserDelete, type UserSet } from "./users.ts";
 import { changeDocket, EMPTY_DOCKET, type QuarantineCommand } from "./quarantine.ts";
 import { awaitedVersion } from "./known-everywhere.ts";
 import { changeLayout, isRangeCommand, type RangeCommand } from "./ranges.ts";
+import { changeMigration, type MigrationCommand, migrationInTheWay } from "./migration.ts";
 
 export type CatalogCommand =
   /** The first entry: the founding members. Proposed by the first leader. */
@@ -61,6 +62,7 @@ export type CatalogCommand =
   | ViewCommand
   | AcceptorsMoved
   | RangeCommand
+  | MigrationCommand
   /** Proposed by a group's leader: its configuration now has exactly these voters and no learners. */
   | { readonly type: "group-settled"; readonly group: GroupId; readonly replicas: readonly NodeId[] }
   /** Proposed by a replica of a merging shard: it has what the others have, or has handed over all that it had. */
@@ -100,6 +102,8 @@ function accept(
 
 export function applyCatalogCommand(catalog: Catalog, command: CatalogCommand): CatalogChange {
   if (isRangeCommand(command)) return changeRanges(catalog, command);
+  const conflict = migrationInTheWay(disturbedBy(catalog, command));
+  if (conflict !== null) return refuse(catalog, "contradiction", conflict);
   switch (command.type) {
     case "cluster-found":
       return foundCluster(catalog, command.nodes);
@@ -119,6 +123,10 @@ export function applyCatalogCommand(catalog: Catalog, command: CatalogCommand): 
       return dropKeyspace(catalog, command.name);
     case "keyspace-spread":
       return spreadKeyspace(catalog, command.name);
+    case "migration-start":
+    case "migration-cancel":
+    case "migration-report":
+      return migrate(catalog, command);
     case "user-set":
       return changeUsers(catalog, setUser(catalog, command));
     case "user-delete":
@@ -156,6 +164,23 @@ export function applyCatalogCommand(catalog: Catalog, command: CatalogCommand): 
     default:
       return unreachable(command);
   }
+}
+
+/** The keyspaces that must not be migrating. */
+function disturbedBy({ keyspaces }: Catalog, command: CatalogCommand): readonly CatalogKeyspace[] {
+  if (command.type === "node-remove") return keyspaces;
+  const disturbs =
+    command.type === "keyspace-drop" ||
+    command.type === "keyspace-spread" ||
+    (command.type === "keyspace-alter" && command.ack !== undefined);
+  return disturbs ? keyspaces.filter(({ name }) => name === command.name) : [];
+}
+
+function migrate(catalog: Catalog, command: MigrationCommand): CatalogChange {
+  const change = changeMigration(catalog, command);
+  return "code" in change
+    ? refuse(catalog, change.code, change.message)
+    : accept(catalog, change.changes, change.detail);
 }
 
 function foundCluster(catalog: Catalog, nodes: readonly CatalogNode[]): CatalogChange {

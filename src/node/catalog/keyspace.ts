@@ -7,6 +7,7 @@ import {
   type Conflicts,
   type QuorumSpec,
   type Replication,
+  type ReplicationChoice,
   CONFLICTS,
   REPLICATIONS,
   isReplication,
@@ -113,26 +114,26 @@ export function checkLimits(limits: KeyspaceLimits, placement: Placement): strin
 }
 
 /** Such as `quorum (r 2, w 2, sloppy), 3 replicas, 8 shards`. */
-export function summaryOf({
+export function summaryOf(spec: KeyspaceSpec): string {
+  const placed = spec.placement === "spread" ? "" : `, placed by ${spec.placement}`;
+  return `${protocolText(spec)}, ${spec.replicas} replicas, ${spec.shards} shards${placed}`;
+}
+
+export function protocolText({
   replication,
   quorum,
   conflicts,
-  replicas,
-  shards,
-  placement,
   ack,
   answer,
   order,
-}: KeyspaceSpec): string {
+}: ReplicationChoice): string {
   const choices = [
     ...(quorum === null ? [] : [`r ${quorum.r}`, `w ${quorum.w}`, quorum.sloppy ? "sloppy" : "strict"]),
     ...(conflicts === null || conflicts === "latest" ? [] : [conflicts]),
     ...(ack === undefined ? [] : [`ack ${ack}`]),
     ...(answer === undefined ? [] : [`answer ${answer}`, `order ${order}`]),
   ];
-  const protocol = choices.length === 0 ? replication : `${replication} (${choices.join(", ")})`;
-  const placed = placement === "spread" ? "" : `, placed by ${placement}`;
-  return `${protocol}, ${replicas} replicas, ${shards} shards${placed}`;
+  return choices.length === 0 ? replication : `${replication} (${choices.join(", ")})`;
 }
 
 const ACKNOWLEDGES: Readonly<Record<Exclude<Replication, "quorum">, string>> = {

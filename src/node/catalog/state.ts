@@ -36,7 +36,7 @@ export interface CatalogGroup {
   readonly id: GroupId;
   readonly keyspace: string;
   readonly shard: number;
-  /** The replicas it was founded with: they start with this configuration, everybody else learns one. Never changes. */
+  /** The replicas it was founded with: they start with this configuration, everybody else learns one. Changes only with the era. */
   readonly founders: readonly NodeId[];
   /** Who held it once and was replaced. A founder in here has forgotten its votes: if it returns, it learns like others. */
   readonly departed: readonly NodeId[];
@@ -48,6 +48,10 @@ export interface CatalogGroup {
   readonly view?: GroupView;
   /** Only where each key is agreed on by itself: they follow `replicas`, and `settled` follows them. */
   readonly acceptors?: Acceptors;
+  /** Only after a migration: its protocol began in that version of the catalog, from the state at `base`, led by the first founder. */
+  readonly era?: { readonly number: number; readonly base: number };
+  /** While a migration seals: who stands before the seal, the leader first. */
+  readonly sealed?: { readonly base: number; readonly by: readonly NodeId[] };
 }
 
 export interface CatalogKeyspace extends KeyspaceSpec {

@@ -21,6 +21,7 @@ import { QUARANTINE_VERSION } from "../quarantine/messages.ts";
 import { isRangeCommand, isRanged, refuseUnranged } from "../catalog/ranges.ts";
 import type { TrafficReport } from "../ranges/traffic.ts";
 import type { Inquiry } from "../report/inquiries.ts";
+import { MIGRATION_VERSION } from "../catalog/migration.ts";
 
 export interface AdministrationHost {
   readonly clock: Clock;
@@ -82,6 +83,11 @@ const LEADERSHIPS_MS = 1000;
 const INQUIRY_MS = 1500;
 /** An older node would take an inquiry for a change of the catalog. */
 const INQUIRY_VERSION = 4;
+
+const NEW_COMMANDS = [
+  { prefix: "quarantine-", version: QUARANTINE_VERSION, what: "Quarantine", code: "upgrade-pending" },
+  { prefix: "migration-", version: MIGRATION_VERSION, what: "A migration", code: "upgrade-pending" },
+] as const;
 
 export class Administration {
   readonly #host: AdministrationHost;
@@ -224,8 +230,8 @@ export class Administration {
   change(command: CatalogCommand, done: (result: CatalogResult) => void): void {
     const { catalog } = this.#host.table();
     // Here, as a leader of an older version would log it unchecked.
-    if (command.type.startsWith("quarantine-") && clusterVersion(catalog) < QUARANTINE_VERSION) {
-      const novelty = { version: QUARANTINE_VERSION, what: "Quarantine", code: "upgrade-pending" } as const;
+    const novelty = NEW_COMMANDS.find(({ prefix }) => command.type.startsWith(prefix));
+    if (novelty !== undefined && clusterVersion(catalog) < novelty.version) {
       done(failed(...whyNotYet(catalog, novelty, (node) => this.#host.versionOf(node))));
       return;
     }

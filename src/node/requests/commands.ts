@@ -16,7 +16,6 @@ import { failureReply } from "../../data/failures.ts";
 import type { RoutingTable } from "./routing-table.ts";
 import { MAX_OPERATION_BYTES } from "../../core/sizes.ts";
 import type { Ack } from "../../core/machine.ts";
-import type { Operation } from "../../data/batch.ts";
 
 /** One shard's part of a command, and where its keys stood among all keys. */
 export interface Part {
@@ -79,11 +78,6 @@ export function lastingAck(keyspace: CatalogKeyspace | undefined, asked: Ack | u
   if (keyspace?.ack === undefined) return null;
   return keyspace.ack === "majority" && asked !== "all" ? "majority" : "all";
 }
-
-export const isLasting = (operation: Operation): boolean =>
-  operation.kind === "command"
-    ? operation.spec.lasting
-    : operation.step !== undefined || operation.calls.some(({ spec }) => spec.lasting);
 
 /** What a command, or how it is asked for, contradicts of the promise of its keyspaces. */
 export function refuseContradiction(

@@ -1,6 +1,6 @@
 /**
  * What nodes say to each other, inside the transport's frames. One byte says which kind:
- *   protocol   a message of a group's protocol machine
+ *   protocol   a message of a group's protocol machine; after a migration with its era
  *   requests   operations forwarded to where they are decided, all that one turn has for that peer
  *   responses  their outcomes, likewise
  *   admin, admin-result   catalog requests, as JSON: rare, and easier to read in a capture
@@ -36,6 +36,7 @@ const KIND = {
   load: 8,
   comparison: 9,
   lease: 10,
+  protocolOfEra: 11,
   quarantine: 30,
 } as const;
 
@@ -45,6 +46,7 @@ export const MESH_FRAME = 20;
 /** Its senders repeat what matters, and do not mind the order. */
 export const toleratesLoss = (frame: Uint8Array): boolean =>
   frame[0] === KIND.protocol ||
+  frame[0] === KIND.protocolOfEra ||
   frame[0] === KIND.membership ||
   frame[0] === KIND.load ||
   // Last words cannot wait for a handshake.
@@ -88,7 +90,12 @@ export interface ForwardedResponse {
 }
 
 export type PeerFrame =
-  | { readonly kind: "protocol"; readonly group: GroupId; readonly message: Uint8Array }
+  | {
+      readonly kind: "protocol";
+      readonly group: GroupId;
+      readonly message: Uint8Array;
+      readonly era?: number;
+    }
   | { readonly kind: "requests"; readonly epoch: number; readonly requests: readonly ForwardedRequest[] }
   | { readonly kind: "responses"; readonly epoch: number; readonly responses: readonly ForwardedResponse[] }
   | { readonly kind: "admin"; readonly epoch: number; readonly id: number; readonly request: unknown }
@@ -99,15 +106,23 @@ export type PeerFrame =
   | { readonly kind: "comparison" | "lease" | "quarantine"; readonly message: unknown };
 
 /** By hand, as most frames of an idle cluster are these: they carry heartbeats. */
-export function encodeProtocolFrame(group: GroupId, message: Uint8Array): Uint8Array {
-  const frame = new Uint8Array(1 + varintLength(group) + message.length);
-  let at = 0;
-  frame[at++] = KIND.protocol;
-  let rest: number = group;
+export function encodeProtocolFrame(group: GroupId, message: Uint8Array, era = 0): Uint8Array {
+  const frame = new Uint8Array(
+    1 + varintLength(group) + (era === 0 ? 0 : varintLength(era)) + message.length,
+  );
+  frame[0] = era === 0 ? KIND.protocol : KIND.protocolOfEra;
+  const at = putVarint(frame, 1, group);
+  frame.set(message, era === 0 ? at : putVarint(frame, at, era));
+  return frame;
+}
+
+/** Answers where it ends. */
+function putVarint(frame: Uint8Array, from: number, value: number): number {
+  let at = from;
+  let rest = value;
   for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) frame[at++] = (rest % 0x80) | 0x80;
   frame[at++] = rest;
-  frame.set(message, at);
-  return frame;
+  return at;
 }
 
 export function encodeMembershipFrame(message: Uint8Array): Uint8Array {
@@ -271,6 +286,11 @@ export function decodePeerFrame(bytes: Uint8Array): PeerFrame {
     case KIND.protocol: {
       const group = groupId(reader.varint());
       return { kind: "protocol", group, message: reader.raw(reader.remaining) };
+    }
+    case KIND.protocolOfEra: {
+      const group = groupId(reader.varint());
+      const era = reader.varint();
+      return { kind: "protocol", group, era, message: reader.raw(reader.remaining) };
     }
     case KIND.requests: {
       const epoch = reader.u32();

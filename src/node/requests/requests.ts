@@ -7,7 +7,7 @@ import type { GroupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { Failure, NullArray, type Reply } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
-import type { Operation } from "../../data/batch.ts";
+import { isLasting, type Operation } from "../../data/batch.ts";
 import type { CommandCall, WatchedKey } from "../../data/contract.ts";
 import { isAbsentVersion } from "../../data/keys.ts";
 import type { CallOptions, ReplyCallback } from "../api.ts";
@@ -15,7 +15,6 @@ import {
   groupOfOneKey,
   deciderOf,
   groupsOfTransaction,
-  isLasting,
   lastingAck,
   mergeReplies,
   NO_KEYSPACES,

@@ -151,6 +151,11 @@ export class GivenLeases {
     return nodes;
   }
 
+  /** They have had no reason to ask before `now`. */
+  expect(nodes: readonly NodeId[], now: Millis): void {
+    for (const node of nodes) this.#heard.set(node, now);
+  }
+
   hasFailed(node: NodeId, group: GroupId): boolean {
     return this.#said.get(node)?.failed.includes(group) === true;
   }

@@ -51,6 +51,8 @@ export class Views {
   #early: Lease | null = null;
   /** The version of the catalog whose views the replicas here know. */
   #followed = -1;
+  /** The founders of eras up to this one were given time to ask for a lease. */
+  #newestEra = 0;
   #proposing = false;
   /** Somebody gave something up meanwhile. */
   #isWaited = false;
@@ -287,6 +289,10 @@ export class Views {
     const now = clock.now();
     const given = (this.#given ??= new GivenLeases(now, PATIENCE_MS));
     if (this.#proposing) return;
+    for (const { era, founders } of groups.filter((group) => (group.era?.number ?? 0) > this.#newestEra)) {
+      given.expect(founders, now);
+      this.#newestEra = Math.max(this.#newestEra, era!.number);
+    }
     const isGone = (node: NodeId): boolean => given.isGone(node, now, isUp(node) || !this.#known.has(node));
     const views = groups.flatMap((group) => {
       const view = nextView(group.view!, {

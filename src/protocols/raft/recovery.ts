@@ -22,11 +22,12 @@ export interface RaftRecovered {
 
 /**
  * What every founding replica of a new group is given, the same to each: without it a replica is *passive*, it takes the
- * log and votes when asked but never campaigns, until a leader has told it the configuration.
+ * log and votes when asked but never campaigns, until a leader has told it the configuration. `index`: of the state
+ * that all founders have already.
  */
-export function bootstrap(configuration: Configuration): readonly RaftRecord[] {
+export function bootstrap(configuration: Configuration, index: LogIndex = 0): readonly RaftRecord[] {
   invariant(membersProblem(configuration) === null, membersProblem(configuration) ?? "");
-  return [{ type: "log-start", index: 0, term: 0, configuration }];
+  return [{ type: "log-start", index, term: 0, configuration }];
 }
 
 /**

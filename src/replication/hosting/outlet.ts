@@ -4,11 +4,13 @@ import { type GroupId, type NodeId, type WriteId, writeId } from "../../core/ids
 import type { Codec, Vocabulary } from "../../core/machine.ts";
 import type { Logger } from "../../core/world.ts";
 import type { Persister, PersistSink } from "./persister.ts";
+import { encodeEra } from "../era.ts";
 
 export interface OutletHost {
   readonly logger: Logger;
   readonly persister: Persister;
-  frameOf(group: GroupId, message: Uint8Array): Uint8Array;
+  readonly era?: number;
+  frameOf(group: GroupId, message: Uint8Array, era?: number): Uint8Array;
   send(to: NodeId, frame: Uint8Array): void;
 }
 
@@ -46,7 +48,7 @@ export class Outlet {
   send(to: NodeId, message: unknown): void {
     let sent = this.#sent;
     if (sent === null || sent.message !== message) {
-      const frame = this.#host.frameOf(this.#group, this.#codec.encodeMessage(message));
+      const frame = this.#host.frameOf(this.#group, this.#codec.encodeMessage(message), this.#host.era);
       sent = this.#sent = { message, frame };
     }
     this.#host.send(to, sent.frame);
@@ -63,7 +65,10 @@ export class Outlet {
 
   /** The whole durable description of the replica anew, so that older log segments can be freed. */
   checkpoint(records: readonly unknown[]): void {
-    this.#host.persister.add(this.#checkpointSink, writeId(0), this.#encoded(records), true);
+    const { era = 0 } = this.#host;
+    const encoded = this.#encoded(records);
+    if (era > 0) encoded.unshift(encodeEra(era));
+    this.#host.persister.add(this.#checkpointSink, writeId(0), encoded, true);
   }
 
   #encoded(records: readonly unknown[]): Uint8Array[] {

@@ -7,11 +7,13 @@ import type { Operation } from "../../data/batch.ts";
 import type { ShardRecords } from "../../storage/state/records.ts";
 import type { Applier } from "../hosting/applier.ts";
 import type { Runs } from "./runs.ts";
+import { sealOf } from "./seal.ts";
 
 type Entry = Committed<OrderedVocabulary>;
 export type CommandEntry = Extract<Entry, { readonly kind: "command" }>;
 
 export interface ApplyQueueHost {
+  mayPassSeal(step: number): boolean;
   onApply(index: LogIndex, command: Uint8Array): void;
   /** What a command that was proposed here was made of; null: it came from elsewhere. */
   operationsOf(request: RequestId): readonly Operation[] | null;
@@ -52,10 +54,18 @@ export class ApplyQueue {
     return this.#head >= this.#entries.length;
   }
 
-  /** The next entry is not admitted: it holds a write that is quarantined, or on trial elsewhere. */
+  /** The step of the seal that is the next entry, with everything before it applied; null: there is none. */
+  get sealedBy(): number | null {
+    const entry = this.isEmpty || this.#suspended ? undefined : this.#entries[this.#head];
+    return entry?.kind === "command" && entry.index > this.#appliedIndex ? sealOf(entry.command) : null;
+  }
+
+  /** The next entry is not admitted: it is a seal, or holds a write that is quarantined, or on trial elsewhere. */
   get isHeld(): boolean {
     const entry = this.isEmpty ? undefined : this.#entries[this.#head];
     if (entry?.kind !== "command" || entry.index <= this.#appliedIndex) return false;
+    const seal = sealOf(entry.command);
+    if (seal !== null) return !this.#host.mayPassSeal(seal);
     return this.#applier.admits?.(entry.index, entry.command) === false;
   }
 

@@ -50,6 +50,11 @@ export class LeaseGate {
     for (const read of this.#reads.splice(0)) read.fail("not-leader", "", members[0]);
   }
 
+  /** All replicas are known to have what was done here. */
+  answerHeldWrites(): void {
+    for (const { answer } of this.#writes.splice(0)) answer();
+  }
+
   takeAll(): readonly Request[] {
     return [...this.#writes.splice(0).flatMap(({ requests }) => requests), ...this.#reads.splice(0)];
   }

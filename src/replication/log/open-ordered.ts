@@ -21,8 +21,8 @@ const FIRST_ELECTION_MS = 150;
 
 /** A replica of an ordered protocol. */
 export function openOrdered(host: OpeningHost, opening: Opening): OrderedReplica {
-  const { group, state, records, recovered, founders, shard } = opening;
-  const founding = founders.length > 0 ? bootstrap(configuration(founders)) : [];
+  const { group, state, records, recovered, founders, base, shard } = opening;
+  const founding = founders.length > 0 ? bootstrap(configuration(founders), base) : [];
   const log = recovered?.map((bytes) => raftCodec.decodeRecord(bytes)) ?? founding;
   const machine = new Raft(
     {
@@ -45,6 +45,6 @@ export function openOrdered(host: OpeningHost, opening: Opening): OrderedReplica
     snapshots,
   );
   const campaigns = recovered === undefined && founders.length > 0 && shard?.members.holders[0] === host.self;
-  if (campaigns) host.clock.setTimer(FIRST_ELECTION_MS, () => replica.campaign());
+  if (campaigns && base === undefined) host.clock.setTimer(FIRST_ELECTION_MS, () => replica.campaign());
   return replica;
 }

@@ -5,6 +5,7 @@ import {
   primaryCodec,
   recover,
 } from "../../protocols/primary/index.ts";
+import { relayLogFrom } from "../era.ts";
 import type { Opening } from "../protocols.ts";
 import type { OpeningHost } from "../replica.ts";
 import { OrderedReplica } from "./ordered-replica.ts";
@@ -15,8 +16,8 @@ const COMMIT_DELAY_MS = 5;
 
 /** A replica of a group whose first member decides. */
 export function openPrimary(host: OpeningHost, opening: Opening): OrderedReplica {
-  const { group, state, records, recovered = [], shard } = opening;
-  const log = recovered.map((bytes) => primaryCodec.decodeRecord(bytes));
+  const { group, state, records, recovered, base, shard } = opening;
+  const log = recovered?.map((bytes) => primaryCodec.decodeRecord(bytes)) ?? relayLogFrom(base);
   const { ack = DEFAULT_PRIMARY_OPTIONS.ack } = shard!.keyspace;
   const machine = new Primary(
     { ...DEFAULT_PRIMARY_OPTIONS, commitDelay: COMMIT_DELAY_MS, ack, id: host.self },

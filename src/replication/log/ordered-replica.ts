@@ -10,7 +10,7 @@
 import { InvariantError } from "../../core/assert.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import { type GroupId, type NodeId, type RequestId, type WriteId, requestId } from "../../core/ids.ts";
-import type { Effect, Input, LogIndex, Millis } from "../../core/machine.ts";
+import type { Ack, Effect, Input, LogIndex, Millis } from "../../core/machine.ts";
 import type { GroupMembers } from "../../core/merging.ts";
 import type {
   GroupRequest,
@@ -20,7 +20,7 @@ import type {
   OrderedVocabulary,
 } from "../../core/ordered.ts";
 import type { Reply } from "../../core/reply.ts";
-import { BatchBuilder } from "../../data/batch.ts";
+import { BatchBuilder, isLasting } from "../../data/batch.ts";
 import type { ShardRecords } from "../../storage/state/records.ts";
 import type { Applier } from "../hosting/applier.ts";
 import { MachineTimers } from "../hosting/machine-timers.ts";
@@ -42,9 +42,13 @@ import { Reads } from "./reads.ts";
 import { Runs } from "./runs.ts";
 import { SnapshotTransfers } from "./snapshot-transfers.ts";
 import { Unfinished } from "./unfinished.ts";
+import { encodeSeal } from "./seal.ts";
 
 /** Turns of nodes that follow each other until a vote is won: asked, durable, answered. */
 const STEPS_OF_ELECTION = 3;
+
+/** So long inherited writes wait for their replica to lead. */
+const INHERITANCE_MS = 500;
 
 export type AdminOutcome = { readonly ok: true } | { readonly ok: false; readonly error: ErrorCode };
 
@@ -78,6 +82,8 @@ export class OrderedReplica implements Hosted {
   readonly #admins = new Map<RequestId, (outcome: AdminOutcome) => void>();
   readonly #leadershipQuestions = new Map<RequestId, (until: Millis | null) => void>();
   readonly #drain = new Drain();
+  /** Writes that wait, in their order, until this replica leads the era that it has founded. */
+  #inherited: Request[] | null = null;
   #pumping = false;
   #failure: Error | null = null;
   #closed = false;
@@ -125,6 +131,7 @@ export class OrderedReplica implements Hosted {
     const runs = new Runs(parts, records);
     this.#queue = new ApplyQueue(
       {
+        mayPassSeal: (step) => host.mayPassSeal(this, step),
         onApply: (index, command) => host.onApply?.(this, index, command),
         operationsOf: (request) => this.#proposals.get(request)?.operations ?? null,
         onApplied: (entry, replies) => this.#onApplied(entry, replies),
@@ -170,7 +177,10 @@ export class OrderedReplica implements Hosted {
       {
         ...parts,
         isStateInUse: () => this.#queue.isSuspended || this.#reads.areLoading,
-        onInstalled: () => this.#stepper.guard(() => this.#queue.onInstalled()),
+        onInstalled: () => {
+          this.#proposals.onInstalled();
+          this.#stepper.guard(() => this.#queue.onInstalled());
+        },
         step: (input) => {
           this.step(input);
           host.schedule(this);
@@ -297,6 +307,7 @@ export class OrderedReplica implements Hosted {
   }
 
   placeOf(request: Request, canLog: boolean): Place {
+    if (this.#inherited !== null && request.write) return "here";
     if (request.write) return this.#frontEnd?.placeOf(request, canLog) ?? (this.isLeader ? "here" : "leader");
     if (this.#failure !== null || (request.leaderOnly && !this.isLeader)) return "leader";
     if (!this.#asksGroup(request)) return this.appliedIndex > 0 ? "here" : "leader";
@@ -365,7 +376,8 @@ export class OrderedReplica implements Hosted {
 
   /** A write, to be ordered with everything else of this turn. Only at the leader, or at a front end. */
   propose(request: Request): void {
-    if (this.#frontEnd !== null && !this.isLeader) this.#collect(request);
+    if (this.#inherited !== null) this.#inherited.push(request);
+    else if (this.#frontEnd !== null && !this.isLeader) this.#collect(request);
     else this.#admission.take(request);
   }
 
@@ -442,6 +454,8 @@ export class OrderedReplica implements Hosted {
 
   /** Without views its own log says who they are. */
   onMembers({ view, ack, holders }: GroupMembers): void {
+    // The catalog may have lifted it.
+    if (this.sealedBy !== null) this.#host.schedule(this);
     if (this.#frontEnd !== null) this.#frontEnd.isWanted = holders.includes(this.#host.self);
     if (ack !== undefined && this.#protocol.ack !== undefined) this.#protocol.ack = ack;
     if (view === undefined) return;
@@ -502,6 +516,48 @@ export class OrderedReplica implements Hosted {
     this.#host.onFailed(this, error);
   }
 
+  // Migration (src/node/migration/SPEC.md) -----------------------------------------------------------------------
+
+  get era(): number {
+    return this.#host.era ?? 0;
+  }
+
+  /** The step of the committed seal before which the state stands; null: of none. */
+  get sealedBy(): number | null {
+    return this.#records.installing ? null : this.#queue.sealedBy;
+  }
+
+  /** Only at the leader. */
+  seal(step: number): void {
+    this.#needLease();
+    const choice = this.#protocol.ack === undefined ? {} : { ack: "all" as const };
+    this.step({ type: "propose", id: this.#newRequest(), command: encodeSeal(step), ...choice });
+  }
+
+  /** The log ends at its seal for good. Closes, and gives back the writes that were not done, in their order. */
+  abdicate(): readonly Request[] {
+    this.#gate.answerHeldWrites();
+    const writes = [...this.#proposals.takeUndone(), ...this.#admission.takeAll()];
+    this.close("not-leader");
+    return writes.sort((a, b) => a.sequence - b.sequence);
+  }
+
+  /** This replica is to lead a new era. Were the writes refused, later ones that are on their way here would overtake them. */
+  inherit(writes: readonly Request[]): void {
+    this.#inherited = [...writes];
+    this.#host.clock.setTimer(INHERITANCE_MS, () => this.#releaseInherited());
+    if (!this.hasViews) this.campaign();
+  }
+
+  #releaseInherited(): void {
+    const writes = this.#inherited ?? [];
+    this.#inherited = null;
+    for (const request of writes) {
+      if (!this.isLeader) request.fail("not-leader", "", this.leader);
+      else if (!request.settled) this.propose(request);
+    }
+  }
+
   // The machine --------------------------------------------------------------------------------------------------
 
   step(input: Input<OrderedVocabulary>): void {
@@ -545,6 +601,7 @@ export class OrderedReplica implements Hosted {
         this.#admission.onLeaderChange();
         this.#proposals.onLeaderChange();
         if (!this.isLeader) this.#dismissWaiting();
+        if (this.isReady || (this.leader !== null && !this.isLeader)) this.#releaseInherited();
         this.#host.onLeaderChange(this);
         break;
       case "set-timer":
@@ -619,10 +676,16 @@ export class OrderedReplica implements Hosted {
     for (const request of this.#admission.takeAll()) request.fail("not-leader", "", this.leader);
   }
 
+  #batchAck(usual: Ack): Ack {
+    const asked = this.#proposals.batchAck(usual);
+    // Its sender may have chosen by the protocol before, where nothing had to be asked for.
+    return this.era > 0 && usual !== "majority" && this.#proposals.batch.some(isLasting) ? "all" : asked;
+  }
+
   #proposeBatch(): void {
     this.#needLease();
     const { ack } = this.#protocol;
-    const choice = ack === undefined ? {} : { ack: this.#proposals.batchAck(ack) };
+    const choice = ack === undefined ? {} : { ack: this.#batchAck(ack) };
     const barrier = this.#frontEnd !== null && this.#proposals.batch.some(isBarrier);
     const id = this.#newRequest();
     const command = this.#proposals.finishBatch(id, {
@@ -673,6 +736,7 @@ export class OrderedReplica implements Hosted {
     const requests = [this.#proposals, this.#admission, this.#reads, this.#gate].flatMap((part) =>
       part.takeAll(),
     );
+    this.#releaseInherited();
     const admins = [...this.#admins.values()];
     const questions = [...this.#leadershipQuestions.values()];
     this.#admins.clear();

@@ -14,6 +14,7 @@ export interface Proposal {
 
 export class Proposals {
   readonly #proposed = new Map<RequestId, Proposal>();
+  readonly #maybeDone = new WeakSet<Proposal>();
   readonly #batch = new BatchBuilder();
   #requests: Request[] = [];
   /** What is in the batch: a request forgets its own when its time is up. */
@@ -106,6 +107,21 @@ export class Proposals {
     for (const [id, { requests }] of this.#proposed) {
       if (requests.every((request) => request.settled)) this.#proposed.delete(id);
     }
+  }
+
+  /** The state was replaced by a snapshot, which may show what is proposed. */
+  onInstalled(): void {
+    for (const proposal of this.#proposed.values()) this.#maybeDone.add(proposal);
+  }
+
+  /** Everybody whose write the state surely does not show. The others cannot be told what became of theirs. */
+  takeUndone(): readonly Request[] {
+    for (const [id, proposal] of this.#proposed) {
+      if (!this.#maybeDone.has(proposal)) continue;
+      this.#proposed.delete(id);
+      for (const request of proposal.requests) request.fail("unknown");
+    }
+    return this.takeAll();
   }
 
   /** Everybody who waits. */

@@ -7,6 +7,7 @@ import type { LogIndex, Millis } from "../../core/machine.ts";
 import type { OrderedMachine } from "../../core/ordered.ts";
 import { callsOf, decodeBatch, type Operation } from "../../data/batch.ts";
 import type { CommandCall } from "../../data/contract.ts";
+import { sealOf } from "./seal.ts";
 
 /** Keys that were applied long ago are forgotten when there are so many. */
 const MOST_KEYS = 10_000;
@@ -54,6 +55,8 @@ export class Unfinished {
   #add(index: LogIndex, command: Uint8Array): void {
     const { time, operations } = decodeBatch(command);
     this.#time = Math.max(this.#time, time);
+    // Another protocol may have gone on from there.
+    if (sealOf(command) !== null) this.#anything = index;
     for (const call of operations.flatMap(callsOf)) {
       if (call.spec.access === "read") continue;
       const keys = keysOf(call);

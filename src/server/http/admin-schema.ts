@@ -23,6 +23,20 @@ const someLimits = z.strictObject({
   maxRangeLoad: count.exactOptional(),
 });
 
+const choices = {
+  quorum: z
+    .strictObject({
+      r: count.exactOptional(),
+      w: count.exactOptional(),
+      sloppy: z.boolean().exactOptional(),
+    })
+    .nullable()
+    .exactOptional(),
+  ack: z.enum(ACKS).exactOptional(),
+  answer: z.enum(ANSWERS).exactOptional(),
+  order: z.enum(ORDERINGS).exactOptional(),
+};
+
 export const adminSchema = z.discriminatedUnion("type", [
   z.strictObject({
     type: z.literal("keyspace-create"),
@@ -32,19 +46,9 @@ export const adminSchema = z.discriminatedUnion("type", [
       replicas: count.exactOptional(),
       shards: count.exactOptional(),
       limits: someLimits.exactOptional(),
-      quorum: z
-        .strictObject({
-          r: count.exactOptional(),
-          w: count.exactOptional(),
-          sloppy: z.boolean().exactOptional(),
-        })
-        .nullable()
-        .exactOptional(),
       conflicts: z.enum(CONFLICTS).nullable().exactOptional(),
       placement: z.enum(PLACEMENTS).exactOptional(),
-      ack: z.enum(ACKS).exactOptional(),
-      answer: z.enum(ANSWERS).exactOptional(),
-      order: z.enum(ORDERINGS).exactOptional(),
+      ...choices,
     }),
   }),
   z.strictObject({
@@ -53,6 +57,12 @@ export const adminSchema = z.discriminatedUnion("type", [
     limits: someLimits,
     ack: z.enum(ACKS).exactOptional(),
   }),
+  z.strictObject({
+    type: z.literal("migration-start"),
+    name,
+    to: z.strictObject({ replication: z.enum(REPLICATIONS), ...choices }),
+  }),
+  z.strictObject({ type: z.literal("migration-cancel"), name }),
   z.strictObject({ type: z.literal("keyspace-drop"), name }),
   z.strictObject({ type: z.literal("keyspace-spread"), name }),
   z.strictObject({ type: z.literal("range-split"), name, key, shard: shard.exactOptional() }),

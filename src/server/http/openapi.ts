@@ -19,6 +19,7 @@ import { historyRoute } from "./history.ts";
 import { liveRoute } from "./live/serve.ts";
 import { watchRoute } from "./data/watch.ts";
 import { quarantineInfo } from "./quarantine-schema.ts";
+import { MIGRATION_PHASES } from "../../core/migration.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 
@@ -97,6 +98,17 @@ const keyspaceInfo = z.looseObject({
   order: z.string().optional(),
   placement: z.string(),
   limits: z.looseObject({ maxKeyBytes: z.int(), maxValueBytes: z.int() }),
+  migration: z
+    .looseObject({
+      from: z.string(),
+      to: z.looseObject({ replication: z.string() }),
+      phase: z.enum(MIGRATION_PHASES),
+      attempt: z.int(),
+      reason: z.string().optional(),
+      pause: z.object({ ms: z.int(), shards: z.int() }).optional(),
+    })
+    .optional()
+    .describe("The migration under way, or else the last one."),
   shardList: z.array(z.looseObject({ group: z.int(), shard: z.int(), leader: z.int().nullable() })),
 });
 const lostFile = z.looseObject({

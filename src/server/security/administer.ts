@@ -49,6 +49,8 @@ function needOf(input: AdminInput): Need {
       return { type: "keyspace", keyspace: input.spec.name, role: "admin" };
     case "keyspace-alter":
     case "keyspace-drop":
+    case "migration-start":
+    case "migration-cancel":
     case "keyspace-spread":
     case "range-split":
     case "range-merge":

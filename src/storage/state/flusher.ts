@@ -123,11 +123,9 @@ export class Flusher {
     this.want(state);
   }
 
-  /** Flushes every group. One in the middle of an entry is waited for, except when the store is being closed. */
-  flushAll(run: (error: DiskError | null) => void): void {
-    const waiting = [...this.#host.groups()].filter(
-      (state) => state.dirty && !(this.#closing && state.midEntry),
-    );
+  /** Flushes these groups. One in the middle of an entry is waited for, except when the store is being closed. */
+  flushAll(run: (error: DiskError | null) => void, groups = this.#host.groups()): void {
+    const waiting = [...groups].filter((state) => state.dirty && !(this.#closing && state.midEntry));
     let left = waiting.length;
     let first: DiskError | null = null;
     if (left === 0) {

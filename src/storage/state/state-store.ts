@@ -231,9 +231,10 @@ export class StateStore {
     });
   }
 
-  /** Brings all changes to the store: `done` when everything applied before the call is there. */
-  flush(done: Done): void {
-    this.#flusher.flushAll((error) => this.#clock.defer(() => done(error)));
+  /** Brings all changes, or those of some groups, to the store: `done` when everything applied before the call is there. */
+  flush(done: Done, groups?: readonly GroupId[]): void {
+    const states = groups?.map((group) => this.#group(group).state);
+    this.#flusher.flushAll((error) => this.#clock.defer(() => done(error)), states);
   }
 
   /**

@@ -101,7 +101,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   {
     name: "step-acknowledged-by-primary",
     breaks: "T7: a step waits for no more replicas than any write of its keyspace.",
-    file: "src/node/requests/commands.ts",
+    file: "src/data/batch.ts",
     find: `operation.step !== undefined || operation.calls.some(`,
     replace: `operation.calls.some(`,
     scenarios: ["bank-on-primaries"],

@@ -1,0 +1,230 @@
+/** The catalog's part of a migration: it collects what nodes report, and decides what becomes of a seal (../migration/SPEC.md). */
+import type { ErrorCode } from "../../core/errors.ts";
+import type { GroupId, NodeId } from "../../core/ids.ts";
+import type { LogIndex, Millis } from "../../core/machine.ts";
+import { isUnderWay, type Migration } from "../../core/migration.ts";
+import { promisesOf, type Replication, type ReplicationChoice } from "../../core/replications.ts";
+import type { KeyspaceDeclaration } from "../api.ts";
+import { keyspaceSpec, protocolText } from "./keyspace.ts";
+import type { Catalog, CatalogGroup, CatalogKeyspace } from "./state.ts";
+import { firstView, preservedAck } from "./views.ts";
+
+export const MIGRATION_VERSION = 4;
+/** Each one pauses the keyspace. */
+const MAX_ATTEMPTS = 5;
+
+export type MigrationTarget = Pick<KeyspaceDeclaration, "ack" | "answer" | "order" | "quorum"> & {
+  readonly replication: Replication;
+};
+
+export type MigrationRequest =
+  | { readonly type: "migration-start"; readonly name: string; readonly to: MigrationTarget }
+  | { readonly type: "migration-cancel"; readonly name: string };
+
+/** A replica stands before the seal, and its state is durable up to `base`. */
+export interface Sealed {
+  readonly group: GroupId;
+  readonly base: LogIndex;
+  readonly leads: boolean;
+}
+
+export type Finding =
+  | { readonly is: "ready" }
+  | { readonly is: "sealed"; readonly replicas: readonly Sealed[] }
+  | { readonly is: "stuck"; readonly reason: string }
+  | { readonly is: "serving"; readonly pauses: readonly Millis[] };
+
+interface Report {
+  readonly type: "migration-report";
+  readonly name: string;
+  readonly step: number;
+  readonly node: NodeId;
+  readonly finding: Finding;
+}
+
+export type MigrationCommand = MigrationRequest | Report;
+
+interface Refusal {
+  readonly code: ErrorCode;
+  readonly message: string;
+}
+
+/** A keyspace and its groups. */
+interface Subject {
+  readonly keyspace: CatalogKeyspace;
+  readonly groups: readonly CatalogGroup[];
+}
+
+const contradiction = (message: string): Refusal => ({ code: "contradiction", message });
+
+export function changeMigration(
+  catalog: Catalog,
+  command: MigrationCommand,
+): Refusal | { readonly changes: Partial<Catalog>; readonly detail: string } {
+  const { name } = command;
+  const keyspace = catalog.keyspaces.find((each) => each.name === name);
+  if (keyspace === undefined) return { code: "unknown-keyspace", message: `There is no keyspace "${name}".` };
+  const subject = { keyspace, groups: catalog.groups.filter((group) => group.keyspace === name) };
+  const step = catalog.version + 1;
+  const next =
+    command.type === "migration-start"
+      ? start(catalog, subject, command.to)
+      : command.type === "migration-cancel"
+        ? cancel(subject, step)
+        : hear(subject, command, step);
+  if ("code" in next) return next;
+  const groups = new Map(next.groups.map((group) => [group.id, group]));
+  const { migration } = next.keyspace;
+  return {
+    changes: {
+      keyspaces: catalog.keyspaces.map((each) => (each === keyspace ? next.keyspace : each)),
+      groups: catalog.groups.map((group) => groups.get(group.id) ?? group),
+    },
+    detail: isUnderWay(migration)
+      ? `${name} migrates from ${protocolText(keyspace)} to ${protocolText(migration!.to)}`
+      : `${name} stays with ${protocolText(next.keyspace)}`,
+  };
+}
+
+/** Why something has to wait for a migration of one of these keyspaces; null: none is under way. */
+export function migrationInTheWay(keyspaces: readonly CatalogKeyspace[]): string | null {
+  const found = keyspaces.find(({ migration }) => isUnderWay(migration));
+  if (found === undefined) return null;
+  return `"${found.name}" is migrating to ${found.migration!.to.replication}: wait for that, or call it off (kvorum keyspace alter ${found.name} --cancel).`;
+}
+
+const choiceOf = ({
+  replication,
+  quorum,
+  conflicts,
+  ack,
+  answer,
+  order,
+}: ReplicationChoice): ReplicationChoice => ({
+  replication,
+  quorum,
+  conflicts,
+  ...(ack && { ack }),
+  ...(answer && { answer }),
+  ...(order && { order }),
+});
+
+function start(catalog: Catalog, subject: Subject, target: MigrationTarget): Subject | Refusal {
+  const { keyspace, groups } = subject;
+  const { name, replicas, shards, placement, replication: from, migration: last } = keyspace;
+  const kept = target.replication === from && choiceOf(keyspace);
+  const spec = keyspaceSpec({ ...kept, ...target, name, replicas, shards, placement }, replicas);
+  if ("code" in spec) return spec;
+  const to = choiceOf(spec);
+  if (protocolText(to) === protocolText(isUnderWay(last) ? last!.to : keyspace)) return subject;
+  const problem = migrationInTheWay([keyspace]) ?? whyNever(keyspace, to);
+  if (problem !== null) return contradiction(problem);
+  const moving = groups.find((group) => group.settled.some((node) => !group.replicas.includes(node)));
+  if (moving !== undefined)
+    return contradiction(
+      `Replicas of ${name}/${moving.shard} are moving to other nodes: wait for that (kvorum status).`,
+    );
+  const migration: Migration = {
+    from,
+    to,
+    phase: "catching-up",
+    step: catalog.version + 1,
+    attempt: 1,
+    reported: [],
+  };
+  return { keyspace: { ...keyspace, migration }, groups };
+}
+
+function whyNever({ name, replication }: CatalogKeyspace, to: ReplicationChoice): string | null {
+  const instead = "Create another keyspace and copy the keys.";
+  if (!promisesOf(replication).ordered)
+    return `"${name}" cannot migrate: ${replication} has no common log in which a last write could be fixed. ${instead}`;
+  return promisesOf(to.replication).ordered
+    ? null
+    : `No keyspace can migrate to ${to.replication}. ${instead}`;
+}
+
+function cancel(subject: Subject, step: number): Subject | Refusal {
+  const { name, migration } = subject.keyspace;
+  if (isUnderWay(migration)) return enter(subject, { phase: "cancelled", step });
+  const late = migration?.phase === "done" ? `: it has switched to ${migration.to.replication} already` : "";
+  return contradiction(`"${name}" is not migrating${late}.`);
+}
+
+const amend = ({ keyspace, groups }: Subject, news: Partial<Migration>): Subject => ({
+  keyspace: { ...keyspace, migration: { ...keyspace.migration!, ...news } },
+  groups,
+});
+
+const enter = (
+  { keyspace, groups }: Subject,
+  news: Partial<Migration> & Pick<Migration, "phase" | "step">,
+): Subject =>
+  amend(
+    { keyspace, groups: groups.map(({ sealed: _sealed, ...group }) => group) },
+    { ...news, reported: [] },
+  );
+
+function hear(subject: Subject, report: Report, step: number): Subject | Refusal {
+  const { migration } = subject.keyspace;
+  const { node, finding } = report;
+  if (migration?.step !== report.step) return contradiction("That step of the migration is over.");
+  if (finding.is === "stuck") {
+    const { attempt } = migration;
+    const { reason } = finding;
+    return attempt < MAX_ATTEMPTS
+      ? enter(subject, { phase: "catching-up", step, reason, attempt: attempt + 1 })
+      : enter(subject, { phase: "failed", step, reason });
+  }
+  if (migration.reported.includes(node)) return subject;
+  const reported = [...migration.reported, node];
+  if (finding.is === "serving") {
+    const { ms = 0, shards = 0 } = migration.pause ?? {};
+    const pause = { ms: Math.max(ms, ...finding.pauses), shards: shards + finding.pauses.length };
+    return amend(subject, { reported, pause });
+  }
+  if (finding.is === "ready") {
+    const areReady = subject.groups.every(({ replicas }) =>
+      replicas.every((each) => reported.includes(each)),
+    );
+    return areReady ? enter(subject, { phase: "sealing", step }) : amend(subject, { reported });
+  }
+  const told = new Map(finding.replicas.map((sealed) => [sealed.group, sealed]));
+  const groups = subject.groups.map((group) => withSealed(group, node, told.get(group.id)));
+  const next = amend({ ...subject, groups }, { reported });
+  return groups.every(isSealed) ? switched(next, step) : next;
+}
+
+function withSealed(group: CatalogGroup, node: NodeId, told: Sealed | undefined): CatalogGroup {
+  if (told === undefined) return group;
+  const { base, by } = group.sealed ?? { base: told.base, by: [] };
+  if (base !== told.base) return group;
+  return { ...group, sealed: { base, by: told.leads ? [node, ...by] : [...by, node] } };
+}
+
+const isSealed = ({ replicas, sealed }: CatalogGroup): boolean =>
+  replicas.every((node) => sealed?.by.includes(node) === true);
+
+function switched(subject: Subject, step: number): Subject {
+  const { ack: _ack, answer: _answer, order: _order, ...rest } = subject.keyspace;
+  const { from, to } = rest.migration!;
+  const keyspace = { ...rest, ...to, formerly: [...new Set([...(rest.formerly ?? []), from])] };
+  const groups = subject.groups.map(({ view: _view, ...group }): CatalogGroup => {
+    const { base, by } = group.sealed!;
+    const founders = by.filter((node) => group.replicas.includes(node));
+    // No epoch has ever been above the catalog's version, so late news of an earlier view fits no later one.
+    const view = promisesOf(to.replication).views && {
+      ...firstView(founders, preservedAck(to)),
+      epoch: step,
+    };
+    return {
+      ...group,
+      founders,
+      departed: [],
+      settled: founders,
+      era: { number: step, base },
+      ...(view && { view }),
+    };
+  });
+  return enter({ keyspace, groups }, { phase: "done", step });
+}

@@ -1,0 +1,51 @@
+/** A node's part in the migrations that its catalog shows (SPEC.md). It keeps nothing durable, and costs nothing while there is none. */
+import type { GroupId } from "../../core/ids.ts";
+import { isUnderWay } from "../../core/migration.ts";
+import type { TimerHandle } from "../../core/world.ts";
+import type { RoutingTable } from "../requests/routing-table.ts";
+import { type MigrationHost, Participant } from "./participant.ts";
+
+/** For catching up and for deadlines. Within the pause nothing waits for it. */
+const TICK_MS = 50;
+
+/** Whether a replica of that era may go past the seal of that step. An outdated catalog only errs towards waiting. */
+export function isSealLifted(table: RoutingTable, group: GroupId, era: number, step: number): boolean {
+  const isOver = (table.keyspaceOfGroup(group)?.migration?.step ?? 0) > step;
+  return isOver && (table.group(group)?.era?.number ?? 0) === era;
+}
+
+export class Migrations {
+  readonly #host: MigrationHost;
+  readonly #participants = new Map<string, Participant>();
+  #timer: TimerHandle | null = null;
+  #isDue = false;
+
+  constructor(host: MigrationHost) {
+    this.#host = host;
+  }
+
+  /** The catalog is current, and the replicas here follow it. */
+  follow(): void {
+    for (const { name, migration } of this.#host.table().catalog.keyspaces)
+      if (isUnderWay(migration) && !this.#participants.has(name))
+        this.#participants.set(name, new Participant(this.#host, name));
+    this.#tend();
+  }
+
+  /** A replica has reached a seal, or has another leader. */
+  hurry(): void {
+    if (this.#isDue || this.#participants.size === 0) return;
+    this.#isDue = true;
+    this.#host.clock.defer(() => this.#tend());
+  }
+
+  #tend(): void {
+    this.#isDue = false;
+    this.#timer?.cancel();
+    this.#timer = null;
+    if (this.#host.isStopped()) return;
+    for (const [name, participant] of this.#participants)
+      if (!participant.tend()) this.#participants.delete(name);
+    if (this.#participants.size > 0) this.#timer = this.#host.clock.setTimer(TICK_MS, () => this.#tend());
+  }
+}
