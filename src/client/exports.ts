@@ -74,6 +74,7 @@ export {
   type MergingRegister,
   type MergingSetOf,
   type Opened,
+  type EtcdOptions,
   type OrderedOptions,
   type PerKeyBigintCounter,
   type PerKeyCounter,

@@ -7,7 +7,7 @@ import type { Ack } from "./machine.ts";
 /** How a read may be served: it sees everything acknowledged before it began; what its client has seen at least; whatever there is. */
 export type Consistency = "linearizable" | "sequential" | "stale";
 
-/** A protocol is of exactly one kind: `ordered`, `merges` or `perKey`. */
+/** A protocol is of exactly one kind: `ordered`, `merges`, `perKey` or `external`. */
 interface Promises {
   /** All replicas of a shard apply the same writes in one order, so that transactions, scripts, locks and watching work. */
   readonly ordered: boolean;
@@ -15,7 +15,7 @@ interface Promises {
   readonly merges?: true;
   /** Replicas agree on each key by itself: one key is linearizable, has versions and exactly-once writes, and nothing spans keys. */
   readonly perKey?: true;
-  /** With `perKey`: the data is in another engine, and nodes store none of it. It has a feed of changes, so locks and watching work too. */
+  /** Another engine stores the data, and there are no replicas. Strings, locks, watching and small transactions within that engine work. */
   readonly external?: true;
   /** Of each shard one replica decides, and the others and all nodes know which. Otherwise any replica can be asked. */
   readonly leader: boolean;
@@ -64,6 +64,7 @@ const PROMISES = {
   gossip: MERGING,
   quorum: MERGING,
   paxos: { ordered: false, perKey: true, leader: false, consistency: ["linearizable"], since: 4 },
+  etcd: { ordered: false, external: true, leader: false, consistency: ["linearizable"], since: 4 },
 } as const satisfies Readonly<Record<string, Promises>>;
 
 export type Replication = keyof typeof PROMISES;
@@ -73,7 +74,7 @@ export type AckedReplication = {
   [R in Replication]: (typeof PROMISES)[R] extends { readonly acks: true } ? R : never;
 }[Replication];
 
-export const REPLICATIONS = Object.keys(PROMISES) as readonly Replication[];
+export const ALL_REPLICATIONS = Object.keys(PROMISES) as readonly Replication[];
 
 export const isReplication = (name: string): name is Replication => Object.hasOwn(PROMISES, name);
 
@@ -82,6 +83,17 @@ export const promisesOf = (replication: Replication): Promises =>
   isReplication(replication) ? PROMISES[replication] : MERGING;
 
 export const isMerging = (replication: Replication): boolean => promisesOf(replication).merges === true;
+
+export const isExternal = (replication: Replication): boolean => promisesOf(replication).external === true;
+
+/** Its changes have one order, which watches, locks and fences need. */
+export const hasRevisions = (replication: Replication): boolean =>
+  promisesOf(replication).ordered || isExternal(replication);
+
+export type OwnReplication = Exclude<Replication, "etcd">;
+
+/** Those that nodes run themselves, so that they can be simulated. */
+export const REPLICATIONS = ALL_REPLICATIONS.filter((name) => !isExternal(name)) as readonly OwnReplication[];
 
 /** What concurrent SETs of one key become where replicas merge: the latest, all of them until a later SET has seen them, the highest or the lowest. `timestamps` is `latest` for the members of sets too. See docs/CONFLICTS.md. */
 export const CONFLICTS = ["latest", "siblings", "max", "min", "timestamps"] as const;

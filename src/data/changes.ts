@@ -36,12 +36,12 @@ export const changesCommand: CommandSpec = readCommand({
       .map(({ revision, follows }) =>
         follows === undefined ? [revision] : [revision, follows.group, follows.revision],
       );
-    return [history.start, upTo, events.map(encode), ...crossings];
+    return [history.start, upTo, events.map(encodeEvent), ...crossings];
   },
 });
 
 /** The revision, then kind, key and value of every change. */
-function encode({ revision, changes }: ChangeEvent): Reply {
+export function encodeEvent({ revision, changes }: ChangeEvent): Reply {
   const encoded: Reply[] = [revision];
   for (const change of changes) {
     encoded.push(
@@ -74,10 +74,10 @@ export function changesOf(reply: Reply): ChangesPage | Failure {
     changes: [],
     ...(group !== undefined && { follows: { group: groupId(group), revision: left! } }),
   }));
-  return { start, upTo, crossings, events: events.map((event) => decode(event as readonly Reply[])) };
+  return { start, upTo, crossings, events: events.map((event) => decodeEvent(event as readonly Reply[])) };
 }
 
-function decode([revision, ...rest]: readonly Reply[]): ChangeEvent {
+export function decodeEvent([revision, ...rest]: readonly Reply[]): ChangeEvent {
   const changes: KeyChange[] = [];
   for (let i = 0; i < rest.length; i += 3) {
     const kind = KINDS[rest[i] as number]!;

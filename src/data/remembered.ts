@@ -27,9 +27,9 @@ export const MOST_REPLY_BYTES = 64 * 1024;
 const MOST_DUE = 200;
 
 /** Spaces of RECORDS.md. */
-const SESSIONS = "s";
+export const SESSIONS = "s";
 const SESSIONS_BY_EXPIRY = "i";
-const KEYS = "d";
+export const KEYS = "d";
 const KEYS_BY_EXPIRY = "j";
 
 /** The replies of one session. */

@@ -206,6 +206,13 @@ export interface Obstacle {
   readonly milliseconds: Millis;
 }
 
+export interface ExternalStatus {
+  /** etcd's cluster id and the prefix, which all nodes must have in common; null: not known yet. */
+  readonly store: string | null;
+  /** Why this node cannot use it. */
+  readonly problem: string | null;
+}
+
 export interface NodeStatus {
   readonly version: string;
   readonly cluster: string | null;
@@ -232,6 +239,8 @@ export interface NodeStatus {
   readonly loopLagMilliseconds: number;
   /** Absent in older versions, and until the data directory is open. */
   readonly quarantine?: QuarantineInfo;
+  /** Only while there are keyspaces in etcd. */
+  readonly external?: ExternalStatus;
 }
 
 /** Why the leader of a shard sits where it sits, as it sees that itself. Rates are requests a second, a read counting half. */

@@ -655,6 +655,7 @@ export class Node implements KvorumNode {
 
   /** Null where there is no replica that has a state and works: then another node is asked. */
   #historyOf(group: GroupId): History | null {
+    if (this.#table.isExternal(group)) return this.#running?.external.history(group) ?? null;
     const replica = this.#running?.replicas.get(group);
     if (replica?.kind !== "ordered" || replica.failure !== null || replica.appliedIndex === 0) return null;
     return replica.applier instanceof ShardApplier ? replica.applier.history : null;

@@ -8,6 +8,7 @@ import { SEAT_RULES, type SeatRules } from "../placement/leader-seat.ts";
 import type { LogView } from "../core/ordered.ts";
 import type { KeyspaceDeclaration } from "./api.ts";
 import type { NodeAddresses } from "./catalog/state.ts";
+import type { ExternalEngine, ExternalHost } from "./external.ts";
 import type { InitialMember } from "./cluster/formation.ts";
 import type { MergingTuning, RaftTimings } from "../replication/replica.ts";
 import type { BlackBox, QuarantineOptions } from "./quarantine/black-box.ts";
@@ -92,6 +93,8 @@ export interface NodeOptions {
   /** What else it chooses. Default: as any keyspace. */
   readonly defaultKeyspace?: Omit<KeyspaceDeclaration, "name" | "shards">;
   readonly merging?: MergingTuning;
+  /** Without it, keyspaces in etcd are refused. */
+  readonly openExternal?: (host: ExternalHost) => ExternalEngine;
   /** While there are no users, nobody can log in, and the node is not ready. */
   readonly needsUsers?: boolean;
   /** The longest delay of the event loop lately, in milliseconds; for the status. */

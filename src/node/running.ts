@@ -40,6 +40,7 @@ import { Leaderships } from "./cluster/leaderships.ts";
 import type { Loads } from "./cluster/loads.ts";
 import { Members } from "./cluster/members.ts";
 import { PeerBook } from "./cluster/peer-book.ts";
+import { type ExternalEngine, NO_ENGINE } from "./external.ts";
 import { TurnLoop } from "./loop.ts";
 import type { NodeOptions } from "./options.ts";
 import { ReplicaSet, type ReplicaSetHost } from "./replica-set.ts";
@@ -121,6 +122,7 @@ export class Running {
   readonly quarantine: Quarantine;
   readonly ranges: RangeKeeper;
   readonly migrations: Migrations;
+  readonly external: ExternalEngine;
   readonly #host: RunningHost;
   readonly #elections: Elections;
   /** Tells this life of the node from others. */
@@ -153,6 +155,12 @@ export class Running {
     this.loop = new TurnLoop(clock, this.persister, host.transport, () => this.router);
     this.#epoch = Math.floor(random.next() * 2 ** 32);
     this.quarantine = this.#createQuarantine();
+    this.external =
+      host.options.openExternal?.({
+        table: host.table,
+        sentry: (group) => this.quarantine.sentry(group),
+        onChanges: (group) => host.watches.onChanges(group),
+      }) ?? NO_ENGINE;
     this.router = this.#createRouter();
     this.coordinator = new Coordinator(host.requests.shards, identity.node, this.#epoch);
     this.recovery = this.#createRecovery();
@@ -234,6 +242,7 @@ export class Running {
       epoch: this.#epoch,
       replica: (group) => this.replicas.get(group),
       merges: (group) => table().merges(group),
+      engine: (group) => (table().isExternal(group) ? this.external : null),
       standIn: (group) =>
         this.#host.options.addresses.mesh === "proxy" ? null : this.replicas.standIn(group),
       nearby: (request) => table().nearby(this.identity.node, request),
@@ -409,6 +418,7 @@ export class Running {
       isUp: (node) => transport.isUp(node),
       versionOf: (node) => this.versionOf(node),
       maxShards: options.limits.maxShards,
+      hasEngine: this.external !== NO_ENGINE,
       leadership: (group) => this.leaderships.describe(group),
       answer: (inquiry) => this.#host.inquiries.answer(inquiry),
       onTraffic: (report) => this.ranges.onTraffic(report),
@@ -760,6 +770,7 @@ export class Running {
     this.controller.stop();
     this.comparisons.close();
     this.replicas.closeAll();
+    this.external.close();
     this.members?.close();
     this.views.close();
     this.administration.close();

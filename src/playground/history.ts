@@ -3,10 +3,10 @@
  * cluster became ready. Nodes are named n1, n2, …; a client exists once an action names it.
  */
 import type { Ack, Millis } from "../core/machine.ts";
-import type { Answer, Conflicts, Consistency, Ordering, Replication } from "../core/replications.ts";
+import type { Answer, Conflicts, Consistency, Ordering, OwnReplication } from "../core/replications.ts";
 
 export interface Setup {
-  readonly protocol: Replication;
+  readonly protocol: OwnReplication;
   readonly nodes: number;
   readonly seed: number;
   /** Of each shard. Default: one on every node. */

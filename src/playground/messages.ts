@@ -2,7 +2,7 @@
 import { ByteReader } from "../core/bytes.ts";
 import { type GroupId, SYSTEM_GROUP } from "../core/ids.ts";
 import type { PlainData } from "../core/machine.ts";
-import type { Replication } from "../core/replications.ts";
+import type { OwnReplication } from "../core/replications.ts";
 import { MEMBER, splitAddress, STAMPED } from "../data/merging/address.ts";
 import { type Cell, textOf as cellText } from "../data/merging/cells.ts";
 import { decodeDelta, type Item } from "../data/merging/delta.ts";
@@ -88,7 +88,7 @@ const housekeeping = (type: string, fields: object, gist = ""): Wording => ({
   topic: "housekeeping",
 });
 
-export function describeFrame(bytes: Uint8Array, protocol: Replication, nameOf: NameOf): Wording {
+export function describeFrame(bytes: Uint8Array, protocol: OwnReplication, nameOf: NameOf): Wording {
   const frame = decodePeerFrame(bytes);
   switch (frame.kind) {
     case "protocol": {
@@ -125,7 +125,7 @@ export function describeFrame(bytes: Uint8Array, protocol: Replication, nameOf: 
   }
 }
 
-const BY_PROTOCOL: Readonly<Record<Replication, (bytes: Uint8Array, nameOf: NameOf) => Wording>> = {
+const BY_PROTOCOL: Readonly<Record<OwnReplication, (bytes: Uint8Array, nameOf: NameOf) => Wording>> = {
   raft: (bytes, nameOf) => ordered(raftCodec.decodeMessage(bytes), nameOf),
   primary: (bytes, nameOf) => inView(primaryCodec.decodeMessage(bytes), nameOf),
   chain: (bytes, nameOf) => inView(chainCodec.decodeMessage(bytes), nameOf),

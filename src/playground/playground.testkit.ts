@@ -1,10 +1,10 @@
-import { isMerging, type Replication } from "../core/replications.ts";
+import { isMerging, type OwnReplication } from "../core/replications.ts";
 import { SimulatedRandom } from "../sim/simulated-random.ts";
 import type { OperationView } from "./frame.ts";
 import { type Action, PlaygroundError, type RequestAction, type Setup } from "./history.ts";
 import { Playground } from "./playground.ts";
 
-export const play = (protocol: Replication, setup: Partial<Setup> = {}): Playground =>
+export const play = (protocol: OwnReplication, setup: Partial<Setup> = {}): Playground =>
   new Playground({ setup: { protocol, nodes: 3, seed: 1, ...setup }, actions: [] });
 
 export function answer(playground: Playground): OperationView {
@@ -39,7 +39,7 @@ const COMMANDS = [
 ];
 
 /** A visitor who clicks on anything, and sometimes goes back first. */
-export function clickAround(protocol: Replication, seed: number, clicks: number): Playground {
+export function clickAround(protocol: OwnReplication, seed: number, clicks: number): Playground {
   const random = new SimulatedRandom(`${protocol} ${seed}`);
   const playground = play(protocol, {
     seed,

@@ -1,6 +1,7 @@
 /**
  * The replication protocols as a node runs them: a row each. What they promise to users stands in core/replications.ts.
  */
+import { InvariantError } from "../core/assert.ts";
 import { CodecError } from "../core/bytes.ts";
 import type { GroupId, NodeId } from "../core/ids.ts";
 import type { LogIndex } from "../core/machine.ts";
@@ -19,6 +20,7 @@ import {
   ACTIVE_RECORDS,
   CHAIN_RECORDS,
   MERGING_RECORDS,
+  NO_RECORDS,
   PAXOS_RECORDS,
   PRIMARY_RECORDS,
   RAFT_RECORDS,
@@ -55,6 +57,13 @@ export const PROTOCOLS: Readonly<Record<Replication, Protocol>> = {
   gossip: { format: MERGING_RECORDS, open: openMerging },
   quorum: { format: MERGING_RECORDS, open: openMerging },
   paxos: { format: PAXOS_RECORDS, open: (host, opening) => new PaxosReplica(host, opening) },
+  // The router hands its requests to the engine: src/node/external.ts.
+  etcd: {
+    format: NO_RECORDS,
+    open: () => {
+      throw new InvariantError("a keyspace in etcd has no replicas");
+    },
+  },
 };
 
 /** The message asks a node that has no replica of the group to stand in for one that has. */

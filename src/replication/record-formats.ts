@@ -123,6 +123,8 @@ export const PAXOS_RECORDS: RecordFormat = {
   },
 };
 
+export const NO_RECORDS: RecordFormat = { first: 0, last: -1, standsAlone: false, gap: () => null };
+
 const FORMATS = [
   RAFT_RECORDS,
   PRIMARY_RECORDS,

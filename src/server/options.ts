@@ -16,6 +16,7 @@ import {
   DEFAULT_TIMINGS,
 } from "../node/options.ts";
 import { CONSOLE_COLORS, CONSOLE_MODES, DEFAULT_CONSOLE } from "./http/console/settings.ts";
+import { etcdContradictions } from "./etcd-options.ts";
 import { LOG_LEVELS } from "./log-levels.ts";
 import {
   ambiguity,
@@ -209,6 +210,17 @@ const origin = z.string().transform((text, context): string => {
   }
   const problem = text === "*" ? "any web page could then write here" : "not an origin";
   context.addIssue({ code: "custom", message: `"${text}": ${problem}` });
+  return z.NEVER;
+});
+
+/** The text is not repeated: it may hold a password. */
+const endpoint = z.string().transform((text, context): string => {
+  const url = /^https?:\/\//i.test(text) && URL.canParse(text) ? new URL(text) : null;
+  if (url !== null && url.href === `${url.origin}/`) return url.origin;
+  context.addIssue({
+    code: "custom",
+    message: "an endpoint begins with http:// or https://, and has no path or login",
+  });
   return z.NEVER;
 });
 
@@ -613,6 +625,41 @@ const schema = z.strictObject({
       "How long a request that has harmed this node stays quarantined.",
     ),
   }),
+  etcd: z.strictObject({
+    endpoints: z.preprocess(list, z.array(endpoint)).default([]).register(info, {
+      description:
+        "Client URLs of the etcd that stores keyspaces with replication etcd. Use the same etcd on all nodes. See docs/ETCD.md.",
+      expects: "a list of URLs such as https://etcd1.example:2379",
+      placeholder: "url,...",
+    }),
+    prefix: z
+      .string()
+      .regex(/^[!-~]{0,255}\/$/)
+      .default("/kvorum/")
+      .register(info, {
+        description:
+          "What all of Kvorum's keys in etcd begin with. Use the same value on all nodes, and another for each cluster.",
+        expects: "up to 256 ASCII characters without spaces, the last one a slash",
+        placeholder: "prefix",
+      }),
+    ca: file(
+      "Certificate of the authority that issued etcd's certificates, in PEM. Without it, those that Node.js trusts.",
+    ),
+    cert: file("Client certificate for etcd, in PEM."),
+    key: file("Private key of that certificate, in PEM."),
+    user: z.string().min(1).nullable().default(null).register(info, {
+      description: "The user as whom the node logs in to etcd.",
+      expects: "a name",
+      placeholder: "name",
+    }),
+    passwordFile: file("File with that user's password."),
+    timeout: duration(
+      2000,
+      100,
+      600_000,
+      "Time without an answer from etcd after which the other endpoints are tried.",
+    ),
+  }),
   membership: z.strictObject({
     enabled: toggle(
       DEFAULT_MEMBERSHIP.enabled,
@@ -746,6 +793,7 @@ export function contradictions(options: ServerOptions): readonly Contradiction[]
     });
   }
   found.push(...planProblems(options));
+  found.push(...etcdContradictions(options));
   const names = options.initial.map((member) => member.name);
   if (new Set(names).size !== names.length) {
     found.push({

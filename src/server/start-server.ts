@@ -30,6 +30,7 @@ import { makeFirstAdministrator, readAdminPassword } from "./security/first-admi
 import { Security } from "./security/security.ts";
 import { TlsFilesIdentity } from "./security/tls-files.ts";
 import type { CommandOptions } from "./http/commands/routes.ts";
+import { etcdEngine } from "./etcd-engine.ts";
 import { HeldPorts } from "./held-ports.ts";
 import type { DevLink } from "./dev-link.ts";
 import { ProcessBox } from "./process-box.ts";
@@ -75,6 +76,7 @@ export async function startServer(
   try {
     const adminPassword =
       options.adminPasswordFile === null ? null : readAdminPassword(options.adminPasswordFile);
+    const engine = await etcdEngine(options, log);
     const tls = openTls(options, log);
     if (tls !== null) undo.push(async () => tls.close());
     const sockets = routed(tls === null ? plainTcp : tlsSockets(tls, log), route);
@@ -116,7 +118,7 @@ export async function startServer(
     undo.push(async () => usage.stop());
     const node = await startNode(
       world,
-      { ...nodeOptions(options, ports, version, lag.lagMilliseconds, box), diskUsed: usage.bytes },
+      { ...nodeOptions(options, ports, version, lag.lagMilliseconds, box), ...engine, diskUsed: usage.bytes },
       fatal,
     );
     undo.push(() => new Promise((done) => node.close(done)));

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import type { Replication } from "../../src/core/replications.ts";
+import type { OwnReplication } from "../../src/core/replications.ts";
 import { LESSONS } from "../../src/playground/lessons/lessons.ts";
 import { encodeHistory } from "../../src/playground/link.ts";
 import { accessibilityProblems, useBrowser } from "./browser.testkit.ts";
@@ -21,7 +21,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(folder, { recursive: true }));
 
-const freePlay = (protocol: Replication): string =>
+const freePlay = (protocol: OwnReplication): string =>
   `#history=${encodeHistory({ setup: { protocol, nodes: 3, seed: 1 }, actions: [] })}`;
 const button = (page: Page, name: string | RegExp): Locator =>
   page.getByRole("button", { name, exact: true });

@@ -1,6 +1,6 @@
 /** The changes of the keys that fit the search, as they happen. */
 import { type ReactNode, useEffect, useMemo, useRef, useState } from "react";
-import { isReplication, promisesOf } from "../../../src/core/replications.ts";
+import { isReplication, hasRevisions } from "../../../src/core/replications.ts";
 import { compileGlob } from "../../../src/data/glob.ts";
 import { type Output, useEvents } from "../api/index.ts";
 import { Badge, Button, Card, ErrorNotice, formatCount, formatTime, Notice, Table } from "../ui/index.ts";
@@ -17,7 +17,7 @@ const MOST_PER_SECOND = 2000;
 type Row = Output<typeof ROUTE>["changes"][number] & { readonly id: number; readonly at: number };
 
 export function Changes({ replication }: { readonly replication: string }): ReactNode {
-  if (isReplication(replication) && promisesOf(replication).ordered) return <Feed />;
+  if (isReplication(replication) && hasRevisions(replication)) return <Feed />;
   const why = `Changes in a ${replication} keyspace have no common order, so they cannot be followed. The open key is refreshed all the same.`;
   return <Card title="Changes" description={why} />;
 }

@@ -2,10 +2,11 @@
 import { type ReactNode, useState } from "react";
 import {
   CONFLICTS,
+  isExternal,
   isMerging,
   promisesOf,
   type Replication,
-  REPLICATIONS,
+  ALL_REPLICATIONS,
 } from "../../../src/core/replications.ts";
 import { call, type Need, useApi, useSession } from "../api/index.ts";
 import {
@@ -33,6 +34,7 @@ const PURPOSES: Readonly<Record<Replication, string>> = {
   gossip: "Every replica takes writes, also when cut off, and they merge later.",
   quorum: "Reads and writes ask several replicas, without a leader; concurrent writes merge.",
   paxos: "Each key is agreed on by itself, without a leader. Strings and counters only.",
+  etcd: "Stored in the etcd that the nodes were started with. Strings, counters and locks only.",
 };
 
 export function KeyspacesPage(): ReactNode {
@@ -76,7 +78,10 @@ export function KeyspacesPage(): ReactNode {
               {
                 header: "Actions",
                 end: true,
-                cell: ({ name }) => name !== "default" && <Drop name={name} />,
+                cell: ({ name, replication }) =>
+                  name !== "default" && (
+                    <Drop name={name} keepsData={isExternal(replication as Replication)} />
+                  ),
               },
             ]}
           />
@@ -98,7 +103,7 @@ function KeyCount({ keyspace }: { readonly keyspace: string }): ReactNode {
   return data === undefined ? "…" : formatCount(data.keys);
 }
 
-function Drop({ name }: { readonly name: string }): ReactNode {
+function Drop({ name, keepsData }: { readonly name: string; readonly keepsData: boolean }): ReactNode {
   return (
     <ActionButton
       small
@@ -107,7 +112,7 @@ function Drop({ name }: { readonly name: string }): ReactNode {
       need={{ role: "admin", keyspace: name }}
       confirm={{
         title: `Drop ${name}?`,
-        body: "All its keys are deleted on every node, for good.",
+        body: keepsData ? "Its keys stay in etcd." : "All its keys are deleted on every node, for good.",
         action: "Drop",
         danger: true,
         typed: name,
@@ -158,7 +163,7 @@ function NewKeyspace({ need, onClose }: { readonly need: Need; readonly onClose:
           this keyspace exists.
         </Notice>
       )}
-      <Select label="Replication" value={replication} onChange={setReplication} options={REPLICATIONS} />
+      <Select label="Replication" value={replication} onChange={setReplication} options={ALL_REPLICATIONS} />
       <p className="muted">{PURPOSES[replication]}</p>
       {isMerging(replication) && (
         <Select

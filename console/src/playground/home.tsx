@@ -1,10 +1,10 @@
 import type { ReactNode } from "react";
-import { type Replication, REPLICATIONS } from "../../../src/core/replications.ts";
+import { type OwnReplication, REPLICATIONS } from "../../../src/core/replications.ts";
 import { LESSONS } from "../../../src/playground/lessons/lessons.ts";
 import { Prose } from "./controls.tsx";
 import { freePlayLink, lessonLink } from "./route.ts";
 
-const PROTOCOLS: Record<Replication, string> = {
+const PROTOCOLS: Record<OwnReplication, string> = {
   raft: "An elected leader and a majority",
   primary: "A primary and its backups",
   chain: "Writes pass from head to tail",

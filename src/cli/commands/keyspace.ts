@@ -1,5 +1,5 @@
 /** `kvorum keyspace`: create, list, describe, alter, drop. */
-import { ACKS, CONFLICTS, REPLICATIONS, promisesOf } from "../../core/replications.ts";
+import { ACKS, CONFLICTS, ALL_REPLICATIONS, isExternal, promisesOf } from "../../core/replications.ts";
 import type { Command } from "commander";
 import { type KeyspaceDeclaration, type KeyspaceInfo, type NodeInfo, PLACEMENTS } from "../../node/api.ts";
 import { summaryOf } from "../../node/catalog/keyspace.ts";
@@ -85,7 +85,11 @@ const addChoices = (to: Command): Command =>
 function addCreate(keyspace: Command, context: CliContext): void {
   const create = command(keyspace, "create <name>")
     .description("Create a keyspace. It contains all keys that start with NAME: from then on.")
-    .option("--replication <protocol>", `how its shards are replicated: ${REPLICATIONS.join(", ")}`, "raft")
+    .option(
+      "--replication <protocol>",
+      `how its shards are replicated: ${ALL_REPLICATIONS.join(", ")}`,
+      "raft",
+    )
     .option("--replicas <count>", "copies of each shard (default: 3, or all nodes when there are fewer)")
     .option("--n <count>", "the same");
   addChoices(create)
@@ -143,7 +147,7 @@ function declarationOf(name: string, flags: CreateFlags): KeyspaceDeclaration {
     ...(w === undefined ? {} : { w }),
     ...(flags.strict === true ? { sloppy: false } : {}),
   };
-  const replication = oneOf("--replication", REPLICATIONS, flags.replication);
+  const replication = oneOf("--replication", ALL_REPLICATIONS, flags.replication);
   const conflicts = oneOf("--conflicts", CONFLICTS, flags.conflicts);
   const placement = oneOf("--placement", PLACEMENTS, flags.placement);
   const ack = oneOf("--ack", ACKS, flags.ack);
@@ -259,7 +263,9 @@ function addChange(keyspace: Command, context: CliContext): void {
       if (found === undefined) throw noSuchKeyspace(name, status.keyspaces);
       if (flags.yes !== true) {
         throw usage(
-          `this would delete all data of keyspace ${name} (${plural(found.shards, "shard")} on ${plural(found.replicas, "node")}), for good`,
+          isExternal(found.replication)
+            ? `this would drop keyspace ${name}, and leave its data in ${found.replication}`
+            : `this would delete all data of keyspace ${name} (${plural(found.shards, "shard")} on ${plural(found.replicas, "node")}), for good`,
           `If that is meant: kvorum keyspace drop ${name} --yes`,
         );
       }
@@ -366,6 +372,7 @@ async function describeText(
     })
     .join("");
   const shards = view.shards.filter((shard) => shard.keyspace === info.name && shard.group !== 0);
+  if (isExternal(info.replication)) return `${style.bold(info.name)}\n${lines}`;
   if (!promisesOf(info.replication).ordered)
     return `${style.bold(info.name)}\n${lines}\n${leaderlessTable(shards, style)}`;
   const rows = shards.map((shard) => [

@@ -1,6 +1,6 @@
 /** `kvorum sim`: simulated clusters under faults, seed after seed, until something is wrong or the time is over. */
 import { MESHES } from "../../core/mesh.ts";
-import { ACKS, REPLICATIONS, isReplication, promisesOf } from "../../core/replications.ts";
+import { ACKS, REPLICATIONS, isExternal, isReplication, promisesOf } from "../../core/replications.ts";
 import { availableParallelism } from "node:os";
 import type { Command } from "commander";
 import { FAULT_NAMES, FAULTS } from "../../sim/faults/table.ts";
@@ -147,6 +147,11 @@ function chosenFrom(flags: SimFlags): Chosen {
     throw usage("--mesh proxy needs at least 4 nodes.", "Every fourth node is a proxy.");
   if (!isReplication(flags.replication))
     throw usage(`There is no replication "${flags.replication}".`, `There are: ${REPLICATIONS.join(", ")}.`);
+  if (isExternal(flags.replication))
+    throw usage(
+      `${flags.replication} cannot be simulated: it is another program.`,
+      `Choose one of ${REPLICATIONS.join(", ")}.`,
+    );
   if (workload !== undefined) refuseMisfit(workload, flags.replication);
   return {
     replication: flags.replication,

@@ -2,6 +2,7 @@
 import type { Command } from "commander";
 import { clusterView } from "../cluster-status.ts";
 import { diagnose } from "../../node/report/diagnosis.ts";
+import { isExternal } from "../../core/replications.ts";
 import {
   leadership,
   needsLeader,
@@ -210,8 +211,10 @@ function shardTable(shards: readonly ShardView[], style: Style): string {
     shard.leader === null ? (needsLeader(shard) ? style.red("none") : "-") : style.bold(shard.leader),
     shard.term === null ? "-" : String(shard.term),
     shard.commitIndex === null ? "-" : String(shard.commitIndex),
-    shard.replicas.map((replica) => replicaText(replica, shard.leader, style)).join("  ") +
-      (shard.equal === null ? "" : `  ${rootsText(shard.equal, style)}`),
+    isExternal(shard.replication)
+      ? `in ${shard.replication}`
+      : shard.replicas.map((replica) => replicaText(replica, shard.leader, style)).join("  ") +
+        (shard.equal === null ? "" : `  ${rootsText(shard.equal, style)}`),
   ]);
   return table(columns, rows, style);
 }

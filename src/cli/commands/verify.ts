@@ -1,6 +1,7 @@
 /** `kvorum verify`: whether the replicas of each shard hold the same. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
+import { isExternal } from "../../core/replications.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { LEADER_CHANGED, type Verification } from "../../node/api.ts";
 import type { CliContext } from "../context.ts";
@@ -32,7 +33,12 @@ export function defineVerify(verify: Command, context: CliContext): void {
           "`kvorum keyspace list` shows those that there are.",
         );
       }
-      const shards = keyspaces.flatMap(({ shardList }) => shardList);
+      for (const { name, replication } of keyspaces)
+        if (isExternal(replication))
+          context.stderr.write(`${name} is stored in ${replication}: it has no replicas to compare\n`);
+      const shards = keyspaces.flatMap(({ replication, shardList }) =>
+        isExternal(replication) ? [] : shardList,
+      );
       const unequal: string[] = [];
       for (const [at, shard] of shards.entries()) {
         const title = `${shard.keyspace}/${shard.shard}`;

@@ -1,5 +1,5 @@
 /** What all keyspaces have in common, whatever type their data is of. */
-import { promisesOf } from "../../core/replications.ts";
+import { hasRevisions } from "../../core/replications.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import { NullArray, type Reply } from "../../core/reply.ts";
@@ -207,7 +207,7 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
 
   protected watching<T>(decode: (value: Uint8Array) => T, options: WatchOptions = {}): Watch<T> {
     const { info } = this;
-    if (info !== undefined && !promisesOf(info.replication).ordered)
+    if (info !== undefined && !hasRevisions(info.replication))
       throw new KvorumError("contradiction", noWatching(info));
     const { shards } = this;
     const present = async (): Promise<number[]> =>

@@ -1,9 +1,10 @@
 /** How keyspaces of locks, elections and ephemeral keys are declared. */
 import { KvorumError } from "../../core/errors.ts";
-import { promisesOf } from "../../core/replications.ts";
+import { hasRevisions } from "../../core/replications.ts";
 import type {
   CheckedOptions,
   EncodedOptions,
+  EtcdOptions,
   Opened,
   OrderedOptions,
   TypedOptions,
@@ -15,11 +16,11 @@ import { EphemeralKeyspace } from "./ephemeral-keyspace.ts";
 import { type LeaseOptions, Leases } from "./leases.ts";
 import { LockKeyspace } from "./lock-keyspace.ts";
 
-type Options = OrderedOptions & LeaseOptions;
+type Options = (OrderedOptions | EtcdOptions) & LeaseOptions;
 
 function leased<Handle>(options: Options, handleOf: (leases: Leases) => Handle): Opened<Handle> {
   const { replication = "raft" } = options;
-  if (!promisesOf(replication).ordered)
+  if (!hasRevisions(replication))
     throw new KvorumError(
       "contradiction",
       `Leases need one order, which ${replication} does not have: use raft.`,

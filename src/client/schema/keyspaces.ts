@@ -62,7 +62,16 @@ export type MergingOptions = CommonOptions & {
 /** Each key is linearizable by itself, and no node's failure makes anybody wait. For registers and counters. */
 export type PerKeyOptions = InOrder & { readonly replication: "paxos"; readonly ack?: never };
 
-export type KeyspaceOptions = OrderedOptions | MergingOptions | PerKeyOptions;
+/** Stored in the etcd that the nodes were started with, and linearizable. For registers, counters and locks. */
+export interface EtcdOptions extends InOrder {
+  readonly replication: "etcd";
+  readonly replicas?: never;
+  readonly shards?: never;
+  readonly placement?: never;
+  readonly ack?: never;
+}
+
+export type KeyspaceOptions = OrderedOptions | MergingOptions | PerKeyOptions | EtcdOptions;
 
 /** Options of values whose type is given: `register<Account>({ … })`. */
 export type TypedOptions<T, O = OrderedOptions> = O & { readonly codec?: Codec<T>; readonly schema?: never };
@@ -81,7 +90,7 @@ export interface Acked {
 
 export interface Register<In, Out = In> {
   readonly kind: "register";
-  readonly options: OrderedOptions;
+  readonly options: OrderedOptions | EtcdOptions;
   readonly values: Values<In, Out>;
 }
 
@@ -93,13 +102,13 @@ export interface MergingRegister<In, Out = In> {
 
 export interface Counter {
   readonly kind: "counter";
-  readonly options: OrderedOptions;
+  readonly options: OrderedOptions | EtcdOptions;
   readonly bigint?: false;
 }
 
 export interface BigintCounter {
   readonly kind: "counter";
-  readonly options: OrderedOptions;
+  readonly options: OrderedOptions | EtcdOptions;
   readonly bigint: true;
 }
 
@@ -213,12 +222,12 @@ export function register<S extends StandardSchema>(
 export function register<T>(options: EncodedOptions<T, AckedOptions>): Register<T> & Acked;
 export function register<T>(options: TypedOptions<T, AckedOptions>): Register<NoInfer<T>> & Acked;
 export function register<S extends StandardSchema>(
-  options: CheckedOptions<S>,
+  options: CheckedOptions<S, OrderedOptions | EtcdOptions>,
 ): Register<InputOf<S>, OutputOf<S>>;
 export function register<S extends StandardSchema>(
   options: CheckedOptions<S, MergingOptions>,
 ): MergingRegister<InputOf<S>, OutputOf<S>>;
-export function register<T>(options: EncodedOptions<T>): Register<T>;
+export function register<T>(options: EncodedOptions<T, OrderedOptions | EtcdOptions>): Register<T>;
 export function register<T>(options: EncodedOptions<T, MergingOptions>): MergingRegister<T>;
 export function register<T>(options: TypedOptions<T, MergingOptions>): MergingRegister<NoInfer<T>>;
 export function register<S extends StandardSchema>(
@@ -226,7 +235,7 @@ export function register<S extends StandardSchema>(
 ): PerKeyRegister<InputOf<S>, OutputOf<S>>;
 export function register<T>(options: EncodedOptions<T, PerKeyOptions>): PerKeyRegister<T>;
 export function register<T>(options: TypedOptions<T, PerKeyOptions>): PerKeyRegister<NoInfer<T>>;
-export function register<T>(options?: TypedOptions<T>): Register<NoInfer<T>>;
+export function register<T>(options?: TypedOptions<T, OrderedOptions | EtcdOptions>): Register<NoInfer<T>>;
 export function register(options: AnyValueOptions = {}): Descriptor {
   return described("register", options);
 }
@@ -240,11 +249,11 @@ interface AsBigint {
 export function counter(options: AckedOptions & AsBigint): BigintCounter & Acked;
 export function counter(options: AckedOptions): Counter & Acked;
 export function counter(options: MergingOptions & AsBigint): MergingBigintCounter;
-export function counter(options: OrderedOptions & AsBigint): BigintCounter;
+export function counter(options: (OrderedOptions | EtcdOptions) & AsBigint): BigintCounter;
 export function counter(options: MergingOptions): MergingCounter;
 export function counter(options: PerKeyOptions & AsBigint): PerKeyBigintCounter;
 export function counter(options: PerKeyOptions): PerKeyCounter;
-export function counter(options?: OrderedOptions): Counter;
+export function counter(options?: OrderedOptions | EtcdOptions): Counter;
 export function counter({ bigint, ...options }: KeyspaceOptions & Partial<AsBigint> = {}): Descriptor {
   return { kind: "counter", options, ...(bigint === true ? { bigint } : {}) } as Descriptor;
 }

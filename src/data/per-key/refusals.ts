@@ -9,7 +9,7 @@ const GROUPS: ReadonlySet<string | undefined> = new Set(["string", "bitmap", "hy
 
 /** Those for keys of any type. */
 const GENERIC: ReadonlySet<string> = new Set(
-  `del unlink exists touch type object dump restore copy rename renamenx .version .entry
+  `del unlink exists touch type object dump copy rename renamenx .version .entry
   expire pexpire expireat pexpireat ttl pttl expiretime pexpiretime persist`.split(/\s+/),
 );
 
@@ -43,14 +43,19 @@ const noCollections = ({ name }: CommandSpec): Failure =>
     "every change sends the key's whole value, so it holds only strings and counters; use a raft keyspace",
   );
 
+/** It makes and needs no collection. */
+export const isForStrings = ({ spec, args }: CommandCall): boolean =>
+  spec.name === "restore"
+    ? args[2]![0] === DUMPED_STRING
+    : GROUPS.has(spec.doc?.[0]) || GENERIC.has(spec.name);
+
 function refusalOfCall({ spec, args }: CommandCall): Failure | null {
   const { name } = spec;
   if (spec.task !== undefined || spec.script !== undefined || spec.keys(args).length === 0)
     return NO_SHARD_ORDER;
-  if (name === "restore" && args[2]![0] !== DUMPED_STRING) return noCollections(spec);
   if (name === "object" && optionName(args[0]!) === "idletime")
     return refusal("OBJECT IDLETIME is not possible", "the time of a write is not kept");
-  return GROUPS.has(spec.doc?.[0]) || GENERIC.has(name) ? null : noCollections(spec);
+  return isForStrings({ spec, args }) ? null : noCollections(spec);
 }
 
 /** The one key of an operation; null: it is a command for the whole shard. */

@@ -7,7 +7,7 @@ import type { ErrorCode } from "../../core/errors.ts";
 import type { Ack } from "../../core/machine.ts";
 import { type GroupId, type NodeId, groupId, nodeId } from "../../core/ids.ts";
 import { firstAcceptors } from "../../core/per-key.ts";
-import { promisesOf } from "../../core/replications.ts";
+import { isExternal, promisesOf } from "../../core/replications.ts";
 import type { Load } from "../../placement/spread.ts";
 import type { KeyspaceDeclaration, KeyspaceLimits } from "../api.ts";
 import { type AcceptorsMoved, withMoveEnded, withMovesBegun } from "./acceptors.ts";
@@ -329,7 +329,7 @@ export function createKeyspace(catalog: Catalog, wanted: KeyspaceDeclaration): C
   const groups: CatalogGroup[] = [];
   for (let shard = 0; shard < shards; shard++) {
     const id = groupId(catalog.nextGroup + shard);
-    const placed = place(id);
+    const placed = isExternal(spec.replication) ? [] : place(id);
     groups.push({
       id,
       keyspace: name,
@@ -370,7 +370,7 @@ function alterKeyspace(
   const keyspace = catalog.keyspaces.find((candidate) => candidate.name === name);
   if (keyspace === undefined) return refuse(catalog, "unknown-keyspace", `There is no keyspace "${name}".`);
   const limits = { ...keyspace.limits, ...changes };
-  const problem = checkLimits(limits, keyspace.placement);
+  const problem = checkLimits(limits, keyspace);
   if (problem !== null) return refuse(catalog, "bad-request", problem);
   const ack = wanted === undefined ? keyspace.ack : ackOf(wanted, keyspace.replication);
   if (typeof ack === "object") return refuse(catalog, ack.code, ack.message);
@@ -392,7 +392,8 @@ function dropKeyspace(catalog: Catalog, name: string): CatalogChange {
       `"${DEFAULT_KEYSPACE}" cannot be dropped: keys without a keyspace live there. FLUSHALL empties it.`,
     );
   }
-  if (!catalog.keyspaces.some((keyspace) => keyspace.name === name)) {
+  const dropped = catalog.keyspaces.find((keyspace) => keyspace.name === name);
+  if (dropped === undefined) {
     return refuse(catalog, "unknown-keyspace", `There is no keyspace "${name}".`);
   }
   return accept(
@@ -401,13 +402,21 @@ function dropKeyspace(catalog: Catalog, name: string): CatalogChange {
       keyspaces: catalog.keyspaces.filter((keyspace) => keyspace.name !== name),
       groups: catalog.groups.filter((group) => group.keyspace !== name),
     },
-    `keyspace ${name} is dropped, with its data`,
+    isExternal(dropped.replication)
+      ? `keyspace ${name} is dropped; its data stays in ${dropped.replication}`
+      : `keyspace ${name} is dropped, with its data`,
   );
 }
 
 function spreadKeyspace(catalog: Catalog, name: string): CatalogChange {
   const keyspace = catalog.keyspaces.find((candidate) => candidate.name === name);
   if (keyspace === undefined) return refuse(catalog, "unknown-keyspace", `There is no keyspace "${name}".`);
+  if (isExternal(keyspace.replication))
+    return refuse(
+      catalog,
+      "contradiction",
+      `"${name}" is stored in ${keyspace.replication}: it has no replicas to move.`,
+    );
   if (followsNodes(keyspace.placement)) {
     return refuse(
       catalog,

@@ -9,20 +9,15 @@ import {
   type Replication,
   type ReplicationChoice,
   CONFLICTS,
-  REPLICATIONS,
+  ALL_REPLICATIONS,
   isReplication,
+  isExternal,
   isMerging,
   promisesOf,
 } from "../../core/replications.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import { SLOTS } from "../../placement/hash-slot.ts";
-import {
-  type KeyspaceDeclaration,
-  type KeyspaceLimits,
-  type KeyspaceSpec,
-  type Placement,
-  PLACEMENTS,
-} from "../api.ts";
+import { type KeyspaceDeclaration, type KeyspaceLimits, type KeyspaceSpec, PLACEMENTS } from "../api.ts";
 import { MAX_VALUE_BYTES } from "../../core/sizes.ts";
 import { DEFAULT_KEYSPACE, DEFAULT_LIMITS, DEFAULT_REPLICAS, DEFAULT_SHARDS } from "./state.ts";
 import { DEFAULT_RANGE_LIMITS, firstLayout } from "./ranges.ts";
@@ -35,13 +30,15 @@ interface Refusal {
 export const KEYSPACE_NAME = /^[a-z][a-z0-9._-]{0,62}$/;
 const MAX_SHARDS = 1024;
 const MIN_RANGE_BYTES = 1024;
+/** etcd takes requests of 1.5 MiB by default, and keeps all keys in memory. */
+const ETCD_LIMITS = { maxKeyBytes: 4096, maxValueBytes: 1024 * 1024 };
 
 /** How many of `count` outnumber the others. */
 export const majorityOf = (count: number): number => Math.floor(count / 2) + 1;
 
 /** The keyspace in a cluster of so many nodes, or why there cannot be one. */
 export function keyspaceSpec(wanted: KeyspaceDeclaration, nodes: number): KeyspaceSpec | Refusal {
-  const { name, replication = "raft", shards = DEFAULT_SHARDS, placement = "spread" } = wanted;
+  const { name, replication = "raft", placement = "spread" } = wanted;
   if (!KEYSPACE_NAME.test(name)) {
     return bad(
       `"${name}" is not a keyspace name: use lower-case letters, digits, dots, dashes and underscores, start with a letter, at most 63.`,
@@ -49,12 +46,22 @@ export function keyspaceSpec(wanted: KeyspaceDeclaration, nodes: number): Keyspa
   }
   if (!isReplication(replication)) {
     return contradiction(
-      `There is no replication "${String(replication)}": choose one of ${REPLICATIONS.join(", ")}.`,
+      `There is no replication "${String(replication)}": choose one of ${ALL_REPLICATIONS.join(", ")}.`,
     );
   }
-  const replicas = wanted.replicas ?? Math.min(DEFAULT_REPLICAS, nodes);
-  const limits = { ...DEFAULT_LIMITS, ...(placement === "range" && DEFAULT_RANGE_LIMITS), ...wanted.limits };
-  if (!isCount(replicas)) return bad("replicas must be a whole number from 1.");
+  const external = isExternal(replication);
+  const shards = wanted.shards ?? (external ? 1 : DEFAULT_SHARDS);
+  const replicas = wanted.replicas ?? (external ? 0 : Math.min(DEFAULT_REPLICAS, nodes));
+  if (external && (replicas !== 0 || shards !== 1 || placement !== "spread"))
+    return contradiction(
+      `replicas, shards and placement cannot be chosen with ${replication}, which stores the data itself: leave them out.`,
+    );
+  const limits = {
+    ...(external ? ETCD_LIMITS : DEFAULT_LIMITS),
+    ...(placement === "range" && DEFAULT_RANGE_LIMITS),
+    ...wanted.limits,
+  };
+  if (!external && !isCount(replicas)) return bad("replicas must be a whole number from 1.");
   if (replicas > nodes) {
     return contradiction(
       `${replicas} replicas need ${replicas} nodes, and the cluster has ${nodes}: add nodes or ask for fewer.`,
@@ -63,7 +70,7 @@ export function keyspaceSpec(wanted: KeyspaceDeclaration, nodes: number): Keyspa
   if (!isCount(shards) || shards > Math.min(MAX_SHARDS, SLOTS)) {
     return bad(`shards must be a whole number from 1 to ${MAX_SHARDS}.`);
   }
-  const limitProblem = checkLimits(limits, placement);
+  const limitProblem = checkLimits(limits, { placement, replication });
   if (limitProblem !== null) return bad(limitProblem);
   const quorum = quorumSpec(wanted.quorum ?? null, replication, replicas);
   if (quorum !== null && "code" in quorum) return quorum;
@@ -96,7 +103,10 @@ export function keyspaceSpec(wanted: KeyspaceDeclaration, nodes: number): Keyspa
 }
 
 /** What is wrong with them; null: nothing. */
-export function checkLimits(limits: KeyspaceLimits, placement: Placement): string | null {
+export function checkLimits(
+  limits: KeyspaceLimits,
+  { placement, replication }: Pick<KeyspaceSpec, "placement" | "replication">,
+): string | null {
   const { maxKeyBytes, maxValueBytes, maxRangeBytes, maxRangeLoad } = limits;
   if (placement !== "range" && (maxRangeBytes ?? maxRangeLoad) !== undefined)
     return "maxRangeBytes and maxRangeLoad are for keyspaces with placement range.";
@@ -104,6 +114,11 @@ export function checkLimits(limits: KeyspaceLimits, placement: Placement): strin
     return `maxRangeBytes must be a whole number from ${MIN_RANGE_BYTES}.`;
   if (maxRangeLoad !== undefined && !isCount(maxRangeLoad))
     return "maxRangeLoad must be a whole number from 1.";
+  if (
+    isExternal(replication) &&
+    (maxKeyBytes > ETCD_LIMITS.maxKeyBytes || maxValueBytes > ETCD_LIMITS.maxValueBytes)
+  )
+    return "In etcd, maxKeyBytes is at most 4 KiB and maxValueBytes at most 1 MiB.";
   if (!isCount(maxKeyBytes) || maxKeyBytes > DEFAULT_LIMITS.maxKeyBytes) {
     return `maxKeyBytes must be a whole number from 1 to ${DEFAULT_LIMITS.maxKeyBytes}.`;
   }
@@ -115,6 +130,7 @@ export function checkLimits(limits: KeyspaceLimits, placement: Placement): strin
 
 /** Such as `quorum (r 2, w 2, sloppy), 3 replicas, 8 shards`. */
 export function summaryOf(spec: KeyspaceSpec): string {
+  if (isExternal(spec.replication)) return `stored in ${spec.replication}`;
   const placed = spec.placement === "spread" ? "" : `, placed by ${spec.placement}`;
   return `${protocolText(spec)}, ${spec.replicas} replicas, ${spec.shards} shards${placed}`;
 }
@@ -143,6 +159,7 @@ const ACKNOWLEDGES: Readonly<Record<Exclude<Replication, "quorum">, string>> = {
   active: "has answer for that",
   gossip: "acknowledges a write when one replica has it and reads from one",
   paxos: "acknowledges by majority, always",
+  etcd: "acknowledges by a majority of its own members",
 };
 
 function quorumSpec(

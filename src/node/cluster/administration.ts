@@ -3,6 +3,8 @@ import type { ErrorCode } from "../../core/errors.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { TimeAlone } from "../../core/ordered.ts";
+import { isExternal } from "../../core/replications.ts";
+import { NO_ETCD } from "../external.ts";
 import type { Clock } from "../../core/world.ts";
 import type { AdminRequest, AdminResult, LeadershipInfo } from "../api.ts";
 import { encodeCatalogCommand } from "../catalog/applier.ts";
@@ -35,6 +37,8 @@ export interface AdministrationHost {
   versionOf(node: NodeId): number;
   /** A node holds at most so many shards; asked where the system group is led. */
   readonly maxShards: number;
+  /** This node can serve keyspaces in etcd. */
+  readonly hasEngine: boolean;
   /** Null: this node does not lead the group. */
   leadership(group: GroupId): LeadershipInfo | null;
   onTraffic(report: TrafficReport): void;
@@ -106,6 +110,14 @@ export class Administration {
     request: Exclude<AdminRequest, { readonly type: "verify" | "transaction-settle" }>,
     done: (result: AdminResult) => void,
   ): void {
+    if (
+      request.type === "keyspace-create" &&
+      isExternal(request.spec.replication ?? "raft") &&
+      !this.#host.hasEngine
+    ) {
+      done({ ok: false, code: "contradiction", message: NO_ETCD });
+      return;
+    }
     if (request.type === "keyspace-create" || request.type === "keyspace-drop") {
       const [name, exists] =
         request.type === "keyspace-create" ? [request.spec.name, true] : [request.name, false];

@@ -3,7 +3,14 @@ import { SYSTEM_GROUP } from "../../core/ids.ts";
 import { promisesOf } from "../../core/replications.ts";
 import type { ClusterView, ShardView } from "./cluster-view.ts";
 
-export type Outage = "no-replica" | "no-majority" | "no-quorum" | "no-lease" | "no-leader" | "held-write";
+export type Outage =
+  | "no-replica"
+  | "no-majority"
+  | "no-quorum"
+  | "no-lease"
+  | "no-leader"
+  | "held-write"
+  | "no-etcd";
 
 /** The names of the nodes that answered. One that is connected and gave no report may be older, or just busy. */
 export const presentNodes = ({ nodes }: ClusterView): ReadonlySet<string> =>
@@ -18,6 +25,11 @@ export function outagesOf(view: ClusterView): ReadonlyMap<number, Outage> {
   const outages = new Map<number, Outage>();
   // The system group comes first, and its leader grants the leases.
   for (const shard of view.shards) {
+    if (promisesOf(shard.replication).external) {
+      if (!view.nodes.some(({ status }) => status?.external?.problem === null))
+        outages.set(shard.group, "no-etcd");
+      continue;
+    }
     const isHeld = held.has(shard.group) && promisesOf(shard.replication).ordered;
     const outage = isHeld ? "held-write" : outageOf(shard, present, !outages.has(SYSTEM_GROUP));
     if (outage !== null) outages.set(shard.group, outage);

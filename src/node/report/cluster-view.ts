@@ -57,7 +57,7 @@ export interface ClusterView {
   readonly quarantine: QuarantineInfo;
 }
 
-export const needsLeader = ({ merging, perKey }: ShardView): boolean => !merging && !perKey;
+export const needsLeader = ({ replication }: ShardView): boolean => promisesOf(replication).leader;
 
 /** `reached`: the node whose catalog is believed. */
 export function assembleView(

@@ -1,5 +1,6 @@
 /** What is wrong with a cluster, and what to do about it. Needs only what the nodes that answer say, and so no majority. */
 import { SYSTEM_GROUP } from "../../core/ids.ts";
+import { isExternal } from "../../core/replications.ts";
 import type { NodeStatus } from "../api.ts";
 import { type Outage, outagesOf, presentNodes } from "./availability.ts";
 import { type ClusterView, needsLeader } from "./cluster-view.ts";
@@ -45,6 +46,7 @@ export function diagnose(
   const statuses = view.nodes.flatMap(({ status }) => status ?? []);
   const problems = [
     ...unservedShards(view),
+    ...etcdProblems(view, statuses),
     ...nobodyReady(statuses),
     ...heldWrites(view),
     ...missingNodes(view),
@@ -70,7 +72,7 @@ export function diagnose(
   };
 }
 
-const CAUSES: Readonly<Record<Exclude<Outage, "held-write">, string>> = {
+const CAUSES: Readonly<Record<Exclude<Outage, "held-write" | "no-etcd">, string>> = {
   "no-replica": "no replica is available",
   "no-majority": "no majority of the replicas is available",
   "no-quorum": "fewer replicas are available than R or W asks for",
@@ -87,7 +89,7 @@ function unservedShards(view: ClusterView): Problem[] {
   return alike(unserved, ({ group, keyspace }) => `${outages.get(group)!} ${keyspace}`).flatMap((shards) => {
     const [{ group, keyspace }] = shards;
     const outage = outages.get(group)!;
-    if (outage === "held-write") return [];
+    if (outage === "held-write" || outage === "no-etcd") return [];
     const holders = new Set(shards.flatMap(({ replicas }) => replicas.map(({ node }) => node)));
     const missing = [...holders].filter((node) => !present.has(node));
     const effect = group === SYSTEM_GROUP ? "cannot change keyspaces, users or members" : "cannot be served";
@@ -104,6 +106,32 @@ function unservedShards(view: ClusterView): Problem[] {
       outage === "no-leader" ? `A failover should end this within seconds. ${remedy}` : remedy,
     );
   });
+}
+
+/** Critical also at a single node, which passes no request on to the others. */
+function* etcdProblems({ shards }: ClusterView, statuses: readonly NodeStatus[]): Iterable<Problem> {
+  const keyspaces = shards
+    .filter(({ replication }) => isExternal(replication))
+    .map(({ keyspace }) => keyspace);
+  if (keyspaces.length === 0) return;
+  const nodesBy = (field: "problem" | "store") =>
+    alike(
+      statuses.filter(({ external }) => typeof external?.[field] === "string"),
+      ({ external }) => external![field]!,
+    ).map((same) => ({ what: same[0].external![field]!, nodes: listOf(same.map(({ name }) => name)) }));
+  for (const { what, nodes } of nodesBy("problem"))
+    yield critical(
+      "no-etcd",
+      `${nodes} cannot use etcd, which stores ${listOf(keyspaces)}: ${what}`,
+      "Check `etcdctl endpoint status` and the nodes' etcd options. Other keyspaces are not affected.",
+    );
+  const stores = nodesBy("store").map(({ what, nodes }) => `${what} at ${nodes}`);
+  if (stores.length > 1)
+    yield critical(
+      "etcd-differs",
+      `The nodes see different data in etcd: ${stores.join("; ")}`,
+      "Give all nodes the same etcd.endpoints and etcd.prefix.",
+    );
 }
 
 /** Without a common log, the other replicas go on serving. */

@@ -16,6 +16,7 @@ import { type Legs, drawFrom, estimateStaleness } from "../../protocols/quorum/s
 import { type KeyspaceSpec } from "../api.ts";
 import { majorityOf } from "../catalog/keyspace.ts";
 import { DEFAULT_TIMINGS } from "../options.ts";
+import { ETCD_EXPLANATION, ETCD_REFUSES } from "./explain-etcd.ts";
 import { explainRanges, RANGES_REFUSE } from "./explain-ranges.ts";
 
 /** Milliseconds that each leg of a quorum's operations took, from its coordinator to one replica or back: recent samples. */
@@ -34,8 +35,8 @@ export interface Explanation {
   readonly ranges?: { readonly text: string };
   readonly keyspace: string;
   readonly replication: Replication;
-  /** Ordered: all replicas apply the same commands in one order. Merging: each takes writes, and they are joined. Per key: each key has an order of its own. */
-  readonly kind: "ordered" | "merging" | "per-key";
+  /** Ordered: all replicas apply the same commands in one order. Merging: each takes writes, and they are joined. Per key: each key has an order of its own. External: another engine stores it. */
+  readonly kind: "ordered" | "merging" | "per-key" | "external";
   readonly summary: string;
   readonly replicas: number;
   /** `replicas`: so many have a write on disk when it is acknowledged. */
@@ -102,6 +103,8 @@ export function explainKeyspace(spec: KeyspaceSpec, measured: MeasuredLegs | nul
   const { name: keyspace, replication, replicas } = spec;
   const particular = EXPLANATIONS[replication](spec, measured);
   const common = { keyspace, replication, replicas, risk: explainRisk(spec, []), ...particular };
+  if (promisesOf(replication).external === true)
+    return { ...common, kind: "external", refused: ETCD_REFUSES, conflicts: NO_CONFLICTS };
   if (promisesOf(replication).perKey === true)
     return { ...common, kind: "per-key", refused: PER_KEY_REFUSES, conflicts: TAKING_TURNS };
   return promisesOf(replication).ordered
@@ -151,7 +154,7 @@ type Particular = Omit<
 
 const EXPLANATIONS: Readonly<
   Record<Replication, (spec: KeyspaceSpec, measured: MeasuredLegs | null) => Particular>
-> = { raft, primary, chain, active, gossip, quorum, paxos };
+> = { raft, primary, chain, active, gossip, quorum, paxos, etcd: () => ETCD_EXPLANATION };
 
 const NO_CONFLICTS: Explanation["conflicts"] = {
   policy: null,

@@ -135,7 +135,13 @@ export class Report {
       },
       loopLagMilliseconds: options.loopLag(),
     });
-    return running === null ? status : { ...status, quarantine: running.quarantine.describe() };
+    if (running === null) return status;
+    const usesEngine = table.catalog.keyspaces.some(({ groups }) => table.isExternal(groups[0]!));
+    return {
+      ...status,
+      quarantine: running.quarantine.describe(),
+      ...(usesEngine && { external: running.external.status() }),
+    };
   }
 
   keyspaces(): readonly KeyspaceInfo[] {

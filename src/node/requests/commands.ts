@@ -228,6 +228,12 @@ export function groupsOfTransaction(
   const sorted = [...groups].sort((a, b) => a - b);
   if (sorted.some((group) => table.merges(group))) return groups.size > 1 ? MERGING_SHARDS : NO_TRANSACTIONS;
   if (groups.size > 1 && sorted.some((group) => table.isPerKey(group))) return SEVERAL_KEYS;
+  if (groups.size > 1 && sorted.some((group) => table.isExternal(group))) {
+    if (!sorted.every((group) => table.isExternal(group))) return PARTLY_EXTERNAL;
+    // The engine commits all of it in one step.
+    const decider = options.decider ?? deciderOf(table, calls, sorted);
+    return refuseAck(table.keyspaceOfGroup(decider), "write", options) ?? [decider];
+  }
   if (groups.size > 1 && calls.some(({ spec }) => spec.task !== undefined)) return SCRIPT_ACROSS_SHARDS;
   if (groups.size > 1 && (hasKeyless || options.mode === "rehearsal")) return failureReply("cross-shard");
   const keyspaces = sorted.map((group) => table.keyspaceOfGroup(group)!);
@@ -267,6 +273,11 @@ export const SCRIPT_ACROSS_SHARDS = failureReply(
 const MERGING_SHARDS = failureReply(
   "cross-shard",
   "Keys in request don't hash to the same slot, and keyspaces that merge have no transactions over several shards.",
+);
+
+const PARTLY_EXTERNAL = failureReply(
+  "contradiction",
+  "A transaction or a fenced write cannot have keys both in etcd and outside: etcd takes no part in a two-phase commit.",
 );
 
 export const NO_KEYSPACES = failureReply(

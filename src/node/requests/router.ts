@@ -18,6 +18,7 @@ import {
 } from "./frames.ts";
 import type { Replica } from "../../replication/replica.ts";
 import { Request, type RequestSpec, type RetryPolicy } from "../../replication/request.ts";
+import type { ExternalEngine } from "../external.ts";
 import { Answers } from "./answers.ts";
 import { Questions } from "./questions.ts";
 import { SeenRequests } from "./seen-requests.ts";
@@ -33,6 +34,8 @@ export interface RouterHost {
   replica(group: GroupId): Replica | undefined;
   /** The group's keyspace merges. */
   merges(group: GroupId): boolean;
+  /** What stores the group in place of replicas. */
+  engine(group: GroupId): ExternalEngine | null;
   /** A replica that takes writes here for holders that cannot be reached; null where the keyspace does not allow it. */
   standIn(group: GroupId): Replica | null;
   /** Nodes that should hold the group, for those who do not. */
@@ -158,6 +161,12 @@ export class Router {
       return;
     }
     const replica = this.#host.replica(group);
+    const engine = replica === undefined ? this.#host.engine(group) : null;
+    if (engine !== null) {
+      if (this.#host.quarantine.delays(request)) this.#park(request);
+      else engine.take(request);
+      return;
+    }
     if (replica === undefined && this.#sendNearby(request)) return;
     const unknown = this.#host.merges(group) ? "holder" : "leader";
     switch (replica?.placeOf(request, this.#host.canLog()) ?? unknown) {

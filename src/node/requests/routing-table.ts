@@ -1,5 +1,5 @@
 /** Which keyspace and group a key belongs to, derived from the catalog once per change. */
-import { isMerging, promisesOf } from "../../core/replications.ts";
+import { isExternal, isMerging, promisesOf } from "../../core/replications.ts";
 import { binaryString } from "../../core/bytes.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import { shardOfKey } from "../../placement/layout.ts";
@@ -70,6 +70,11 @@ export class RoutingTable {
     return replicas.filter(
       (node) => node !== self && this.#zones.get(node) === zone && settled.includes(node),
     );
+  }
+
+  isExternal(id: GroupId): boolean {
+    const keyspace = this.keyspaceOfGroup(id);
+    return keyspace !== undefined && isExternal(keyspace.replication);
   }
 
   isLeaderless(id: GroupId): boolean {

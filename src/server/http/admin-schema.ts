@@ -1,5 +1,5 @@
 /** What POST /v1/admin accepts. The node decides whether a request makes sense; this only keeps malformed ones out. */
-import { ACKS, ANSWERS, ORDERINGS, CONFLICTS, REPLICATIONS } from "../../core/replications.ts";
+import { ACKS, ANSWERS, ORDERINGS, CONFLICTS, ALL_REPLICATIONS } from "../../core/replications.ts";
 import { z } from "zod";
 import { groupId } from "../../core/ids.ts";
 import { PLACEMENTS } from "../../node/api.ts";
@@ -42,7 +42,7 @@ export const adminSchema = z.discriminatedUnion("type", [
     type: z.literal("keyspace-create"),
     spec: z.strictObject({
       name,
-      replication: z.enum(REPLICATIONS).exactOptional(),
+      replication: z.enum(ALL_REPLICATIONS).exactOptional(),
       replicas: count.exactOptional(),
       shards: count.exactOptional(),
       limits: someLimits.exactOptional(),
@@ -60,7 +60,7 @@ export const adminSchema = z.discriminatedUnion("type", [
   z.strictObject({
     type: z.literal("migration-start"),
     name,
-    to: z.strictObject({ replication: z.enum(REPLICATIONS), ...choices }),
+    to: z.strictObject({ replication: z.enum(ALL_REPLICATIONS), ...choices }),
   }),
   z.strictObject({ type: z.literal("migration-cancel"), name }),
   z.strictObject({ type: z.literal("keyspace-drop"), name }),

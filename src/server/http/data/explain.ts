@@ -14,7 +14,7 @@ const said = z.looseObject({ text: z.string() });
 const explanation = z.looseObject({
   keyspace: z.string(),
   replication: z.string(),
-  kind: z.enum(["ordered", "merging", "per-key"]),
+  kind: z.enum(["ordered", "merging", "per-key", "external"]),
   summary: z.string(),
   replicas: z.int(),
   acknowledged: said.extend({ replicas: z.int() }),

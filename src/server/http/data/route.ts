@@ -5,7 +5,7 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { z } from "zod";
 import { binaryString } from "../../../core/bytes.ts";
-import { promisesOf } from "../../../core/replications.ts";
+import { hasRevisions } from "../../../core/replications.ts";
 import type { KeyspaceInfo, KeyspaceSpec, KvorumNode } from "../../../node/api.ts";
 import { type HttpProblem, issuesOf, problem } from "../problems.ts";
 import type { Addressing } from "./address.ts";
@@ -169,7 +169,7 @@ export function keyIn(
 }
 
 export function refuseUnordered({ name, replication }: KeyspaceSpec): void {
-  if (promisesOf(replication).ordered) return;
+  if (hasRevisions(replication)) return;
   throw problem(
     "contradiction",
     `'${name}' is a ${replication} keyspace: its keys have no common order, so it has no transactions and no fences.`,

@@ -3,7 +3,7 @@ import type { ServerResponse } from "node:http";
 import { z } from "zod";
 import { ERRORS, type ErrorCode } from "../../../core/errors.ts";
 import type { GroupId } from "../../../core/ids.ts";
-import { promisesOf } from "../../../core/replications.ts";
+import { hasRevisions } from "../../../core/replications.ts";
 import type { KeyspaceInfo, KvorumNode, WatchEvent, WatchHandle } from "../../../node/api.ts";
 import { type ErrorBody, errorAnswer } from "../errors.ts";
 import { type HttpProblem, problem } from "../problems.ts";
@@ -86,7 +86,7 @@ export const refusedStream = (error: ErrorBody["error"]): string =>
 export function openWatch(request: WatchRequest): Promise<WatchStream> {
   const { prefix, from } = check(query, request.query, "the query");
   const { name, replication } = request.keyspace;
-  if (!promisesOf(replication).ordered)
+  if (!hasRevisions(replication))
     throw problem(
       "contradiction",
       `'${name}' is a ${replication} keyspace: its changes have no common order and cannot be watched.`,

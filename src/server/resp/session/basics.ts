@@ -137,6 +137,7 @@ export const BASIC_COMMANDS: readonly SessionCommand[] = [
       else {
         // What is surely true for every key: the smallest majority of all shards, less the one that Redis calls the primary. That one alone may be enough.
         const sizes = session.server.node.keyspaces().flatMap(({ replication, ack, answer, shardList }) => {
+          if (promisesOf(replication).external === true) return [];
           const isAlone = promisesOf(replication).acks === true && (session.ack ?? ack) === "primary";
           return isAlone || answer === "first" ? 1 : shardList.map(({ replicas }) => replicas.length);
         });

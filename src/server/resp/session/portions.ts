@@ -91,7 +91,7 @@ export function randomKeyOf(
 
 export function flushKeys(node: KvorumNode, portion: Portion, done: (reply: Reply) => void): void {
   const keyspace = node.keyspaces().find(({ name }) => name === portion.keyspace);
-  if (keyspace?.replication === "paxos") {
+  if (keyspace?.replication === "paxos" || (keyspace?.replication === "etcd" && portion.slots !== null)) {
     // All shards are flushed at once, and share one page's worth of requests.
     flushKeyByKey(node, portion, Math.ceil(KEYS_PER_PAGE / keyspace.shards), done);
     return;

@@ -1,0 +1,31 @@
+/** How a node reaches the engine that stores its `external` keyspaces (src/etcd). They have no replicas: every node asks the engine itself. */
+import type { GroupId } from "../core/ids.ts";
+import type { History } from "../data/history.ts";
+import type { Sentry } from "../replication/hosting/sentry.ts";
+import type { Request } from "../replication/request.ts";
+import type { ExternalStatus } from "./api.ts";
+import type { RoutingTable } from "./requests/routing-table.ts";
+
+export interface ExternalHost {
+  table(): RoutingTable;
+  sentry(group: GroupId): Sentry;
+  /** The group's history has grown. */
+  onChanges(group: GroupId): void;
+}
+
+export interface ExternalEngine {
+  take(request: Request): void;
+  /** Kept current for as long as somebody asks for it; null until it has begun. */
+  history(group: GroupId): History | null;
+  status(): ExternalStatus;
+  close(): void;
+}
+
+export const NO_ETCD = "This node knows no etcd: start all nodes with etcd.endpoints (--etcd-endpoints).";
+
+export const NO_ENGINE: ExternalEngine = {
+  take: (request) => request.giveUp("contradiction", NO_ETCD),
+  history: () => null,
+  status: () => ({ store: null, problem: "etcd.endpoints is not set" }),
+  close: () => undefined,
+};
