@@ -49,3 +49,9 @@ export function subcommands(
     return sub;
   };
 }
+
+/** Parses an option that takes words separated by commas, and may be repeated. */
+export const wordList = (text: string, before: readonly string[] = []): readonly string[] => [
+  ...before,
+  ...text.split(/[,\s]+/).filter((word) => word !== ""),
+];

@@ -13,13 +13,23 @@ export interface HttpAnswer {
 }
 
 /** Fails with `TimeoutError`, the system's error, or a `SyntaxError` when the answer is no JSON. */
-export function requestJson(
+export const requestJson = (
+  method: "GET" | "POST" | "DELETE",
+  url: string,
+  timeoutMs: number,
+  body?: unknown,
+  as = remote(),
+): Promise<HttpAnswer> => requestWith(readAnswer, method, url, timeoutMs, body, as);
+
+/** For answers that are no JSON: `read` consumes the response. */
+export function requestWith<Answer>(
+  read: (response: IncomingMessage) => Promise<Answer>,
   method: "GET" | "POST" | "DELETE",
   url: string,
   timeoutMs: number,
   body?: unknown,
   { login, ca } = remote(),
-): Promise<HttpAnswer> {
+): Promise<Answer> {
   const secure = url.startsWith("https:");
   const headers = {
     ...(body === undefined ? {} : { "content-type": "application/json" }),
@@ -30,7 +40,7 @@ export function requestJson(
   return new Promise((resolve, reject) => {
     const options = { method, headers, agent: false as const };
     const answered = (response: IncomingMessage): void => {
-      readAnswer(response)
+      read(response)
         .then(resolve, reject)
         .finally(() => clearTimeout(timer));
     };

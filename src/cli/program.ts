@@ -43,6 +43,16 @@ const COMMANDS: readonly (readonly [usage: string, description: string, load: ()
     async () => (await import("./commands/status.ts")).defineStatus,
   ],
   [
+    "doctor [directories...]",
+    "Say what is wrong with a cluster, or with the data directory of a stopped node, and what to do.",
+    async () => (await import("./commands/doctor.ts")).defineDoctor,
+  ],
+  [
+    "recover <directories...>",
+    "Make a new cluster of the data directories that are left after a majority was lost.",
+    async () => (await import("./commands/recover.ts")).defineRecover,
+  ],
+  [
     "members",
     "List the members of a cluster and which of them are alive, as seen by one node.",
     async () => (await import("./commands/members.ts")).defineMembers,

@@ -178,7 +178,7 @@ export interface TransportHandlers {
   onDown(peer: NodeId): void;
   /** A `call` from a process that may have no identity yet. `answer` may be called later, at most once. */
   onCall(request: Uint8Array, answer: (response: Uint8Array) => void): void;
-  /** Before there is an identity: somebody looks here for a member of its cluster. */
+  /** Somebody looks here for a member of its cluster, to which this node does not belong. */
   onSought?(member: PeerIdentity, by: Address): void;
   /** `peer` talks to another process that runs as this node, and has refused this one for good. */
   onSupplanted?(peer: NodeId): void;

@@ -37,6 +37,7 @@ import type { CatalogUser } from "./catalog/users.ts";
 import { Channels } from "./channels/channels.ts";
 import { LostFiles } from "./storage/lost-files.ts";
 import { handOverEverything } from "./cluster/hand-over.ts";
+import { Fencing } from "./cluster/fencing.ts";
 import { Healing } from "./cluster/healing.ts";
 import {
   type EstablishedIdentity,
@@ -74,6 +75,7 @@ export class Node implements KvorumNode {
   readonly #options: NodeOptions;
   readonly #transport: MeshTransport;
   readonly #formation: Formation;
+  readonly #fencing: Fencing;
   readonly #healing: Healing;
   readonly #trouble: Trouble;
   readonly #requests: Requests;
@@ -157,12 +159,20 @@ export class Node implements KvorumNode {
         isClosing: this.#closing,
       }),
     });
+    this.#fencing = new Fencing({
+      world,
+      transport,
+      cluster: () => this.#identity.cluster,
+      catalog: () => this.#table.catalog,
+      onFatal,
+    });
     this.#formation = new Formation(
       {
         clock: world.clock,
         random: world.random,
         logger: world.log,
         transport,
+        fencing: this.#fencing,
         save: (next, done) => this.#saveIdentity(next, done),
         waitingFor: (reason) => this.#waitFor(reason),
       },
@@ -337,7 +347,8 @@ export class Node implements KvorumNode {
   }
 
   #run(identity: EstablishedIdentity, storage: OpenStorage): void {
-    if (this.#closing) return;
+    // Its timers would keep the process alive.
+    if (this.#closing) return storage.state.close(() => storage.log.close(() => undefined));
     const running = new Running(this.#runningHost(identity), identity, storage);
     this.#running = running;
     this.#formation.tellHoldings = (...question) => this.#tellHoldings(...question);
@@ -599,6 +610,7 @@ export class Node implements KvorumNode {
     router.sweep();
     running.quarantine.sweep();
     this.#report.obstacle();
+    this.#fencing.sweep();
     this.#finishHealing(running);
     this.#commitToVersion(running);
     const { compareEvery, compareLoad } = this.#options.integrity;

@@ -10,6 +10,7 @@ import { MAX_OPERATION_BYTES } from "../core/sizes.ts";
 import { DEFAULT_PLACEMENT, type NodeOptions } from "../node/options.ts";
 import { NodeDisk } from "../storage/disk/node-disk.ts";
 import { lockDirectory } from "../storage/directory.ts";
+import { FencedError, readFence } from "../storage/fence.ts";
 import { openLevelStore } from "../storage/state/level-store.ts";
 import { createTcpNetwork } from "../transport/tcp-network.ts";
 import { plainTcp, type SocketFactory } from "../transport/sockets.ts";
@@ -249,6 +250,8 @@ function nodeOptions(
 }
 
 async function startNode(world: World, options: NodeOptions, fatal: Fatal): Promise<Node> {
+  const fence = readFence(world.disk);
+  if (fence !== null) throw new FencedError(fence);
   const identity = await new Promise<Identity>((done, failed) => {
     loadIdentity(world.disk, options.name, world.random, (error, loaded) => {
       if (error === null && loaded !== undefined) done(loaded);

@@ -31,25 +31,29 @@ export async function lockDirectory(path: string): Promise<DirectoryLock> {
   const note = join(path, "lock");
   try {
     await mkdir(path, { recursive: true, mode: PRIVATE_FOLDER });
-    const { dev, ino } = await stat(path, { bigint: true });
-    const server = await listen(`kvorum-${dev}-${ino}`);
-    if (server === null) throw new DiskError("locked", path, await describeHolder(note));
-    // The lock alone keeps no process alive.
-    server.unref();
+    const held = await holdDirectory(path);
     await writeFile(note, JSON.stringify({ pid: process.pid, host: hostname() }), { mode: PRIVATE_FILE });
     await closeToOthers(path);
-    return { release: () => release(server, note) };
+    return { release: () => release(held, note) };
   } catch (error) {
     throw error instanceof DiskError ? error : diskError(path, error as NodeJS.ErrnoException);
   }
 }
 
+/** The lock alone: nothing in the directory changes. */
+export async function holdDirectory(path: string): Promise<DirectoryLock> {
+  const { dev, ino } = await stat(path, { bigint: true });
+  const server = await listen(`kvorum-${dev}-${ino}`);
+  if (server === null) throw new DiskError("locked", path, await describeHolder(join(path, "lock")));
+  // The lock alone keeps no process alive.
+  server.unref();
+  return { release: () => new Promise((done) => void server.close(() => done())) };
+}
+
 /** The note goes first: once the socket is closed, it may be another process's. */
-async function release(server: Server, note: string): Promise<void> {
+async function release(held: DirectoryLock, note: string): Promise<void> {
   await rm(note, { force: true });
-  await new Promise<void>((done) => {
-    server.close(() => done());
-  });
+  await held.release();
 }
 
 async function describeHolder(note: string): Promise<string> {

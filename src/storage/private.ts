@@ -8,7 +8,7 @@ import { join } from "node:path";
 export const PRIVATE_FOLDER = 0o700;
 export const PRIVATE_FILE = 0o600;
 
-const OURS = /^(identity\.json|lock|log|state|damaged|processes)(\.tmp)?$/;
+const OURS = /^(identity\.json|fenced\.json|lock|log|state|damaged|processes)(\.tmp)?$/;
 /** What file systems put into the root of a volume. */
 const OF_THE_VOLUME = "lost+found";
 

@@ -33,7 +33,7 @@ export interface IncomingHost {
   member(node: NodeId): Pick<Peer, "instance"> | undefined;
   /** False: another process runs as that node. */
   admits(hello: Hello): boolean;
-  /** Somebody looks here for another member, and this node does not belong to a cluster yet. */
+  /** Somebody looks here for another member, and this node does not belong to that cluster. */
   incomingSeeker(hello: Hello): void;
   /** The connection has said who it is, and was welcomed. */
   incomingPeer(connection: IncomingConnection, hello: Hello): void;
@@ -111,7 +111,7 @@ export class IncomingConnection implements ConnectionOwner {
     const refusal =
       judge(hello, identity, options.versions, (node) => this.#host.member(node)) ??
       (this.#host.admits(hello) ? null : "supplanted");
-    if (refusal === "not-ready") this.#host.incomingSeeker(hello);
+    if (refusal === "not-ready" || refusal === "wrong-cluster") this.#host.incomingSeeker(hello);
     if (refusal !== null) return this.#refuse(refusal, hello.node);
     this.#deadline?.cancel();
     this.#deadline = null;

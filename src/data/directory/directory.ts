@@ -85,6 +85,13 @@ export class Directory {
     this.#roots.add("", Object.assign(this.root, newRoot(first)));
   }
 
+  /** After commands were lost: goes on above all that they can have given out, and makes every cache start over. */
+  skipAhead(): void {
+    const first = this.context.version * SERIALS_PER_COMMAND;
+    if (this.#header !== undefined)
+      Object.assign(this.root, { serial: first, version: first, serversVersion: first });
+  }
+
   nextSerial(): number {
     this.#news = true;
     return ++this.root.serial;

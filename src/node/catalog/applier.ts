@@ -17,6 +17,9 @@ const decoder = new TextDecoder();
 export const encodeCatalogCommand = (command: CatalogCommand): Uint8Array =>
   encoder.encode(JSON.stringify(command));
 
+export const storeCatalog = (records: RecordWriter, catalog: Catalog): void =>
+  records.put(SPACE, ID, encodeCatalog(catalog));
+
 export class CatalogApplier implements Applier {
   /** Nothing expires here. */
   readonly logTime = Number.POSITIVE_INFINITY;
@@ -40,7 +43,7 @@ export class CatalogApplier implements Applier {
     const change = applyCatalogCommand(this.#catalog, JSON.parse(decoder.decode(command)) as CatalogCommand);
     if (change.catalog !== this.#catalog) {
       this.#catalog = change.catalog;
-      this.#records.put(SPACE, ID, encodeCatalog(change.catalog));
+      storeCatalog(this.#records, change.catalog);
       this.#onChange(change.catalog);
     }
     const reply: Reply = encoder.encode(JSON.stringify(change.result));

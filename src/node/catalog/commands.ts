@@ -13,7 +13,15 @@ import type { KeyspaceDeclaration, KeyspaceLimits } from "../api.ts";
 import { type AcceptorsMoved, withMoveEnded, withMovesBegun } from "./acceptors.ts";
 import { type ChannelCommand, changeChannels, withMembersOnly } from "./channels.ts";
 import { ackOf, checkLimits, keyspaceSpec, summaryOf } from "./keyspace.ts";
-import { followsNodes, placer, rehashed, respread, substituteFor, systemVoters } from "./placement.ts";
+import {
+  followsNodes,
+  placer,
+  regrown,
+  rehashed,
+  respread,
+  substituteFor,
+  systemVoters,
+} from "./placement.ts";
 import {
   type Catalog,
   type CatalogGroup,
@@ -222,7 +230,7 @@ function joinNode(catalog: Catalog, name: string, instance: string, addresses: N
       {
         nextNode: id + 1,
         nodes,
-        groups: rehashed({ ...catalog, nodes }, catalog.groups),
+        groups: rehashed({ ...catalog, nodes }, regrown(catalog, joined)),
         systemVoters: systemVoters(withoutProxies({ ...catalog, nodes }), catalog.systemVoters),
       },
       `${name} joins as node ${id}`,

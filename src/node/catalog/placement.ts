@@ -118,6 +118,29 @@ export function respread(
   });
 }
 
+/**
+ * A recovered cluster begins as one node. A node that joins it takes the replicas that are missing, and those that had to share a zone
+ * for want of another.
+ */
+export function regrown(catalog: Catalog, joined: CatalogNode): readonly CatalogGroup[] {
+  if (catalog.predecessors === undefined || joined.mesh === "proxy") return catalog.groups;
+  const zoneOf = zonesOf(catalog.nodes);
+  const keyspaces = new Map(catalog.keyspaces.map((keyspace) => [keyspace.name, keyspace]));
+  return catalog.groups.map((group) => {
+    const { replicas: wanted, placement } = keyspaces.get(group.keyspace)!;
+    const { replicas, id } = group;
+    if (followsNodes(placement)) return group;
+    // The first is the preferred leader: the newcomer gets its share of those.
+    if (replicas.length < wanted)
+      return movedTo(group, replicas.toSpliced(id % (replicas.length + 1), 0, joined.id));
+    const zones = replicas.map((node) => zoneOf.get(node));
+    const crowded = zones.findLastIndex((zone, at) => zones.indexOf(zone) < at);
+    return crowded < 0 || zones.includes(joined.zone ?? "")
+      ? group
+      : movedTo(group, replicas.with(crowded, joined.id));
+  });
+}
+
 function movedTo(group: CatalogGroup, replicas: readonly NodeId[]): CatalogGroup {
   const gone = group.replicas.filter((node) => !replicas.includes(node) && !group.departed.includes(node));
   return { ...group, replicas, departed: [...group.departed, ...gone] };

@@ -59,6 +59,15 @@ export interface CatalogKeyspace extends KeyspaceSpec {
   readonly groups: readonly GroupId[];
 }
 
+/** A cluster that has lost its majority, and that this one replaces. */
+export interface Predecessor {
+  readonly cluster: string;
+  /** When it was replaced, by the wall clock. */
+  readonly at: number;
+  /** Where its nodes were. */
+  readonly peers: readonly Address[];
+}
+
 export interface Catalog {
   /** Counts applied changes. */
   readonly version: number;
@@ -75,6 +84,8 @@ export interface Catalog {
   readonly channels: ChannelMembership;
   /** Absent until a request is accused. */
   readonly quarantine?: Docket;
+  /** Only in a cluster that `kvorum recover` has made; the oldest first. */
+  readonly predecessors?: readonly Predecessor[];
 }
 
 /** Versions before 4 did not say. */

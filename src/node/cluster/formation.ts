@@ -20,6 +20,7 @@ import type { Millis } from "../../core/machine.ts";
 import type { Address, Clock, PeerIdentity, DiskError, Logger, Random, Transport } from "../../core/world.ts";
 import { askEach } from "../requests/questions.ts";
 import type { CatalogNode, NodeAddresses } from "../catalog/state.ts";
+import type { FenceCall, Fencing } from "./fencing.ts";
 import type { Holdings, HoldingsHeard } from "./spare.ts";
 
 export interface HealingTime {
@@ -75,6 +76,7 @@ export interface FormationOptions {
 type Call =
   | { readonly type: "probe" }
   | { readonly type: "members" }
+  | FenceCall
   /** What do you have of the shards that this node has replicas of? `node` null: it only knows its name. */
   | { readonly type: "holdings"; readonly name: string; readonly node: number | null }
   | { readonly type: "assign"; readonly name: string; readonly instance: string }
@@ -142,6 +144,7 @@ export interface FormationHost {
   readonly random: Random;
   readonly logger: Logger;
   readonly transport: Transport;
+  readonly fencing: Pick<Fencing, "onCall" | "onSought">;
   /** Writes the identity; durable when done. */
   save(identity: Identity, done: () => void): void;
   waitingFor(reason: string): void;
@@ -254,7 +257,8 @@ export class Formation {
 
   /** Somebody looks here for a member of its cluster: perhaps for this node, as it was before it lost its directory. */
   onSought(member: PeerIdentity, by: Address): void {
-    if (!this.#strangers.has(member.cluster)) this.#sought = { member, by };
+    if (isEstablished(this.#identity)) this.#host.fencing.onSought(member.cluster, by);
+    else if (!this.#strangers.has(member.cluster)) this.#sought = { member, by };
   }
 
   onCall(bytes: Uint8Array, answer: (response: Uint8Array) => void): void {
@@ -288,6 +292,10 @@ export class Formation {
         else this.#tellHoldings(call.name, node, respond);
         return;
       }
+      case "fence":
+        answer(encode({}));
+        this.#host.fencing.onCall(call);
+        return;
       case "assign":
         respond(this.#assign(call.name, call.instance));
         return;
@@ -563,7 +571,11 @@ function decodeCall(bytes: Uint8Array): Call | null {
   const call = parse(bytes) as Partial<Record<string, unknown>> | null;
   if (call === null || typeof call !== "object") return null;
   if (call["type"] === "probe" || call["type"] === "members") return { type: call["type"] };
-  const { name, instance, addresses, node } = call;
+  const { name, instance, addresses, node, cluster, successor } = call;
+  if (call["type"] === "fence")
+    return typeof cluster === "string" && typeof successor === "string"
+      ? { type: "fence", cluster, successor }
+      : null;
   if (typeof name !== "string") return null;
   if (call["type"] === "holdings") {
     return node === null || (typeof node === "number" && node > 0) ? { type: "holdings", name, node } : null;

@@ -164,7 +164,7 @@ export class ShardSentry implements Sentry {
   }
 }
 
-const stampOf = ({ time, seed }: Batch): string => `${time}.${seed}`;
+export const stampOf = ({ time, seed }: Batch): string => `${time}.${seed}`;
 
 /** How often `run` has been ruled. */
 const runsOf = ({ round, ruling }: Hold): number => round + (ruling === "run" ? 1 : 0);

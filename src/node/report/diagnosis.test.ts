@@ -64,7 +64,8 @@ describe("the diagnosis", () => {
       code: "no-majority",
       severity: "critical",
       text: "8 shards of default cannot be served: no majority of the replicas is available.",
-      advice: "Bring back n2 and n3.",
+      advice:
+        "Bring back n2 and n3. If that is impossible, see `kvorum recover --help` and docs/RECOVERY.md.",
     });
   });
 

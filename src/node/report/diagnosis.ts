@@ -6,7 +6,7 @@ import { type Outage, outagesOf, presentNodes } from "./availability.ts";
 import { type ClusterView, needsLeader } from "./cluster-view.ts";
 import { alike, listOf, sentence, shardsOf } from "./phrases.ts";
 
-interface Problem {
+export interface Problem {
   /** For programs. */
   readonly code: string;
   /** `critical`: something cannot be read or written. */
@@ -27,21 +27,24 @@ export interface Diagnosis {
 export const LAGGING_ENTRIES = 1000;
 const SLOW_LOOP_MS = 250;
 
-const critical = (code: string, text: string, advice: string): Problem => ({
+export const critical = (code: string, text: string, advice: string): Problem => ({
   code,
   severity: "critical",
   text: sentence(text),
   advice,
 });
-const warning = (...words: Parameters<typeof critical>): Problem => ({
+export const warning = (...words: Parameters<typeof critical>): Problem => ({
   ...critical(...words),
   severity: "warning",
 });
 
-/** `ignored`: codes of warnings. */
+/** `ignored`: codes of warnings. `further`: what the caller has found out by other means. */
 export function diagnose(
   view: ClusterView,
-  { ignored = [] }: { readonly ignored?: readonly string[] } = {},
+  {
+    ignored = [],
+    further = [],
+  }: { readonly ignored?: readonly string[]; readonly further?: readonly Problem[] } = {},
 ): Diagnosis {
   const statuses = view.nodes.flatMap(({ status }) => status ?? []);
   const problems = [
@@ -56,6 +59,7 @@ export function diagnose(
     ...laggingReplicas(view),
     ...quarantinedRequests(view),
     ...mixedVersions(statuses),
+    ...further,
   ].filter(({ code }) => !ignored.includes(code));
   if (problems.some(({ severity }) => severity === "critical"))
     return { health: "unavailable", summary: "Not all requests can be served.", problems };
@@ -93,9 +97,13 @@ function unservedShards(view: ClusterView): Problem[] {
     const holders = new Set(shards.flatMap(({ replicas }) => replicas.map(({ node }) => node)));
     const missing = [...holders].filter((node) => !present.has(node));
     const effect = group === SYSTEM_GROUP ? "cannot change keyspaces, users or members" : "cannot be served";
+    const lastResort =
+      outage === "no-majority" || outage === "no-replica"
+        ? " If that is impossible, see `kvorum recover --help` and docs/RECOVERY.md."
+        : "";
     const remedy =
       missing.length > 0
-        ? `Bring back ${listOf(missing)}.`
+        ? `Bring back ${listOf(missing)}.${lastResort}`
         : "Check the nodes' logs and the network between them.";
     return critical(
       outage,

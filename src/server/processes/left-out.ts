@@ -14,7 +14,7 @@ export function leftOutWarnings(dataDir: string, name: string, processes: number
   ];
 }
 
-function furtherProcesses(dataDir: string): readonly number[] {
+export function furtherProcesses(dataDir: string): readonly number[] {
   try {
     return readdirSync(processesDirectory(dataDir))
       .map(Number)

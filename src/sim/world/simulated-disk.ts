@@ -196,7 +196,10 @@ export class SimulatedDisk implements Disk {
     this.#changeNames("remove", done, {
       leave: () => take(0.5),
       check: () => null,
-      finish: () => take(1),
+      finish: () => {
+        take(1);
+        this.#onFolderGone(folder);
+      },
     });
   }
 

@@ -194,7 +194,7 @@ export class SimulatedTransport
       judge(hello, this.ownIdentity, this.wire.options.versions, (node) => this.member(node)) ??
       (this.admits(hello) ? null : "supplanted");
     const { cluster, target: node, address } = hello;
-    if (refusal === "not-ready" && address !== undefined)
+    if ((refusal === "not-ready" || refusal === "wrong-cluster") && address !== undefined)
       this.#handlers.onSought?.({ cluster, node }, address);
     if (refusal !== null) {
       refused(refusal);

@@ -37,6 +37,8 @@ export interface RecoveredLog {
   readonly nextSequence: number;
   /** The newest segment that is known to be in use: see `reached.ts`. */
   readonly reached: number;
+  /** A write that a crash had interrupted was cut off. */
+  readonly wasTorn?: boolean;
 }
 
 export type VisitInSegment = (record: LogRecord, segment: number) => void;
@@ -307,6 +309,7 @@ class Recovery {
           tail,
           nextNumber: number + 1,
           nextSequence: this.#expected!,
+          wasTorn: typeof this.#stop?.why === "string",
           reached: this.#reached,
         });
       });

@@ -1,0 +1,224 @@
+/** `kvorum recover`: a new cluster from what is left of one that has lost its majority. */
+import { existsSync, readdirSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { resolve } from "node:path";
+import type { Command } from "commander";
+import { listOf } from "../../node/report/phrases.ts";
+import { type Examination, examine, newestCatalog } from "../../recovery/examine.ts";
+import { rebuild, type Rebuilt } from "../../recovery/rebuild.ts";
+import type { Survivor } from "../../recovery/survivor.ts";
+import { promised } from "../../recovery/workbench.ts";
+import { lockDirectory } from "../../storage/directory.ts";
+import { type Fence, FENCE_FILE, readFence, writeFence } from "../../storage/fence.ts";
+import type { CliContext } from "../context.ts";
+import { CliError, EXIT, messageOf, usage } from "../failure.ts";
+import { addHelp, wordList } from "../help.ts";
+import { loadOptions } from "../options/load.ts";
+import {
+  nodeDirectories,
+  type OpenCopy,
+  placeAt,
+  SCRATCH_OPTION,
+  withCopies,
+} from "../recovery/directories.ts";
+import { whyUnusable } from "../recovery/directory-checks.ts";
+import { refuseWhileRunning } from "../recovery/old-nodes.ts";
+import { during, problemsText, shardsText } from "../recovery/text.ts";
+import { printable } from "../text/printable.ts";
+import { plural } from "../text/units.ts";
+
+interface RecoverFlags {
+  readonly into?: string;
+  readonly confirm?: string;
+  readonly name?: string;
+  readonly assumeDown?: readonly string[];
+  readonly skipDamaged?: true;
+  readonly scratch?: string;
+  readonly json?: true;
+}
+
+export function defineRecover(recover: Command, context: CliContext): void {
+  recover
+    .option("--into <path>", "the data directory of the new cluster's first node: new or empty")
+    .option(
+      "--confirm <word>",
+      "accept the losses, by the word that the report ends with; without it nothing changes",
+    )
+    .option("--name <name>", "of the new node (default: that of the first directory)", nodeName)
+    .option("--assume-down <nodes>", "old nodes at whose addresses something else listens now", wordList)
+    .option("--skip-damaged", "go on without directories that are damaged")
+    .option(...SCRATCH_OPTION)
+    .option("--json", "print JSON, with every shard and transaction")
+    .action(async (paths: string[], flags: RecoverFlags) => {
+      if (flags.into !== undefined) refuseUsed(flags.into);
+      else if (flags.confirm !== undefined)
+        throw usage(
+          "--confirm needs --into",
+          "Name a new directory for the recovered node: the old ones keep their data.",
+        );
+      const directories = nodeDirectories(paths);
+      await withCopies(flags.scratch ?? tmpdir(), context, (open) => run(directories, open, flags, context));
+    });
+  addHelp(
+    recover,
+    [
+      ["kvorum recover /var/lib/kvorum", "show what is left, and what would be lost"],
+      ["kvorum recover n1 n4 --into new --confirm WORD", "make a new cluster of the best of both"],
+    ],
+    [
+      "The last resort: acknowledged writes may be lost. If the nodes can be brought back, do that instead.",
+      "Stop all nodes first, and bring all directories that are left to one machine. See docs/RECOVERY.md.",
+    ].join("\n"),
+  );
+}
+
+const nodeName = (text: string): string =>
+  loadOptions({ flags: new Map([["name", text]]), env: {}, configFile: undefined }).options.name;
+
+async function run(
+  directories: readonly string[],
+  open: OpenCopy,
+  flags: RecoverFlags,
+  context: CliContext,
+): Promise<void> {
+  const { stdout, style } = context;
+  const opened = await openAll(directories, open, flags, context);
+  const survivors = [...opened.values()];
+  const catalog = await newestCatalog(survivors);
+  if (catalog.keyspaces.length === 0)
+    throw new CliError(
+      "none of these directories holds data of a cluster",
+      "Name those of other nodes, or restore a backup.",
+    );
+  const { cluster } = survivors[0]!.identity;
+  const word = `replace-${cluster.slice(0, 8)}`;
+  if (flags.confirm !== undefined && flags.confirm.trim().toLowerCase() !== word)
+    throw usage(
+      `--confirm: "${flags.confirm}" is not the word for this cluster`,
+      "Run it without --confirm: the report ends with the word.",
+    );
+  await refuseWhileRunning(catalog, flags.assumeDown ?? []);
+
+  const examination = await during("the logs to be applied", context, examine(survivors, catalog));
+  const { shards, transactions, problems } = examination;
+  const left = survivors.map(({ identity }) => identity.name);
+  const lost = catalog.nodes
+    .filter(({ id }) => !survivors.some(({ identity }) => identity.node === id))
+    .map(({ name }) => name);
+  const users = catalog.users.map(({ name }) => name);
+  if (flags.json !== true) {
+    const kept = `${plural(catalog.keyspaces.length, "keyspace")} and ${plural(users.length, "user")}`;
+    stdout.write(
+      printable(
+        `Cluster ${cluster}, with ${kept}. Left: ${listOf(left)}. Lost: ${listOf(lost) || "no node"}.\n\n`,
+      ),
+    );
+    stdout.write(`${shardsText(shards, style)}\n${problemsText(problems, style)}\n`);
+  }
+
+  const recovered =
+    flags.confirm === undefined
+      ? null
+      : await during(
+          `${flags.into!} to be written`,
+          context,
+          replace(examination, [...opened.keys()], flags, context),
+        );
+  if (flags.json === true)
+    stdout.write(
+      `${JSON.stringify({ cluster, left, lost, users, shards, transactions, problems, word, recovered }, null, 2)}\n`,
+    );
+  else if (recovered !== null) stdout.write(printable(nextSteps(recovered, resolve(flags.into!))));
+  else
+    stdout.write(
+      `Nothing was changed. To accept this, add: ${flags.into === undefined ? "--into NEW_DIRECTORY " : ""}--confirm ${word}\n`,
+    );
+}
+
+async function openAll(
+  directories: readonly string[],
+  open: OpenCopy,
+  flags: RecoverFlags,
+  context: CliContext,
+): Promise<ReadonlyMap<string, Survivor>> {
+  const opened = new Map<string, Survivor>();
+  for (const directory of directories) {
+    const survivor = await during(`${directory} to be read`, context, open(directory)).catch(
+      (error: unknown) => {
+        const { code, text, advice } = whyUnusable(error);
+        const isDamaged = code.endsWith("-damaged");
+        if (isDamaged && flags.skipDamaged === true) return null;
+        throw new CliError(
+          `${directory}: ${text}`,
+          isDamaged ? "Go on without it by --skip-damaged, or restore a backup." : advice,
+          EXIT.failed,
+          error,
+        );
+      },
+    );
+    if (survivor === null) {
+      context.stderr.write(printable(`warning: ${directory} is left out: it has no usable data\n`));
+      continue;
+    }
+    for (const [other, { identity }] of opened) {
+      if (identity.cluster !== survivor.identity.cluster)
+        throw usage(
+          `${other} and ${directory} belong to different clusters`,
+          "`kvorum doctor DIRECTORY` shows whose each is.",
+        );
+      if (identity.node === survivor.identity.node)
+        throw usage(`${other} and ${directory} are copies of one node`, "Name only the newer one.");
+    }
+    opened.set(directory, survivor);
+  }
+  return opened;
+}
+
+/** What an interrupted attempt has left is overwritten, and nothing else. */
+function refuseUsed(into: string): void {
+  if (into === "") throw usage("--into is empty", "Name a new or empty directory.");
+  if (!existsSync(into) || readFence(placeAt(into).disk)?.why === "unfinished") return;
+  if (readdirSync(into).some((name) => !["lost+found", "lock", `${FENCE_FILE}.tmp`].includes(name)))
+    throw usage(`--into: ${into} is not empty`, "Name a new or empty directory.");
+}
+
+async function replace(
+  examination: Examination,
+  directories: readonly string[],
+  flags: RecoverFlags,
+  { stderr }: CliContext,
+): Promise<Rebuilt> {
+  const fenceSurvivors = async (fence: Fence): Promise<void> => {
+    // A failing disk is often mounted read-only, which must not stand in the way.
+    for (const directory of directories)
+      await promised((done) => writeFence(placeAt(directory).disk, fence, done)).catch((error: unknown) =>
+        stderr.write(
+          printable(`warning: never start ${directory} again; it could not be fenced: ${messageOf(error)}\n`),
+        ),
+      );
+  };
+  const into = resolve(flags.into!);
+  const lock = await lockDirectory(into);
+  try {
+    // Again, as the examination may have taken long.
+    refuseUsed(into);
+    await refuseWhileRunning(examination.catalog, flags.assumeDown ?? []);
+    return await rebuild(
+      examination,
+      placeAt(into),
+      flags.name ?? examination.survivors[0]!.identity.name,
+      fenceSurvivors,
+    );
+  } finally {
+    await lock.release();
+  }
+}
+
+const nextSteps = ({ cluster, name }: Rebuilt, into: string): string =>
+  [
+    `Made cluster ${cluster}, whose only node is ${name}. Next:`,
+    `  1. Make sure that the node's user owns ${into}, and start ${name} with that data directory.`,
+    "  2. Start the other nodes with empty data directories and --join. They get their replicas by themselves.",
+    "  3. Run `kvorum doctor` until no replica is missing or behind, and restart the applications.",
+    "Keep the lost machines off: an old node stops only once the new cluster can reach it.\n",
+  ].join("\n");

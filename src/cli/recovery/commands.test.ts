@@ -1,0 +1,225 @@
+import { createHash } from "node:crypto";
+import { once } from "node:events";
+import {
+  chmodSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { freePorts } from "../../chaos/free-ports.ts";
+import { startServer } from "../../server/start-server.ts";
+import { encodeChecked } from "../../storage/checked-json.ts";
+import { fakeProcess } from "../context.testkit.ts";
+
+const root = mkdtempSync(join(tmpdir(), "kvorum-doctor-"));
+const original = join(root, "original");
+const LARGE = "v".repeat(70_000);
+let peerPort: number;
+let whileRunning: Record<"cluster" | "directory" | "recover", Result>;
+
+interface Result {
+  readonly code: number;
+  readonly out: string;
+  readonly err: string;
+}
+
+async function kvorum(...args: string[]): Promise<Result> {
+  const { run, out, err } = fakeProcess({ startServer });
+  return { code: await run(...args), out: out(), err: err() };
+}
+
+const doctor = (...args: string[]): Promise<Result> =>
+  kvorum("doctor", "--ignore=disk-low,node-slow", ...args);
+
+const serve = (directory: string, port = 0): string[] => [
+  ..."serve --name=n1 --resp-port=0 --http-port=0 --storage-log-segment-bytes=1MiB --limits-request-timeout=60s".split(
+    " ",
+  ),
+  `--peer-port=${port}`,
+  `--data-dir=${directory}`,
+];
+
+async function serving(args: string[], work: (address: string) => Promise<void>): Promise<void> {
+  const server = fakeProcess({ startServer });
+  const stopped = server.run(...args);
+  try {
+    await work((await server.printed(/redis (\S+)/))[1]!);
+  } finally {
+    server.signal("SIGTERM");
+    await stopped;
+  }
+}
+
+function copy(to = mkdtempSync(join(root, "copy-"))): string {
+  cpSync(original, to, { recursive: true });
+  return to;
+}
+
+const fingerprint = (directory: string): string[] =>
+  readdirSync(directory, { recursive: true, encoding: "utf8" })
+    .sort()
+    .map((name) => {
+      const stats = statSync(join(directory, name));
+      const content = stats.isFile() ? readFileSync(join(directory, name)) : "";
+      return `${name} ${stats.ctimeMs} ${createHash("sha1").update(content).digest("hex")}`;
+    });
+
+/** In the first file of the folder. */
+function flip(folder: string, where: (bytes: Buffer) => number): void {
+  const file = readdirSync(folder, { recursive: true, encoding: "utf8" })
+    .sort()
+    .map((name) => join(folder, name))
+    .find((path) => statSync(path).isFile())!;
+  const bytes = readFileSync(file);
+  bytes[where(bytes)]! ^= 1;
+  writeFileSync(file, bytes);
+}
+
+beforeAll(async () => {
+  peerPort = (await freePorts(1))[0]!;
+  await serving(serve(original, peerPort), async (address) => {
+    await kvorum("set", "-a", address, "large", LARGE);
+    await kvorum("set", "-a", address, "greeting", "hello");
+    whileRunning = {
+      cluster: await doctor("--url", address, "--json"),
+      directory: await doctor(original),
+      recover: await kvorum("recover", original),
+    };
+    writeFileSync(join(root, "password"), "a long enough password");
+    await kvorum(
+      "user",
+      "add",
+      "ada",
+      "--grant=admin:*",
+      "--url",
+      address,
+      "--new-password-file",
+      join(root, "password"),
+    );
+  });
+});
+
+afterAll(() => rmSync(root, { recursive: true, force: true }));
+
+test("a running node is asked, and its directory left alone", () => {
+  const { cluster, directory, recover } = whileRunning;
+  expect(cluster.code).toBe(1);
+  expect(JSON.parse(cluster.out)).toMatchObject({
+    problems: [{ code: "one-replica" }, { code: "no-users" }],
+  });
+  expect(directory).toMatchObject({
+    code: 4,
+    out: expect.stringContaining(`in use by process ${process.pid}.`),
+  });
+  expect(recover).toMatchObject({ code: 1, err: expect.stringContaining("in use") });
+});
+
+test("doctor shows what a directory holds, changes nothing, and leaves no copy", async () => {
+  const before = fingerprint(original);
+  const scratch = mkdtempSync(join(root, "scratch-"));
+  const { code, out } = await doctor(original, "--json", "--scratch", scratch);
+  expect(JSON.parse(out)).toMatchObject({
+    directories: [
+      { problems: [], holds: { name: "n1", users: 1, shards: [{ keyspace: "default", keys: 2 }] } },
+    ],
+  });
+  expect(code).toBe(0);
+  expect(fingerprint(original)).toEqual(before);
+  expect(readdirSync(scratch)).toEqual([]);
+});
+
+test.each<[string, number, (directory: string) => void]>([
+  ["log-damaged", 4, (at) => flip(join(at, "log"), (bytes) => bytes.indexOf("hello"))],
+  ["log-torn", 1, (at) => flip(join(at, "log"), (bytes) => bytes.findLastIndex((byte) => byte !== 0))],
+  ["state-damaged", 4, (at) => writeFileSync(join(at, "state", "CURRENT"), "nonsense")],
+  ["identity-damaged", 4, (at) => rmSync(join(at, "identity.json"))],
+  ["format", 4, (at) => writeFileSync(join(at, "identity.json"), encodeChecked({ format: 99 }))],
+  ["permissions", 1, (at) => chmodSync(join(at, "identity.json"), 0o400)],
+  ["fenced", 4, (at) => writeFileSync(join(at, "fenced.json"), "")],
+])("doctor finds %s", async (finding, code, harm) => {
+  const directory = copy();
+  harm(directory);
+  const before = fingerprint(directory);
+  const result = await doctor(directory);
+  expect(result).toMatchObject({ code, out: expect.stringContaining(`[${finding}]`) });
+  expect(result.out).not.toContain("kvorum-copies");
+  expect(fingerprint(directory)).toEqual(before);
+});
+
+test("the directories of kvorum dev and of several processes stand for their nodes", async () => {
+  copy(join(root, "dev", "n1"));
+  const machine = copy();
+  copy(join(machine, "processes", "2"));
+  expect((await doctor(join(root, "dev"), machine)).out.match(/are intact/g)).toHaveLength(3);
+  expect(await kvorum("recover", machine)).toMatchObject({
+    code: 2,
+    err: expect.stringContaining("copies of one node"),
+  });
+});
+
+test.each([
+  ["is not a data directory", [root]],
+  ["cannot read", [join(root, "absent")]],
+  ["needs --into", [original, "--confirm=yes"]],
+  ["is not empty", [original, "--into", original]],
+  ["is not the word", [original, "--into", join(root, "never"), "--confirm=yes"]],
+  ["there is no node", [original, "--assume-down=n9"]],
+])("recover refuses: %s", async (message, args) => {
+  expect(await kvorum("recover", ...args)).toMatchObject({ code: 2, err: expect.stringContaining(message) });
+});
+
+test("recover refuses while something listens where an old node did", async () => {
+  const listener = createServer((socket) => socket.destroy()).listen(peerPort, "127.0.0.1");
+  await once(listener, "listening");
+  const result = await kvorum("recover", original);
+  listener.close();
+  expect(result).toMatchObject({
+    code: 1,
+    err: expect.stringContaining("a majority of the old cluster still answers"),
+  });
+});
+
+test("recover overwrites an unfinished attempt, keeps data and users, and only fences the original", async () => {
+  const [old, into] = [copy(), join(root, "new")];
+  const before = fingerprint(old);
+  const recover = async (...args: string[]) =>
+    JSON.parse((await kvorum("recover", old, "--json", "--assume-down=n1", ...args)).out) as {
+      word: string;
+      recovered: { floor: number };
+    };
+  mkdirSync(join(into, "state"), { recursive: true });
+  writeFileSync(join(into, "state", "CURRENT"), "half");
+  writeFileSync(join(into, "fenced.json"), encodeChecked({ why: "unfinished" }));
+  expect(await kvorum(...serve(into))).toMatchObject({
+    code: 1,
+    err: expect.stringContaining("was interrupted"),
+  });
+
+  const { word } = await recover("--into", into);
+  expect(fingerprint(old)).toEqual(before);
+  const first = await recover("--into", into, "--confirm", word);
+  expect(fingerprint(old).filter((line) => !line.startsWith("fenced.json "))).toEqual(before);
+  expect(await kvorum(...serve(old))).toMatchObject({
+    code: 1,
+    err: expect.stringContaining("this node is fenced"),
+  });
+  await serving(serve(into), async (address) => {
+    expect((await kvorum("get", "-a", address, "large")).code).toBe(1);
+    expect(
+      (await kvorum("get", "-a", address, "--user=ada", "--password-file", join(root, "password"), "large"))
+        .out,
+    ).toContain(LARGE);
+  });
+
+  const second = await recover("--into", join(root, "again"), "--confirm", word);
+  expect(second.recovered.floor).toBeGreaterThan(first.recovered.floor + 1e9);
+});

@@ -1,0 +1,152 @@
+/** Data directories of stopped nodes. LevelDB and the log mend what they open, so only copies of them are ever opened. */
+import { constants, existsSync, readdirSync, realpathSync, rmSync, type Stats, statSync } from "node:fs";
+import { chmod, copyFile, mkdir, mkdtemp, statfs } from "node:fs/promises";
+import { basename, dirname, join, resolve } from "node:path";
+import { DiskError } from "../../core/world.ts";
+import { closeOffline, openSurvivor, type Place, type Survivor } from "../../recovery/survivor.ts";
+import { furtherProcesses } from "../../server/processes/left-out.ts";
+import { processDirectory } from "../../server/processes/plan.ts";
+import { holdDirectory } from "../../storage/directory.ts";
+import { NodeDisk } from "../../storage/disk/node-disk.ts";
+import { FENCE_FILE, FencedError, readFence } from "../../storage/fence.ts";
+import { PRIVATE_FILE } from "../../storage/private.ts";
+import { openLevelStore } from "../../storage/state/level-store.ts";
+import { NodeClock } from "../../world/node-clock.ts";
+import { createNodeRandom } from "../../world/node-random.ts";
+import type { CliContext } from "../context.ts";
+import { CliError, codeOf, messageOf, usage } from "../failure.ts";
+import { typedPath } from "../text-file.ts";
+import { bytes } from "../text/units.ts";
+
+export const SCRATCH_OPTION: [string, string] = [
+  "--scratch <path>",
+  "where the working copies of the directories go (default: the system's temporary folder)",
+];
+
+const PARTS = ["identity.json", FENCE_FILE, "log", "state"];
+/** For the store's own reserve, and for the log that is applied to it. */
+const HEADROOM_BYTES = 256 * 1024 * 1024;
+
+export const placeAt = (path: string): Place => ({
+  clock: new NodeClock(),
+  random: createNodeRandom(),
+  disk: new NodeDisk(resolve(path), { openStore: openLevelStore }),
+});
+
+/** One for each node: a path may also be that of `kvorum dev`, or of a machine with several processes. */
+export const nodeDirectories = (paths: readonly string[]): string[] => [
+  ...new Set(paths.flatMap((path) => nodesIn(typedPath(path))).map((path) => realpathSync(path))),
+];
+
+function nodesIn(path: string): string[] {
+  const isNode = (folder: string): boolean =>
+    ["identity.json", FENCE_FILE, "state/CURRENT", "log/newest.json"].some((part) =>
+      existsSync(join(folder, part)),
+    );
+  let found: string[];
+  try {
+    const ofDev = readdirSync(path)
+      .filter((name) => /^n\d+$/.test(name))
+      .sort();
+    found = [
+      path,
+      ...ofDev.map((name) => join(path, name)),
+      ...furtherProcesses(path).map((number) => processDirectory(path, number)),
+    ];
+  } catch (error) {
+    const advice =
+      codeOf(error) === "EACCES"
+        ? "Run this as the user that runs the node."
+        : "Name the `dataDir` of a node.";
+    throw usage(`cannot read ${path}: ${messageOf(error)}`, advice);
+  }
+  if (found.some(isNode)) return found.filter(isNode);
+  throw usage(
+    `${path} is not a data directory: it has no identity.json, log or state`,
+    "Name the `dataDir` of a node, or the directory of `kvorum dev`.",
+  );
+}
+
+/** The files and folders that make up the node, by their paths within the directory. */
+export function contentsOf(directory: string): readonly (readonly [path: string, Stats])[] {
+  const walk = (path: string): (readonly [string, Stats])[] => {
+    const stats = statSync(join(directory, path), { throwIfNoEntry: false });
+    if (stats === undefined) return [];
+    const names = stats.isDirectory() ? readdirSync(join(directory, path)) : [];
+    return [[path, stats], ...names.flatMap((name) => walk(join(path, name)))];
+  };
+  return PARTS.flatMap(walk);
+}
+
+export const sizeOf = (directory: string): number =>
+  contentsOf(directory).reduce((sum, [, { size }]) => sum + size, 0);
+
+export async function freeBytes(path: string): Promise<number> {
+  const { bavail, bsize } = await statfs(path);
+  return bavail * bsize;
+}
+
+/** Rejects with `DiskError`, `FencedError` or the system's error. Null: it has never belonged to a cluster. */
+export type OpenCopy = (directory: string) => Promise<Survivor | null>;
+
+/** Until `work` ends, no node can start from the directories that it has opened. */
+export async function withCopies<T>(
+  scratch: string,
+  context: CliContext,
+  work: (open: OpenCopy) => Promise<T>,
+): Promise<T> {
+  const root = await mkdtemp(join(resolve(scratch), "kvorum-copies-")).catch((error: unknown) => {
+    throw usage(
+      `cannot make working copies in ${scratch}: ${messageOf(error)}`,
+      "Name another folder with --scratch.",
+    );
+  });
+  const undo: (() => Promise<void>)[] = [];
+  const cleanUp = (): void => {
+    stopListening();
+    rmSync(root, { recursive: true, force: true, maxRetries: 3 });
+  };
+  const stopListening = context.onSignal((signal) => {
+    cleanUp();
+    process.kill(process.pid, signal);
+  });
+  try {
+    return await work(async (directory) => {
+      const lock = await holdDirectory(directory);
+      undo.push(() => lock.release());
+      const fence = readFence(placeAt(directory).disk);
+      if (fence?.why === "unfinished") throw new FencedError(fence);
+      const copy = await copyOf(directory, root);
+      const survivor = await openSurvivor(placeAt(copy)).catch((error: unknown) => {
+        if (error instanceof DiskError) error.message = error.message.replaceAll(`${copy}/`, "");
+        throw error;
+      });
+      if (survivor !== null) undo.push(() => closeOffline(survivor.storage));
+      return survivor;
+    });
+  } finally {
+    // A copy that fails to close is deleted all the same.
+    await Promise.allSettled(undo.map((step) => step()));
+    cleanUp();
+  }
+}
+
+async function copyOf(directory: string, root: string): Promise<string> {
+  // A store without room would wait for it for ever.
+  const [needed, free] = [2 * sizeOf(directory) + HEADROOM_BYTES, await freeBytes(root)];
+  if (free < needed)
+    throw new CliError(
+      `a working copy of ${directory} needs up to ${bytes(needed)}, and ${dirname(root)} has ${bytes(free)}`,
+      "Name a folder with more room with --scratch.",
+    );
+  const copy = await mkdtemp(join(root, basename(directory)));
+  for (const [path, stats] of contentsOf(directory)) {
+    const to = join(copy, path);
+    if (stats.isDirectory()) await mkdir(to);
+    else {
+      await copyFile(join(directory, path), to, constants.COPYFILE_FICLONE);
+      await chmod(to, PRIVATE_FILE);
+    }
+  }
+  return copy;
+}

@@ -1,0 +1,59 @@
+/** What `kvorum doctor` and `kvorum recover` both print. */
+import type { Problem } from "../../node/report/diagnosis.ts";
+import { alike, listOf } from "../../node/report/phrases.ts";
+import type { ShardReport } from "../../recovery/examine.ts";
+import type { CliContext } from "../context.ts";
+import { printable } from "../text/printable.ts";
+import type { Style } from "../text/style.ts";
+import { table } from "../text/table.ts";
+import { waitingLine } from "../text/waiting.ts";
+
+/** With more, a keyspace is one row. */
+const MOST_ROWS = 40;
+
+export const problemsText = (problems: readonly Problem[], style: Style): string =>
+  problems
+    .map(({ severity, code, text, advice }) => {
+      const label = severity === "critical" ? style.red("critical") : style.yellow("warning ");
+      return `${label}  ${printable(text)} ${style.dim(`[${code}]`)}\n          ${printable(advice)}\n`;
+    })
+    .join("");
+
+export function shardsText(shards: readonly ShardReport[], style: Style): string {
+  const title = ({ keyspace, shard }: ShardReport): string =>
+    `${keyspace}/${shards.length > MOST_ROWS ? "*" : shard}`;
+  const rows = alike(shards, title).map((same) => {
+    const sum = (field: "keys" | "tail" | "left" | "replicas"): string =>
+      same.reduce((total, shard) => total + shard[field], 0).toLocaleString("en-US");
+    const times = same
+      .flatMap(({ lastWrite }) => (lastWrite === null ? [] : new Date(lastWrite).toISOString()))
+      .sort();
+    return [
+      title(same[0]),
+      same[0].replication,
+      `${sum("left")} of ${sum("replicas")}`,
+      printable(listOf([...new Set(same.flatMap(({ sources }) => sources))])) || style.red("lost"),
+      sum("keys"),
+      sum("tail"),
+      times.length > 1 ? `${times[0]!} to ${times.at(-1)!}` : (times[0] ?? "-"),
+    ];
+  });
+  const columns = ["SHARD", "PROTOCOL", "COPIES", "FROM", "KEYS", "TAIL", "LAST WRITE"];
+  return table(
+    columns.map((name) => ({ title: name, align: name === "KEYS" || name === "TAIL" ? "right" : "left" })),
+    rows,
+    style,
+  );
+}
+
+/** Says on standard error what takes so long. */
+export async function during<T>(reason: string, context: CliContext, work: Promise<T>): Promise<T> {
+  const line = waitingLine(context.stderr, context.style);
+  const ticker = setInterval(() => line.update(printable(reason)), 500);
+  try {
+    return await work;
+  } finally {
+    clearInterval(ticker);
+    line.clear();
+  }
+}

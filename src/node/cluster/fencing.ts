@@ -1,0 +1,73 @@
+/**
+ * Stops the nodes of a cluster that `kvorum recover` has replaced. They cannot harm the new one, whose id they lack, but a majority of them
+ * would serve its clients again. So new nodes tell every old node that connects to them, and look for the others where they were.
+ */
+import type { Address, Transport, World } from "../../core/world.ts";
+import { FencedError, writeFence } from "../../storage/fence.ts";
+import { isSameAddress } from "../../transport/whereabouts.ts";
+import type { Catalog } from "../catalog/state.ts";
+
+export interface FenceCall {
+  readonly type: "fence";
+  readonly cluster: string;
+  readonly successor: string;
+}
+
+export interface FencingHost {
+  readonly world: World;
+  readonly transport: Pick<Transport, "call">;
+  cluster(): string | null;
+  catalog(): Catalog;
+  onFatal(error: Error): void;
+}
+
+/** After so long, old addresses are probably somebody else's. */
+const SEARCH_MS = 7 * 24 * 3_600_000;
+const CALL_TIMEOUT_MS = 2000;
+
+export class Fencing {
+  readonly #host: FencingHost;
+  #isFenced = false;
+
+  constructor(host: FencingHost) {
+    this.#host = host;
+  }
+
+  sweep(): void {
+    const { predecessors = [], nodes } = this.#host.catalog();
+    for (const { cluster, at, peers } of predecessors) {
+      if (this.#host.world.clock.wall() > at + SEARCH_MS) continue;
+      for (const address of peers)
+        if (!nodes.some(({ peer }) => isSameAddress(peer, address))) this.#tell(cluster, address);
+    }
+  }
+
+  /** A node of another cluster has tried to connect. */
+  onSought(cluster: string, by: Address): void {
+    if (this.#host.catalog().predecessors?.some((old) => old.cluster === cluster) === true)
+      this.#tell(cluster, by);
+  }
+
+  onCall({ cluster, successor }: FenceCall): void {
+    if (cluster !== this.#host.cluster() || this.#isFenced) return;
+    this.#isFenced = true;
+    const { disk, log } = this.#host.world;
+    const fence = { why: "replaced", successor } as const;
+    writeFence(disk, fence, (error) => {
+      if (error !== null)
+        log.error({ problem: error.message }, "could not mark the data directory as fenced");
+      this.#host.onFatal(new FencedError(fence));
+    });
+  }
+
+  #tell(cluster: string, address: Address): void {
+    const call: FenceCall = { type: "fence", cluster, successor: this.#host.cluster()! };
+    // As a rule nobody is there; a node that is gets the next call.
+    this.#host.transport.call(
+      address,
+      new TextEncoder().encode(JSON.stringify(call)),
+      CALL_TIMEOUT_MS,
+      () => undefined,
+    );
+  }
+}

@@ -1,0 +1,116 @@
+/** What a recovery would lose, in sentences. */
+import { isUnderWay } from "../core/migration.ts";
+import { critical, type Problem, warning } from "../node/report/diagnosis.ts";
+import { alike, listOf, shardsOf } from "../node/report/phrases.ts";
+import type { Examination, ShardReport } from "./examine.ts";
+import type { TransactionReport } from "./transactions.ts";
+
+type Findings = Pick<Examination, "survivors" | "catalog" | "shards" | "transactions">;
+
+export const lossesOf = (findings: Findings): Problem[] => [
+  ...ofShards(findings),
+  ...alike(findings.transactions, ({ outcome }) => outcome).map(ofTransactions),
+  ...ofCluster(findings),
+];
+
+function* ofShards({ shards }: Findings): Iterable<Problem> {
+  const named = (is: (shard: ShardReport) => boolean): string[] =>
+    alike(shards.filter(is), ({ keyspace }) => keyspace).map((same) =>
+      shardsOf(
+        same[0].keyspace,
+        same.map(({ shard }) => shard),
+      ),
+    );
+  const otherwise =
+    "Add the directory of a node that held a replica, or restore the keyspace from a backup afterwards.";
+  for (const which of named(({ sources }) => sources.length === 0))
+    yield critical("shard-lost", `${which} will be empty: no copy is left`, otherwise);
+  for (const which of named(({ sources, left }) => sources.length > 0 && left === 0))
+    yield critical(
+      "shard-outdated",
+      `${which} may lack much: all that is left is a copy that had been dropped, or was not complete yet`,
+      otherwise,
+    );
+  if (shards.some(({ left, replicas }) => left > 0 && left < replicas))
+    yield warning(
+      "recent-writes",
+      "Acknowledged writes that had reached only the lost nodes are gone, and so are such changes of keyspaces and users",
+      "Nothing here can list them. Compare the last writes with the time of the failure.",
+    );
+  const tail = shards.reduce((sum, shard) => sum + shard.tail, 0);
+  if (tail > 0)
+    yield warning(
+      "log-tail",
+      `Log entries that are not known to have been committed are kept (${tail})`,
+      "Most were acknowledged. Expect that writes which timed out have happened too.",
+    );
+}
+
+function ofTransactions(same: readonly [TransactionReport, ...TransactionReport[]]): Problem {
+  const all = (field: "keys" | "missing"): string =>
+    listOf([...new Set(same.flatMap((report) => report[field]))]);
+  const which =
+    same.length === 1
+      ? "A transaction over several shards is"
+      : `${same.length} transactions over several shards are`;
+  const check = `Check ${all("keys") || "their keys"} and what is written with them; --json lists all.`;
+  switch (same[0].outcome) {
+    case "torn":
+      return critical(
+        "transaction-torn",
+        `${which} torn: committed, but missing in ${all("missing")}`,
+        check,
+      );
+    case "aborted":
+      return warning(
+        "transaction-in-doubt",
+        `${which} in doubt, and will be aborted: nothing that is left shows a commit`,
+        check,
+      );
+    case "completed":
+      return warning(
+        "transaction-completed",
+        `${which} committed and half done, and will be completed`,
+        "Nothing is lost by that.",
+      );
+  }
+}
+
+function* ofCluster({ survivors, catalog }: Findings): Iterable<Problem> {
+  for (const { name, replication, migration, quorum } of catalog.keyspaces) {
+    if (isUnderWay(migration))
+      yield warning(
+        "migration",
+        `The migration of ${name} is called off: it stays with ${replication}`,
+        "Start it again afterwards.",
+      );
+    const needed = Math.max(quorum?.r ?? 1, quorum?.w ?? 1);
+    if (needed > 1)
+      yield warning(
+        "quorum-waits",
+        `The keyspace ${name} keeps its R and W, for which it needs ${needed} nodes`,
+        "It serves once so many are there.",
+      );
+  }
+  const held = catalog.quarantine?.holds.filter(({ ruling }) => ruling === null) ?? [];
+  if (held.length > 0)
+    yield warning(
+      "held-write",
+      `Quarantined writes are skipped: ${listOf(held.map(({ fingerprint }) => fingerprint))}`,
+      "See `kvorum quarantine list` afterwards.",
+    );
+  const fenced = survivors.filter(({ fence }) => fence !== null).map(({ identity }) => identity.name);
+  const voters = survivors.filter(({ identity }) => catalog.systemVoters.includes(identity.node));
+  if (fenced.length > 0)
+    yield warning(
+      "recovered-before",
+      `An earlier recovery has fenced ${listOf(fenced)}`,
+      "If its cluster has served, what was written there is not in these directories. Stop it yourself: it is not fenced.",
+    );
+  else if (2 * voters.length > catalog.systemVoters.length)
+    yield warning(
+      "majority-left",
+      "These directories are a majority of the system group, so the cluster may need no recovery",
+      "Start their nodes and ask `kvorum doctor`: replacing lost nodes by empty ones loses nothing.",
+    );
+}
