@@ -4,12 +4,13 @@
 #   ./scripts/debian-packages.sh [PACKAGE...]
 #   redis-server, redis-tools   the differential test; redis-cli against a node
 #   lua5.1                      the comparison of the Lua engine
+#   prometheus                  the alerts and the dashboard
 #   postgresql                  kvorum/postgres and the shop example
 #   etcd-server                 keyspaces in etcd
 #   chromium                    the console and the playground
 set -eu
 packages=("$@")
-[ $# -gt 0 ] || packages=(redis-server redis-tools lua5.1 postgresql etcd-server chromium)
+[ $# -gt 0 ] || packages=(redis-server redis-tools lua5.1 postgresql etcd-server chromium prometheus)
 missing=()
 for package in "${packages[@]}"; do
   dpkg-query -W -f='${Status}' "$package" 2>/dev/null | grep -q "install ok installed" || missing+=("$package")

@@ -10,9 +10,9 @@ export function toForwarded<Spec extends NumberedCall["spec"]>(
   specOf: (name: CommandName) => Spec,
 ): NodeRequest<{ readonly spec: Spec; readonly args: readonly Uint8Array[] }> {
   const { group, write, consistency, atLeast, maxStaleness, quorum, ack, timeout, envelope } = request;
-  const { operation } = request;
+  const { operation, traceparent } = request;
   const wrapped = envelope === null ? {} : { envelope };
-  const rest = { group, write, consistency, atLeast, maxStaleness, quorum, ack, timeout };
+  const rest = { group, write, consistency, atLeast, maxStaleness, quorum, ack, timeout, traceparent };
   if (operation.kind === "command") {
     const { name, args } = operation;
     return { ...rest, operation: { kind: "command", spec: specOf(name), args, ...wrapped } };

@@ -59,6 +59,7 @@ export interface ClientRequest {
   readonly quorum: number | null;
   /** Of writes, where it can be chosen; null: what the keyspace says. */
   readonly ack: Ack | null;
+  readonly traceparent?: string | undefined;
 }
 
 /** A keyspace that is to be created; the cluster has defaults for what is left out. */

@@ -1,4 +1,5 @@
 /** What a node offers to its doors (RESP, HTTP, the command line) and to the simulator's clients. */
+import type { MeterTotals } from "./report/meter.ts";
 import type { Site } from "../core/mesh.ts";
 import type { ErrorCode } from "../core/errors.ts";
 import type { GroupId, NodeId } from "../core/ids.ts";
@@ -51,6 +52,8 @@ export interface CallOptions {
   readonly envelope?: Envelope;
   /** For `executeOn`: monitoring asks, which is left out of throughput and latency. */
   readonly unmetered?: boolean;
+  /** The caller's span, in the W3C format. Ignored if it is malformed, or tracing is off. */
+  readonly traceparent?: string | undefined;
   /** For scripts: their caller may publish. Default: true. */
   readonly mayPublish?: boolean;
   /** For transactions. Default: as EXEC. */
@@ -319,6 +322,7 @@ export type AdminResult =
 
 /** Counters and gauges for /metrics; names without the `kvorum_` prefix. */
 export interface NodeMetrics {
+  readonly requests?: MeterTotals;
   readonly counters: Readonly<Record<string, number>>;
   readonly gauges: Readonly<Record<string, number>>;
 }
@@ -528,6 +532,8 @@ export interface KvorumNode {
   readonly lost: LostFiles;
   readonly inquiries: Pick<Inquiries, "serve" | "ask">;
   metrics(): NodeMetrics;
+  /** All nodes understand a `traceparent` in a request. */
+  readonly takesTraces?: boolean;
   /** Like `execute`: forwarded to where it has to be decided. */
   admin(request: AdminRequest, done: (result: AdminResult) => void): void;
   /** Is called when the node becomes ready, or at once if it is. */

@@ -259,6 +259,7 @@ export class Node implements KvorumNode {
       clock: this.#world.clock,
       requestTimeout: this.#options.requestTimeout,
       maxInFlight: this.#options.limits.maxInFlight,
+      tracer: this.#options.tracer,
       refuseNovelty: (operation, shards) => {
         const { catalog, clusterVersion } = this.#table;
         const novelty = clusterVersion >= ownVersion ? null : noveltyOf(operation, shards, clusterVersion);
@@ -798,6 +799,10 @@ export class Node implements KvorumNode {
 
   metrics(): NodeMetrics {
     return this.#report.metrics();
+  }
+
+  get takesTraces(): boolean {
+    return this.#table.takesTraces;
   }
 
   takeVitals(): Vitals {

@@ -1,4 +1,5 @@
 /** What a node is started with. Times in milliseconds, sizes in bytes; every limit has a name and a default. */
+import type { Tracer } from "./requests/tracer.ts";
 import type { GroupId, NodeId } from "../core/ids.ts";
 import type { LogIndex, Millis } from "../core/machine.ts";
 import type { Address } from "../core/world.ts";
@@ -101,6 +102,9 @@ export interface NodeOptions {
   readonly loopLag: () => number;
   /** Bytes in the data directory; null while unknown. */
   readonly diskUsed?: () => number | null;
+  /** Bytes of its volume; null while unknown. */
+  readonly diskSize?: () => number | null;
+  readonly tracer?: Tracer | undefined;
   /** Is told what the replicas do, for the checkers of a simulation. Absent in production. */
   readonly observe?: (event: ReplicaEvent) => void;
 }

@@ -252,6 +252,8 @@ export class Running {
       send: (to, frame) => transport.send(to, frame),
       refusesWrite: (operation) => this.#refusesWrite(operation),
       scheduleFlush: () => this.loop.schedule(),
+      trace: (request, traceparent) => requests.trace(request, traceparent),
+      takesTraces: () => table().takesTraces,
       watch: (request, timeout) => requests.deadlines.watch(request, timeout),
     });
   }

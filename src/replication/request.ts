@@ -33,6 +33,18 @@ export interface RequestSpec {
   readonly origin?: NodeId | null;
 }
 
+export type Stage = "wait for leader" | "forward" | "queue" | "commit" | "apply" | "read" | "replicate";
+
+/** Follows a sampled request through one node. */
+export interface RequestTrace {
+  /** Of the current stage, in the W3C format; undefined if it is not recorded. */
+  readonly traceparent: string | undefined;
+  /** Ends the stage before it. */
+  enter(stage: Stage, peer?: NodeId): void;
+  attemptFailed(error: ErrorCode): void;
+  end(reply: Reply, failure: RequestFailure | null): void;
+}
+
 let lastSequence = 0;
 
 /** `seen`: the reply shows all of that; null where it is not known. */
@@ -75,6 +87,7 @@ export class Request {
   triedNearby = false;
   /** An earlier attempt may have been done. Only an operation in an envelope is sent again after that. */
   doubtful = false;
+  trace: RequestTrace | null = null;
   /** Grows with every request of this process. */
   readonly sequence: number = ++lastSequence;
   readonly #retry: RetryPolicy | null;
@@ -118,6 +131,7 @@ export class Request {
   /** An attempt failed: the request goes on with another one where that is safe. */
   fail(error: ErrorCode, detail = "", leader: NodeId | null = null): void {
     if (this.settled) return;
+    this.trace?.attemptFailed(error);
     if (this.#retry !== null && this.#retry(this, error, leader)) return;
     this.giveUp(error, detail, leader);
   }
@@ -137,6 +151,8 @@ export class Request {
     this.settled = true;
     this.operation = NOTHING;
     this.#done = NOBODY;
+    this.trace?.end(reply, failure);
+    this.trace = null;
     done(reply, failure, seen);
   }
 }

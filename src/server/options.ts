@@ -660,6 +660,28 @@ const schema = z.strictObject({
       "Time without an answer from etcd after which the other endpoints are tried.",
     ),
   }),
+  tracing: z.strictObject({
+    enabled: toggle(
+      false,
+      "Sends OpenTelemetry traces of sampled requests to a collector. The standard `OTEL_` variables apply only while this is on.",
+    ),
+    endpoint: z
+      .preprocess(trimmed, z.url({ protocol: /^https?$/ }).nullable())
+      .default(null)
+      .register(info, {
+        description: "The OTLP/HTTP address of the collector.",
+        expects: "a URL such as http://localhost:4318",
+        placeholder: "url",
+        fallback: "OTEL_EXPORTER_OTLP_ENDPOINT, else http://localhost:4318",
+      }),
+    sampleOneIn: optionalCount(
+      1,
+      1_000_000_000,
+      "requests",
+      "One in so many requests is traced, unless its caller has decided by a `traceparent`.",
+      "as OTEL_TRACES_SAMPLER says, else 1000",
+    ),
+  }),
   membership: z.strictObject({
     enabled: toggle(
       DEFAULT_MEMBERSHIP.enabled,

@@ -114,12 +114,22 @@ export async function startServer(
     undo.push(async () => room.stop());
     const box = new ProcessBox(directory, log, options.quarantine.enabled);
     undo.push(async () => box.close());
+    const tracing = options.tracing.enabled
+      ? (await import("./tracing/start.ts")).startTracing(options, version, log)
+      : null;
+    undo.push(async () => tracing?.close());
     held.release(ports.peer);
     const usage = watchDiskUsage(directory, log);
     undo.push(async () => usage.stop());
     const node = await startNode(
       world,
-      { ...nodeOptions(options, ports, version, lag.lagMilliseconds, box), ...engine, diskUsed: usage.bytes },
+      {
+        ...nodeOptions(options, ports, version, lag.lagMilliseconds, box),
+        ...engine,
+        diskUsed: usage.bytes,
+        diskSize: usage.volumeBytes,
+        tracer: tracing?.tracer,
+      },
       fatal,
     );
     undo.push(() => new Promise((done) => node.close(done)));

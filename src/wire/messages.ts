@@ -35,6 +35,8 @@ export interface WireTopology {
   readonly self: NodeId | null;
   readonly nodes: readonly TopologyNode[];
   readonly keyspaces: readonly KeyspaceInfo[];
+  /** All nodes understand a `traceparent` in a request. */
+  readonly takesTraces?: boolean;
 }
 
 export type ClientMessage<Call extends NumberedCall = CommandCall> =

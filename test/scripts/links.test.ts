@@ -47,7 +47,7 @@ describe.each(PAGES)("%s", (page) => {
   });
 
   test.skipIf(FOR_DEVELOPERS.test(page))("links to nothing that the package lacks", () => {
-    const packed = /^(docs\/[^/]+\.md|README\.md|CHANGELOG\.md|LICENSE)$/;
+    const packed = /^(deploy\/.+|docs\/[^/]+\.md|README\.md|CHANGELOG\.md|LICENSE)$/;
     const outside = links.filter((link) => {
       const [path] = link.split("#");
       return path !== "" && !packed.test(relative(ROOT, join(ROOT, dirname(page), path!)));

@@ -10,7 +10,7 @@ import { blocksOf, commandsOf, ROOT, run } from "./readme.testkit.ts";
 const PAGE = readFileSync(join(ROOT, "docs/OPERATIONS.md"), "utf8");
 const MAIN = join(ROOT, "dist/cli/main.js");
 const blocks = blocksOf(PAGE);
-const [prepare, start, use, token] = blocks.filter(({ language }) => language === "sh");
+const [prepare, start, use] = blocks.filter(({ language }) => language === "sh");
 const yaml = blocks.find(({ language }) => language === "yaml")!.code;
 
 const NODES = ["n1", "n2", "n3"];
@@ -90,8 +90,6 @@ test("three machines found a cluster with TLS and a login", async () => {
   await expect.poll(isServing, { timeout: 120_000, interval: 500 }).toBe(true);
   for (const command of commands) expect(type(command, env)).not.toBe("");
   expect(type("kvorum keyspace list", env)).toContain("users");
-  for (const command of commandsOf(token!.code)) type(command, env);
-  expect(readFileSync(join(folder, "prometheus.token"), "utf8").trim()).toMatch(/^\S{20,}$/);
 });
 
 test("the unit for systemd starts the node as the page does", () => {

@@ -196,10 +196,11 @@ export class Caller {
     }
     if (signal?.aborted === true) return refusal("aborted", abortReason(signal));
     return new Promise((resolve, reject) => {
+      const traceparent = this.#defaults.traceparent?.();
       const onAbort = (): void => driver.abort(id, abortReason(signal!));
       // Before the call: its outcome may be there before `submit` returns.
       signal?.addEventListener("abort", onAbort, { once: true });
-      const spec = { ...call, deadline: driver.clock.now() + timeout };
+      const spec = { ...call, deadline: driver.clock.now() + timeout, traceparent };
       const id = driver.submit(spec, (outcome) => {
         signal?.removeEventListener("abort", onAbort);
         if (outcome.ok) resolve(outcome.reply);

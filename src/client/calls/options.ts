@@ -92,6 +92,8 @@ interface Defaults {
   readonly delivery?: Delivery;
   /** Of reads; default: never. */
   readonly hedgeAfter?: Millis;
+  /** Asked at each call for the W3C `traceparent` of the active span, which nodes with tracing continue. */
+  readonly traceparent?: () => string | undefined;
 }
 
 /** What holds for calls that do not say otherwise. */

@@ -39,6 +39,7 @@ export interface CallSpec {
   readonly quorum: number | null;
   /** Of writes, where it can be chosen; null: what the keyspace says. */
   readonly ack: Ack | null;
+  readonly traceparent?: string | undefined;
   /** On the clock of `step`. */
   readonly deadline: Millis;
   /** Milliseconds after which a read that has no answer is also sent to another node; null: never. */

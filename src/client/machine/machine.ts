@@ -299,6 +299,7 @@ export class ClientMachine {
       maxStaleness: spec.maxStaleness,
       quorum: spec.quorum,
       ack: spec.ack,
+      traceparent: spec.traceparent,
       timeout: spec.deadline - this.#now,
       envelope: call.envelope(),
       atLeast: this.#seenBefore(lane, spec),

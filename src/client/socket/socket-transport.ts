@@ -59,6 +59,7 @@ export class SocketTransport implements ClientTransport {
   #round: ReturnType<typeof setTimeout> | null = null;
   #trimming: ReturnType<typeof setInterval> | undefined;
   /** Since a node has last let the client in. */
+  #takesTraces = false;
   #refusals = 0;
   #closed = false;
   /** Why nobody could be reached last. */
@@ -83,8 +84,9 @@ export class SocketTransport implements ClientTransport {
   }
 
   send(node: NodeId, request: ClientRequest, done: ReplyListener): void {
+    const understood = this.#takesTraces ? request : { ...request, traceparent: undefined };
     this.#at(node, {
-      start: (link) => link.request(toForwarded(request, numberOf), done),
+      start: (link) => link.request(toForwarded(understood, numberOf), done),
       fail: ({ code, detail }) => done(failureOf(code, detail), null, null),
     });
   }
@@ -252,6 +254,7 @@ export class SocketTransport implements ClientTransport {
 
   #onTopology(topology: WireTopology): void {
     const { nodes } = topology;
+    this.#takesTraces = topology.takesTraces === true;
     this.#asking = false;
     this.#refusals = 0;
     if (this.#closed) return;

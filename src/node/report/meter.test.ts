@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Story } from "../../sim/stories.testkit.ts";
 import { quantile } from "./histogram.ts";
-import { Meter } from "./meter.ts";
+import { DURATION_BOUNDS, Meter } from "./meter.ts";
 
 const ignore = (): void => undefined;
 
@@ -52,4 +52,25 @@ test("a request counts once, where it came in; errors count by kind, and lag at 
   entry!.crash();
   story.do(leader.name, "set a z");
   expect(leader.node!.takeVitals()).toMatchObject({ writes: 1, refused: 0, unknown: 1 });
+});
+
+test("totals outlast readings, and weigh what was sampled", () => {
+  let now = 0;
+  const meter = new Meter({ now: () => now });
+  for (const [requests, took] of [
+    [100, 5],
+    [50_000, 20_000],
+  ] as const) {
+    meter.take();
+    for (let i = 0; i < requests; i++) {
+      const done = meter.start("write", ignore);
+      now += took;
+      done(null, null);
+    }
+  }
+  const { started, counts, sum } = meter.totals().durations.write;
+  expect(started).toBe(50_100);
+  expect(counts[DURATION_BOUNDS.indexOf(5)]).toBe(100);
+  expect(counts.at(-1)! / 50_000).toBeCloseTo(1, 1);
+  expect(sum).toBe(500 + counts.at(-1)! * 20_000);
 });

@@ -1,5 +1,6 @@
 /** Counts and times the requests of all endpoints, from when the node takes one until it has the reply. */
-import { ERRORS } from "../../core/errors.ts";
+import { ERRORS, type ErrorCode } from "../../core/errors.ts";
+import type { Millis } from "../../core/machine.ts";
 import type { Failure } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
 import type { ReplyCallback } from "../api.ts";
@@ -19,6 +20,42 @@ export interface MeterReading {
   readonly writeLatency: Histogram;
 }
 
+/** Coarser than the history's buckets, since each is a time series in Prometheus. */
+export const DURATION_BOUNDS: readonly Millis[] = [
+  0.1,
+  0.25,
+  0.5,
+  1,
+  2.5,
+  5,
+  10,
+  25,
+  50,
+  100,
+  250,
+  500,
+  1000,
+  2500,
+  5000,
+  10_000,
+  Infinity,
+];
+
+interface Durations {
+  /** Exact, while the others are estimated from the timed requests. */
+  readonly started: number;
+  /** For each of `DURATION_BOUNDS`; not cumulative. */
+  readonly counts: readonly number[];
+  readonly sum: Millis;
+}
+
+/** Since the start. */
+export interface MeterTotals {
+  readonly durations: Readonly<Record<"read" | "write", Durations>>;
+  /** Under null: errors of commands. */
+  readonly errors: ReadonlyMap<ErrorCode | null, number>;
+}
+
 const TIMED_PER_STRIDE = 512;
 
 /**
@@ -29,6 +66,7 @@ class Stopwatch {
   #count = 0;
   readonly #clock: Pick<Clock, "now">;
   readonly #buckets = Array.from({ length: BUCKETS }, () => 0);
+  readonly #totals = { started: 0, counts: DURATION_BOUNDS.map(() => 0), sum: 0 };
   /** Which request is timed next: none before the first reading. */
   #next = 0;
   #timed = 0;
@@ -50,14 +88,23 @@ class Stopwatch {
     this.#next += 1 + (this.#random % (2 * stride - 1));
     const began = this.#clock.now();
     return (reply, seen) => {
-      this.#buckets[bucketOf(this.#clock.now() - began)]! += stride;
+      const took = this.#clock.now() - began;
+      this.#buckets[bucketOf(took)]! += stride;
+      this.#totals.counts[DURATION_BOUNDS.findIndex((bound) => took <= bound)]! += stride;
+      this.#totals.sum += took * stride;
       done(reply, seen);
     };
+  }
+
+  totals(): Durations {
+    const { started, counts, sum } = this.#totals;
+    return { started: started + this.#count, counts: [...counts], sum };
   }
 
   take(): readonly [count: number, latency: Histogram] {
     const taken = [this.#count, histogramOf(this.#buckets)] as const;
     this.#buckets.fill(0);
+    this.#totals.started += this.#count;
     this.#count = this.#timed = 0;
     this.#next = 1;
     return taken;
@@ -68,6 +115,7 @@ export class Meter {
   readonly #reads: Stopwatch;
   readonly #writes: Stopwatch;
   #errors = { refused: 0, unknown: 0, invalid: 0 };
+  readonly #byCode = new Map<ErrorCode | null, number>();
 
   constructor(clock: Pick<Clock, "now">) {
     this.#reads = new Stopwatch(clock);
@@ -82,7 +130,14 @@ export class Meter {
   failed({ code }: Failure): void {
     // The request follows a key that has moved: no caller sees this.
     if (code === "wrong-shard") return;
-    this.#errors[code === null ? "invalid" : ERRORS[code].definite ? "refused" : "unknown"]++;
+    const kind = code === null ? "invalid" : ERRORS[code].definite ? "refused" : "unknown";
+    this.#errors[kind]++;
+    this.#byCode.set(code, (this.#byCode.get(code) ?? 0) + 1);
+  }
+
+  totals(): MeterTotals {
+    const durations = { read: this.#reads.totals(), write: this.#writes.totals() };
+    return { durations, errors: new Map(this.#byCode) };
   }
 
   take(): MeterReading {

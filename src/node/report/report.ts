@@ -184,9 +184,9 @@ export class Report {
 
   metrics(): NodeMetrics {
     const { identity, running } = this.#host.condition();
-    const { channels, requests } = this.#host;
+    const { channels, requests, options } = this.#host;
     const log = running?.log.stats();
-    return describeMetrics({
+    const described = describeMetrics({
       self: identity.node ?? nodeId(0),
       membership: this.members(),
       replicas: running === null ? [] : [...running.replicas.all()],
@@ -211,12 +211,15 @@ export class Report {
         peer_frames_dropped_total: this.counters.framesDropped,
         mesh_relayed_total: this.#host.transport.counters.relayed,
         mesh_resent_total: this.#host.transport.counters.resent,
+        spans_exported_total: options.tracer?.counters.exported ?? 0,
+        spans_dropped_total: options.tracer?.counters.dropped ?? 0,
         turns_total: running?.loop.turns ?? 0,
         log_appends_total: log?.appends ?? 0,
         log_syncs_total: log?.syncs ?? 0,
       },
       gauges: { ...this.gauges(), mesh_links: this.#host.transport.linkCount },
     });
+    return { ...described, requests: requests.meter.totals() };
   }
 
   /** Starts the meter anew, so there can be only one caller. */
@@ -244,6 +247,7 @@ export class Report {
     const { identity, running, storageProblem } = this.#host.condition();
     const { channels, requests, watches } = this.#host;
     const { cases = [], held = [] } = running?.quarantine.describe() ?? {};
+    const diskSize = this.#host.options.diskSize?.() ?? null;
     const diskFree = running?.space.free ?? null;
     const diskUsed = this.#host.options.diskUsed?.() ?? null;
     return {
@@ -261,6 +265,7 @@ export class Report {
       storage_healthy: storageProblem === null ? 1 : 0,
       storage_healing: identity.damaged === undefined ? 0 : 1,
       ...(diskUsed === null ? {} : { disk_used_bytes: diskUsed }),
+      ...(diskSize === null ? {} : { disk_size_bytes: diskSize }),
       ...(diskFree === null ? {} : { disk_free_bytes: diskFree }),
     };
   }

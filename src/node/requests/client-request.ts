@@ -29,6 +29,7 @@ export function runClientRequest(node: KvorumNode, request: ClientRequest, done:
     consistency,
     atLeast,
     decider: group,
+    traceparent: request.traceparent,
     ...(maxStaleness === null ? {} : { maxStaleness }),
     ...(quorum === null ? {} : { quorum }),
     ...(ack === null ? {} : { ack }),

@@ -53,6 +53,9 @@ export const toleratesLoss = (frame: Uint8Array): boolean =>
   frame[0] === KIND.quarantine ||
   frame[0] === KIND.lease;
 
+/** Among the flags of a request: a `traceparent` follows them. */
+const TRACED = 128;
+
 const CONSISTENCIES: readonly Consistency[] = ["linearizable", "sequential", "stale"];
 
 /** A request on its way to another node. */
@@ -72,6 +75,8 @@ export interface ForwardedRequest<Call extends NumberedCall = CommandCall> {
   /** Milliseconds that are left of its deadline. */
   readonly timeout: number;
   readonly operation: Operation<Call>;
+  /** Only for nodes of version 4 and later. */
+  readonly traceparent?: string | undefined;
 }
 
 export type ForwardedOutcome =
@@ -179,7 +184,10 @@ export function encodeRequest(writer: ByteWriter, request: ForwardedRequest<Numb
   writer.varint(request.group);
   writer.varint(Math.max(0, Math.ceil(request.timeout)));
   const ack = request.ack === null ? 0 : ACKS.indexOf(request.ack) + 1;
-  writer.u8((request.write ? 1 : 0) | (CONSISTENCIES.indexOf(request.consistency) << 1) | (ack << 3));
+  const flags = (request.write ? 1 : 0) | (CONSISTENCIES.indexOf(request.consistency) << 1) | (ack << 3);
+  const { traceparent } = request;
+  writer.u8(traceparent === undefined ? flags : flags | TRACED);
+  if (traceparent !== undefined) writer.bytes(encoder.encode(traceparent));
   encodeSeen(writer, request.atLeast);
   writer.varint(request.maxStaleness === null ? 0 : Math.floor(request.maxStaleness) + 1);
   writer.varint(request.quorum ?? 0);
@@ -340,7 +348,9 @@ export function decodeRequest(reader: ByteReader, readOperation = decodeOperatio
   const id = reader.varint();
   const group = groupId(reader.varint());
   const timeout = reader.varint();
-  const flags = reader.u8();
+  const allFlags = reader.u8();
+  const flags = allFlags & ~TRACED;
+  const traceparent = allFlags === flags ? undefined : decoder.decode(reader.bytes());
   const consistency = CONSISTENCIES[(flags >> 1) & 3];
   const ack = flags < 8 ? null : ACKS[(flags >> 3) - 1];
   if (consistency === undefined || ack === undefined) throw new CodecError(`unknown request flags ${flags}`);
@@ -359,6 +369,7 @@ export function decodeRequest(reader: ByteReader, readOperation = decodeOperatio
     ack,
     timeout,
     operation: readOperation(reader),
+    traceparent,
   };
 }
 

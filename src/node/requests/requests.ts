@@ -31,6 +31,7 @@ import type { Replica } from "../../replication/replica.ts";
 import { Request, type RequestSpec } from "../../replication/request.ts";
 import type { Router } from "./router.ts";
 import type { RoutingTable } from "./routing-table.ts";
+import type { Tracer } from "./tracer.ts";
 import { watchAnew } from "./watch-anew.ts";
 import type { Commit } from "../transactions/attempt.ts";
 import type { Shards } from "../transactions/shards.ts";
@@ -45,6 +46,7 @@ export interface RequestsHost {
   readonly requestTimeout: Millis;
   /** More are refused as `overloaded`. */
   readonly maxInFlight: number;
+  readonly tracer: Tracer | undefined;
   readonly table: RoutingTable;
   /** The catalog holds everything from before the start of this process. */
   readonly catalogCurrent: boolean;
@@ -67,6 +69,7 @@ export interface RequestsHost {
 
 export class Requests {
   readonly #host: RequestsHost;
+  readonly #tracer: Tracer | undefined;
   readonly deadlines: Deadlines;
   readonly meter: Meter;
   /** For the steps of transactions, which are taken also when clients' requests are too many. */
@@ -80,6 +83,7 @@ export class Requests {
 
   constructor(host: RequestsHost) {
     this.#host = host;
+    this.#tracer = host.tracer;
     this.meter = new Meter(host.clock);
     this.deadlines = new Deadlines(host.clock, expire);
     const once: RoutingHost = {
@@ -97,12 +101,21 @@ export class Requests {
     };
     this.ranges = new RangeRouting(once);
     this.#whole = new WholeKeyspace({ ...once, change: host.change }, this.ranges);
-    this.shards = {
+    this.shards = this.#shardsUnder(undefined);
+  }
+
+  #shardsUnder(traceparent: string | undefined): Shards {
+    const host = this.#host;
+    return {
       clock: host.clock,
       isClosing: () => host.closing,
       isGone: (group) => group < host.table.catalog.nextGroup && host.table.group(group) === undefined,
       send: (group, step, deadline, ack, done) => {
-        const options = { timeout: Math.max(1, deadline - host.clock.now()), ...(ack && { ack }) };
+        const options = {
+          timeout: Math.max(1, deadline - host.clock.now()),
+          traceparent,
+          ...(ack && { ack }),
+        };
         // A catalog from before the start may not know yet what a write has to wait for.
         const isKnown = host.catalogCurrent && host.table.group(group) !== undefined;
         if (host.closing || !isKnown) done(failureReply(host.closing ? "closing" : "no-leader"), null);
@@ -113,6 +126,7 @@ export class Requests {
 
   execute(call: CommandCall, options: CallOptions, caller: ReplyCallback): void {
     this.counters.commands++;
+    if (this.#tracer !== undefined) ({ options, caller } = this.#tracer.enter(call, options, caller));
     const done = this.meter.start(call.spec.access, caller);
     const refusal = this.#refuse() ?? this.check(call) ?? refuseEnvelope(call.spec.access, options);
     if (refusal !== null) {
@@ -176,6 +190,7 @@ export class Requests {
 
   executeOn(group: GroupId, call: CommandCall, options: CallOptions, caller: ReplyCallback): void {
     this.counters.commands++;
+    if (this.#tracer !== undefined) ({ options, caller } = this.#tracer.enter(call, options, caller));
     const done = options.unmetered === true ? caller : this.meter.start(call.spec.access, caller);
     const refusal =
       this.#refuse() ??
@@ -214,6 +229,7 @@ export class Requests {
     caller: ReplyCallback,
   ): void {
     this.counters.commands += calls.length;
+    if (this.#tracer !== undefined) ({ options, caller } = this.#tracer.enter(calls, options, caller));
     const done = this.meter.start("write", caller);
     if (this.#host.table.hasRanges && this.#refuse() === null && this.ranges.concerns(calls, watched))
       this.ranges.transaction(calls, watched, options, done);
@@ -271,9 +287,10 @@ export class Requests {
     if (groups.length === 1) this.#submit(groups[0]!, transaction, true, options, answered);
     else {
       const decider = options.decider ?? deciderOf(table, calls, groups);
+      const shards = options.traceparent === undefined ? undefined : this.#shardsUnder(options.traceparent);
       const tooNew = this.#host.refuseNovelty(transaction, groups.length);
       if (tooNew !== null) this.#answer(tooNew, done);
-      else this.#commit({ transaction, groupOf, groups, decider, deadline, ack }, answered);
+      else this.#commit({ transaction, groupOf, groups, decider, deadline, ack, shards }, answered);
     }
   }
 
@@ -389,8 +406,14 @@ export class Requests {
       },
     );
     request.leaderOnly = leaderOnly;
+    if (this.#tracer !== undefined && options.traceparent !== undefined)
+      this.trace(request, options.traceparent);
     this.deadlines.watch(request, timeout);
     router.submit(request);
+  }
+
+  trace(request: Request, traceparent: string): void {
+    request.trace = this.#tracer?.follow(request, traceparent, this.#host.table) ?? null;
   }
 
   /** A write that the node itself needs (expiry), at this replica only and without another attempt elsewhere. */

@@ -50,6 +50,10 @@ export interface RouterHost {
   /** Why this node accepts no write for now (disk full, memory), or null. */
   refusesWrite(operation: Operation): { readonly error: ErrorCode; readonly detail: string } | null;
   scheduleFlush(): void;
+  /** Goes on with another node's trace, if this one traces. */
+  trace(request: Request, traceparent: string): void;
+  /** All nodes understand a `traceparent`. */
+  takesTraces(): boolean;
   /** Gives the request up at its deadline. */
   watch(request: Request, timeout: number): void;
 }
@@ -198,6 +202,7 @@ export class Router {
         return;
       }
     }
+    request.trace?.enter(!request.write ? "read" : replica.kind === "ordered" ? "queue" : "replicate");
     replica.take(request);
   }
 
@@ -303,6 +308,8 @@ export class Router {
     if (lane !== null) lane.open++;
     this.forwardedTotal++;
     outgoing.ids.push(id);
+    const { trace } = request;
+    trace?.enter("forward", peer);
     outgoing.builder.add({
       id,
       group: request.group,
@@ -314,6 +321,7 @@ export class Router {
       ack: request.ack,
       timeout: request.deadline - this.#host.clock.now(),
       operation: request.operation,
+      traceparent: trace !== null && this.#host.takesTraces() ? trace.traceparent : undefined,
     });
     if (outgoing.builder.length > MAX_GATHERED_BYTES) this.#flushTo(peer, outgoing);
     else this.#host.scheduleFlush();
@@ -347,6 +355,7 @@ export class Router {
   /** Waits for a leader: tried again soon, and at once when one is heard of. */
   #park(request: Request): void {
     if (request.settled) return;
+    request.trace?.enter("wait for leader");
     this.#parked.push(request);
     if (request.write) this.#parkedWrites.add(request.group);
     if (this.#retryTimer) return;
@@ -430,6 +439,7 @@ export class Router {
               : { ok: false, error: failure.error, detail: failure.detail, leader: failure.leader },
         });
       });
+      if (asked.traceparent !== undefined) this.#host.trace(request, asked.traceparent);
       this.#host.watch(request, timeout);
       this.submit(request);
     }

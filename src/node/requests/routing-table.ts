@@ -35,6 +35,11 @@ export class RoutingTable {
     this.#default = this.#keyspaces.get(DEFAULT_KEYSPACE);
   }
 
+  /** All nodes understand a `traceparent` in a request. */
+  get takesTraces(): boolean {
+    return this.clusterVersion >= 4;
+  }
+
   group(id: GroupId): CatalogGroup | undefined {
     return this.#groups.get(id);
   }

@@ -39,6 +39,8 @@ export interface Commit {
   readonly decider: GroupId;
   readonly deadline: Millis;
   readonly ack: Ack | undefined;
+  /** In place of the coordinator's own, to put the steps into the caller's trace. */
+  readonly shards?: Shards | undefined;
 }
 
 export interface Tactics {

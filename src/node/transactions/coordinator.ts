@@ -32,7 +32,7 @@ export class Coordinator {
   }
 
   #attempt(commit: Commit, tactics: Tactics, done: ReplyCallback): void {
-    const shards = this.#shards;
+    const shards = commit.shards ?? this.#shards;
     const { clock } = shards;
     // The clock only keeps the stamps of different nodes close: any number above the decider's floor will do.
     this.#stamp = Math.max(this.#stamp + 1, Math.floor(clock.wall()) * 1000);

@@ -15,8 +15,8 @@ export type CommandEntry = Extract<Entry, { readonly kind: "command" }>;
 export interface ApplyQueueHost {
   mayPassSeal(step: number): boolean;
   onApply(index: LogIndex, command: Uint8Array): void;
-  /** What a command that was proposed here was made of; null: it came from elsewhere. */
-  operationsOf(request: RequestId): readonly Operation[] | null;
+  /** Returns what a command that was proposed here was made of; null: it came from elsewhere. */
+  beginApply(request: RequestId): readonly Operation[] | null;
   onApplied(entry: CommandEntry, replies: readonly Reply[]): void;
 }
 
@@ -96,7 +96,7 @@ export class ApplyQueue {
       return;
     }
     this.#host.onApply(entry.index, entry.command);
-    const known = entry.request === null ? null : this.#host.operationsOf(entry.request);
+    const known = entry.request === null ? null : this.#host.beginApply(entry.request);
     const run = this.#applier.apply(entry.index, entry.command, known);
     this.#suspended = true;
     this.#runs.finish(run, (replies) => {

@@ -133,7 +133,7 @@ export class OrderedReplica implements Hosted {
       {
         mayPassSeal: (step) => host.mayPassSeal(this, step),
         onApply: (index, command) => host.onApply?.(this, index, command),
-        operationsOf: (request) => this.#proposals.get(request)?.operations ?? null,
+        beginApply: (request) => this.#proposals.beginApply(request),
         onApplied: (entry, replies) => this.#onApplied(entry, replies),
       },
       applier,

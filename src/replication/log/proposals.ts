@@ -83,7 +83,10 @@ export class Proposals {
 
   /** The command that was collected, to be proposed as `id`. */
   finishBatch(id: RequestId, header: BatchHeader): Uint8Array {
-    for (const request of this.#requests) request.exposed = true;
+    for (const request of this.#requests) {
+      request.exposed = true;
+      request.trace?.enter("commit");
+    }
     this.#proposed.set(id, { requests: this.#requests, operations: this.#operations });
     this.#requests = [];
     this.#operations = [];
@@ -96,6 +99,14 @@ export class Proposals {
 
   get(id: RequestId): Proposal | undefined {
     return this.#proposed.get(id);
+  }
+
+  /** Its entry is about to be applied. Returns what that was made of, if it is known here. */
+  beginApply(id: RequestId): readonly Operation[] | null {
+    const proposal = this.#proposed.get(id);
+    if (proposal === undefined) return null;
+    for (const { trace } of proposal.requests) trace?.enter("apply");
+    return proposal.operations;
   }
 
   delete(id: RequestId): void {

@@ -1,5 +1,5 @@
 /** How much of the disk a data directory takes. */
-import { lstat, readdir } from "node:fs/promises";
+import { lstat, readdir, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import type { Logger } from "../../core/world.ts";
 
@@ -12,9 +12,16 @@ const OTHER_NODES = "processes";
 /** Files come and go during a walk, and a volume's `lost+found` is not ours. */
 const EXPECTED: ReadonlySet<unknown> = new Set(["ENOENT", "EACCES"]);
 
-/** `bytes`: null while unknown. */
-export function watchDiskUsage(directory: string, log: Logger): { bytes(): number | null; stop(): void } {
+/** Null while unknown. */
+interface DiskUsage {
+  bytes(): number | null;
+  volumeBytes(): number | null;
+  stop(): void;
+}
+
+export function watchDiskUsage(directory: string, log: Logger): DiskUsage {
   let bytes: number | null = null;
+  let volumeBytes: number | null = null;
   let files = 0;
   let timer: NodeJS.Timeout | undefined;
   let isStopped = false;
@@ -37,6 +44,8 @@ export function watchDiskUsage(directory: string, log: Logger): { bytes(): numbe
   async function look(): Promise<void> {
     files = 0;
     try {
+      const { blocks, bsize } = await statfs(directory);
+      volumeBytes = blocks * bsize;
       bytes = await sizeWithin(directory);
     } catch (error) {
       if (bytes !== null) log.warn({ problem: String(error) }, "the data directory cannot be measured");
@@ -49,6 +58,7 @@ export function watchDiskUsage(directory: string, log: Logger): { bytes(): numbe
   void look();
   return {
     bytes: () => bytes,
+    volumeBytes: () => volumeBytes,
     stop() {
       isStopped = true;
       clearTimeout(timer);

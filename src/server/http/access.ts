@@ -18,7 +18,7 @@ export interface AccessOptions {
 const DATA = /^\/v1\/(keyspaces|transactions)/;
 const METHODS = "GET, HEAD, PUT, POST, DELETE";
 const REQUEST_HEADERS =
-  "content-type, authorization, if-match, if-none-match, idempotency-key, idempotency-expires, kvorum-fence, kvorum-timeout, last-event-id";
+  "content-type, authorization, if-match, if-none-match, idempotency-key, idempotency-expires, kvorum-fence, kvorum-timeout, last-event-id, traceparent, tracestate";
 const RESPONSE_HEADERS = "etag, kvorum-ttl, kvorum-expires-in, retry-after";
 const PREFLIGHT_SECONDS = "600";
 

@@ -41,7 +41,7 @@ export function serveAdministration(
       .header("cache-control", "no-store")
       .send(page);
   });
-  const page = metricsPage(node, loopDelays ?? null);
+  const page = metricsPage(node, loopDelays ?? null, tls);
   app.get("/metrics", async (request, reply) => {
     const access = openMetrics ? FULL_ACCESS : authentication.accessOf(request);
     return reply.type(page.contentType).send(await page.render(access));

@@ -67,6 +67,7 @@ export const METRIC_HELP: Readonly<Record<string, string>> = {
     "Syncs of the write-ahead log. commands_total divided by it is the size of a group commit; a rate that no longer grows with load means that the disk is the limit.",
   disk_used_bytes:
     "Space that the data directory takes on its volume. Measured every 20 s, less often beyond 200 files.",
+  disk_size_bytes: "Size of the volume of the data directory.",
   disk_free_bytes:
     "Free space on the volume of the data directory. Near 160 MiB the node refuses writes: keep a quarter of the volume free.",
   overlay_bytes:
@@ -78,6 +79,9 @@ export const METRIC_HELP: Readonly<Record<string, string>> = {
   // The node itself
   ready: "1 while the node can serve requests; GET /health/ready gives the reason when it is 0.",
   turns_total: "Event-loop iterations in which the node had work to do.",
+  spans_exported_total: "Spans that the OpenTelemetry collector has accepted.",
+  spans_dropped_total:
+    "Spans lost because the collector is down, refuses them or is too slow. The log says which.",
   peer_frames_dropped_total:
     "Messages to other nodes discarded because the send queue was full. Protocols repeat them; steady growth means a slow link or an overloaded node.",
   watches: "Shards being watched, counted once per watcher. The limit is limits.maxWatches.",

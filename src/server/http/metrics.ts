@@ -1,6 +1,8 @@
 /** `/metrics` in Prometheus' text format. Nothing is counted here: the node's own numbers are read when somebody asks. */
 import { collectDefaultMetrics, Counter, Gauge, Registry } from "prom-client";
-import type { KvorumNode } from "../../node/api.ts";
+import { promisesOf } from "../../core/replications.ts";
+import type { TlsIdentity } from "../../transport/tls-sockets.ts";
+import type { KvorumNode, NodeMetrics } from "../../node/api.ts";
 import type { LoopDelays } from "../../world/loop-lag.ts";
 import type { Access } from "../security/access.ts";
 import { visibleStatus } from "../security/visible.ts";
@@ -9,6 +11,8 @@ import { directoryMetrics } from "./directory-metrics.ts";
 import { ledgerMetrics } from "./ledger-metrics.ts";
 import { queueMetrics } from "./queue-metrics.ts";
 import { DIRECTORIES, LEDGERS, QUEUES, survey } from "./survey.ts";
+import { certificateMetrics } from "./certificate-metrics.ts";
+import { requestMetrics } from "./request-metrics.ts";
 import { rangeMetrics } from "./range-metrics.ts";
 
 const PREFIX = "kvorum_";
@@ -40,7 +44,7 @@ export interface MetricsPage {
 }
 
 /** A registry of its own, so that an embedding application's metrics stay apart. */
-export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null): MetricsPage {
+export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null, tls?: TlsIdentity): MetricsPage {
   const registry = new Registry();
   // It would look at the event loop every 10 ms, which costs an idle process more than all that it does.
   collectDefaultMetrics({ register: registry, prefix: PREFIX, eventLoopMonitoringPrecision: NEVER_MS });
@@ -68,6 +72,10 @@ export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null): Me
     "Nodes that this node is connected to, itself included. Alert while it is below kvorum_nodes.",
   );
   const nodes = gauge("nodes", "Nodes that belong to the cluster.");
+  const etcdFailing = gauge(
+    "etcd_failing",
+    "1 while this node cannot use the etcd that stores some keyspaces; `kvorum status` gives the reason.",
+  );
   const leads = known("replicas_leading");
   const labels = ["keyspace", "shard"] as const;
   const term = gauge(
@@ -87,6 +95,11 @@ export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null): Me
     "1 after the replica stopped because of an internal error or a failed disk. Alert on 1; `kvorum status` gives the reason.",
     labels,
   );
+  const hasLeader = gauge(
+    "replica_has_leader",
+    "1 while the replica knows a leader and reaches it. Absent where the protocol needs none.",
+    labels,
+  );
   const lag = gauge(
     "replica_lag_entries",
     "At the leader: log entries that another replica still lacks. Lasting growth: that node is down or too slow.",
@@ -101,9 +114,8 @@ export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null): Me
     return new kind({ name: PREFIX + name, help, registers: [registry] });
   }
 
-  function update(access: Access): void {
+  function update(access: Access, { counters, gauges }: NodeMetrics): void {
     const status = node.status();
-    const { counters, gauges } = node.metrics();
     for (const [name, value] of Object.entries(counters)) {
       // The node counts; a counter of prom-client can only be made to show a total by starting it over.
       const metric = made(name.endsWith("_total") ? name : `${name}_total`, Counter);
@@ -123,13 +135,18 @@ export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null): Me
     storageHealthy.set(status.storage.healthy ? 1 : 0);
     logBytes.set(status.storage.logBytes);
     overlayBytes.set(status.storage.overlayBytes);
+    etcdFailing.set(typeof status.external?.problem === "string" ? 1 : 0);
     nodes.set(status.nodes.length);
     nodesUp.set(status.nodes.filter((info) => info.up).length);
     leads.set(status.replicas.filter((replica) => replica.role === "leader").length);
 
     // Replicas come and go; what is gone must not be reported for ever.
-    for (const metric of [term, last, commit, applied, failed, lag]) metric.reset();
+    for (const metric of [term, last, commit, applied, failed, hasLeader, lag]) metric.reset();
     const names = new Map(status.nodes.map((info) => [String(info.id), info.name]));
+    const reached = new Set(status.nodes.filter(({ up }) => up).map(({ id }) => id));
+    const leaderless = new Set(
+      status.keyspaces.filter(({ replication }) => !promisesOf(replication).leader).map(({ name }) => name),
+    );
     for (const replica of visibleStatus(status, access).replicas) {
       const where = { keyspace: replica.keyspace, shard: String(replica.shard) };
       last.set(where, replica.lastIndex);
@@ -137,6 +154,8 @@ export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null): Me
         term.set(where, replica.term);
         commit.set(where, replica.commitIndex);
       }
+      if (!leaderless.has(replica.keyspace))
+        hasLeader.set(where, replica.leader !== null && reached.has(replica.leader) ? 1 : 0);
       applied.set(where, replica.appliedIndex);
       failed.set(where, replica.failed === null ? 0 : 1);
       for (const [peer, behind] of Object.entries(replica.lag)) {
@@ -145,6 +164,7 @@ export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null): Me
     }
   }
 
+  if (tls !== undefined) certificateMetrics(registry, tls);
   const updateRanges = rangeMetrics(registry);
   const updateQueues = queueMetrics(registry);
   const updateLedgers = ledgerMetrics(registry);
@@ -161,13 +181,14 @@ export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null): Me
     async render(access) {
       surveys ??= surveyAll().finally(() => (surveys = null));
       const [queues, ledgers, directories] = await surveys;
-      const page = previous.then(() => {
-        update(access);
+      const page = previous.then(async () => {
+        const counted = node.metrics();
+        update(access, counted);
         updateRanges(node.keyspaces().filter(({ name }) => access.sees(name)));
         updateQueues(queues, access);
         updateLedgers(ledgers, access);
         updateDirectories(directories, access);
-        return registry.metrics();
+        return (await registry.metrics()) + (counted.requests ? requestMetrics(counted.requests) : "");
       });
       previous = page.catch(() => undefined);
       return page;

@@ -106,6 +106,7 @@ function readOptions(request: ReadRequest): CallOptions {
   if (maxStaleness !== undefined && consistency !== "stale")
     throw malformed("maxStaleness", "it needs consistency=stale");
   return {
+    ...traceOf(request),
     ...timeoutOf(request),
     ...(consistency === undefined ? {} : { consistency }),
     ...(maxStaleness === undefined ? {} : { maxStaleness }),
@@ -116,10 +117,16 @@ function writeOptions(request: WriteRequest): CallOptions {
   const envelope = idempotencyOf(request.incoming);
   const { ack } = request.query;
   return {
+    ...traceOf(request),
     ...timeoutOf(request),
     ...(ack === undefined ? {} : { ack }),
     ...(envelope === null ? {} : { envelope }),
   };
+}
+
+function traceOf({ incoming }: Request): Pick<CallOptions, "traceparent"> {
+  const { traceparent } = incoming.headers;
+  return typeof traceparent === "string" ? { traceparent } : {};
 }
 
 /** The query parameter goes before the header. */

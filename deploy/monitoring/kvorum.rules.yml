@@ -1,0 +1,243 @@
+# Alerts for Kvorum: docs/MONITORING.md. Critical: requests fail or data is at risk, now or within hours.
+groups:
+  - name: kvorum-availability
+    rules:
+      - alert: KvorumNotScraped
+        expr: absent(up{job="kvorum"})
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Prometheus has no Kvorum nodes to scrape.
+          description: Check the targets of the scrape job, and that it is named kvorum.
+
+      - alert: KvorumNodeDown
+        expr: up{job="kvorum"} == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot be scraped."
+          description: >-
+            Run `kvorum status`, and start the node if it is down; stop no other node meanwhile. If it is
+            up, Prometheus' targets page shows what is wrong with the token or the certificate.
+
+      - alert: KvorumMajorityDown
+        expr: avg by (cluster) (up{job="kvorum"}) <= 0.5
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Half or more of the nodes of {{ $labels.cluster }} cannot be scraped.
+          description: >-
+            Run `kvorum doctor`, and bring the nodes back with their data directories. If these are lost,
+            see docs/RECOVERY.md.
+
+      - alert: KvorumNodeNotReady
+        expr: kvorum_ready == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} runs, but is not ready."
+          description: >-
+            GET /health/ready gives the reason. Do not restart a node that is replaying its log or catching
+            up.
+
+      - alert: KvorumPeersUnreachable
+        expr: max by (cluster) (kvorum_nodes - kvorum_nodes_up) > sum by (cluster) (1 - up{job="kvorum"})
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: >-
+            A node of {{ $labels.cluster }} cannot reach {{ $value }} of its peers, more than are known to
+            be down.
+          description: >-
+            `kvorum status` names them. Check the network between the peer ports, and remove nodes that are
+            gone for good with `kvorum node remove`.
+
+      - alert: KvorumShardWithoutLeader
+        expr: >-
+          count by (cluster, keyspace) (max by (cluster, keyspace, shard) (kvorum_replica_has_leader) ==
+          0)
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} of the shards of {{ $labels.keyspace }} have no leader."
+          description: "`kvorum status` says which nodes to bring back."
+
+      - alert: KvorumShardHeld
+        expr: max by (cluster) (kvorum_quarantine_held_writes) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: A shard has stopped before a quarantined write.
+          description: "`kvorum quarantine` says whether it waits for a node or for your decision."
+
+      - alert: KvorumLeadersUnstable
+        expr: increase(kvorum_leader_changes_total[10m]) / kvorum_replicas > 6
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The shards at {{ $labels.instance }} keep changing leaders.
+          description: >-
+            Look for packet loss, slow disks and late event loops. `kvorum explain KEYSPACE` gives the
+            reasons for deliberate moves.
+
+      - alert: KvorumReplicaBehind
+        expr: max by (cluster, keyspace, peer) (kvorum_replica_lag_entries) > 1000
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.peer }} is {{ $value }} log entries behind in {{ $labels.keyspace }}."
+          description: >-
+            Check that it runs, and its disk and network. Stop no other node until it has caught up.
+
+      - alert: KvorumMixedVersions
+        expr: count by (cluster) (count by (cluster, version) (kvorum_build_info)) > 1
+        for: 4h
+        labels: { severity: warning }
+        annotations:
+          summary: The nodes run {{ $value }} different versions.
+          description: Finish the upgrade. New features wait for the last node.
+
+      - alert: KvorumCertificateExpiring
+        expr: kvorum_certificate_expiry_timestamp_seconds - time() < 21 * 86400
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: >-
+            tls.{{ $labels.file }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
+          description: >-
+            Issue new certificates with `kvorum certs issue` and replace the files. Nodes reload them
+            without a restart.
+
+  - name: kvorum-storage
+    rules:
+      - alert: KvorumStorageUnhealthy
+        expr: kvorum_storage_healthy == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The disk of {{ $labels.instance }} is full or has failed, or its data is damaged.
+          description: "`kvorum doctor` says which, and what to do. Keep the other nodes running."
+
+      - alert: KvorumReplicaFailed
+        expr: kvorum_replicas_failed > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} of the replicas at {{ $labels.instance }} have stopped."
+          description: "`kvorum status` gives the reason. Remove the cause and restart the node."
+
+      - alert: KvorumEtcdFailing
+        expr: kvorum_etcd_failing == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot use etcd."
+          description: "`kvorum status` gives the reason. Check etcd's health and the node's etcd options."
+
+      - alert: KvorumDiskLow
+        expr: kvorum_disk_free_bytes / kvorum_disk_size_bytes < 0.25
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the volume of {{ $labels.instance }} is free."
+          description: Enlarge the volume or delete data. Compactions and snapshots need the room.
+
+      - alert: KvorumDiskFillingUp
+        expr: >-
+          predict_linear(kvorum_disk_free_bytes[1h], 4 * 3600) < 0 and kvorum_disk_free_bytes /
+          kvorum_disk_size_bytes < 0.4
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: The volume of {{ $labels.instance }} will be full within four hours.
+          description: Enlarge it or slow the writers down. A full node accepts only deletions.
+
+      - alert: KvorumWritesLost
+        # A node often finds them as it starts, before the first scrape.
+        expr: >-
+          increase(kvorum_writes_lost_total[1h]) > 0 or (kvorum_writes_lost_total > 0 and
+          kvorum_uptime_seconds < 3600)
+        labels: { severity: critical }
+        annotations:
+          summary: Writes that {{ $labels.instance }} acknowledged alone were lost in a failover.
+          description: "`kvorum lost` prints them. Only writes with `ack primary` can be lost."
+
+  - name: kvorum-requests
+    rules:
+      - alert: KvorumRequestsFailing
+        expr: >-
+          sum by (cluster, instance)
+          (rate(kvorum_request_errors_total{code=~"no-leader|no-quorum|timeout|unknown|disk-full|storage-failed|internal"}[2m]))
+          / sum by (cluster, instance) (rate(kvorum_requests_total[2m])) > 0.01
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the requests at {{ $labels.instance }} fail."
+          description: >-
+            Run `kvorum doctor`. The dashboard shows the error codes, and docs/ERRORS.md explains them.
+
+      - alert: KvorumRequestsSlow
+        expr: histogram_quantile(0.99, rate(kvorum_request_duration_seconds_bucket[5m])) > 0.5
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: >-
+            The 99th percentile of {{ $labels.access }}s at {{ $labels.instance }} is {{ $value |
+            humanizeDuration }}.
+          description: >-
+            Look for long commands with `SLOWLOG GET`. If only writes are slow, check the disks and the
+            network between the nodes.
+
+      - alert: KvorumOverloaded
+        expr: rate(kvorum_request_errors_total{code="overloaded"}[2m]) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Requests at {{ $labels.instance }} are refused because a queue is full.
+          description: The error names the limit. Slow the clients down, or add nodes or processes.
+
+      - alert: KvorumEventLoopLate
+        expr: kvorum_loop_lag_seconds > 0.1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The event loop of {{ $labels.instance }} runs {{ $value | humanizeDuration }} late.
+          description: >-
+            Check the machine's CPU, the container's CPU limit and `SLOWLOG GET`. docs/CORES.md shows how to
+            use more cores.
+
+      - alert: KvorumFileDescriptorsLow
+        expr: kvorum_process_open_fds / kvorum_process_max_fds > 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors."
+          description: >-
+            Raise the limit (LimitNOFILE), or find the client that leaks connections with `CLIENT LIST`.
+
+      - alert: KvorumRequestQuarantined
+        expr: max by (cluster) (kvorum_quarantined_requests) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: A request is quarantined for ending or stalling a node.
+          description: See `kvorum quarantine list`, and fix the caller.
+
+      - alert: KvorumQueueStalled
+        expr: >-
+          max by (cluster, keyspace, queue) (kvorum_queue_oldest_age_seconds unless kvorum_queue_paused ==
+          1) > 900
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A job in {{ $labels.queue }} has been due for {{ $value | humanizeDuration }}.
+          description: Its workers are too few or gone. `kvorum queue peek QUEUE` shows the jobs.
+
+      - alert: KvorumDeadLetters
+        expr: max by (cluster, keyspace, queue) (kvorum_queue_jobs{state="dead"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} of the jobs in {{ $labels.queue }} have used up their attempts."
+          description: >-
+            `kvorum queue peek QUEUE --state dead` shows why, and `kvorum queue retry QUEUE --all` starts
+            them over.

@@ -1,0 +1,18 @@
+/** What a node needs for tracing. src/server/tracing implements it, and is loaded only when that is on. */
+import type { CommandCall } from "../../data/contract.ts";
+import type { Request, RequestTrace } from "../../replication/request.ts";
+import type { CallOptions, ReplyCallback } from "../api.ts";
+import type { RoutingTable } from "./routing-table.ts";
+
+export interface Tracer {
+  /** Of spans, since the start. */
+  readonly counters: { readonly exported: number; readonly dropped: number };
+  /** A command or a transaction comes in. Returns what to go on with: the options have a `traceparent` only if it is sampled. */
+  enter(
+    work: CommandCall | readonly CommandCall[],
+    options: CallOptions,
+    caller: ReplyCallback,
+  ): { readonly options: CallOptions; readonly caller: ReplyCallback };
+  /** One shard's part of a sampled call. Null: `traceparent` is malformed. */
+  follow(request: Request, traceparent: string, table: RoutingTable): RequestTrace | null;
+}
