@@ -271,10 +271,11 @@ describe("/v1", () => {
 
   it("answers 500 without details when the node throws, and logs them", async () => {
     const { url, node } = await serve();
-    node.status = () => {
+    // Not `status`, which a timer calls too.
+    node.members = () => {
       throw new Error("private detail");
     };
-    const response = await fetch(`${url}/v1/status`);
+    const response = await fetch(`${url}/v1/members`);
     expect(response.status).toBe(500);
     expect(await response.text()).not.toContain("private detail");
     expect(logged.at(-1)).toMatchObject({ level: "error", fields: { error: { message: "private detail" } } });
