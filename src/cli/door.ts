@@ -7,7 +7,7 @@ import { connect as connectTls } from "node:tls";
 import type { Address } from "../core/world.ts";
 import { tlsProblem } from "../core/tls-problems.ts";
 import { CliError, codeOf, EXIT, messageOf } from "./failure.ts";
-import { remote } from "./login.ts";
+import { type Remote, remote } from "./login.ts";
 
 export type Door = "resp" | "http" | "encrypted" | "plain" | "unknown";
 
@@ -16,11 +16,16 @@ const PROBE_TIMEOUT_MS = 3_000;
 const PROBE = "GET / HTTP/1.0\r\n\r\n";
 
 /** Encrypted where the command line says so; then `secureConnect` tells that it is open. */
-export function openSocket({ host, port }: Address): Socket {
-  const { ca, encrypted } = remote();
+export function openSocket({ host, port }: Address, { ca, encrypted, identity }: Remote = remote()): Socket {
   if (!encrypted) return connect({ host, port, noDelay: true });
   const trusted = ca === null ? {} : { ca };
-  const socket = connectTls({ host, port, ...trusted, ...(isIP(host) === 0 ? { servername: host } : {}) });
+  const socket = connectTls({
+    host,
+    port,
+    ...trusted,
+    ...identity,
+    ...(isIP(host) === 0 ? { servername: host } : {}),
+  });
   return socket.setNoDelay(true);
 }
 

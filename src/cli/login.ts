@@ -22,6 +22,8 @@ export interface Remote {
   readonly encrypted: boolean;
   /** Certificates to trust; null: those that the system trusts. */
   readonly ca: string | null;
+  /** For a server that asks its clients for a certificate. */
+  readonly identity?: { readonly cert: string; readonly key: string };
 }
 
 interface RemoteFlags {
@@ -130,7 +132,7 @@ export async function newPassword(
 }
 
 /** Editors end files with a line break, which is no part of the password. */
-const firstLine = (text: string): string => text.replace(/[\r\n][^]*$/, "");
+export const firstLine = (text: string): string => text.replace(/[\r\n][^]*$/, "");
 
 async function readLine(context: CliContext): Promise<string> {
   const chunks: Buffer[] = [];

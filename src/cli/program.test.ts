@@ -44,6 +44,8 @@ describe("help", () => {
     ["node", "transfer-leader"],
     ["playground"],
     ["proxy"],
+    ["import"],
+    ["export"],
     ["quarantine"],
     ["quarantine", "release"],
     ["get"],

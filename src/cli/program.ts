@@ -78,6 +78,16 @@ const COMMANDS: readonly (readonly [usage: string, description: string, load: ()
     async () => (await import("./commands/keyspace.ts")).defineKeyspace,
   ],
   [
+    "import [source]",
+    "Copy keys in: from JSON Lines, an RDB file or a running Redis, whose changes it can follow.",
+    async () => (await import("./commands/import.ts")).defineImport,
+  ],
+  [
+    "export <target>",
+    "Copy keys out: to JSON Lines or a running Redis.",
+    async () => (await import("./commands/import.ts")).defineExport,
+  ],
+  [
     "ledger",
     "List ledgers, append to them, export them, and verify them online or offline.",
     async () => (await import("./commands/ledger.ts")).defineLedger,

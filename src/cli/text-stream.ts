@@ -10,7 +10,7 @@ import { typedPath } from "./text-file.ts";
 const FIRST_BYTES = 4;
 
 /** The first chunk has at least `FIRST_BYTES`, unless it is the only one. */
-async function* unpacked(source: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void, undefined> {
+export async function* unpacked(source: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void, undefined> {
   const rest = (async function* () {
     yield* source;
   })();

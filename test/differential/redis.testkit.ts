@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { freePorts } from "../../src/chaos/free-ports.ts";
 import { TestClient } from "../../src/server/resp/client.testkit.ts";
 
-const PROGRAM = "/usr/bin/redis-server";
+const PROGRAM = process.env["REDIS_SERVER"] ?? "/usr/bin/redis-server";
 
 /** Says loudly what is not compared when there is no Redis on this machine. */
 export function redisIsInstalled(): boolean {
@@ -24,8 +24,8 @@ export interface RunningRedis {
   close(): Promise<void>;
 }
 
-export async function startRedis(): Promise<RunningRedis> {
-  const port = (await freePorts(1))[0]!;
+export async function startRedis(more: Readonly<Record<string, string>> = {}): Promise<RunningRedis> {
+  const port = more["port"] ?? (await freePorts(1))[0]!;
   const folder = mkdtempSync(join(tmpdir(), "kvorum-redis-"));
   const settings = {
     port: String(port),
@@ -35,6 +35,7 @@ export async function startRedis(): Promise<RunningRedis> {
     appendonly: "no",
     // Else a slow machine is part of the replies.
     "slowlog-log-slower-than": "-1",
+    ...more,
   };
   const args = Object.entries(settings).flatMap(([name, value]) => [`--${name}`, value]);
   // SORT ALPHA goes by the locale.

@@ -1,12 +1,13 @@
-/** One connection to a node's RESP door, for the command line: one command at a time, answers in order. */
+/** One connection to a node's RESP door, for the command line: answers come in the order of the commands. */
 import type { Socket } from "node:net";
+import { binaryString } from "../../core/bytes.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Address } from "../../core/world.ts";
 import type { NodeStatus } from "../../node/api.ts";
 import { formatAddress } from "../../server/notation.ts";
 import { openSocket, whyUnreachable } from "../door.ts";
 import { CliError, codeOf, EXIT, messageOf } from "../failure.ts";
-import { remote } from "../login.ts";
+import { type Remote, remote } from "../login.ts";
 import { ReplyParser } from "./reply-parser.ts";
 
 const CONNECT_TIMEOUT_MS = 3_000;
@@ -15,12 +16,19 @@ const GREETING_TIMEOUT_MS = 5_000;
 /** A node that works answers earlier: its own request timeout is shorter. One that was paused does not. */
 const REPLY_TIMEOUT_MS = 30_000;
 
+/** A string stands for bytes, one for each character. */
+export type Words = readonly (Uint8Array | string | number)[];
+
 export interface RespConnection {
   readonly address: Address;
   /** False once the connection is gone; then `call` fails at once. */
   readonly open: boolean;
   /** Fails with a `CliError` when the connection is lost before the answer came. Error replies are replies. */
   call(args: readonly Uint8Array[]): Promise<Reply>;
+  /** The same for a pipeline. */
+  callAll(commands: readonly Words[]): Promise<Reply[]>;
+  /** For subscribers: what `take` answers true to is a message, and no reply to a command. */
+  listen(take: (reply: Reply) => boolean): void;
   close(): void;
 }
 
@@ -52,14 +60,19 @@ export async function statusOver(connection: RespConnection): Promise<NodeStatus
   return reply instanceof Uint8Array ? (JSON.parse(Buffer.from(reply).toString()) as NodeStatus) : null;
 }
 
-function connectResp(address: Address, replyTimeoutMs: number): Promise<Connection> {
+/** Without a greeting or a login. */
+export function connectResp(
+  address: Address,
+  replyTimeoutMs: number,
+  how: Remote = remote(),
+): Promise<Connection> {
   return new Promise((resolve, reject) => {
-    const socket = openSocket(address);
+    const socket = openSocket(address, how);
     socket.setTimeout(CONNECT_TIMEOUT_MS, () => {
       socket.destroy(timedOut());
     });
     socket.once("error", reject);
-    socket.once(remote().encrypted ? "secureConnect" : "connect", () => {
+    socket.once(how.encrypted ? "secureConnect" : "connect", () => {
       socket.off("error", reject);
       socket.setTimeout(0);
       resolve(new Connection(socket, address, replyTimeoutMs));
@@ -70,7 +83,9 @@ function connectResp(address: Address, replyTimeoutMs: number): Promise<Connecti
 const timedOut = (): Error => Object.assign(new Error("no answer in time"), { name: "TimeoutError" });
 
 interface Waiting {
-  readonly resolve: (reply: Reply) => void;
+  readonly count: number;
+  readonly replies: Reply[];
+  readonly resolve: (replies: Reply[]) => void;
   readonly reject: (error: Error) => void;
 }
 
@@ -83,6 +98,7 @@ class Connection implements RespConnection {
   /** Until then nothing was sent that does anything. */
   #greeted = false;
   #lost: Error | null = null;
+  #take: ((reply: Reply) => boolean) | null = null;
 
   constructor(socket: Socket, address: Address, replyTimeoutMs: number) {
     this.#socket = socket;
@@ -112,13 +128,22 @@ class Connection implements RespConnection {
     return reply;
   }
 
-  call(args: readonly Uint8Array[]): Promise<Reply> {
+  async call(args: readonly Uint8Array[]): Promise<Reply> {
+    return (await this.callAll([args]))[0] ?? null;
+  }
+
+  callAll(commands: readonly Words[]): Promise<Reply[]> {
     if (this.#lost !== null) return Promise.reject(this.#lost);
+    if (commands.length === 0) return Promise.resolve([]);
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ resolve, reject });
+      this.#waiting.push({ count: commands.length, replies: [], resolve, reject });
       this.#socket.setTimeout(this.#replyTimeoutMs);
-      this.#socket.write(encodeCommand(args));
+      this.#socket.write(encodeCommands(commands));
     });
+  }
+
+  listen(take: (reply: Reply) => boolean): void {
+    this.#take = take;
   }
 
   close(): void {
@@ -130,7 +155,9 @@ class Connection implements RespConnection {
     try {
       this.#parser.push(chunk);
       for (let reply = this.#parser.next(); reply !== undefined; reply = this.#parser.next()) {
-        this.#waiting.shift()?.resolve(reply);
+        const first = this.#waiting[0];
+        if (this.#take?.(reply) === true || first === undefined) continue;
+        if (first.replies.push(reply) === first.count) this.#waiting.shift()!.resolve(first.replies);
       }
     } catch (error) {
       this.#lose(`${messageOf(error)}: is it a RESP port?`);
@@ -151,8 +178,25 @@ class Connection implements RespConnection {
 }
 
 /** A command as RESP sends it: an array of bulk strings. */
-export function encodeCommand(args: readonly Uint8Array[]): Uint8Array {
-  const parts: Uint8Array[] = [Buffer.from(`*${args.length}\r\n`)];
-  for (const arg of args) parts.push(Buffer.from(`$${arg.length}\r\n`), arg, Buffer.from("\r\n"));
-  return Buffer.concat(parts);
+export const encodeCommand = (args: Words): Uint8Array => encodeCommands([args]);
+
+/** Up to here, joining text is cheaper than another buffer. */
+const SHORT_BYTES = 128;
+
+function encodeCommands(commands: readonly Words[]): Uint8Array {
+  const parts: Uint8Array[] = [];
+  let text = "";
+  for (const words of commands) {
+    text += `*${words.length}\r\n`;
+    for (const word of words) {
+      if (typeof word === "object" && word.length > SHORT_BYTES) {
+        parts.push(Buffer.from(`${text}$${word.length}\r\n`, "latin1"), word);
+        text = "\r\n";
+      } else {
+        const short = typeof word === "object" ? binaryString(word) : String(word);
+        text += `$${short.length}\r\n${short}\r\n`;
+      }
+    }
+  }
+  return Buffer.concat([...parts, Buffer.from(text, "latin1")]);
 }

@@ -24,6 +24,7 @@ export function waitingLine(
   output: Output,
   style: Style,
   now: () => number = () => performance.now(),
+  prefix = "waiting for ",
 ): WaitingLine {
   const start = now();
   let shown = "";
@@ -37,13 +38,13 @@ export function waitingLine(
         const quiet = printed === null ? 0 : printed.reason === reason ? REPEAT_MS : CHANGE_MS;
         if (printed !== null && now() - printed.at < quiet) return;
         printed = { reason, at: now() };
-        output.write(`waiting for ${reason} (${duration(waited)})\n`);
+        output.write(`${prefix}${reason} (${duration(waited)})\n`);
         return;
       }
       const time = ` (${duration(waited)})`;
-      const room = Math.max(output.columns - time.length - "waiting for ".length - 1, 20);
+      const room = Math.max(output.columns - time.length - prefix.length - 1, 20);
       const short = width(reason) > room ? `${reason.slice(0, room - 1)}…` : reason;
-      const line = style.dim(`waiting for ${short}${time}`);
+      const line = style.dim(`${prefix}${short}${time}`);
       if (line === shown) return;
       shown = line;
       output.write(`\r${line}\u001b[K`);

@@ -1,6 +1,6 @@
 /** The ways in which Redis packs small collections into one string. Integers come out as their digits. */
 import { binaryBytes, ByteReader, ByteWriter } from "../../core/bytes.ts";
-import { check } from "./value.ts";
+import { check, type Input } from "./value.ts";
 
 export type Unpack = (bytes: Uint8Array) => Iterable<Uint8Array>;
 
@@ -10,11 +10,11 @@ const UNKNOWN_COUNT = 0xffff;
 
 const digits = (value: number | bigint): Uint8Array => binaryBytes(String(value));
 
-export const unsigned = (input: ByteReader, width: number): number =>
+export const unsigned = (input: Input, width: number): number =>
   input.raw(width).reduceRight((sum, byte) => sum * 256 + byte, 0);
 
 /** Signed and little-endian. */
-export function integerText(input: ByteReader, width: number | undefined): Uint8Array {
+export function integerText(input: Input, width: number | undefined): Uint8Array {
   check(width !== undefined, "unknown encoding of an integer");
   return digits(
     BigInt.asIntN(

@@ -5,8 +5,8 @@ import { PIECE_BYTES, type Work } from "../work.ts";
 /** Redis 7.0's. */
 const WRITTEN_VERSION = 10;
 /** Later versions only add types, and those that are unknown are refused one by one. */
-const NEWEST_VERSION = 12;
-const CRC_BYTES = 8;
+export const NEWEST_VERSION = 12;
+export const CRC_BYTES = 8;
 const TRAILER_BYTES = 2 + CRC_BYTES;
 
 /** Jones' polynomial, reflected. */
@@ -19,7 +19,7 @@ const REMAINDERS = Array.from({ length: 256 }, (_, byte) => {
 const LOW = Int32Array.from(REMAINDERS, (rest) => Number(rest & 0xffffffffn));
 const HIGH = Int32Array.from(REMAINDERS, (rest) => Number(rest >> 32n));
 
-function advance(crc: DataView, bytes: Uint8Array): void {
+export function advanceCrc(crc: DataView, bytes: Uint8Array): void {
   let low = crc.getInt32(0, true);
   let high = crc.getInt32(4, true);
   for (let i = 0; i < bytes.length; i++) {
@@ -35,7 +35,7 @@ function* crc64(bytes: Uint8Array): Work<Uint8Array> {
   const crc = new Uint8Array(CRC_BYTES);
   for (let at = 0; at < bytes.length; at += PIECE_BYTES) {
     if (at > 0) yield;
-    advance(new DataView(crc.buffer), bytes.subarray(at, at + PIECE_BYTES));
+    advanceCrc(new DataView(crc.buffer), bytes.subarray(at, at + PIECE_BYTES));
   }
   return crc;
 }

@@ -40,7 +40,7 @@ type Encoding = readonly [
 ];
 
 /** By type byte: what Redis has written since 4.0. */
-const COLLECTIONS: Readonly<Record<number, Encoding>> = {
+export const COLLECTIONS: Readonly<Record<number, Encoding>> = {
   1: ["list", counted(single)],
   2: ["set", counted(single)],
   4: ["hash", counted((reader) => [reader.string(), reader.string()])],
@@ -56,9 +56,9 @@ const COLLECTIONS: Readonly<Record<number, Encoding>> = {
 };
 
 /** Of Redis 5.0, 7.0 and 7.2. */
-const STREAMS = [15, 19, 21];
+export const STREAMS = [15, 19, 21];
 
-const UNSUPPORTED: readonly (readonly [what: string, typeBytes: readonly number[]])[] = [
+export const UNSUPPORTED: readonly (readonly [what: string, typeBytes: readonly number[]])[] = [
   ["an encoding from before Redis 4.0", [3, 9, 10]],
   ["a value of a module", [6, 7]],
   ["a hash whose fields expire", [22, 23, 24, 25]],

@@ -20,7 +20,7 @@ const haveDistinctNames = (all: readonly { readonly name: Uint8Array }[]): boole
 export class StreamReader {
   readonly #reader: RdbReader;
   readonly #revision: number;
-  readonly #entries: StreamValue["entries"][number][] = [];
+  readonly entries: StreamValue["entries"][number][] = [];
   #steps = 0;
 
   constructor(reader: RdbReader, revision: number) {
@@ -29,18 +29,24 @@ export class StreamReader {
   }
 
   *read(): Work<StreamValue> {
+    for (let left = this.#reader.length(); left > 0; left--) yield* this.node();
+    return yield* this.rest(0);
+  }
+
+  /** What follows the nodes. `taken`: how many the caller has removed from `entries`. */
+  *rest(taken: number): Work<StreamValue> {
     const reader = this.#reader;
-    const entries = this.#entries;
-    for (let left = reader.length(); left > 0; left--) yield* this.#node();
-    check(reader.length() === entries.length, "a stream misstates its length");
+    const { entries } = this;
+    const length = taken + entries.length;
+    check(reader.length() === length, "a stream misstates its length");
     const lastId = this.#id();
     check(
       entries.every(({ id }, i) => id < (entries[i + 1]?.id ?? lastId + 1n)),
       "ids are out of order",
     );
     const [, maxDeletedId, entriesAdded] =
-      this.#revision > 1 ? [this.#id(), this.#id(), clampToSafe(reader.length())] : [0n, 0n, entries.length];
-    check(entriesAdded >= entries.length, "a stream has more entries than were added");
+      this.#revision > 1 ? [this.#id(), this.#id(), clampToSafe(reader.length())] : [0n, 0n, length];
+    check(entriesAdded >= length, "a stream has more entries than were added");
     const groups: GroupValue[] = [];
     for (let left = reader.length(); left > 0; left--) groups.push(yield* this.#group());
     check(haveDistinctNames(groups), "a group occurs twice");
@@ -76,7 +82,7 @@ export class StreamReader {
     return clampToSafe(unsigned(this.#reader.input, 8));
   }
 
-  *#node(): Work<void> {
+  *node(): Work<void> {
     const key = this.#reader.string();
     check(key.length === ID_BYTES, "a node has no id");
     const base = decodeId(key);
@@ -107,7 +113,7 @@ export class StreamReader {
       ]);
       check(pairs.length > 0, "an entry has no fields");
       next();
-      if ((flags & DELETED) === 0n) this.#entries.push({ id, fields: pairs.flat() });
+      if ((flags & DELETED) === 0n) this.entries.push({ id, fields: pairs.flat() });
     }
     check(elements.next().done === true, "a node misstates its count");
   }

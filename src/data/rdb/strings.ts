@@ -1,8 +1,8 @@
 /** Lengths and strings, of which all values are made. */
-import type { ByteReader, ByteWriter } from "../../core/bytes.ts";
+import type { ByteWriter } from "../../core/bytes.ts";
 import { expand } from "./lzf.ts";
 import { integerText } from "./packed.ts";
-import { check, UnsupportedValue } from "./value.ts";
+import { check, type Input, UnsupportedValue } from "./value.ts";
 
 /** Of one value. */
 export interface Bounds {
@@ -15,11 +15,11 @@ const SPECIAL_STRING = 0xc0;
 const COMPRESSED_STRING = 0xc3;
 
 export class RdbReader {
-  readonly input: ByteReader;
+  readonly input: Input;
   readonly bounds: Bounds;
   expandedBytes = 0;
 
-  constructor(input: ByteReader, bounds: Bounds) {
+  constructor(input: Input, bounds: Bounds) {
     this.input = input;
     this.bounds = bounds;
   }

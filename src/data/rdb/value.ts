@@ -1,6 +1,9 @@
 /** Values as Redis serialises them, in dumps and in RDB files. This folder knows nothing of shards. */
-import { CodecError } from "../../core/bytes.ts";
+import { type ByteReader, CodecError } from "../../core/bytes.ts";
 import type { Scored } from "../sorted-sets/arguments.ts";
+
+/** A dump in memory, or a file. */
+export type Input = Pick<ByteReader, "u8" | "u32" | "raw">;
 
 export type Value = PlainValue | StreamValue;
 

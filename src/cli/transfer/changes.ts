@@ -1,0 +1,137 @@
+/** Which keys of a Redis have changed, by its keyspace notifications; and when those cannot be relied on. */
+import { Failure, type Reply } from "../../core/reply.ts";
+import { CliError } from "../failure.ts";
+import type { RespConnection } from "../resp/connection.ts";
+import { BATCH_KEYS } from "./items.ts";
+import { Link, listOf, passes, textOf } from "./link.ts";
+import type { Report } from "./report.ts";
+import { infoField, type Server } from "./server.ts";
+
+const MOST_WAITING_BYTES = 128 * 1024 * 1024;
+const ENTRY_BYTES = 80;
+/** Commands that change keys, or may turn notifications off for a while, and send no notification. */
+const SILENT =
+  /^cmdstat_(flushdb|flushall|swapdb|replicaof|slaveof|config\|set|config\|resetstat):calls=\d+/gm;
+
+export class Changes {
+  /** Why changes may have been missed; null if none were. Whoever reconciles resets it first. */
+  gap: string | null = null;
+  /** Notifications of selected keys, apart from expiries. */
+  writes = 0;
+  lastWritten = "";
+  readonly #redis: Server;
+  readonly #selects: (key: string) => boolean;
+  readonly #trusted: boolean;
+  readonly #subscriber: Link;
+  readonly #waiting = new Set<string>();
+  #waitingBytes = 0;
+  #channel: "keyevent" | "keyspace" | null = null;
+  #seen: { readonly life: string; readonly silent: string; readonly size: number } | null = null;
+
+  constructor(redis: Server, selects: (key: string) => boolean, trusted: boolean, report: Report) {
+    this.#redis = redis;
+    this.#selects = selects;
+    this.#trusted = trusted;
+    this.#subscriber = new Link(redis.link.name, () => this.#subscribe(), report);
+  }
+
+  get waiting(): number {
+    return this.#waiting.size;
+  }
+
+  /** The oldest. A key that changes again from now on comes again. */
+  take(): string[] {
+    const keys: string[] = [];
+    for (const key of this.#waiting) {
+      this.#waiting.delete(key);
+      this.#waitingBytes -= key.length + ENTRY_BYTES;
+      if (keys.push(key) === BATCH_KEYS) break;
+    }
+    return keys;
+  }
+
+  /** Afterwards every earlier change is waiting, or there is a gap: the reply comes behind their notifications. */
+  async barrier(): Promise<void> {
+    await this.#subscriber.call("PING");
+    await this.inspect();
+  }
+
+  /** Throws if the source cannot be followed. */
+  async inspect(): Promise<void> {
+    const { link } = this.#redis;
+    const [all, keys, setting] = await link.all([
+      ["INFO", "all"],
+      ["DBSIZE"],
+      ["CONFIG", "GET", "notify-keyspace-events"],
+    ]);
+    const info = textOf(link.accepted(all, "INFO"));
+    if (infoField(info, "role") === "slave")
+      throw new CliError(
+        `${link.name} is a replica, which may lag or reload without a notification`,
+        "Follow its master.",
+      );
+    const [life, size] = [infoField(info, "run_id"), Number(link.accepted(keys, "DBSIZE"))];
+    const silent = (info.match(SILENT) ?? []).toSorted().join();
+    const seen = this.#seen ?? { life, silent, size };
+    if (life !== seen.life && size < seen.size / 2)
+      throw new CliError(
+        `${link.name} has restarted with ${size} of its ${seen.size} keys`,
+        "Kvorum keeps its copies, without expiry. Running the import again deletes those that Redis lacks.",
+      );
+    this.#checkSetting(listOf(setting)[1]);
+    if (silent !== seen.silent) this.gap ??= "Redis was flushed, swapped or reconfigured";
+    this.#seen = { life, silent, size };
+  }
+
+  #checkSetting(setting: Reply | undefined): void {
+    const { name } = this.#redis.link;
+    if (setting === undefined && !this.#trusted)
+      throw new CliError(
+        `${name} does not tell whether its keyspace notifications are on (CONFIG GET)`,
+        "Have notify-keyspace-events set to EA, and add --trust-notifications.",
+      );
+    const flags = setting === undefined ? "EA" : textOf(setting);
+    this.#channel ??= flags.includes("K") && !flags.includes("E") ? "keyspace" : "keyevent";
+    const complete = flags.includes("A") || "g$lshzxet".split("").every((flag) => flags.includes(flag));
+    const letter = this.#channel === "keyevent" ? "E" : "K";
+    if (!complete || !flags.includes(letter))
+      throw new CliError(
+        `${name} does not announce all changes: notify-keyspace-events is "${flags}"`,
+        `Turn them on there: redis-cli CONFIG SET notify-keyspace-events ${flags.replace(/[^KEmn]/g, "").replace(letter, "")}${letter}A`,
+      );
+  }
+
+  async #subscribe(): Promise<RespConnection> {
+    const { link, db } = this.#redis;
+    const prefix = `__${this.#channel}@${db}__:`;
+    const connection = await link.open();
+    connection.listen((reply) => {
+      const [kind, , channel, message] = listOf(reply);
+      if (textOf(kind) !== "pmessage") return false;
+      const [named, said] = [textOf(channel).slice(prefix.length), textOf(message)];
+      if (this.#channel === "keyevent") this.#note(said, named);
+      else this.#note(named, said);
+      return true;
+    });
+    const [reply = null] = await connection.callAll([["PSUBSCRIBE", `${prefix}*`]]);
+    if (reply instanceof Failure) connection.close();
+    if (passes(reply)) throw new Error(reply.message);
+    link.accepted(reply, "PSUBSCRIBE");
+    this.gap = "the connection was cut";
+    return connection;
+  }
+
+  #note(key: string, event: string): void {
+    if (event === "keymiss" || !this.#selects(key)) return;
+    if (event !== "expired") {
+      this.writes++;
+      this.lastWritten = key;
+    }
+    if (this.#waiting.has(key)) return;
+    if (this.#waitingBytes > MOST_WAITING_BYTES) this.gap ??= "keys change faster than they are copied";
+    else {
+      this.#waiting.add(key);
+      this.#waitingBytes += key.length + ENTRY_BYTES;
+    }
+  }
+}

@@ -1,0 +1,114 @@
+/** Compares keys by digests of their contents, whatever the encoding and however they were cut into pieces. */
+import { binaryBytes } from "../../core/bytes.ts";
+import { avalanche, hash64 } from "../../core/hash64.ts";
+import { encodeId } from "../../data/streams/ids.ts";
+import { BATCH_KEYS, type Items, type Piece } from "./items.ts";
+import { pairsOf } from "./link.ts";
+import { NameSet } from "./name-set.ts";
+import { readKeys } from "./reading.ts";
+import type { Server } from "./server.ts";
+
+/** The sum of the hashes of a key's elements. */
+class Digest {
+  readonly key: string;
+  readonly type: string;
+  readonly expiresAt: number | null;
+  high = 0;
+  low = 0;
+  lastId = 0n;
+  #ids: NameSet | null = null;
+
+  constructor({ key, value, expiresAt }: Piece) {
+    this.key = key;
+    this.type = value.type;
+    this.expiresAt = expiresAt;
+  }
+
+  add({ value, offset }: Piece): void {
+    if (value.type === "string") this.#element([value.bytes]);
+    else if (value.type === "zset")
+      for (const { member, score } of value.entries) this.#element([member, binaryBytes(String(score))]);
+    else if (value.type === "hash") for (const pair of pairsOf(value.elements)) this.#element(pair);
+    else if (value.type !== "stream")
+      value.elements.forEach((element, at) =>
+        this.#element([element], value.type === "list" ? offset + at : 0),
+      );
+    else {
+      const ids = (this.#ids ??= new NameSet());
+      this.lastId = value.lastId;
+      for (const { id, fields } of value.entries) {
+        ids.add(String(id));
+        this.#element([encodeId(id), ...fields]);
+      }
+      for (const group of value.groups) {
+        this.#element([group.name, encodeId(group.lastId)]);
+        // No command makes a deleted entry pending, and nobody can be handed one.
+        for (const { name, pending } of group.consumers)
+          for (const { id, count } of pending)
+            if (ids.has(String(id))) this.#element([group.name, name, encodeId(id)], count);
+      }
+    }
+  }
+
+  finish(): void {
+    this.#ids = null;
+  }
+
+  #element(parts: readonly Uint8Array[], position = 0): void {
+    let [high, low] = [position, position];
+    for (const part of parts) {
+      const hash = hash64(part);
+      high = avalanche(avalanche(high) ^ hash.high);
+      low = avalanche(avalanche(low) ^ hash.low);
+    }
+    this.high = (this.high + high) | 0;
+    this.low = (this.low + low) | 0;
+  }
+}
+
+async function* digests(items: Items): AsyncGenerator<Digest[]> {
+  const batch: Digest[] = [];
+  for await (const item of items) {
+    if (item.kind === "unfit") {
+      if (batch.at(-1)?.key === item.key) batch.pop();
+      continue;
+    }
+    if (item.offset === 0) {
+      batch.at(-1)?.finish();
+      if (batch.length === BATCH_KEYS) yield batch.splice(0);
+      batch.push(new Digest(item));
+    }
+    batch.at(-1)!.add(item);
+  }
+  yield batch;
+}
+
+function difference(ours: Digest, theirs: Digest | undefined, toleranceMs: number): string | null {
+  if (theirs === undefined)
+    return (ours.expiresAt ?? Infinity) <= Date.now() + toleranceMs ? null : "missing";
+  if (ours.type !== theirs.type) return "another type";
+  if (ours.high !== theirs.high || ours.low !== theirs.low || ours.lastId !== theirs.lastId)
+    return "another value";
+  return Math.abs((ours.expiresAt ?? 0) - (theirs.expiresAt ?? 0)) > toleranceMs ? "another expiry" : null;
+}
+
+/** Redis 6 tells only the time that is left, and clocks differ. */
+const EXPIRY_TOLERANCE_MS = 2_000;
+
+/** For each key of `items`, how the target differs; null if it does not. */
+export async function* compare(
+  items: Items,
+  target: Server,
+): AsyncGenerator<(readonly [key: string, difference: string | null])[]> {
+  for await (const batch of digests(items)) {
+    const found = new Map<string, Digest>();
+    for await (const some of digests(
+      readKeys(
+        target,
+        batch.map(({ key }) => key),
+      ),
+    ))
+      for (const digest of some) found.set(digest.key, digest);
+    yield batch.map((ours) => [ours.key, difference(ours, found.get(ours.key), EXPIRY_TOLERANCE_MS)]);
+  }
+}

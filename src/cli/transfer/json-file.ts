@@ -1,0 +1,132 @@
+/** Reads JSON Lines (docs/IMPORT.md). */
+import { Readable } from "node:stream";
+import { binaryString, CodecError } from "../../core/bytes.ts";
+import { check, type Value } from "../../data/rdb/value.ts";
+import { CliError } from "../failure.ts";
+import { textPieces } from "../text-stream.ts";
+import { countOf, type Piece, quoted, type Source } from "./items.ts";
+import { bytes, parseExactly, record, valueOf } from "./json-values.ts";
+import { NameSet } from "./name-set.ts";
+
+/** The largest value fits, with every byte escaped. */
+const LONGEST_LINE = 300_000_000;
+const FIELDS = ["key", "type", "value", "expiresAt", "ttl", "append"] as const;
+const DATE = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)$/i;
+
+/** Some at a time. */
+export async function* linesOf(path: string): AsyncGenerator<string[]> {
+  let held = "";
+  let afterReturn = false;
+  for await (const piece of textPieces(path, Readable.from([]))) {
+    const lines = (afterReturn ? piece.replace(/^\n/, "") : piece).split(/\r\n?|\n/);
+    afterReturn = piece.endsWith("\r");
+    lines[0] = held + lines[0]!;
+    held = lines.pop()!;
+    check(held.length <= LONGEST_LINE, `the next line has more than ${LONGEST_LINE} characters`);
+    yield lines;
+  }
+  yield [held];
+}
+
+function expiryOf(at: unknown, ttl: unknown, now: number): number | null {
+  // As the command TTL says of a key that does not expire.
+  if (ttl !== null && ttl !== "-1") {
+    check(at === null, "give ttl or expiresAt, not both");
+    const time = now + Math.ceil(1_000 * Number(ttl));
+    check(
+      typeof ttl === "string" && time > now && Number.isSafeInteger(time),
+      "ttl must be a positive number of seconds",
+    );
+    return time;
+  }
+  if (at === null) return null;
+  const text = typeof at === "string" ? at.trim() : "";
+  // Fewer digits would be seconds.
+  if (/^[1-9]\d{11,15}$/.test(text)) return Math.min(Number(text), Number.MAX_SAFE_INTEGER);
+  const day = DATE.exec(text)?.[1];
+  check(
+    day !== undefined && Date.parse(text) > 0 && new Date(day).toISOString().startsWith(day),
+    'expiresAt must be a time with its zone, as "2031-01-31T12:00:00Z", or milliseconds (not seconds) since 1970',
+  );
+  return Date.parse(text);
+}
+
+function checkMembers(value: Value, seen: NameSet): void {
+  let names: readonly Uint8Array[] = [];
+  if (value.type === "zset") names = value.entries.map(({ member }) => member);
+  else if (value.type === "set") names = value.elements;
+  else if (value.type === "hash") names = value.elements.filter((_, at) => at % 2 === 0);
+  const twice = names.find((name) => !seen.add(name));
+  if (twice !== undefined)
+    throw new CodecError(`${quoted(binaryString(twice))} occurs twice in the ${value.type}`);
+}
+
+/** One pass over a file. */
+class LineReader {
+  readonly #keys = new NameSet();
+  #members = new NameSet();
+  #last: Piece | null = null;
+
+  /** A piece, or the code of a library. */
+  read(line: string, now: number): Piece | string {
+    const given = record(parseExactly(line), "a line", FIELDS);
+    const type = bytes(given.type ?? "string", "the type")
+      .toString()
+      .trim()
+      .toLowerCase();
+    if (type === "library") return bytes(given.value, "the value").toString();
+    const key = bytes(given.key, "the key").toString("latin1");
+    const before = given.append === true ? this.#last : null;
+    const expiresAt = expiryOf(given.expiresAt ?? null, given.ttl ?? null, now);
+    if (given.append === true) {
+      check(
+        before?.key === key && before.value.type === type && type !== "string",
+        "append needs the same collection in the line before",
+      );
+      check(expiresAt === null, "the expiry belongs in a key's first line");
+    } else if (!this.#keys.add(key)) throw new CodecError(`the key ${quoted(key)} occurs twice`);
+    else if (this.#members.size > 0) this.#members = new NameSet();
+    check(given.value !== undefined, "the value is missing");
+    const value = valueOf(type, given.value, before?.value);
+    check(countOf(value) > 0 || type === "stream", `a ${type} cannot be empty`);
+    checkMembers(value, this.#members);
+    this.#last =
+      before === null
+        ? { kind: "piece", key, value, offset: 0, expiresAt }
+        : { ...before, value, offset: before.offset + countOf(before.value) };
+    return this.#last;
+  }
+}
+
+export function jsonFile(path: string, name: string): Source {
+  const libraries = new Set<string>();
+  const now = Date.now();
+  return {
+    libraries: () => Promise.resolve([...libraries]),
+    async *items() {
+      const reader = new LineReader();
+      let number = 0;
+      try {
+        for await (const lines of linesOf(path))
+          for (const line of lines) {
+            number++;
+            if (line.trim() === "") continue;
+            const read = reader.read(line.trim(), now);
+            if (typeof read === "string") libraries.add(read);
+            else yield read;
+          }
+      } catch (error) {
+        if (error instanceof CliError)
+          throw new CliError(
+            error.message.replace(path, () => name),
+            error.advice,
+          );
+        if (!(error instanceof CodecError || error instanceof SyntaxError)) throw error;
+        throw new CliError(
+          `${name}, line ${number}: ${error.message}`,
+          `Each line is one JSON object, as {"key": "a", "value": "b"}. jq -c '.[]' makes lines of an array.`,
+        );
+      }
+    },
+  };
+}

@@ -1,0 +1,66 @@
+/** A piece as a line of JSON (docs/IMPORT.md). */
+import { isUtf8 } from "node:buffer";
+import { binaryString } from "../../core/bytes.ts";
+import { doubleText } from "../../core/double-text.ts";
+import type { Value } from "../../data/rdb/value.ts";
+import { idReply } from "../../data/streams/ids.ts";
+import { printable } from "../text/printable.ts";
+import { asBuffer, type Piece } from "./items.ts";
+import { pairsOf } from "./link.ts";
+
+const YEAR_10000 = 253_402_300_800_000;
+
+const text = (bytes: Uint8Array): string | { base64: string } =>
+  isUtf8(bytes) ? asBuffer(bytes).toString() : { base64: asBuffer(bytes).toString("base64") };
+
+const id = (value: bigint): string => binaryString(idReply(value));
+
+/** An object, unless that would lose or reorder names. */
+function named(pairs: readonly (readonly [Uint8Array, unknown])[]): unknown {
+  const all = pairs.map(([name, value]) => [text(name), value] as const);
+  const names = all.map(([name]) => name).filter((name) => typeof name === "string" && !/^\d+$/.test(name));
+  return new Set(names).size === all.length ? Object.fromEntries(all) : all;
+}
+
+const fields = (flat: readonly Uint8Array[]): unknown =>
+  named(pairsOf(flat).map(([name, value]) => [name, text(value)]));
+
+function jsonOf(value: Value): unknown {
+  if (value.type === "string") return text(value.bytes);
+  if (value.type === "zset")
+    return named(
+      value.entries.map(({ member, score }) => [member, Number.isFinite(score) ? score : doubleText(score)]),
+    );
+  if (value.type !== "stream")
+    return value.type === "hash" ? fields(value.elements) : value.elements.map(text);
+  return {
+    entries: value.entries.map((entry) => ({ id: id(entry.id), fields: fields(entry.fields) })),
+    lastId: id(value.lastId),
+    maxDeletedId: id(value.maxDeletedId),
+    entriesAdded: value.entriesAdded,
+    groups: value.groups.map((group) => ({
+      name: text(group.name),
+      lastId: id(group.lastId),
+      entriesRead: group.entriesRead,
+      consumers: group.consumers.map(({ name, seenAt, pending }) => ({
+        name: text(name),
+        seenAt,
+        pending: pending.map((each) => ({ ...each, id: id(each.id) })),
+      })),
+    })),
+  };
+}
+
+const line = (record: object): string => `${printable(JSON.stringify(record))}\n`;
+
+export const libraryLine = (code: string): string => line({ type: "library", value: code });
+
+export const pieceLine = ({ key, value, offset, expiresAt }: Piece): string =>
+  line({
+    key: text(Buffer.from(key, "latin1")),
+    type: value.type,
+    ...(offset > 0 && { append: true }),
+    value: jsonOf(value),
+    ...(offset === 0 &&
+      expiresAt !== null && { expiresAt: expiresAt < YEAR_10000 ? new Date(expiresAt) : expiresAt }),
+  });

@@ -1,0 +1,119 @@
+/** Reads a value of any size with ordinary commands, none of which holds up the server for long. */
+import type { Reply } from "../../core/reply.ts";
+import type { GroupValue, Pending, Value } from "../../data/rdb/value.ts";
+import { nearestDouble } from "../../data/sorted-sets/scores.ts";
+import { idReply, LAST_ID, parseId } from "../../data/streams/ids.ts";
+import type { Words } from "../resp/connection.ts";
+import { bytesOf, countOf, PIECE_BYTES, PIECE_ELEMENTS, streamSoFar } from "./items.ts";
+import { fieldsOf, listOf, pairsOf, textOf } from "./link.ts";
+import { NameSet } from "./name-set.ts";
+
+type Ask = (...words: Words) => Promise<Reply>;
+
+const FIRST_COUNT = 16;
+const SCANS = { set: "SSCAN", hash: "HSCAN", zset: "ZSCAN" } as const;
+
+/** As many as fill a piece, if they are like the last ones. */
+const countAfter = (value: Value): number =>
+  Math.min(PIECE_ELEMENTS, Math.ceil((countOf(value) * PIECE_BYTES) / bytesOf(value)));
+
+const idOf = (reply: Reply | undefined): bigint => (reply instanceof Uint8Array ? parseId(reply)! : 0n);
+
+export async function* pagesOf(ask: Ask, key: string, type: Value["type"]): AsyncGenerator<Value> {
+  if (type === "string") {
+    const bytes = await ask("GET", key);
+    if (bytes instanceof Uint8Array) yield { type, bytes };
+  } else if (type === "list") yield* listPages(ask, key);
+  else if (type === "stream") yield* streamPages(ask, key);
+  else yield* scannedPages(ask, key, type);
+}
+
+async function* listPages(ask: Ask, key: string): AsyncGenerator<Value> {
+  for (let at = 0, count = FIRST_COUNT; ;) {
+    const value = {
+      type: "list",
+      elements: listOf<Uint8Array>(await ask("LRANGE", key, at, at + count - 1)),
+    } as const;
+    if (value.elements.length > 0) yield value;
+    if (value.elements.length < count) return;
+    at += count;
+    count = countAfter(value);
+  }
+}
+
+async function* scannedPages(ask: Ask, key: string, type: keyof typeof SCANS): AsyncGenerator<Value> {
+  const seen = new NameSet();
+  let [cursor, count] = ["0", FIRST_COUNT];
+  do {
+    const [next, page] = listOf(await ask(SCANS[type], key, cursor, "COUNT", count));
+    cursor = textOf(next) || "0";
+    const flat = listOf<Uint8Array>(page);
+    const fresh = (type === "set" ? flat.map((member) => [member]) : pairsOf(flat)).filter(([name]) =>
+      seen.add(name!),
+    );
+    if (fresh.length === 0) continue;
+    const value: Value =
+      type === "zset"
+        ? {
+            type,
+            entries: fresh.map(([member, score]) => ({ member: member!, score: nearestDouble(score!)! })),
+          }
+        : { type, elements: fresh.flat() };
+    yield value;
+    count = countAfter(value);
+  } while (cursor !== "0");
+}
+
+async function* streamPages(ask: Ask, key: string): AsyncGenerator<Value> {
+  const info = fieldsOf(await ask("XINFO", "STREAM", key));
+  if (info.size === 0) return;
+  const lastId = idOf(info.get("last-generated-id"));
+  let offset = 0;
+  for (let from = 0n, count = FIRST_COUNT; from <= lastId;) {
+    const page = listOf<Reply[]>(await ask("XRANGE", key, idReply(from), idReply(lastId), "COUNT", count));
+    if (page.length === 0) break;
+    const value = streamSoFar(
+      page.map(([id, fields]) => ({ id: idOf(id), fields: listOf<Uint8Array>(fields) })),
+      offset,
+    );
+    yield value;
+    [offset, from, count] = [value.entriesAdded, value.lastId + 1n, countAfter(value)];
+  }
+  const groups: GroupValue[] = [];
+  for (const group of listOf(await ask("XINFO", "GROUPS", key)))
+    groups.push(await groupOf(ask, key, fieldsOf(group)));
+  const entriesAdded = Math.max(offset, Number(info.get("entries-added") ?? 0));
+  yield {
+    type: "stream",
+    entries: [],
+    lastId,
+    maxDeletedId: idOf(info.get("max-deleted-entry-id")),
+    entriesAdded,
+    groups,
+  };
+}
+
+async function groupOf(ask: Ask, key: string, info: ReadonlyMap<string, Reply>): Promise<GroupValue> {
+  const group = info.get("name") as Uint8Array;
+  const consumers: GroupValue["consumers"][number][] = [];
+  for (const consumer of listOf(await ask("XINFO", "CONSUMERS", key, group)).map(fieldsOf)) {
+    const name = consumer.get("name") as Uint8Array;
+    const pending: Pending[] = [];
+    for (let from = 0n; from <= LAST_ID; from = pending.at(-1)!.id + 1n) {
+      const page = listOf<Reply[]>(
+        await ask("XPENDING", key, group, idReply(from), "+", PIECE_ELEMENTS, name),
+      );
+      for (const [id, , idle, count] of page)
+        pending.push({ id: idOf(id), time: Math.max(0, Date.now() - Number(idle)), count: Number(count) });
+      if (page.length < PIECE_ELEMENTS) break;
+    }
+    consumers.push({ name, seenAt: Math.max(0, Date.now() - Number(consumer.get("idle"))), pending });
+  }
+  const read = info.get("entries-read");
+  return {
+    name: group,
+    lastId: idOf(info.get("last-delivered-id")),
+    entriesRead: typeof read === "number" ? read : null,
+    consumers,
+  };
+}

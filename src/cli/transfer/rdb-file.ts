@@ -1,0 +1,249 @@
+/** Reads an RDB file of any size: "REDIS" | version | opcodes and keys | end | CRC-64. The encodings of values are in data/rdb. */
+import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+import { binaryString, ByteReader, CodecError } from "../../core/bytes.ts";
+import { unsigned } from "../../data/rdb/packed.ts";
+import { advanceCrc, CRC_BYTES, NEWEST_VERSION } from "../../data/rdb/payload.ts";
+import { COLLECTIONS, STREAMS, UNSUPPORTED } from "../../data/rdb/reader.ts";
+import { StreamReader } from "../../data/rdb/stream-reader.ts";
+import { RdbReader } from "../../data/rdb/strings.ts";
+import { check, type Input, type Value } from "../../data/rdb/value.ts";
+import { nearestDouble } from "../../data/sorted-sets/scores.ts";
+import { atOnce } from "../../data/work.ts";
+import { CliError } from "../failure.ts";
+import {
+  asBuffer,
+  countOf,
+  type Item,
+  PIECE_BYTES,
+  PIECE_ELEMENTS,
+  quoted,
+  type Source,
+  streamSoFar,
+} from "./items.ts";
+import { pairsOf } from "./link.ts";
+import { checkDatabases } from "./server.ts";
+
+/** Redis 4.0's. */
+const OLDEST_VERSION = 8;
+const LONGEST_STRING = 512 * 1024 * 1024;
+const OPCODE = {
+  slot: 244,
+  library: 245,
+  module: 247,
+  idle: 248,
+  frequency: 249,
+  aux: 250,
+  sizes: 251,
+  expiry: 252,
+  db: 254,
+  end: 255,
+};
+const TYPE = { string: 0, module: 7, expiringHash: 24, expiringListpack: 25 };
+
+class FileInput implements Input {
+  readonly #file: number;
+  readonly size: number;
+  readonly #crc = new DataView(new ArrayBuffer(CRC_BYTES));
+  #window = new Uint8Array(0);
+  #reader = new ByteReader(this.#window);
+  #windowAt = 0;
+
+  constructor(file: number) {
+    this.#file = file;
+    this.size = fstatSync(file).size;
+  }
+
+  get offset(): number {
+    return this.#windowAt + this.#reader.offset;
+  }
+
+  u8(): number {
+    return this.#holding(1).u8();
+  }
+
+  u32(): number {
+    return this.#holding(4).u32();
+  }
+
+  raw(length: number): Uint8Array {
+    return this.#holding(length).raw(length);
+  }
+
+  /** Of all that has been read. */
+  checksum(): bigint {
+    this.#slide(0);
+    return this.#crc.getBigUint64(0, true);
+  }
+
+  #holding(length: number): ByteReader {
+    if (this.#reader.remaining < length) this.#slide(length);
+    return this.#reader;
+  }
+
+  /** Into a new buffer: values are views of the old one. */
+  #slide(length: number): void {
+    const at = this.offset;
+    check(length <= this.size - at, "it ends too early");
+    check(length <= LONGEST_STRING, "a string is longer than 512 MiB");
+    advanceCrc(this.#crc, this.#window.subarray(0, this.#reader.offset));
+    const window = new Uint8Array(Math.max(length, 65_536));
+    this.#window = window.subarray(0, readSync(this.#file, window, 0, window.length, at));
+    this.#reader = new ByteReader(this.#window);
+    this.#windowAt = at;
+  }
+}
+
+/** Returns the module's name, which is the first 54 bits of its id, in base64url. */
+function skipModule(reader: RdbReader): string {
+  const id = Buffer.alloc(8);
+  id.writeBigUInt64BE(reader.long());
+  for (let kind = reader.length(); kind !== 0; kind = reader.length()) {
+    check(kind <= 5, "unknown kind of module data");
+    if (kind <= 2) reader.length();
+    else if (kind === 5) reader.string();
+    else reader.input.raw(kind === 3 ? 4 : 8);
+  }
+  return id.toString("base64url").slice(0, 9);
+}
+
+function skipExpiringHash(reader: RdbReader, type: number): void {
+  reader.input.raw(8);
+  if (type === TYPE.expiringListpack) reader.string();
+  else
+    for (let left = reader.length(); left > 0; left--) {
+      reader.length();
+      reader.string();
+      reader.string();
+    }
+}
+
+function* streamPieces(reader: RdbReader, revision: number): Generator<Value> {
+  const stream = new StreamReader(reader, revision);
+  let [taken, since] = [0, reader.expandedBytes];
+  for (let left = reader.length(); left > 0; left--) {
+    atOnce(stream.node());
+    const { length } = stream.entries;
+    if (length === 0 || (length < PIECE_ELEMENTS && reader.expandedBytes - since < PIECE_BYTES)) continue;
+    yield streamSoFar(stream.entries.splice(0), taken);
+    [taken, since] = [taken + length, reader.expandedBytes];
+  }
+  yield atOnce(stream.rest(taken));
+}
+
+function* collectionPieces(
+  reader: RdbReader,
+  [type, layout, scoreOf = nearestDouble]: (typeof COLLECTIONS)[number],
+): Generator<Value> {
+  const width = type === "hash" || type === "zset" ? 2 : 1;
+  const piece = (elements: Uint8Array[]): Value =>
+    type === "zset"
+      ? {
+          type,
+          entries: pairsOf(elements).map(([member, score]) => ({ member, score: scoreOf(score) ?? NaN })),
+        }
+      : { type, elements };
+  const strings: Uint8Array[] = [];
+  let bytes = 0;
+  for (const each of layout(reader)) {
+    bytes += each.length;
+    if (strings.push(each) % width !== 0 || (strings.length < PIECE_ELEMENTS && bytes < PIECE_BYTES))
+      continue;
+    yield piece(strings.splice(0));
+    bytes = 0;
+  }
+  check(strings.length % width === 0, "a collection ends in half a pair");
+  if (strings.length > 0) yield piece(strings);
+}
+
+function piecesOf(reader: RdbReader, type: number, key: string): Iterable<Value> {
+  if (type === TYPE.string) return [{ type: "string", bytes: reader.string() }];
+  if (STREAMS.includes(type)) return streamPieces(reader, STREAMS.indexOf(type) + 1);
+  const encoding = COLLECTIONS[type];
+  if (encoding === undefined) throw new CodecError(`${quoted(key)} has the unknown type ${type}`);
+  return collectionPieces(reader, encoding);
+}
+
+function* itemsOfKey(reader: RdbReader, type: number, expiresAt: number | null): Generator<Item> {
+  const key = binaryString(reader.string());
+  const why = UNSUPPORTED.find(([, types]) => types.includes(type))?.[0];
+  if (why === undefined) {
+    let offset = 0;
+    for (const value of piecesOf(reader, type, key)) {
+      yield { kind: "piece", key, value, offset, expiresAt };
+      offset += countOf(value);
+    }
+  } else if (type === TYPE.module) yield { kind: "unfit", key, why: `${why} (${skipModule(reader)})` };
+  else {
+    check(type >= TYPE.expiringHash, `${quoted(key)} is ${why}`);
+    skipExpiringHash(reader, type);
+    yield { kind: "unfit", key, why };
+  }
+}
+
+export function rdbFile(
+  path: string,
+  name: string,
+  chosen: number | undefined,
+  note: (text: string) => void,
+): Source {
+  const libraries = new Set<string>();
+  const modules = new Set<string>();
+
+  function* body(input: FileInput): Generator<Item> {
+    const reader = new RdbReader(input, { elements: Infinity, bytes: Infinity });
+    const sizes = new Map<number, number>();
+    let db = 0;
+    let expiresAt: number | null = null;
+    for (let code = input.u8(); code !== OPCODE.end; code = input.u8()) {
+      if (code === OPCODE.expiry) expiresAt = Math.min(unsigned(input, 8), Number.MAX_SAFE_INTEGER);
+      else if (code === OPCODE.db) db = reader.length();
+      else if (code === OPCODE.library) libraries.add(asBuffer(reader.string()).toString());
+      else if (code === OPCODE.frequency) input.u8();
+      else if (code === OPCODE.idle) reader.length();
+      else if (code === OPCODE.aux) for (let i = 0; i < 2; i++) reader.string();
+      else if (code === OPCODE.sizes) for (let i = 0; i < 2; i++) reader.length();
+      else if (code === OPCODE.slot) for (let i = 0; i < 3; i++) reader.length();
+      else if (code === OPCODE.module) {
+        const module = skipModule(reader);
+        if (!modules.has(module)) note(`what the module ${module} keeps outside of keys is left out`);
+        modules.add(module);
+      } else {
+        sizes.set(db, (sizes.get(db) ?? 0) + 1);
+        for (const item of itemsOfKey(reader, code, expiresAt)) if (db === (chosen ?? 0)) yield item;
+        expiresAt = null;
+      }
+    }
+    const computed = input.checksum();
+    // It is 0 with `rdbchecksum no`.
+    check([0n, computed].includes(asBuffer(input.raw(CRC_BYTES)).readBigUInt64LE()), "its checksum is wrong");
+    // `redis-cli --rdb -` leaves the mark that ends a diskless transfer.
+    const rest = binaryString(input.raw(Math.min(41, input.size - input.offset)));
+    check(/^([\da-f]{40})?$/.test(rest), "more follows its end, as in an append-only file");
+    checkDatabases(name, sizes, chosen);
+  }
+
+  return {
+    libraries: () => Promise.resolve([...libraries]),
+    *items() {
+      const file = openSync(path, "r");
+      const input = new FileInput(file);
+      try {
+        const version = Number(binaryString(input.raw(9)).replace(/^\D+/, ""));
+        if (!(version >= OLDEST_VERSION && version <= NEWEST_VERSION))
+          throw new CliError(
+            `${name} has RDB version ${version}; Kvorum reads ${OLDEST_VERSION} to ${NEWEST_VERSION} (Redis 4.0 to 7.4)`,
+            "Start a Redis on the file, and import from that: kvorum import redis://host:port",
+          );
+        yield* body(input);
+      } catch (error) {
+        if (!(error instanceof CodecError)) throw error;
+        throw new CliError(
+          `cannot read ${name} at byte ${input.offset}: ${error.message}`,
+          "Check it with redis-check-rdb, or save it again.",
+        );
+      } finally {
+        closeSync(file);
+      }
+    },
+  };
+}

@@ -1,0 +1,170 @@
+/** Reads keys from a server: short strings and dumps in pipelines, everything else page by page. */
+import { ByteReader, CodecError } from "../../core/bytes.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
+import { MAX_VALUE_BYTES } from "../../core/sizes.ts";
+import { unseal } from "../../data/rdb/payload.ts";
+import { readValue } from "../../data/rdb/reader.ts";
+import { UnsupportedValue, type Value } from "../../data/rdb/value.ts";
+import { atOnce } from "../../data/work.ts";
+import type { Words } from "../resp/connection.ts";
+import { BATCH_BYTES, BATCH_KEYS, countOf, type Item, PIECE_BYTES, quoted } from "./items.ts";
+import { listOf, textOf } from "./link.ts";
+import { pagesOf } from "./pages.ts";
+import { infoField, mergesAt, type Server } from "./server.ts";
+
+/** So much of a string is fetched without asking for its length. */
+const SHORT_BYTES = 8_192;
+const DUMP_BOUNDS = { elements: 100_000, bytes: BATCH_BYTES };
+const TYPES: readonly string[] = ["string", "list", "set", "hash", "zset", "stream"];
+const OWN_TYPES: readonly string[] = ["queue", "ledger", "lock", "directory"];
+
+interface Head {
+  readonly key: string;
+  readonly type: string;
+  readonly expiresAt: number | null;
+}
+
+/** A key may come twice. A cursor outlives a cut connection, but not a restart, nor a change of node. */
+export async function* scan({ link }: Server, match: string): AsyncGenerator<string[]> {
+  let life = "";
+  for (let cursor = "0"; ;) {
+    const [info, page] = await link.all([
+      ["INFO", "server"],
+      ["SCAN", cursor, "MATCH", match, "COUNT", BATCH_KEYS * 0.9],
+    ]);
+    const before = life;
+    life = infoField(textOf(info), "run_id");
+    if (cursor !== "0" && (life !== before || (page instanceof Failure && /cursor/i.test(page.message)))) {
+      cursor = "0";
+      continue;
+    }
+    const [next, keys] = listOf(link.accepted(page, "SCAN"));
+    yield [...new Set(listOf(keys).map(textOf))];
+    cursor = textOf(next);
+    if (cursor === "0") return;
+  }
+}
+
+/** Of those that exist. */
+export async function headsOf({ link, version }: Server, keys: readonly string[]): Promise<Head[]> {
+  const exact = version >= 700;
+  const commands: Words[] = [];
+  for (const key of keys) commands.push(["TYPE", key], [exact ? "PEXPIRETIME" : "PTTL", key]);
+  if (!exact) commands.push(["TIME"]);
+  const replies = await link.all(commands);
+  for (const reply of replies) link.accepted(reply, "to tell a key's type and expiry");
+  const [seconds = 0, micros = 0] = exact ? [] : listOf(replies.at(-1)).map((part) => Number(textOf(part)));
+  const base = seconds * 1_000 + Math.floor(micros / 1_000);
+  const heads: Head[] = [];
+  keys.forEach((key, at) => {
+    const [type, time] = [textOf(replies[2 * at]), Number(replies[2 * at + 1])];
+    if (type !== "none" && time !== -2)
+      heads.push({ key, type, expiresAt: time < 0 ? null : Math.min(base + time, Number.MAX_SAFE_INTEGER) });
+  });
+  return heads;
+}
+
+const whole = ({ key, expiresAt }: Head, value: Value): Item => ({
+  kind: "piece",
+  key,
+  value,
+  offset: 0,
+  expiresAt,
+});
+
+/** In any order. Keys that do not exist are left out. */
+export async function* readKeys(server: Server, keys: readonly string[]): AsyncGenerator<Item> {
+  const { link } = server;
+  const heads = await headsOf(server, keys);
+  const strings = heads.filter(({ type }) => type === "string");
+  const others = heads.filter(({ type }) => type !== "string");
+  const starts = await link.all(strings.map(({ key }) => ["GETRANGE", key, 0, SHORT_BYTES]));
+  for (const [at, head] of strings.entries()) {
+    const bytes = starts[at];
+    // An empty reply may also mean that the key has just gone.
+    if (bytes instanceof Uint8Array && bytes.length > 0 && bytes.length <= SHORT_BYTES)
+      yield whole(head, { type: "string", bytes });
+    else others.push(head);
+  }
+
+  const sizes = await link.all(
+    others.map(({ key, type }) => (type === "string" ? ["STRLEN", key] : ["MEMORY", "USAGE", key])),
+  );
+  const group: Head[] = [];
+  let groupBytes = 0;
+  for (const [at, head] of others.entries()) {
+    const { key, type } = head;
+    const size = sizes[at];
+    if (!TYPES.includes(type))
+      yield {
+        kind: "unfit",
+        key,
+        why: OWN_TYPES.includes(type) ? `a ${type}` : `a value of a module (${type})`,
+      };
+    else if (type === "string" && typeof size === "number" && size > MAX_VALUE_BYTES)
+      yield { kind: "unfit", key, why: `a string of more than ${MAX_VALUE_BYTES} bytes` };
+    else if (typeof size !== "number" || size > PIECE_BYTES) yield* readInPages(server, head);
+    else {
+      group.push(head);
+      groupBytes += size;
+      if (groupBytes < BATCH_BYTES) continue;
+      yield* readSmall(server, group.splice(0));
+      groupBytes = 0;
+    }
+  }
+  yield* readSmall(server, group);
+}
+
+async function* readSmall(server: Server, heads: readonly Head[]): AsyncGenerator<Item> {
+  const canDump = ({ key, type }: Head): boolean => type !== "string" && !mergesAt(server, key);
+  const dumped = heads.filter(canDump);
+  const rest = heads.filter((head) => !canDump(head));
+  const payloads = await server.link.all(dumped.map(({ key }) => ["DUMP", key]));
+  for (const [at, head] of dumped.entries()) {
+    const value = decode(payloads[at]);
+    if (value === null) rest.push(head);
+    else yield whole(head, value);
+  }
+  const gathered = rest.map(async (head) => {
+    const items: Item[] = [];
+    for await (const item of readInPages(server, head)) items.push(item);
+    return items;
+  });
+  yield* (await Promise.all(gathered)).flat();
+}
+
+/** Null: ordinary commands will have to do, as with a dump of a newer Redis. */
+function decode(payload: Reply | undefined): Value | null {
+  const body = payload instanceof Uint8Array ? atOnce(unseal(payload)) : null;
+  if (body === null) return null;
+  try {
+    const input = new ByteReader(body);
+    return atOnce(readValue(input.u8(), input, DUMP_BOUNDS));
+  } catch (error) {
+    if (error instanceof CodecError || error instanceof UnsupportedValue) return null;
+    throw error;
+  }
+}
+
+async function* readInPages({ link, version }: Server, { key, type, expiresAt }: Head): AsyncGenerator<Item> {
+  const ask = async (...words: Words): Promise<Reply> => {
+    const reply = await link.attempt(...words);
+    // The key has changed meanwhile, which a notification or the comparison will tell.
+    if (reply instanceof Failure && /^(WRONGTYPE|NOGROUP|ERR no such key)/.test(reply.message)) return null;
+    return link.accepted(reply, `${String(words[0])} of ${quoted(key)}`);
+  };
+  let offset = 0;
+  for await (const value of pagesOf(ask, key, type as Value["type"])) {
+    if (value.type === "hash" && version >= 704) {
+      const fields = value.elements.filter((_, at) => at % 2 === 0);
+      if (
+        listOf(await ask("HPTTL", key, "FIELDS", fields.length, ...fields)).some((left) => Number(left) >= 0)
+      ) {
+        yield { kind: "unfit", key, why: "a hash whose fields expire" };
+        return;
+      }
+    }
+    yield { kind: "piece", key, value, offset, expiresAt };
+    offset += countOf(value);
+  }
+}

@@ -1,0 +1,206 @@
+/** An import or an export from start to end. Each returns its summary. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { compileGlob } from "../../data/glob.ts";
+import type { CliContext } from "../context.ts";
+import { CliError, usage } from "../failure.ts";
+import { respAddresses } from "../resp/resp-client.ts";
+import { plural } from "../text/units.ts";
+import { Changes } from "./changes.ts";
+import { openFile, saveText } from "./files.ts";
+import { binaryOf, inBatches, quoted, type Source } from "./items.ts";
+import { libraryLine, pieceLine } from "./json-writer.ts";
+import { librariesOf } from "./libraries.ts";
+import { Mirror } from "./mirror.ts";
+import { NameSet } from "./name-set.ts";
+import { readKeys, scan } from "./reading.ts";
+import { Findings, type Report } from "./report.ts";
+import { keyspaceOf, openCluster, openRedis, type RedisFlags, type Server } from "./server.ts";
+import { State } from "./state.ts";
+import { type Choices, Transfer, verdict } from "./transfer.ts";
+
+export interface Flags extends RedisFlags {
+  readonly address?: string;
+  readonly match?: string;
+  readonly prefix?: string;
+  readonly keyspace?: string;
+  readonly existing: Choices["existing"];
+  readonly skipUnsupported?: true;
+  readonly functions: boolean;
+  readonly compare: boolean;
+  readonly compareOnly?: true;
+  readonly dryRun?: true;
+  readonly verbose?: true;
+  readonly live?: true;
+  readonly switch?: true;
+  readonly state?: string;
+  readonly trustNotifications?: true;
+}
+
+export const DEFAULT_STATE = "kvorum-import";
+
+const isAddress = (text: string): boolean => /:\/\/|^\s*rediss?:|^[^/]*:\d+$/i.test(text);
+const matchOf = (flags: Flags): string => binaryOf(flags.match ?? "*");
+
+const choicesOf = (flags: Flags): Choices => ({
+  prefix: binaryOf(flags.prefix ?? ""),
+  selects: compileGlob(matchOf(flags)),
+  existing: flags.existing,
+  skipUnsupported: flags.skipUnsupported === true,
+  functions: flags.functions && flags.match === undefined && flags.keyspace === undefined,
+});
+
+function serverSource(server: Server, flags: Flags): Source {
+  const { keyspace } = flags;
+  const match =
+    flags.match === undefined && keyspace !== undefined && keyspace !== "default"
+      ? `${keyspace}:*`
+      : matchOf(flags);
+  const wanted = (key: string): boolean =>
+    keyspace === undefined || keyspaceOf(server, key)?.name === keyspace;
+  return {
+    libraries: () => librariesOf(server),
+    async *items() {
+      const seen = new NameSet();
+      for await (const keys of scan(server, match))
+        yield* readKeys(
+          server,
+          keys.filter((key) => wanted(key) && seen.add(key)),
+        );
+    },
+  };
+}
+
+async function compared(transfer: Transfer): Promise<string> {
+  const differences = new Findings(transfer.report, "differs:");
+  return verdict(await transfer.compareAll(differences), differences);
+}
+
+async function copyOnce(source: Source, target: Server, flags: Flags, report: Report): Promise<string> {
+  const transfer = new Transfer(source, target, choicesOf(flags), null, report);
+  if (flags.compareOnly === true) return compared(transfer);
+  await transfer.check();
+  if (flags.dryRun === true) return `${plural(transfer.total, "key")} checked, ${transfer.summary}`;
+  await transfer.copyLibraries();
+  await transfer.copyAll().catch((error: unknown) => {
+    if (transfer.owned.size > 0)
+      report.say(`${transfer.summary}; to complete the copy, run it again with --existing replace`);
+    throw error;
+  });
+  const { summary } = transfer;
+  return `${summary}; ${flags.compare ? await compared(transfer) : "not compared"}`;
+}
+
+async function copyLive(
+  redis: Server,
+  cluster: Server,
+  state: State,
+  flags: Flags,
+  report: Report,
+): Promise<string> {
+  const [choices, match, source] = [choicesOf(flags), matchOf(flags), serverSource(redis, flags)];
+  const changes = new Changes(redis, choices.selects, flags.trustNotifications === true, report);
+  await changes.inspect();
+  if (flags.dryRun === true) return copyOnce(source, cluster, flags, report);
+  state.open(
+    `${redis.identity} to ${cluster.identity}, --match ${quoted(match)} --prefix ${quoted(choices.prefix)}`,
+  );
+  try {
+    const transfer = new Transfer(source, cluster, choices, state, report);
+    transfer.holdsExpiry = true;
+    for await (const keys of state.keys()) for (const key of keys) transfer.owned.add(key);
+    if (state.begun) report.say(`resuming with ${plural(transfer.owned.size, "key")}`);
+    else await transfer.check();
+    await transfer.copyLibraries();
+    const comparison = await new Mirror(redis, match, transfer, state, changes).run(flags.compare);
+    const summary = `switched: ${transfer.summary}; ${comparison}`;
+    state.disown();
+    state.answer(summary);
+    return summary;
+  } catch (error) {
+    if (error instanceof CliError) state.answer(error);
+    if (state.begun) report.say(`not switched; the same command resumes from ${state.folder}`);
+    throw error;
+  } finally {
+    state.close();
+  }
+}
+
+export async function runImport(
+  from: string | undefined,
+  flags: Flags,
+  context: CliContext,
+  report: Report,
+): Promise<string> {
+  const state = new State(resolve(flags.state ?? DEFAULT_STATE));
+  if (flags.switch === true) return state.requestSwitch(report);
+  if (from === undefined)
+    throw usage("there is no source", "Name a file, - for standard input, or redis://host:port.");
+  if (flags.live === true && !isAddress(from))
+    throw usage("--live follows a Redis, not a file", "Name it as redis://host:port.");
+  if (flags.live !== true && flags.state !== undefined)
+    throw usage("only a live import has a state", "Add --live, or leave out --state.");
+  const cluster = await openCluster(respAddresses(flags.address, context.env), report);
+  if (isAddress(from)) {
+    const redis = await openRedis(from, "source", flags, context.env, report);
+    return flags.live === true
+      ? copyLive(redis, cluster, state, flags, report)
+      : copyOnce(serverSource(redis, flags), cluster, flags, report);
+  }
+  let folder: string | undefined;
+  const scratch = (): string => (folder = mkdtempSync(join(tmpdir(), "kvorum-import-")));
+  try {
+    return await copyOnce(
+      await openFile(from, context.stdin, scratch, flags.db, report),
+      cluster,
+      flags,
+      report,
+    );
+  } finally {
+    if (folder !== undefined) rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+export async function runExport(
+  to: string,
+  flags: Flags,
+  context: CliContext,
+  report: Report,
+): Promise<string> {
+  if (!isAddress(to) && (flags.dryRun ?? flags.compareOnly) === true)
+    throw usage(
+      "--dry-run and --compare-only are for an export to Redis",
+      "To compare a file: kvorum import FILE --compare-only",
+    );
+  const cluster = await openCluster(respAddresses(flags.address, context.env), report);
+  if (flags.keyspace !== undefined && !cluster.keyspaces.has(flags.keyspace))
+    throw usage(`there is no keyspace ${flags.keyspace}`, "See them with: kvorum keyspace list");
+  for (const { name, conflicts } of cluster.keyspaces.values())
+    if (conflicts === "siblings" && (flags.keyspace ?? name) === name)
+      report.say(`of concurrent values in the keyspace ${name}, only the latest is exported`);
+  const source = serverSource(cluster, flags);
+  if (isAddress(to))
+    return copyOnce(source, await openRedis(to, "target", flags, context.env, report), flags, report);
+
+  const { prefix, functions, skipUnsupported } = choicesOf(flags);
+  const unfit = new Findings(report, "cannot copy");
+  let written = 0;
+  async function* text(): AsyncGenerator<string> {
+    const count = report.counter("exporting", 0);
+    if (functions) yield* (await source.libraries()).map(libraryLine);
+    for await (const batch of inBatches(source.items())) {
+      for (const item of batch) if (item.kind === "unfit") unfit.add(item.key, item.why);
+      const pieces = batch.filter((item) => item.kind === "piece");
+      const keys = pieces.filter(({ offset }) => offset === 0).length;
+      written += keys;
+      count(keys);
+      yield pieces.map((piece) => pieceLine({ ...piece, key: prefix + piece.key })).join("");
+    }
+  }
+  await saveText(to, text(), context.stdout, flags.existing === "replace");
+  const summary = `${plural(written, "key")} written${unfit.keys.size > 0 ? `, ${unfit.summary} left out` : ""}`;
+  if (unfit.keys.size > 0 && !skipUnsupported)
+    throw new CliError(summary, "Accept that with --skip-unsupported, or use kvorum backup.");
+  return summary;
+}

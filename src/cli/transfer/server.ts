@@ -1,0 +1,178 @@
+/** The two kinds of server that keys move between, and what each can hold. */
+import { isMerging, isMonotonic, promisesOf } from "../../core/replications.ts";
+import { Failure } from "../../core/reply.ts";
+import type { Address } from "../../core/world.ts";
+import { nearestDouble } from "../../data/sorted-sets/scores.ts";
+import type { KeyspaceInfo, NodeStatus } from "../../node/api.ts";
+import { formatAddress, parseAddress } from "../../server/notation.ts";
+import { whyUnreachable } from "../door.ts";
+import type { Environment } from "../environment.ts";
+import { CliError, EXIT, usage } from "../failure.ts";
+import { firstLine, type Remote } from "../login.ts";
+import { connectResp, type RespConnection, type Words } from "../resp/connection.ts";
+import { connectFirst } from "../resp/resp-client.ts";
+import { loginOf } from "../target.ts";
+import { readTextFile } from "../text-file.ts";
+import { bytes, plural } from "../text/units.ts";
+import { allStrings, binaryOf, type Piece } from "./items.ts";
+import { Link, passes, textOf } from "./link.ts";
+import type { Report } from "./report.ts";
+
+const REPLY_TIMEOUT_MS = 60_000;
+
+export interface Server {
+  readonly link: Link;
+  /** Of the Redis whose commands it has: 602 for 6.2. */
+  readonly version: number;
+  /** The same in every run. */
+  readonly identity: string;
+  /** A Redis has none. */
+  readonly keyspaces: ReadonlyMap<string, KeyspaceInfo>;
+  readonly db: number;
+}
+
+export interface RedisFlags {
+  readonly db?: number;
+  readonly redisPasswordFile?: string;
+  readonly redisCa?: string;
+  readonly redisCert?: string;
+  readonly redisKey?: string;
+}
+
+export async function openCluster(addresses: readonly Address[], report: Report): Promise<Server> {
+  const link = new Link("Kvorum", () => connectFirst(addresses, REPLY_TIMEOUT_MS), report);
+  await link.connect();
+  const status = JSON.parse(textOf(await link.call("KVORUM", "STATUS"))) as NodeStatus;
+  const keyspaces = new Map(status.keyspaces.map((keyspace) => [keyspace.name, keyspace]));
+  return { link, version: 700, identity: `cluster ${status.cluster}`, keyspaces, db: 0 };
+}
+
+const REDIS_URL = /^redis(s?):\/\/(?:[^@/]*@)?(\[[^\]@]+\]|[^:/@?#]+)(?::(\d+))?(?:\/(\d{1,9})?)?$/i;
+
+function accessTo(url: string, encrypted: boolean, flags: RedisFlags, env: Environment): Remote {
+  const { redisPasswordFile: file, redisCa: ca, redisCert: cert, redisKey: key } = flags;
+  const named = loginOf({ text: url, source: "the address of Redis" });
+  const password =
+    file === undefined ? (named?.password ?? env["REDISCLI_AUTH"] ?? "") : firstLine(readTextFile(file));
+  return {
+    login: named === null && password === "" ? null : { user: named?.user ?? "default", password },
+    encrypted: encrypted || ca !== undefined || cert !== undefined,
+    ca: ca === undefined ? null : readTextFile(ca),
+    ...(cert !== undefined && { identity: { cert: readTextFile(cert), key: readTextFile(key ?? cert) } }),
+  };
+}
+
+async function logIn(address: Address, access: Remote, db: number): Promise<RespConnection> {
+  const where = `Redis at ${formatAddress(address)}`;
+  const { login } = access;
+  const greeting: Words[] = [
+    login === null ? ["PING"] : ["AUTH", binaryOf(login.user), binaryOf(login.password)],
+  ];
+  if (db !== 0) greeting.push(["SELECT", db]);
+  const unreachable = (error: unknown): never => {
+    throw new CliError(
+      `${where} does not answer (${whyUnreachable(error)
+        .replace("--ca", "--redis-ca")
+        .replace(/, as only.*/, "")})`,
+      "Check the address. For TLS write rediss://, with --redis-ca, --redis-cert and --redis-key as needed.",
+      EXIT.unreachable,
+    );
+  };
+  const connection = await connectResp(address, REPLY_TIMEOUT_MS, access).catch(unreachable);
+  const refusal = (await connection.callAll(greeting).catch(unreachable)).find(
+    (reply) => reply instanceof Failure,
+  );
+  if (refusal === undefined) return connection;
+  connection.close();
+  throw new CliError(
+    // A server that lacks AUTH quotes its arguments.
+    `${where} refuses the connection: ${refusal.message.replace(/, with args.*/, "")}`,
+    "Check user and database in redis://user@host:port/0, and the password (--redis-password-file, REDISCLI_AUTH).",
+    passes(refusal) ? EXIT.unreachable : EXIT.failed,
+  );
+}
+
+export const infoField = (info: string, name: string): string =>
+  new RegExp(`^${name}:(.*)`, "m").exec(info)?.[1] ?? "";
+
+export async function openRedis(
+  url: string,
+  role: "source" | "target",
+  flags: RedisFlags,
+  env: Environment,
+  report: Report,
+): Promise<Server> {
+  const [, tls, host, port = "6379", path] = REDIS_URL.exec(url.trim()) ?? [];
+  const address = host === undefined ? null : parseAddress(`${host}:${port}`);
+  if (address === null)
+    throw usage(
+      `the ${role} is not the address of a Redis`,
+      "Write redis://[user[:password]@]host[:port][/database], or rediss:// for TLS. In a password, @ is %40 and / is %2F.",
+    );
+  const chosen = flags.db ?? (path === undefined ? undefined : Number(path));
+  const db = chosen ?? 0;
+  const access = accessTo(url, tls !== "", flags, env);
+  const link = new Link(`Redis at ${formatAddress(address)}`, () => logIn(address, access, db), report);
+  await link.connect();
+  const info = textOf(await link.call("INFO"));
+  if (infoField(info, "cluster_enabled") === "1")
+    throw new CliError(
+      `${link.name} is a node of a Redis Cluster, which is not supported as a ${role}`,
+      role === "source"
+        ? "Import each master's RDB file (redis-cli --rdb)."
+        : "Export to a single Redis, then use redis-cli --cluster import.",
+    );
+  if (infoField(info, "redis_mode") === "sentinel")
+    throw new CliError(`${link.name} is a Sentinel`, "Name the master.");
+  const [major = 0, minor = 0] = infoField(info, "redis_version").split(".").map(Number);
+  if (major < 6)
+    throw new CliError(`${link.name} is older than Redis 6`, "Upgrade it, or import its RDB file.");
+  if (role === "source") {
+    const sizes = [...info.matchAll(/^db(\d+):keys=(\d+)/gm)].map(
+      ([, at, keys]) => [Number(at), Number(keys)] as const,
+    );
+    checkDatabases(link.name, new Map(sizes), chosen);
+  }
+  return { link, version: 100 * major + minor, identity: `${link.name}/${db}`, keyspaces: new Map(), db };
+}
+
+/** Neither mixes databases nor leaves one behind unasked. */
+export function checkDatabases(
+  name: string,
+  sizes: ReadonlyMap<number, number>,
+  chosen: number | undefined,
+): void {
+  if (chosen !== undefined || [...sizes.keys()].every((db) => db === 0)) return;
+  throw usage(
+    `${name} has ${[...sizes].map(([db, keys]) => `${plural(keys, "key")} in database ${db}`).join(", ")}`,
+    "Kvorum has keyspaces instead. Import one database at a time: --db 0, then --db 1 --prefix one:",
+  );
+}
+
+export const keyspaceOf = ({ keyspaces }: Server, key: string): KeyspaceInfo | undefined =>
+  keyspaces.get(key.slice(0, Math.max(0, key.indexOf(":")))) ?? keyspaces.get("default");
+
+export function mergesAt(server: Server, key: string): boolean {
+  const keyspace = keyspaceOf(server, key);
+  return keyspace !== undefined && isMerging(keyspace.replication);
+}
+
+/** Null if the server can hold it. */
+export function whyUnfit(server: Server, { key, value, expiresAt }: Piece): string | null {
+  const keyspace = keyspaceOf(server, key);
+  if (keyspace === undefined) return null;
+  const { name, replication, limits, conflicts } = keyspace;
+  const where = `the ${replication} keyspace ${name}`;
+  if (key.length > limits.maxKeyBytes) return `${where} takes keys of up to ${bytes(limits.maxKeyBytes)}`;
+  if (allStrings(value).some(({ length }) => length > limits.maxValueBytes))
+    return `${where} takes values of up to ${bytes(limits.maxValueBytes)}`;
+  const { ordered, merges } = promisesOf(replication);
+  if (ordered) return null;
+  if (value.type === "string")
+    return isMonotonic(conflicts) && nearestDouble(value.bytes) === undefined
+      ? `${where} holds only numbers`
+      : null;
+  if (merges !== true || value.type === "list" || value.type === "stream")
+    return `${where} holds no ${value.type}`;
+  return expiresAt === null ? null : `in ${where} only strings expire`;
+}

@@ -1,0 +1,219 @@
+/** Checks, copies and compares keys at a target. It overwrites and deletes only keys that it owns: those it created, or was told to replace. */
+import { CliError } from "../failure.ts";
+import type { Words } from "../resp/connection.ts";
+import { plural } from "../text/units.ts";
+import { compare } from "./comparison.ts";
+import { inBatches, type Item, type Items, type Source } from "./items.ts";
+import { lackingLibraries, libraryName, loadLibrary } from "./libraries.ts";
+import { NameSet } from "./name-set.ts";
+import { Findings, type Report } from "./report.ts";
+import { keyspaceOf, type Server, whyUnfit } from "./server.ts";
+import type { State } from "./state.ts";
+import { commandsFor, write } from "./writing.ts";
+
+export interface Choices {
+  /** Put before every key; a binary string. */
+  readonly prefix: string;
+  readonly selects: (key: string) => boolean;
+  readonly existing: "refuse" | "keep" | "replace";
+  readonly skipUnsupported: boolean;
+  readonly functions: boolean;
+}
+
+const EXISTING_ADVICE = "Choose --existing keep or --existing replace";
+
+const keysBegunIn = (batch: readonly Item[]): string[] =>
+  batch.filter((item) => item.kind === "piece" && item.offset === 0).map(({ key }) => key);
+
+export class Transfer {
+  readonly target: Server;
+  readonly choices: Choices;
+  readonly report: Report;
+  readonly state: State | null;
+  /** By their names at the target. */
+  readonly owned = new NameSet();
+  /** Keys are written without their expiry, which the source may yet renew. */
+  holdsExpiry = false;
+  /** Keys at the source, for the progress; 0 if unknown. */
+  total = 0;
+  readonly #source: Source;
+  readonly #unfit: Findings;
+  readonly #existing: Findings;
+  readonly #ownLibraries = new Set<string>();
+  readonly #expired = new NameSet();
+  #written = 0;
+
+  constructor(source: Source, target: Server, choices: Choices, state: State | null, report: Report) {
+    this.#source = source;
+    this.target = target;
+    this.choices = choices;
+    this.state = state;
+    this.report = report;
+    this.#unfit = new Findings(report, "cannot copy");
+    this.#existing = new Findings(report, choices.existing === "keep" ? "keeping" : "in the way:");
+  }
+
+  /** The source's items as the target should have them. */
+  async *adapted(items: Items): AsyncGenerator<Item> {
+    const { prefix, selects } = this.choices;
+    let dropped: string | null = null;
+    for await (const given of items) {
+      if (given.kind === "piece" && given.offset === 0) dropped = null;
+      if (given.key === dropped || !selects(given.key)) continue;
+      const item = prefix === "" ? given : { ...given, key: prefix + given.key };
+      // Perhaps only a later piece was unfit: the first must not replace what the target has.
+      if (this.#unfit.keys.has(item.key) && !this.owned.has(item.key)) continue;
+      const why = item.kind === "unfit" ? item.why : whyUnfit(this.target, item);
+      if (why !== null) {
+        dropped = given.key;
+        this.#unfit.add(item.key, why);
+        yield { kind: "unfit", key: item.key, why };
+      } else if (item.kind === "unfit" || item.expiresAt === null) yield item;
+      else if (this.holdsExpiry) yield { ...item, expiresAt: null };
+      else if (item.offset > 0 || item.expiresAt > Date.now()) yield item;
+      else {
+        dropped = given.key;
+        this.#expired.add(item.key);
+      }
+    }
+  }
+
+  /** Reads the whole source, and throws if anything would be lost or overwritten unasked. Writes nothing. */
+  async check(): Promise<void> {
+    const { target, report } = this;
+    const count = report.counter("checking", this.total);
+    const mayClash = this.choices.existing !== "replace" && (await target.link.attempt("DBSIZE")) !== 0;
+    const places = new Map<ReturnType<typeof keyspaceOf>, number>();
+    this.total = 0;
+    for await (const batch of inBatches(this.adapted(this.#source.items()))) {
+      const keys = keysBegunIn(batch);
+      for (const key of keys) {
+        const keyspace = keyspaceOf(target, key);
+        places.set(keyspace, (places.get(keyspace) ?? 0) + 1);
+      }
+      if (mayClash) await this.#vacant(keys);
+      // A file alone never lets the event loop see Ctrl-C.
+      else await new Promise(setImmediate);
+      this.total += keys.length;
+      count(keys.length);
+    }
+    for (const [keyspace, keys] of places)
+      if (keyspace !== undefined)
+        report.say(`${plural(keys, "key")} for the keyspace ${keyspace.name} (${keyspace.replication})`);
+    this.#stopIfUnsettled();
+    await this.#librariesToLoad();
+  }
+
+  async copyAll(): Promise<void> {
+    await this.copy(this.#source.items(), this.report.counter("copying", this.total));
+  }
+
+  /** One batch is read while the one before is written. */
+  async copy(items: Items, count?: (keys: number) => void): Promise<void> {
+    const batches = inBatches(this.adapted(items));
+    for (let next = await batches.next(); next.done !== true;) {
+      count?.(keysBegunIn(next.value).length);
+      [, next] = await Promise.all([this.#store(next.value), batches.next()]);
+    }
+  }
+
+  async copyLibraries(): Promise<void> {
+    for (const code of await this.#librariesToLoad()) {
+      await loadLibrary(this.target, code);
+      this.#ownLibraries.add(libraryName(code));
+      this.report.say(`loaded the library ${libraryName(code)}`);
+    }
+  }
+
+  /** Returns how many keys were compared; those that differ go to `differences`. */
+  async compareAll(differences: Findings): Promise<number> {
+    const count = this.report.counter("comparing", this.total);
+    let compared = 0;
+    for await (const batch of compare(this.adapted(this.#source.items()), this.target)) {
+      for (const [key, difference] of batch) {
+        if (this.#existing.keys.has(key) && !this.owned.has(key)) continue;
+        compared++;
+        if (difference !== null) differences.add(key, difference);
+      }
+      count(batch.length);
+    }
+    this.#stopIfUnsettled();
+    return compared;
+  }
+
+  get summary(): string {
+    return [
+      `${plural(this.#written, "key")} written`,
+      ...(this.#expired.size > 0 ? [`${this.#expired.size} already expired`] : []),
+      ...(this.#existing.keys.size > 0 ? [`${this.#existing.keys.size} existing kept`] : []),
+      ...(this.#unfit.keys.size > 0 ? [`${this.#unfit.summary} left out`] : []),
+    ].join(", ");
+  }
+
+  async #store(batch: readonly Item[]): Promise<void> {
+    const { owned, target } = this;
+    const unowned = keysBegunIn(batch).filter((key) => !owned.has(key));
+    const claimed = this.choices.existing === "replace" ? unowned : await this.#vacant(unowned);
+    this.#stopIfUnsettled();
+    this.state?.record(claimed);
+    for (const key of claimed) owned.add(key);
+    const ours = batch.filter(({ key }) => owned.has(key));
+    await write(
+      target,
+      ours.flatMap((item): Words[] =>
+        item.kind === "piece" ? commandsFor(target, item) : [["UNLINK", item.key]],
+      ),
+    );
+    this.#written += keysBegunIn(ours).length;
+  }
+
+  async #vacant(keys: readonly string[]): Promise<string[]> {
+    const { link } = this.target;
+    // Mostly none exists, which one command can tell.
+    if (keys.length === 0 || (await link.attempt("EXISTS", ...keys)) === 0) return [...keys];
+    const exist = await link.exist(keys);
+    for (const [at, key] of keys.entries()) if (exist[at]!) this.#existing.add(key, "it exists");
+    return keys.filter((_, at) => !exist[at]!);
+  }
+
+  #stopIfUnsettled(): void {
+    const untouched = this.owned.size === 0 ? "Nothing was written. " : "";
+    if (this.#unfit.keys.size > 0 && !this.choices.skipUnsupported)
+      throw new CliError(
+        `cannot copy ${this.#unfit.summary}`,
+        `${untouched}Leave them out with --skip-unsupported.`,
+      );
+    if (this.#existing.keys.size > 0 && this.choices.existing === "refuse")
+      throw new CliError(
+        `${this.target.link.name} already has ${this.#existing.keys.size} of the keys`,
+        `${untouched}${EXISTING_ADVICE}, or set them apart with --prefix.`,
+      );
+  }
+
+  async #librariesToLoad(): Promise<string[]> {
+    const { functions, existing } = this.choices;
+    const codes: string[] = [];
+    for (const { code, taken } of await lackingLibraries(
+      this.target,
+      functions ? await this.#source.libraries() : [],
+    )) {
+      const name = libraryName(code);
+      if (!taken || existing === "replace" || this.#ownLibraries.has(name)) codes.push(code);
+      else if (existing === "refuse")
+        throw new CliError(
+          `${this.target.link.name} has another library named ${name}`,
+          `${EXISTING_ADVICE}, or --no-functions.`,
+        );
+    }
+    return codes;
+  }
+}
+
+/** What a comparison comes to. */
+export function verdict(compared: number, differences: Findings): string {
+  if (differences.keys.size === 0) return `${compared} compared, all equal`;
+  throw new CliError(
+    `source and target differ in ${differences.summary}`,
+    "Is one of them being written to? A Redis that is in use needs import --live.",
+  );
+}

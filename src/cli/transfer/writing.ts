@@ -1,0 +1,103 @@
+/** Writes pieces to a server, by commands that may be sent twice. */
+import { ByteWriter } from "../../core/bytes.ts";
+import { doubleText } from "../../core/double-text.ts";
+import { Failure } from "../../core/reply.ts";
+import { seal } from "../../data/rdb/payload.ts";
+import type { StreamValue, Value } from "../../data/rdb/value.ts";
+import { writeValue } from "../../data/rdb/writer.ts";
+import { idReply } from "../../data/streams/ids.ts";
+import { atOnce } from "../../data/work.ts";
+import type { Words } from "../resp/connection.ts";
+import { BATCH_BYTES, bytesOf, PIECE_ELEMENTS, type Piece, quoted } from "./items.ts";
+import { listOf } from "./link.ts";
+import { mergesAt, type Server } from "./server.ts";
+
+/** What a piece of a stream is answered the second time. */
+const DONE_BEFORE = /^BUSYGROUP|XADD is equal or smaller/;
+
+export async function write(server: Server, commands: readonly Words[]): Promise<void> {
+  (await server.link.all(commands)).forEach((reply, at) => {
+    for (const each of reply instanceof Failure ? [reply] : listOf(reply)) {
+      if (!(each instanceof Failure) || DONE_BEFORE.test(each.message)) continue;
+      const [name, first, second] = commands[commands[at]![0] === "EXEC" ? at - 1 : at]!;
+      server.link.accepted(each, `${String(name)} of ${quoted(String(name === "XGROUP" ? second : first))}`);
+    }
+  });
+}
+
+export function commandsFor(server: Server, { key, value, offset, expiresAt }: Piece): Words[] {
+  const modern = server.version >= 700;
+  // After every piece, or a key that expires in between would come back for good.
+  const expiry: Words[] = expiresAt === null ? [] : [["PEXPIREAT", key, expiresAt]];
+  if (value.type === "string")
+    return modern && expiresAt !== null
+      ? [["SET", key, value.bytes, "PXAT", expiresAt]]
+      : [["SET", key, value.bytes], ...expiry];
+  if (offset === 0 && modern && !mergesAt(server, key) && bytesOf(value) <= 2 * BATCH_BYTES) {
+    const body = new ByteWriter();
+    atOnce(writeValue(body, value));
+    return [["RESTORE", key, expiresAt ?? 0, atOnce(seal(body)), "REPLACE", "ABSTTL"]];
+  }
+  return [...(offset === 0 ? [["UNLINK", key]] : []), ...additions(server, key, value, offset), ...expiry];
+}
+
+const slices = <T>(all: readonly T[]): T[][] =>
+  Array.from({ length: Math.ceil(all.length / PIECE_ELEMENTS) }, (_, at) =>
+    all.slice(at * PIECE_ELEMENTS, (at + 1) * PIECE_ELEMENTS),
+  );
+
+function additions(
+  server: Server,
+  key: string,
+  value: Exclude<Value, { type: "string" }>,
+  offset: number,
+): Words[] {
+  if (value.type === "stream") return streamAdditions(server, key, value);
+  if (value.type === "zset")
+    return slices(value.entries).map((some) => [
+      "ZADD",
+      key,
+      ...some.flatMap(({ member, score }) => [doubleText(score), member]),
+    ]);
+  const name = { list: "RPUSH", set: "SADD", hash: "HSET" }[value.type];
+  const commands = slices(value.elements).map((some): Words => [name, key, ...some]);
+  // Cuts off what an earlier attempt has pushed.
+  return value.type === "list" && offset > 0 ? [["LTRIM", key, 0, offset - 1], ...commands] : commands;
+}
+
+function streamAdditions({ version }: Server, key: string, stream: StreamValue): Words[] {
+  const commands: Words[] = [["MULTI"]];
+  // All or none: a gap could not be filled later.
+  for (const { id, fields } of stream.entries) commands.push(["XADD", key, idReply(id), ...fields]);
+  // Only a group makes a stream without entries.
+  if (stream.entries.length === 0)
+    commands.push(
+      ["XGROUP", "CREATE", key, "kvorum-import", 0, "MKSTREAM"],
+      ["XGROUP", "DESTROY", key, "kvorum-import"],
+    );
+  const counters = ["ENTRIESADDED", stream.entriesAdded, "MAXDELETEDID", idReply(stream.maxDeletedId)];
+  commands.push(["XSETID", key, idReply(stream.lastId), ...(version >= 700 ? counters : [])], ["EXEC"]);
+  for (const { name: group, lastId, entriesRead, consumers } of stream.groups) {
+    const read = version >= 700 && entriesRead !== null ? ["ENTRIESREAD", entriesRead] : [];
+    commands.push(["XGROUP", "CREATE", key, group, idReply(lastId), ...read]);
+    for (const { name, pending } of consumers) {
+      if (version >= 602) commands.push(["XGROUP", "CREATECONSUMER", key, group, name]);
+      for (const { id, time, count } of pending)
+        commands.push([
+          "XCLAIM",
+          key,
+          group,
+          name,
+          0,
+          idReply(id),
+          "TIME",
+          time,
+          "RETRYCOUNT",
+          count,
+          "FORCE",
+          "JUSTID",
+        ]);
+    }
+  }
+  return commands;
+}
