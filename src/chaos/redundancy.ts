@@ -24,10 +24,9 @@ export function redundancyMissing(statuses: readonly NodeStatus[]): string | nul
   for (const { name, replication, replicas, shardList } of catalog.keyspaces) {
     for (const { group, shard } of shardList) {
       // Without a leader every replica knows the members.
-      const leader =
-        promisesOf(replication).perKey === true
-          ? statuses.flatMap((status) => status.replicas).find((replica) => replica.group === group)
-          : leaders.get(group);
+      const leader = !promisesOf(replication).leader
+        ? statuses.flatMap((status) => status.replicas).find((replica) => replica.group === group)
+        : leaders.get(group);
       const problem =
         leader === undefined
           ? "has no leader"

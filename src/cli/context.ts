@@ -10,6 +10,8 @@ export interface Output {
   write(text: string | Uint8Array): void;
   /** Resolves when a slow reader has taken what was written. */
   drained?(): Promise<void>;
+  /** From now on a reader that leaves early is a failure. */
+  mustBeRead?(): void;
   readonly isTTY: boolean;
   readonly columns: number;
   readonly rows: number;

@@ -1,14 +1,16 @@
 /** One request to a node, with the login and the trusted certificates of this command line. */
-import { request as plainRequest, type IncomingMessage } from "node:http";
+import { request as plainRequest, type Agent, type IncomingMessage } from "node:http";
 import { request as secureRequest } from "node:https";
-import { text as readText } from "node:stream/consumers";
+import { buffer, text as readText } from "node:stream/consumers";
 import { LINES_TYPE } from "../server/http/lines.ts";
 import { remote } from "./login.ts";
+
+const BYTES_TYPE = "application/octet-stream";
 
 export interface HttpAnswer {
   readonly status: number;
   readonly ok: boolean;
-  /** Parsed JSON; the text where there are several objects; null without a body. */
+  /** Parsed JSON; the text where there are several objects; bytes as they are; null without a body. */
   readonly body: unknown;
 }
 
@@ -19,7 +21,8 @@ export const requestJson = (
   timeoutMs: number,
   body?: unknown,
   as = remote(),
-): Promise<HttpAnswer> => requestWith(readAnswer, method, url, timeoutMs, body, as);
+  agent?: Agent,
+): Promise<HttpAnswer> => requestWith(readAnswer, method, url, timeoutMs, body, as, agent);
 
 /** For answers that are no JSON: `read` consumes the response. */
 export function requestWith<Answer>(
@@ -29,16 +32,19 @@ export function requestWith<Answer>(
   timeoutMs: number,
   body?: unknown,
   { login, ca } = remote(),
+  agent: Agent | false = false,
 ): Promise<Answer> {
   const secure = url.startsWith("https:");
   const headers = {
-    ...(body === undefined ? {} : { "content-type": "application/json" }),
+    ...(body === undefined
+      ? {}
+      : { "content-type": body instanceof Uint8Array ? BYTES_TYPE : "application/json" }),
     ...(login === null
       ? {}
       : { authorization: `Basic ${Buffer.from(`${login.user}:${login.password}`).toString("base64")}` }),
   };
   return new Promise((resolve, reject) => {
-    const options = { method, headers, agent: false as const };
+    const options = { method, headers, agent };
     const answered = (response: IncomingMessage): void => {
       read(response)
         .then(resolve, reject)
@@ -54,12 +60,14 @@ export function requestWith<Answer>(
       clearTimeout(timer);
       reject(error);
     });
-    outgoing.end(body === undefined ? undefined : JSON.stringify(body));
+    outgoing.end(body === undefined || body instanceof Uint8Array ? body : JSON.stringify(body));
   });
 }
 
 async function readAnswer(response: IncomingMessage): Promise<HttpAnswer> {
   const { statusCode: status = 0, headers } = response;
+  if (status === 200 && headers["content-type"] === BYTES_TYPE)
+    return { status, ok: true, body: await buffer(response) };
   const text = await readText(response);
   const isParsed = status !== 204 && headers["content-type"] !== LINES_TYPE;
   const body: unknown = isParsed ? JSON.parse(text) : text === "" ? null : text;

@@ -10,8 +10,13 @@ const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 function output(stream: NodeJS.WriteStream): Output {
   // `kvorum status | head`: whoever reads has enough, which is no error.
-  stream.on("error", (error: NodeJS.ErrnoException) => process.exit(error.code === "EPIPE" ? 0 : 1));
+  let mustBeRead = false;
+  stream.on("error", (error: NodeJS.ErrnoException) => {
+    if (mustBeRead) process.stderr.write(`error: the output is incomplete (${error.message})\n`);
+    process.exit(error.code === "EPIPE" && !mustBeRead ? 0 : 1);
+  });
   return {
+    mustBeRead: () => void (mustBeRead = true),
     write: (text) => void stream.write(text),
     drained: () => new Promise((resolve) => stream.write("", () => resolve())),
     isTTY: stream.isTTY === true,

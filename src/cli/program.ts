@@ -68,6 +68,16 @@ const COMMANDS: readonly (readonly [usage: string, description: string, load: ()
     async () => (await import("./commands/quarantine.ts")).defineQuarantine,
   ],
   [
+    "backup <directory>",
+    "Back up a running cluster to a directory or to standard output (-); list, verify and prune backups.",
+    async () => (await import("./commands/backup.ts")).defineBackup,
+  ],
+  [
+    "restore <source>",
+    "Restore a backup from a directory, a file or standard input (-) into a running cluster.",
+    async () => (await import("./commands/restore.ts")).defineRestore,
+  ],
+  [
     "lost",
     "Print writes that were lost with a replica, as commands that can be done again.",
     async () => (await import("./commands/lost.ts")).defineLost,

@@ -76,6 +76,9 @@ const GIVEN: Readonly<Record<number, string>> = {
 
   // Listings for operators
   700: ".locks .prepared",
+
+  // Backups
+  720: ".position .restore .restore-tidy .header",
 };
 
 test("every command keeps the number that it was given", () => {

@@ -1,5 +1,6 @@
 /** All commands, by name and by number. */
 import { invariant } from "../core/assert.ts";
+import { backupCommands } from "./backup/commands.ts";
 import { bitFieldCommands } from "./bit-fields.ts";
 import { bitopCommand } from "./bit-operations.ts";
 import { bitCommands } from "./bits.ts";
@@ -81,6 +82,7 @@ const all: readonly CommandSpec[] = [
   ...transferCommands,
   preparedCommand,
   ...scriptCommands(findCommand),
+  ...backupCommands,
   ...siblingCommands,
   ...stepCommands,
   ...sliceCommands,

@@ -11,6 +11,7 @@ import type { Seen } from "../core/seen.ts";
 import type { CommandCall, WatchedKey } from "../data/contract.ts";
 import type { Envelope } from "../data/delivery.ts";
 import type { SeatReason } from "../placement/leader-seat.ts";
+import type { BackupAccess } from "./backup-access.ts";
 import type { ReplicaDescription } from "../core/replica-description.ts";
 import type { MeasuredLegs } from "./report/explain.ts";
 import type { LostFiles } from "./storage/lost-files.ts";
@@ -530,6 +531,8 @@ export interface KvorumNode {
   readonly channels: Channels;
   /** Writes that this node had acknowledged as a primary, alone, before another one took over without them. */
   readonly lost: LostFiles;
+  /** Null while the data directory is not open. */
+  readonly backup: BackupAccess | null;
   readonly inquiries: Pick<Inquiries, "serve" | "ask">;
   metrics(): NodeMetrics;
   /** All nodes understand a `traceparent` in a request. */

@@ -46,6 +46,7 @@ import {
   type TellHoldings,
 } from "./cluster/formation.ts";
 import { saveIdentity } from "./cluster/identity.ts";
+import { type BackupAccess, backupAccess } from "./backup-access.ts";
 import { laggards, noveltyOf, refuseNovelty } from "./cluster/upgrade.ts";
 import type { MeasuredLegs } from "./report/explain.ts";
 import { Loads } from "./cluster/loads.ts";
@@ -735,6 +736,10 @@ export class Node implements KvorumNode {
 
   keyspaceSpec(key: Uint8Array): KeyspaceSpec | null {
     return this.#table.keyspaceOfKey(key) ?? null;
+  }
+
+  get backup(): BackupAccess | null {
+    return this.#running && backupAccess(this.#requests, this.#running, this.#table.catalog);
   }
 
   users(): readonly CatalogUser[] {

@@ -17,6 +17,7 @@ import { plainTcp, type SocketFactory } from "../transport/sockets.ts";
 import { type TlsIdentity, tlsSockets } from "../transport/tls-sockets.ts";
 import { keepGarbageRoom } from "../world/garbage-room.ts";
 import { type LoopDelays, measureLoopLag } from "../world/loop-lag.ts";
+import { Holder } from "./backup/holder.ts";
 import { NodeClock } from "../world/node-clock.ts";
 import { createNodeRandom } from "../world/node-random.ts";
 import { watchDiskUsage } from "./history/disk-usage.ts";
@@ -135,6 +136,8 @@ export async function startServer(
     undo.push(() => new Promise((done) => node.close(done)));
     const history = recordHistory(node, lag);
     undo.push(async () => history.stop());
+    const holder = new Holder(node);
+    undo.push(async () => holder.close());
 
     // Each waits for what is under way: together they take no longer than one.
     const opened: (() => Promise<void>)[] = [];
@@ -153,7 +156,9 @@ export async function startServer(
     held.releaseAll();
     let resp: RespServer | null = null;
     const http =
-      ports.http === null ? null : await openHttp({ ...behind, resp: () => resp }, options, ports.http, dev);
+      ports.http === null
+        ? null
+        : await openHttp({ ...behind, holder, resp: () => resp }, options, ports.http, dev);
     if (http !== null) opened.push(() => http.close());
     const shared = new Shared(node, log, respOptions(options));
     shared.notifications.flags = canonicalFlags(options.notifyKeyspaceEvents) ?? "";
@@ -292,7 +297,7 @@ interface Behind {
 }
 
 function openHttp(
-  { node, log, ...behind }: Behind & CommandOptions,
+  { node, log, ...behind }: Behind & CommandOptions & { readonly holder: Holder },
   options: ServerOptions,
   port: number,
   dev: DevLink | undefined,

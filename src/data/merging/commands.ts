@@ -6,6 +6,7 @@ import { expiringCommands } from "./expiring.ts";
 import { hashCommands } from "./hashes.ts";
 import { keyCommands } from "./keys.ts";
 import type { MergingCommand } from "./look.ts";
+import { restoreCommand } from "./restoring.ts";
 import { scanCommands } from "./scans.ts";
 import { setAlgebraCommands } from "./set-algebra.ts";
 import { setCommands } from "./sets.ts";
@@ -24,6 +25,7 @@ const table: ReadonlyMap<string, MergingCommand> = new Map(
     ...expiringCommands,
     ...scanCommands,
     ...siblingCommands,
+    ".restore": restoreCommand,
   }),
 );
 

@@ -108,3 +108,9 @@ export class Meta {
     return meta;
   }
 }
+
+/** Which events the replica with this meta knows, whichever it is. */
+export function contextOfMeta(bytes: Uint8Array): CausalContext {
+  if (bytes.length === 0) return EMPTY_CONTEXT;
+  return Meta.decode(bytes, stamps.decode(new ByteReader(bytes.subarray(1))).node).context;
+}

@@ -7,10 +7,10 @@ import { mapped, sorted, type Work } from "../work.ts";
 import { SCORE, splitAddress } from "./address.ts";
 import { type Cell, cells } from "./cells.ts";
 import type { Look } from "./look.ts";
-import { shownValue } from "./registers.ts";
+import { type Policy, shownValue } from "./registers.ts";
 
 /** The increments are summed exactly and added once, so that all replicas round alike. */
-export function scoreOf(look: Look, { writes, counts }: Cell): number {
+export function scoreOf(look: Policy, { writes, counts }: Cell): number {
   const base = shownValue(look, { writes, counts: [] });
   return (base === null ? 0 : Number(binaryString(base))) + Number(counterValue(counts));
 }

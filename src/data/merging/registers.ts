@@ -11,6 +11,8 @@ import { parseDouble } from "../sorted-sets/scores.ts";
 import { type Cell, textOf, writing } from "./cells.ts";
 import type { Look, Writing } from "./look.ts";
 
+export type Policy = Pick<Look, "conflicts">;
+
 const refusal = (why: string): Failure =>
   new Failure(`ERR a keyspace with conflicts max or min ${why}`, "contradiction");
 
@@ -22,7 +24,7 @@ export const NEVER_EXPIRES = refusal("has no expiry, which would take a value ba
 const parseNumber = (value: Uint8Array): number | bigint | undefined =>
   parseInteger(value) ?? parseDouble(value);
 
-function beats({ conflicts }: Look, one: Uint8Array, other: Uint8Array): boolean {
+function beats({ conflicts }: Policy, one: Uint8Array, other: Uint8Array): boolean {
   const [a, b] = [parseNumber(one)!, parseNumber(other)!];
   return conflicts === "max" ? a > b : a < b;
 }
@@ -33,7 +35,7 @@ export function valueProblem({ conflicts }: Look, value: Uint8Array): Failure | 
 }
 
 /** What a read shows. */
-export function shownValue(look: Look, cell: Cell | undefined): Uint8Array | null {
+export function shownValue(look: Policy, cell: Cell | undefined): Uint8Array | null {
   if (cell === undefined) return null;
   if (!isMonotonic(look.conflicts)) return textOf(cell) ?? null;
   let best: Uint8Array | null = null;

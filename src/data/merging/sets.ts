@@ -18,6 +18,11 @@ const adding: Mutation<DotFun<null>> = (store, dot) => ({
 
 export const membersOf = (entries: Entries): string[] => entries.map(({ id }) => splitAddress(id).part);
 
+export function addMember(work: Writing, key: string, member: string): void {
+  if (work.memberKind === STAMPED) work.changeCell(key, STAMPED, member, stampedAddition(work.stamp()));
+  else work.changeMember(key, member, adding);
+}
+
 function* sadd(work: Writing, args: Args): Work {
   const key = keyArg(args, 0);
   const size = work.size(key, MEMBER);
@@ -27,8 +32,7 @@ function* sadd(work: Writing, args: Args): Work {
   yield* inPieces(args.slice(1), (arg) => {
     const member = binaryString(arg);
     if (!work.hasMember(key, member)) added++;
-    if (work.memberKind === STAMPED) work.changeCell(key, STAMPED, member, stampedAddition(work.stamp()));
-    else work.changeMember(key, member, adding);
+    addMember(work, key, member);
   });
   return added;
 }

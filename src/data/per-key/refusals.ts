@@ -9,7 +9,7 @@ const GROUPS: ReadonlySet<string | undefined> = new Set(["string", "bitmap", "hy
 
 /** Those for keys of any type. */
 const GENERIC: ReadonlySet<string> = new Set(
-  `del unlink exists touch type object dump copy rename renamenx .version .entry
+  `del unlink exists touch type object dump copy rename renamenx .version .entry .header .restore
   expire pexpire expireat pexpireat ttl pttl expiretime pexpiretime persist`.split(/\s+/),
 );
 

@@ -11,7 +11,7 @@ import { libraries, refuseLongSource } from "./programs.ts";
 import { functionsOf, LOADING_GLOBALS, type Registered } from "./registration.ts";
 import { sha1 } from "./sha1.ts";
 
-const SPACE = "u";
+export const SPACE = "u";
 
 export const MOST_FUNCTIONS = 2000;
 export const MOST_BYTES = 4 * 1024 * 1024;

@@ -6,7 +6,7 @@ import { copyOf, u64 } from "../header.ts";
 import { EMPTY } from "../keys.ts";
 import { PIECE, type Work } from "../work.ts";
 
-const SPACE = "l";
+export const SPACE = "l";
 
 export const MOST_SCRIPTS = 10_000;
 const MOST_BYTES = 32 * 1024 * 1024;

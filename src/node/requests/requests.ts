@@ -26,6 +26,8 @@ import {
 } from "./commands.ts";
 import { Deadlines } from "./deadlines.ts";
 import { failureReply } from "../../data/failures.ts";
+import { WritePause } from "./write-pause.ts";
+import { stepOf } from "../../replication/log/admission.ts";
 import { internalCall } from "../../data/internal-call.ts";
 import type { Replica } from "../../replication/replica.ts";
 import { Request, type RequestSpec } from "../../replication/request.ts";
@@ -72,6 +74,7 @@ export class Requests {
   readonly #tracer: Tracer | undefined;
   readonly deadlines: Deadlines;
   readonly meter: Meter;
+  readonly pause: WritePause;
   /** For the steps of transactions, which are taken also when clients' requests are too many. */
   readonly shards: Shards;
   readonly ranges: RangeRouting;
@@ -85,6 +88,7 @@ export class Requests {
     this.#host = host;
     this.#tracer = host.tracer;
     this.meter = new Meter(host.clock);
+    this.pause = new WritePause(host.clock);
     this.deadlines = new Deadlines(host.clock, expire);
     const once: RoutingHost = {
       clock: host.clock,
@@ -296,11 +300,14 @@ export class Requests {
 
   #commit(commit: Commit, done: ReplyCallback): void {
     this.inFlight++;
-    this.#host.commit(commit, (reply, seen) => {
+    const end: ReplyCallback = (reply, seen) => {
       this.inFlight--;
       if (reply instanceof Failure) this.meter.failed(reply);
       done(reply, seen);
-    });
+    };
+    const begin = (): void => this.#host.commit(commit, end);
+    if (!commit.groups.some((group) => this.pause.holds(group))) begin();
+    else this.pause.wait(() => (this.#host.router === null ? end(failureReply("closing"), null) : begin()));
   }
 
   /** In this turn or a later one. What a lagging replica remembers is as true as what the leader does. */
@@ -409,7 +416,16 @@ export class Requests {
     if (this.#tracer !== undefined && options.traceparent !== undefined)
       this.trace(request, options.traceparent);
     this.deadlines.watch(request, timeout);
-    router.submit(request);
+    // Transactions that have begun must be able to end.
+    if (write && this.pause.holds(group) && stepOf(operation) === undefined)
+      this.#submitLater(router, request);
+    else router.submit(request);
+  }
+
+  #submitLater(router: Router, request: Request): void {
+    this.pause.wait(() => {
+      if (!request.settled) router.submit(request);
+    });
   }
 
   trace(request: Request, traceparent: string): void {
@@ -422,7 +438,7 @@ export class Requests {
     wanted: Pick<RequestSpec, "group" | "operation" | "quorum">,
     done: (reply: Reply | null) => void,
   ): void {
-    if (this.#host.closing) {
+    if (this.#host.closing || this.pause.holds(wanted.group)) {
       done(null);
       return;
     }

@@ -141,6 +141,7 @@ export function fakeNode(changes: Partial<NodeStatus> = {}): FakeNode {
     timesAlone: (_groups, done) => setImmediate(done, []),
     metrics: () => node.numbers,
     channels: channelsAlone(),
+    backup: null,
     inquiries: new Inquiries({ self: () => nodeId(1), peers: () => null }),
     lost: lostFilesIn("/does/not/exist"),
     admin(request, done) {

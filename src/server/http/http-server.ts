@@ -16,6 +16,7 @@
  *   GET  /v1/users       names and grants
  *   POST /v1/admin       an `AdminInput`; answers `{ ok: true, detail }` or an error
  *   /v1/keyspaces/…      reading, writing, watching and explaining: `data/routes.ts`, `data/watch.ts`
+ *   /v1/backup/…, /v1/restore/…   `backup.ts`
  *   /v1/commands         one Redis command at a time: `commands/`
  *   /v1/client           typed clients in web pages, by WebSocket: `web-clients.ts`
  *   GET  /v1/openapi.json, /v1/docs   what all of these take and answer
@@ -35,6 +36,8 @@ import { type AdministrationOptions, serveAdministration } from "./administratio
 import { authenticate } from "./authentication.ts";
 import { serveCluster } from "./cluster/serve.ts";
 import { type CommandOptions, serveCommands } from "./commands/routes.ts";
+import { Holder } from "../backup/holder.ts";
+import { serveBackups } from "./backup.ts";
 import { serveConsoleFiles } from "./console/files.ts";
 import { serveSessions } from "./console/session-routes.ts";
 import { ConsoleSessions } from "./console/sessions.ts";
@@ -56,6 +59,8 @@ export interface HttpOptions extends AccessOptions, AdministrationOptions, Comma
   readonly port: number;
   /** Default: one of its own, which knows the node's users. */
   readonly security?: Security;
+  /** Of snapshots for backups. Default: one of its own. */
+  readonly holder?: Holder;
   /** For typed clients in web pages. Default: as at the RESP port. */
   readonly clientLimits?: Partial<WebClientLimits>;
 }
@@ -108,6 +113,7 @@ export function buildApp(
   serveHistory(app, node);
   serveLive(app, { ...liveTopics(node), ...serveCluster(app, node, authentication) }, authentication, log);
   serveAdministration(app, node, security, authentication, options);
+  serveBackups(app, options.holder ?? new Holder(node), security, authentication);
   serveDocuments(app, () => node.status().version);
   serveData(app, node, authentication);
   serveChannels(app, node, authentication);

@@ -6,6 +6,7 @@ import { z } from "zod";
 import { ERRORS } from "../../core/errors.ts";
 import { ROLES } from "../../node/catalog/users.ts";
 import { adminSchema } from "./admin-schema.ts";
+import { BACKUP_ROUTES } from "./backup.ts";
 import { channelRoutes } from "./channels/serve.ts";
 import { COMMAND_ROUTES } from "./commands/routes.ts";
 import { SESSION_ROUTES } from "./console/session-routes.ts";
@@ -58,6 +59,7 @@ const GROUPS: Readonly<Record<string, string>> = {
   Channels: "Publish/subscribe, shared with Redis clients.",
   Browsing:
     "For tools such as the console: finding, counting, showing and editing keys of any type; Redis commands.",
+  Backups: "The steps of `kvorum backup` and `kvorum restore`, for administrators of the cluster.",
   Watching: "Changes as they happen.",
   Cluster: "State and administration of the cluster.",
   Console:
@@ -175,6 +177,7 @@ const OTHER_ROUTES: readonly RouteInfo[] = [
   get("/playground", "playground", "The playground: simulated nodes in a page.", z.string(), "text/html"),
   ...SESSION_ROUTES,
   ...COMMAND_ROUTES,
+  ...BACKUP_ROUTES,
   get("/health/live", "live", "Is the process running?", z.strictObject({ live: z.boolean() })),
   get(
     "/health/ready",

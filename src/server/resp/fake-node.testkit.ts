@@ -88,6 +88,7 @@ export class FakeNode implements KvorumNode {
   readonly #blocked = new BlockedCalls(this, new NodeClock(), Math.random);
   /** Of a node that is alone. */
   channels: Channels = channelsAlone();
+  readonly backup = null;
   readonly inquiries: Inquiries = new Inquiries({ self: () => this.self, peers: () => null });
   readonly lost = lostFilesIn("/does/not/exist");
   /** Calls that were made, for tests to look at. */

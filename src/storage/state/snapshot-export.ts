@@ -1,10 +1,19 @@
 /** Handing out a group's state while it goes on changing: the store's own snapshot, read in pieces. */
 import type { LogIndex } from "../../core/machine.ts";
+import type { LoadedRange, RangeRequest } from "../../core/records.ts";
 import { DiskError } from "../../core/world.ts";
 import type { Clock, Done, Store, StoreEntry, StoreSnapshot } from "../../core/world.ts";
 import type { Pacer } from "../pacer.ts";
 import type { GroupState } from "./group-state.ts";
-import { generationRange, idOf, RECORD_PREFIX_LENGTH, spaceOf, spaceRange, successor } from "./keys.ts";
+import {
+  generationRange,
+  idOf,
+  RECORD_PREFIX_LENGTH,
+  recordKey,
+  spaceOf,
+  spaceRange,
+  successor,
+} from "./keys.ts";
 import { ChunkWriter } from "./snapshot-chunk.ts";
 
 /** Records read at once, and taken over in one turn of the event loop: some 1.5 ms. */
@@ -35,8 +44,12 @@ export interface SnapshotHandle {
    * Holds the snapshot until `done`.
    */
   scan(share: number, visit: VisitRecord, done: Done): void;
+  /** Records of one space that is in use. */
+  range(request: SpaceRange, done: Done<LoadedRange>): void;
   release(): void;
 }
+
+type SpaceRange = Required<Pick<RangeRequest, "space" | "from" | "limit" | "bytes">>;
 
 export type VisitRecord = (space: string, id: string, value: Uint8Array) => void;
 
@@ -133,6 +146,25 @@ class StoreSnapshotHandle implements SnapshotHandle {
       });
     };
     page(this.#prefix);
+  }
+
+  range({ space, from, limit, bytes }: SpaceRange, done: Done<LoadedRange>): void {
+    if (this.#released) {
+      this.#clock.defer(() => done(new DiskError("io", "state", "the snapshot has been released")));
+      return;
+    }
+    const keys = { from: recordKey(this.#prefix, space, from), to: spaceRange(this.#prefix, space).to };
+    this.#reading++;
+    this.#store.range({ ...keys, limit, limitBytes: bytes, snapshot: this.#snapshot }, (error, page) => {
+      this.#reading--;
+      this.#releaseIfUnused();
+      if (error !== null || page === undefined) done(error);
+      else
+        done(null, {
+          entries: page.entries.map(({ key, value }) => ({ id: idOf(key), value })),
+          more: page.more,
+        });
+    });
   }
 
   release(): void {

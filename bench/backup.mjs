@@ -1,0 +1,71 @@
+/**
+ * How long backup and restore take, what a second run stores, and how long a writer waits meanwhile.
+ *
+ *   npm run build && node bench/backup.mjs [--keys 300000] [--nodes 3] [--shards 8] [--hashes]
+ */
+import { execFile } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { parseArgs, promisify } from "node:util";
+import { Redis } from "ioredis";
+import { Cluster, sleep } from "./lib/cluster.mjs";
+
+const { values } = parseArgs({
+  options: {
+    keys: { type: "string", default: "300000" },
+    nodes: { type: "string", default: "3" },
+    shards: { type: "string", default: "8" },
+    hashes: { type: "boolean", default: false },
+  },
+});
+const MAIN = fileURLToPath(new URL("../dist/cli/main.js", import.meta.url));
+const PORT = 23_710;
+const BATCH = 1000;
+
+const cluster = new Cluster({
+  nodes: Number(values.nodes),
+  port: PORT,
+  flags: [`--default-shards=${values.shards}`],
+});
+await cluster.start();
+const redis = new Redis(PORT, "127.0.0.1");
+try {
+  const directory = join(cluster.directory, "backups");
+  await fill("key", Number(values.keys));
+  await measure("first backup", "backup", directory);
+  await fill("later", Number(values.keys) / 100);
+  await measure("after 1% more keys", "backup", directory);
+  await measure("restore", "restore", directory, "--as", "copy");
+} finally {
+  redis.disconnect();
+  await cluster.stop();
+}
+
+/** Values of 100 bytes that compress to half. */
+async function fill(prefix, count) {
+  for (let first = 0; first < count; first += BATCH) {
+    const text = randomBytes(50 * BATCH).toString("hex");
+    const pairs = Array.from({ length: BATCH }, (_, i) => [
+      `${prefix}:{${first}}:${i}`,
+      text.slice(100 * i, 100 * i + 100),
+    ]);
+    if (values.hashes) await Promise.all(pairs.map(([key, value]) => redis.hset(key, "a", value, "b", 1)));
+    else await redis.mset(pairs.flat());
+  }
+}
+
+async function measure(title, ...args) {
+  const start = performance.now();
+  const run = promisify(execFile)(process.execPath, [MAIN, ...args, "--url", `127.0.0.1:${PORT}`]);
+  let longest = 0;
+  while ((await Promise.race([run, sleep(5)])) === undefined) {
+    const sent = performance.now();
+    await redis.incr("writer");
+    longest = Math.max(longest, performance.now() - sent);
+  }
+  const { stdout, stderr } = await run;
+  console.log(
+    `${title}: ${((performance.now() - start) / 1000).toFixed(1)} s, slowest write ${longest.toFixed(0)} ms\n${stderr}${stdout}`,
+  );
+}

@@ -1,0 +1,67 @@
+/** What backup and restore ask of one node, over HTTP or in this process. Every call may be repeated after an `Interruption`. */
+import { z } from "zod";
+import { momentSchema, type Spec, specSchema, type Users } from "./manifest.ts";
+
+const part = z.int().min(0).meta({ description: "Names a sequence of chunks." });
+
+export const cutRequestSchema = z.strictObject({
+  keyspaces: z.array(z.string()).meta({ description: "None: the whole cluster." }),
+  attempt: z.int().min(1).meta({ description: "Later attempts may pause writes for longer." }),
+});
+
+export const cutSchema = momentSchema.extend({
+  keyspaces: z.array(z.object({ spec: specSchema, commandNumber: z.int(), shards: z.array(part) })),
+  code: part.nullable(),
+});
+
+export const destinationSchema = z.strictObject({
+  keyspace: z.string().meta({ description: "Into which the keys go." }),
+  floor: z.coerce
+    .number()
+    .int()
+    .min(0)
+    .meta({ description: "Fencing tokens and versions continue above it." }),
+  token: z.string().max(256).meta({ description: "The same for all pieces of a key." }),
+});
+
+export const targetSchema = z.object({
+  spec: specSchema.nullable().meta({ description: "Null: there is no such keyspace." }),
+  hasKeys: z.boolean(),
+});
+
+export const tallySchema = z.object({
+  restored: z.int(),
+  kept: z.int(),
+  expired: z.int(),
+  hidden: z.int().meta({ description: "Keys of `default` that begin with the name of another keyspace." }),
+  broken: z.int().meta({ description: "Pieces whose predecessors are missing." }),
+});
+
+export type CutRequest = z.infer<typeof cutRequestSchema>;
+export type Cut = z.infer<typeof cutSchema>;
+export type Destination = z.infer<typeof destinationSchema>;
+export type Target = z.infer<typeof targetSchema>;
+export type Tally = z.infer<typeof tallySchema>;
+
+export const emptyTally = (): Tally => ({ restored: 0, kept: 0, expired: 0, hidden: 0, broken: 0 });
+
+export interface BackupEndpoint {
+  cut(request: CutRequest): Promise<Cut>;
+  /** Each index once, in order. Empty after the last. */
+  chunk(cut: string, part: number, index: number): Promise<Uint8Array>;
+  release(cut: string): Promise<void>;
+}
+
+export interface RestoreEndpoint {
+  /** `prefix`: of whole keys, as a binary string. */
+  inspect(keyspace: string, prefix: string): Promise<Target>;
+  /** Unless it exists; with fewer replicas if there are too few nodes. Answers what there is then. */
+  create(spec: Spec): Promise<Spec>;
+  /** Raises the command numbers of all shards, and frees half-restored collections. */
+  settle(destination: Destination): Promise<void>;
+  keys(destination: Destination, chunk: Uint8Array): Promise<Tally>;
+  /** Answers why libraries were left out. */
+  code(chunk: Uint8Array): Promise<string[]>;
+  /** Answers the names of those that were added. */
+  users(users: Users): Promise<string[]>;
+}

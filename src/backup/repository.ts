@@ -1,0 +1,175 @@
+/** A directory of backups: `manifests/ID.json`, and the `chunks/ab/SHA256.gz` that they share. */
+import { randomUUID } from "node:crypto";
+import { access, mkdir, mkdtemp, open, readdir, readFile, rename, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { basename, dirname, join } from "node:path";
+import { promisify } from "node:util";
+import { gunzip, gzip } from "node:zlib";
+import { inParallel } from "./attempts.ts";
+import { MOST_CHUNK_BYTES } from "./chunks.ts";
+import { BackupError, damaged, hasCode } from "./errors.ts";
+import { withLock } from "./lock.ts";
+import { chunksOf, decodeManifest, encodeManifest, type Manifest, sha256 } from "./manifest.ts";
+
+/** Where a backup is written. */
+export interface Sink {
+  /** Answers the bytes that it added: 0 if it has the chunk. */
+  put(hash: string, chunk: Uint8Array): Promise<number>;
+  commit(manifest: Manifest): Promise<void>;
+}
+
+const FILES_AT_ONCE = 4;
+const MANIFEST_FILE = /^\d{8}T\d{9}Z-\w+\.json$/;
+const CHUNK_FILE = /^[0-9a-f]{64}\.gz/;
+
+export const compress = (chunk: Uint8Array): Promise<Buffer> =>
+  promisify(gzip)(chunk, { level: 3, chunkSize: 128 * 1024 });
+
+async function sync(path: string): Promise<void> {
+  const handle = await open(path, "r");
+  await handle.sync().finally(() => handle.close());
+}
+
+const namesIn = (directory: string): Promise<string[]> =>
+  readdir(directory, { recursive: true }).catch((error: unknown) => {
+    if (hasCode(error, "ENOENT")) return [];
+    throw error;
+  });
+
+export class Repository implements Sink {
+  readonly directory: string;
+  readonly #isDurable: boolean;
+
+  constructor(directory: string, isDurable = true) {
+    this.directory = directory;
+    this.#isDurable = isDurable;
+  }
+
+  static async temporary<T>(use: (repository: Repository) => Promise<T>): Promise<T> {
+    const directory = await mkdtemp(join(tmpdir(), "kvorum-backup-"));
+    try {
+      return await use(new Repository(directory, false));
+    } finally {
+      await rm(directory, { recursive: true, force: true });
+    }
+  }
+
+  /** For all that writes. */
+  async exclusively<T>(work: () => Promise<T>): Promise<T> {
+    await mkdir(join(this.directory, "chunks"), { recursive: true, mode: 0o700 });
+    return withLock(this.directory, work);
+  }
+
+  /** The oldest first. */
+  async ids(): Promise<string[]> {
+    const names = await namesIn(join(this.directory, "manifests"));
+    return names
+      .filter((name) => MANIFEST_FILE.test(name))
+      .map((name) => basename(name, ".json"))
+      .sort();
+  }
+
+  async manifest(id: string): Promise<Manifest> {
+    return decodeManifest(await readFile(this.#manifestPath(id)), this.#manifestPath(id));
+  }
+
+  /** Throws unless it matches its checksum. */
+  async get(hash: string): Promise<Uint8Array> {
+    const path = this.#chunkPath(hash);
+    const packed = await readFile(path).catch((error: unknown) => {
+      throw hasCode(error, "ENOENT") ? damaged(`${path} is missing`) : error;
+    });
+    const chunk = await promisify(gunzip)(packed, {
+      maxOutputLength: MOST_CHUNK_BYTES,
+      chunkSize: 128 * 1024,
+    }).catch((error: Error) => {
+      throw damaged(`${path} cannot be unpacked (${error.message})`);
+    });
+    if (sha256(chunk) !== hash) throw damaged(`${path} does not match its checksum`);
+    return chunk;
+  }
+
+  /** Skips those in `sound`, and adds the others to it. */
+  async verify(hashes: readonly string[], signal: AbortSignal, sound = new Set<string>()): Promise<void> {
+    await inParallel(hashes, FILES_AT_ONCE, async (hash) => {
+      signal.throwIfAborted();
+      if (!sound.has(hash)) await this.get(hash);
+      sound.add(hash);
+    });
+  }
+
+  /** A chunk is read before it is reused, so that no new backup inherits damage. */
+  async put(hash: string, chunk: Uint8Array): Promise<number> {
+    try {
+      await this.get(hash);
+      return 0;
+    } catch (error) {
+      if (!(error instanceof BackupError)) throw error;
+    }
+    const packed = await compress(chunk);
+    await this.putPacked(hash, packed);
+    return packed.length;
+  }
+
+  putPacked(hash: string, packed: Uint8Array): Promise<void> {
+    return this.#write(this.#chunkPath(hash), packed);
+  }
+
+  async commit(manifest: Manifest): Promise<void> {
+    const paths = chunksOf(manifest).map((hash) => this.#chunkPath(hash));
+    const path = this.#manifestPath(manifest.id);
+    await inParallel(paths, FILES_AT_ONCE, access);
+    await this.#sync([...new Set(paths.map(dirname)), join(this.directory, "chunks"), this.directory]);
+    await this.#write(path, encodeManifest(manifest));
+    await this.#sync([dirname(path), this.directory]);
+  }
+
+  /**
+   * Keeps the newest of each series, which is one cluster and choice of keyspaces: the backups of an empty replacement must not push
+   * out those of the cluster that was lost. Removes nothing if a manifest cannot be read. Answers the ids that are gone.
+   */
+  async prune(keep: number): Promise<string[]> {
+    const counts = new Map<string, number>();
+    const needed = new Set<string>();
+    const old: string[] = [];
+    for (const id of (await this.ids()).reverse()) {
+      const manifest = await this.manifest(id);
+      const names = manifest.whole ? [] : manifest.keyspaces.map(({ spec }) => spec.name).sort();
+      const series = [manifest.cluster, ...names].join(" ");
+      counts.set(series, (counts.get(series) ?? 0) + 1);
+      if (counts.get(series)! > keep) old.push(id);
+      else for (const hash of chunksOf(manifest)) needed.add(`${hash}.gz`);
+    }
+    for (const id of old) await rm(this.#manifestPath(id));
+    if (old.length > 0) await this.#sync([join(this.directory, "manifests")]);
+    for (const name of await namesIn(join(this.directory, "chunks")))
+      if (CHUNK_FILE.test(basename(name)) && !needed.has(basename(name)))
+        await rm(join(this.directory, "chunks", name));
+    return old;
+  }
+
+  async #sync(directories: readonly string[]): Promise<void> {
+    if (this.#isDurable) await inParallel(directories, FILES_AT_ONCE, sync);
+  }
+
+  async #write(path: string, bytes: Uint8Array): Promise<void> {
+    await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+    const unfinished = `${path}.${randomUUID()}.part`;
+    const file = await open(unfinished, "wx", 0o600);
+    try {
+      await file.writeFile(bytes);
+      if (this.#isDurable) await file.sync();
+    } finally {
+      await file.close();
+    }
+    await rename(unfinished, path);
+  }
+
+  #chunkPath(hash: string): string {
+    return join(this.directory, "chunks", hash.slice(0, 2), `${hash}.gz`);
+  }
+
+  #manifestPath(id: string): string {
+    return join(this.directory, "manifests", `${id}.json`);
+  }
+}

@@ -1,0 +1,193 @@
+/** Brings a backup into a cluster. All that can refuse is checked before the first write, and no write replaces a key. */
+import { isDeepStrictEqual } from "node:util";
+import { isMerging, promisesOf } from "../core/replications.ts";
+import { summaryOf } from "../node/catalog/keyspace.ts";
+import { DEFAULT_KEYSPACE } from "../node/catalog/state.ts";
+import { inParallel, persist, type Supervision } from "./attempts.ts";
+import { decodeChunk, encodeChunk } from "./chunks.ts";
+import { type Destination, emptyTally, type RestoreEndpoint, type Tally } from "./endpoint.ts";
+import { BackupError, Interruption } from "./errors.ts";
+import { chunksOf, type Manifest, type SavedKeyspace, type Spec } from "./manifest.ts";
+import type { Repository } from "./repository.ts";
+
+export interface Transfer {
+  readonly saved: SavedKeyspace;
+  /** What is created if no keyspace has its name. */
+  readonly into: Spec;
+  /** Of whole keys as they are in the backup; a binary string. */
+  readonly prefix: string;
+}
+
+export interface Plan {
+  readonly manifest: Manifest;
+  readonly transfers: readonly Transfer[];
+  readonly code: boolean;
+  readonly users: boolean;
+  /** The destinations may have keys. */
+  readonly merges: boolean;
+  /** Fencing tokens do not skip ahead, so that directories stay comparable. */
+  readonly isRehearsal?: boolean;
+}
+
+export interface Restored {
+  readonly keyspaces: ({ readonly name: string } & Pick<Tally, "restored" | "kept" | "expired">)[];
+  readonly users: readonly string[];
+  readonly notes: string[];
+}
+
+const SHARDS_AT_ONCE = 4;
+
+/** More than a shard can do. */
+const COMMANDS_PER_MS = 1000;
+/** Covers clocks that differ. */
+const LEAST_AGE_MS = 60_000;
+/** Directories multiply command numbers by 4,096, and the product has to stay a safe integer. */
+const MOST_SKIPPED = 2 ** 34;
+const HIGHEST_FLOOR = 2 ** 39;
+
+export const keyPrefixOf = (keyspace: string): string =>
+  keyspace === DEFAULT_KEYSPACE ? "" : `${keyspace}:`;
+
+const renamed = ({ saved, into }: Transfer, key: string): string =>
+  keyPrefixOf(into.name) + key.slice(keyPrefixOf(saved.spec.name).length);
+
+/** The source went on giving out fencing tokens after the backup, and the resources that they guard remember them. */
+function floorOf({ commandNumber }: SavedKeyspace, age: number): number {
+  const skipped = Math.min((Math.max(age, 0) + LEAST_AGE_MS) * COMMANDS_PER_MS, MOST_SKIPPED);
+  return Math.max(commandNumber, Math.min(commandNumber + skipped, HIGHEST_FLOOR));
+}
+
+function fits(saved: Spec, target: Spec): boolean {
+  if (isMerging(saved.replication) || isMerging(target.replication))
+    return saved.conflicts === target.conflicts;
+  return promisesOf(target.replication).ordered || !promisesOf(saved.replication).ordered;
+}
+
+export class Restore {
+  readonly #endpoint: RestoreEndpoint;
+  readonly #repository: Repository;
+  readonly #plan: Plan;
+  readonly #supervision: Supervision;
+
+  constructor(endpoint: RestoreEndpoint, repository: Repository, plan: Plan, supervision: Supervision) {
+    this.#endpoint = endpoint;
+    this.#repository = repository;
+    this.#plan = plan;
+    this.#supervision = supervision;
+  }
+
+  /** Writes nothing. */
+  async check(): Promise<void> {
+    const { manifest, transfers, merges, code } = this.#plan;
+    for (const transfer of transfers) {
+      const { saved, into, prefix } = transfer;
+      const { spec, hasKeys } = await this.#persist(() =>
+        this.#endpoint.inspect(into.name, renamed(transfer, prefix)),
+      );
+      const aside = `--keyspace ${saved.spec.name} --as NAME restores into a new keyspace.`;
+      if (spec !== null && !fits(saved.spec, spec))
+        throw new BackupError(
+          `${into.name} (${summaryOf(spec)}) cannot hold the backup's keys (${summaryOf(saved.spec)})`,
+          aside,
+        );
+      if (hasKeys && !merges)
+        throw new BackupError(
+          `${into.name} already has keys${prefix === "" ? "" : " with this prefix"}, which may be newer; nothing was restored`,
+          `--merge adds only what is missing, and completes an interrupted restore. ${aside}`,
+        );
+    }
+    const needed = chunksOf({
+      keyspaces: transfers.map(({ saved }) => saved),
+      code: code ? manifest.code : [],
+    });
+    await this.#repository.verify(needed, this.#supervision.signal);
+  }
+
+  async run(): Promise<Restored> {
+    const { manifest, transfers, code, users } = this.#plan;
+    const notes = [...manifest.notes];
+    const keyspaces: Restored["keyspaces"] = [];
+    for (const { into } of transfers) {
+      const spec = await this.#persist(() => this.#endpoint.create(into));
+      if (summaryOf(spec) !== summaryOf(into))
+        notes.push(`${into.name} is ${summaryOf(spec)} here; it was ${summaryOf(into)}`);
+      if (!isDeepStrictEqual(spec.limits, into.limits))
+        notes.push(`${into.name} has other limits here; they were ${JSON.stringify(into.limits)}`);
+    }
+    for (const transfer of transfers) {
+      const { name } = transfer.into;
+      const { restored, kept, expired, hidden } = await this.#keyspace(transfer);
+      keyspaces.push({ name, restored, kept, expired });
+      if (transfer.into.conflicts === "siblings")
+        notes.push(`of siblings in ${name}, only the value that a plain read shows was restored`);
+      if (hidden > 0)
+        notes.push(`${hidden} keys of ${name} begin with the name of another keyspace, which hides them`);
+    }
+    for (const hash of code ? manifest.code : [])
+      notes.push(...(await this.#persist(async () => this.#endpoint.code(await this.#repository.get(hash)))));
+    // Last: the first user closes an open cluster, also to this restore.
+    return {
+      keyspaces,
+      notes,
+      users: users ? await this.#persist(() => this.#endpoint.users(manifest.users)) : [],
+    };
+  }
+
+  async #keyspace(transfer: Transfer): Promise<Tally> {
+    const { saved, into } = transfer;
+    const { id, time } = this.#plan.manifest;
+    const destination = {
+      keyspace: into.name,
+      floor: this.#plan.isRehearsal === true ? 0 : floorOf(saved, Date.now() - time),
+      token: `${id}/${saved.spec.name}`,
+    };
+    const total = emptyTally();
+    await this.#persist(() => this.#endpoint.settle(destination));
+    await inParallel(saved.shards, SHARDS_AT_ONCE, (hashes) =>
+      this.#shard(transfer, destination, hashes, total),
+    );
+    await this.#persist(() => this.#endpoint.settle(destination));
+    return total;
+  }
+
+  async #shard(
+    transfer: Transfer,
+    destination: Destination,
+    hashes: readonly string[],
+    total: Tally,
+  ): Promise<void> {
+    const send = async (hash: string, isWanted: (key: string) => boolean) => {
+      this.#supervision.signal.throwIfAborted();
+      const pieces = decodeChunk(await this.#repository.get(hash)).filter(({ key }) => isWanted(key));
+      if (pieces.length === 0) return { pieces, isBroken: false };
+      const chunk = encodeChunk(pieces.map((piece) => ({ ...piece, key: renamed(transfer, piece.key) })));
+      const tally = await this.#persist(() => this.#endpoint.keys(destination, chunk));
+      for (const fate of Object.keys(total) as (keyof Tally)[]) total[fate] += tally[fate];
+      this.#supervision.onProgress(
+        `restoring ${destination.keyspace}: ${total.restored + total.kept} of ${transfer.saved.keys} keys`,
+      );
+      return { pieces, isBroken: tally.broken > 0 };
+    };
+    /** The chunk in which the latest key began. */
+    let start = 0;
+    for (const [at, hash] of hashes.entries()) {
+      const { pieces, isBroken } = await send(hash, (key) => key.startsWith(transfer.prefix));
+      // Its range has moved, for one, and left the earlier pieces behind.
+      if (isBroken) {
+        const earlier = hashes.slice(start, at + 1);
+        await this.#persist(async () => {
+          for (const again of earlier)
+            if ((await send(again, (key) => key === pieces[0]!.key)).isBroken)
+              throw new Interruption(
+                `a collection of ${destination.keyspace} keeps moving, or another restore is writing it`,
+              );
+        });
+      }
+      if (pieces.at(-1)?.follows === "") start = at;
+    }
+  }
+
+  #persist<T>(work: () => Promise<T>): Promise<T> {
+    return persist(this.#supervision, work);
+  }
+}

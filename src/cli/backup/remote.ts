@@ -1,0 +1,71 @@
+/** A cluster's backup routes. When its node is lost, another node of the same cluster is asked. */
+import { Agent } from "node:http";
+import { Agent as SecureAgent } from "node:https";
+import type { BackupEndpoint, RestoreEndpoint } from "../../backup/endpoint.ts";
+import { BackupError, Interruption } from "../../backup/errors.ts";
+import { whyUnreachable } from "../door.ts";
+import { fetchStatus, reachNode, urlOfHost } from "../http-client.ts";
+import { requestJson } from "../http-request.ts";
+import { remote } from "../login.ts";
+
+const TIMEOUT_MS = 45_000;
+
+export async function withCluster<T>(
+  urls: readonly string[],
+  use: (endpoint: BackupEndpoint & RestoreEndpoint) => Promise<T>,
+): Promise<T> {
+  const { url: first, status } = await reachNode(urls);
+  const known = [
+    ...new Set([first, ...urls, ...status.nodes.flatMap(({ http }) => (http === "" ? [] : urlOfHost(http)))]),
+  ];
+  const agent = new (remote().encrypted ? SecureAgent : Agent)({ keepAlive: true });
+  let current = first;
+
+  /** Behind forwarded ports, the address that a node gives itself may lead to another cluster. */
+  const isFit = (url: string): Promise<boolean> =>
+    fetchStatus(url).then(
+      ({ cluster, ready }) => ready && cluster === status.cluster,
+      () => false,
+    );
+
+  async function interruption(url: string, reason: string): Promise<Interruption> {
+    for (const other of new Set([url, ...known])) {
+      if (!(await isFit(other))) continue;
+      if (current === url) current = other;
+      break;
+    }
+    return new Interruption(reason);
+  }
+
+  async function post<Answer>(path: string, body: unknown): Promise<Answer> {
+    const url = current;
+    const answer = await requestJson("POST", `${url}/v1/${path}`, TIMEOUT_MS, body, remote(), agent).catch(
+      async (error: unknown) => {
+        throw await interruption(url, `${url}: ${whyUnreachable(error)}`);
+      },
+    );
+    if (answer.ok) return answer.body as Answer;
+    if (answer.status === 404)
+      throw new BackupError(`${url} runs a version without online backups`, "Upgrade all nodes first.");
+    const { message = `HTTP status ${answer.status}`, hint = "See the node's log." } =
+      (answer.body as { error?: { message?: string; hint?: string } } | null)?.error ?? {};
+    throw answer.status > 500 ? await interruption(url, message) : new BackupError(message, hint);
+  }
+
+  try {
+    return await use({
+      cut: (request) => post("backup/cut", request),
+      chunk: (cut, part, index) => post("backup/chunk", { cut, part, index }),
+      release: (cut) => post("backup/release", { cut }),
+      inspect: (keyspace, prefix) => post("restore/inspect", { keyspace, prefix }),
+      create: (spec) => post("restore/create", spec),
+      settle: (destination) => post("restore/settle", destination),
+      keys: (to, chunk) =>
+        post(`restore/keys?${new URLSearchParams({ ...to, floor: String(to.floor) }).toString()}`, chunk),
+      code: (chunk) => post("restore/code", chunk),
+      users: (users) => post("restore/users", users),
+    });
+  } finally {
+    agent.destroy();
+  }
+}

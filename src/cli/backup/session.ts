@@ -1,0 +1,111 @@
+/** What `backup` and `restore` share: sources, progress, signals, and errors in the command line's form. */
+import { createReadStream } from "node:fs";
+import { stat } from "node:fs/promises";
+import { addAbortSignal } from "node:stream";
+import type { Supervision } from "../../backup/attempts.ts";
+import { BackupError } from "../../backup/errors.ts";
+import { Repository } from "../../backup/repository.ts";
+import { unpackStream } from "../../backup/stream.ts";
+import { durationOf } from "../duration-flag.ts";
+import type { CliContext, Output } from "../context.ts";
+import { CliError, EXIT, usage } from "../failure.ts";
+import { typedPath } from "../text-file.ts";
+import { printable } from "../text/printable.ts";
+import { waitingLine } from "../text/waiting.ts";
+
+export const RETRY_OPTION = [
+  "--retry-for <duration>",
+  "how long to keep trying after a node or a leader is lost (default: 2m)",
+] as const;
+
+export interface Session extends Supervision {
+  /** One line; by default on standard output. */
+  say(text: string, output?: Output): void;
+}
+
+/** For an option that may be repeated, or hold several names with commas. */
+export function collectNames(text: string, earlier: readonly string[] = []): string[] {
+  const names = text.split(",").map((name) => name.trim().toLowerCase());
+  return [...new Set([...earlier, ...names])];
+}
+
+/** Throws what is a defect. */
+export function failureOf(error: unknown): CliError {
+  if (error instanceof CliError) return error;
+  if (error instanceof BackupError) return new CliError(error.message, error.advice, EXIT.failed, error);
+  if (error instanceof Error && error.name === "AbortError")
+    return new CliError("interrupted", "Earlier backups are untouched.");
+  if (error instanceof Error && "syscall" in error)
+    return new CliError(
+      error.message,
+      "Check the path, its permissions and the free space.",
+      EXIT.failed,
+      error,
+    );
+  throw error;
+}
+
+export async function inSession(
+  context: CliContext,
+  retryFor: string | undefined,
+  work: (session: Session) => Promise<void>,
+): Promise<void> {
+  const patience = durationOf("--retry-for", retryFor, 0) ?? 120_000;
+  const stop = new AbortController();
+  const stopListening = context.onSignal(() => stop.abort());
+  let line: ReturnType<typeof waitingLine> | null = null;
+  const clear = (): void => {
+    line?.clear();
+    line = null;
+  };
+  const say: Session["say"] = (text, output = context.stdout) => {
+    clear();
+    output.write(`${printable(text)}\n`);
+  };
+  try {
+    await work({
+      signal: stop.signal,
+      patience,
+      say,
+      onRetry: (reason) => say(`trying again: ${reason}`, context.stderr),
+      onProgress(text) {
+        if (context.stderr.isTTY)
+          (line ??= waitingLine(context.stderr, context.style, undefined, "")).update(text);
+      },
+    });
+  } catch (error) {
+    throw failureOf(error);
+  } finally {
+    clear();
+    stopListening();
+  }
+}
+
+export async function existingRepository(directory: string): Promise<Repository> {
+  const repository = new Repository(typedPath(directory));
+  if ((await repository.ids()).length > 0) return repository;
+  throw new CliError(
+    `${directory} holds no finished backup`,
+    "Name the directory that was given to `kvorum backup`.",
+  );
+}
+
+/** `source`: a directory, a file with a stream, or `-`. */
+export async function withSource(
+  source: string,
+  { stdin }: CliContext,
+  { signal }: Session,
+  use: (repository: Repository) => Promise<void>,
+): Promise<void> {
+  if (source !== "-" && (await stat(typedPath(source))).isDirectory())
+    return use(await existingRepository(source));
+  if (source === "-" && stdin.isTTY === true)
+    throw usage("standard input is a terminal", "Pipe a backup in, or name its file.");
+  return Repository.temporary(async (repository) => {
+    const input = addAbortSignal(signal, source === "-" ? stdin : createReadStream(typedPath(source)));
+    await unpackStream(input, source === "-" ? "standard input" : source, repository).finally(() =>
+      input.destroy(),
+    );
+    await use(repository);
+  });
+}

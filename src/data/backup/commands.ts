@@ -1,0 +1,148 @@
+/** What backup and restore ask of a shard (src/backup/SPEC.md). */
+import { binaryBytes, binaryString, CodecError } from "../../core/bytes.ts";
+import type { RecordWriter } from "../../core/records.ts";
+import { Failure } from "../../core/reply.ts";
+import { keyArg } from "../arguments.ts";
+import type { Args, CommandSpec } from "../contract.ts";
+import { everyOtherKey, firstKey, noKeys, readCommand, writeCommand } from "../define.ts";
+import { Directory } from "../directory/directory.ts";
+import {
+  bodyOffset,
+  copyOf,
+  DIRECTORY,
+  expireAt,
+  headerType,
+  headerVersion,
+  isCollection,
+  newElementSpace,
+  typeName,
+  withCollectionId,
+  withExpiry,
+} from "../header.ts";
+import { findKey, findKeyToReplace, storeKey } from "../keys.ts";
+import { numberArg } from "../ranges/define.ts";
+import type { ShardContext } from "../shard-state.ts";
+import { inPieces, PIECE, type Work } from "../work.ts";
+import { FATE, linkTo, type Piece, piecesOf } from "./pieces.ts";
+
+const BACKUP_VERSION = 4;
+
+const STAGES = "b";
+
+/** A collection that no header names yet: its id, and the token and link that its next piece must have. */
+type Stage = readonly [id: number, next: string];
+
+const stageOf = (record: Uint8Array): Stage => JSON.parse(binaryString(record)) as Stage;
+
+function checked(piece: Piece): Piece {
+  const { header, follows, elements } = piece;
+  if (header === null) return piece;
+  const hasElements = follows !== "" || elements.length > 0;
+  if (typeName(header) === "unknown") throw new CodecError("its type is unknown to this version");
+  if (isCollection(header) !== hasElements || header.length < bodyOffset(header) + (hasElements ? 16 : 0))
+    throw new CodecError("its header does not fit its type");
+  return piece;
+}
+
+function* restorePiece(
+  records: RecordWriter,
+  context: ShardContext,
+  token: string,
+  piece: Piece,
+): Work<number> {
+  const { key, follows, elements, header } = piece;
+  if (findKeyToReplace(records, context, key) !== undefined) return header === null ? FATE.staged : FATE.kept;
+  if (header !== null && context.isDue(expireAt(header))) return FATE.expired;
+  const record = follows === "" && header !== null ? undefined : records.get(STAGES, key);
+  const stage = record && stageOf(record);
+  const next = header === null ? `${token} ${linkTo(piece)}` : null;
+  if (stage?.[1] === next) return FATE.staged;
+  if (follows !== "" && stage?.[1] !== `${token} ${follows}`) return FATE.broken;
+  if (follows === "" && stage !== undefined) records.drop(newElementSpace(stage[0]));
+
+  const { shard } = context;
+  shard.version = Math.max(shard.version, header === null ? 0 : headerVersion(header));
+  const version = ++shard.version;
+  const id = follows === "" ? version : stage![0];
+  if (elements.length > 0) {
+    const space = newElementSpace(id);
+    yield* inPieces(elements, (element) => records.put(space, element.id, copyOf(element.value)));
+  }
+  if (header === null) {
+    records.put(STAGES, key, binaryBytes(JSON.stringify([id, next])));
+    return FATE.staged;
+  }
+  if (stage !== undefined) records.delete(STAGES, key);
+  const renewed = withExpiry(header, version, expireAt(header));
+  storeKey(records, context, key, undefined, isCollection(header) ? withCollectionId(renewed, id) : renewed);
+  return FATE.restored;
+}
+
+function* restore(records: RecordWriter, args: Args, context: ShardContext): Work {
+  const pieces = piecesOf(args, checked);
+  if (pieces instanceof Failure) return pieces;
+  const floor = numberArg(args, 0);
+  context.shard.version = Math.max(context.shard.version, floor);
+  const token = keyArg(args, 1);
+  const fates: number[] = [];
+  for (const piece of pieces) {
+    const fate = yield* restorePiece(records, context, token, piece);
+    // A directory counts its own fencing tokens.
+    if (fate === FATE.restored && floor > 0 && headerType(piece.header!) === DIRECTORY) {
+      const directory = new Directory(records, context, piece.key);
+      directory.skipAhead();
+      directory.save(records);
+    }
+    if (fates.push(fate) % PIECE === 0) yield;
+  }
+  return fates;
+}
+
+export const backupCommands: readonly CommandSpec[] = [
+  /** Answers the command number, and how many transactions are prepared. */
+  readCommand({
+    id: 720,
+    name: ".position",
+    arity: 1,
+    keys: noKeys,
+    peerVersion: BACKUP_VERSION,
+    run: (_records, _args, { shard }) => [shard.version, shard.transactions.prepared.size],
+  }),
+  /** `floor token [key piece ...]` raises the command number to `floor`, and adds the keys that are absent. It is first sent without keys. */
+  writeCommand({
+    id: 721,
+    name: ".restore",
+    arity: -3,
+    keys: (args) => everyOtherKey(args).slice(1),
+    event: "g restore",
+    lasting: true,
+    peerVersion: BACKUP_VERSION,
+    run: restore,
+  }),
+  /** Frees collections that were staged and never completed. Answers 1 while some are left. */
+  writeCommand({
+    id: 722,
+    name: ".restore-tidy",
+    arity: 1,
+    keys: noKeys,
+    frees: true,
+    housekeeping: true,
+    peerVersion: BACKUP_VERSION,
+    ranges: () => [{ space: STAGES, from: "", limit: PIECE }],
+    run(records, _args, { loaded: [stages] }) {
+      for (const { id, value } of stages!.entries) {
+        records.drop(newElementSpace(stageOf(value)[0]));
+        records.delete(STAGES, id);
+      }
+      return Number(stages!.more);
+    },
+  }),
+  readCommand({
+    id: 723,
+    name: ".header",
+    arity: 2,
+    keys: firstKey,
+    peerVersion: BACKUP_VERSION,
+    run: (records, args, context) => findKey(records, context, keyArg(args, 0)) ?? null,
+  }),
+];

@@ -1,0 +1,64 @@
+/** `.restore` where replicas merge. Old dots would count as removed, so each absent item is written anew, with what a read showed of it. */
+import { binaryBytes, CodecError } from "../../core/bytes.ts";
+import type { LoadedRecord } from "../../core/records.ts";
+import { Failure } from "../../core/reply.ts";
+import { FATE, piecesOf } from "../backup/pieces.ts";
+import { fromBytes, type Stamp } from "../lattices/index.ts";
+import { PIECE, type Work } from "../work.ts";
+import { type Kind, KINDS, MEMBER, SCORE, splitAddress, STAMPED } from "./address.ts";
+import { cells, expiryOf, shown, writing } from "./cells.ts";
+import type { MergingCommand, Writing } from "./look.ts";
+import { scoreOf } from "./ranking.ts";
+import { type Policy, shownValue } from "./registers.ts";
+import { addMember } from "./sets.ts";
+
+interface ShownItem {
+  readonly kind: Exclude<Kind, typeof STAMPED>;
+  readonly part: string;
+  readonly value: Uint8Array;
+  readonly expiry: number;
+  /** Kept, so that a later write which has not arrived yet wins. */
+  readonly stamp?: Stamp | undefined;
+}
+
+/** Of an element of a piece. Throws `CodecError`. */
+export function shownItem(policy: Policy, element: LoadedRecord): ShownItem {
+  const { kind, part } = splitAddress(`\0${element.id}`);
+  if (kind === MEMBER || kind === STAMPED) return { kind: MEMBER, part, value: new Uint8Array(0), expiry: 0 };
+  const cell = fromBytes(cells, element.value);
+  const value = kind === SCORE ? binaryBytes(String(scoreOf(policy, cell))) : shownValue(policy, cell);
+  if (value === null) throw new CodecError("an item is empty");
+  return { kind, part, value, expiry: expiryOf(cell), stamp: shown(cell)?.stamp };
+}
+
+function restoreItem(work: Writing, key: string, { kind, part, value, expiry, stamp }: ShownItem): number {
+  if (kind === MEMBER ? work.hasMember(key, part) : work.cell(key, kind, part) !== undefined)
+    return FATE.kept;
+  if (expiry !== 0 && expiry <= work.now) return FATE.expired;
+  if (kind === MEMBER) addMember(work, key, part);
+  else work.changeCell(key, kind, part, writing(value, expiry, stamp ?? work.stamp()));
+  return FATE.restored;
+}
+
+export const restoreCommand: MergingCommand = {
+  access: "write",
+  *run(work, args): Work {
+    const pieces = piecesOf(args, (piece) => ({
+      ...piece,
+      items: piece.elements.map((each) => shownItem(work, each)),
+    }));
+    if (pieces instanceof Failure) return pieces;
+    const fates: number[] = [];
+    let count = 0;
+    for (const { key, items, header } of pieces) {
+      const hasOtherType = work.has(key, ...KINDS) && !items.some(({ kind }) => work.has(key, kind));
+      let fate: number = hasOtherType ? FATE.kept : FATE.expired;
+      for (const item of hasOtherType ? [] : items) {
+        fate = Math.min(fate, restoreItem(work, key, item));
+        if (++count % PIECE === 0) yield;
+      }
+      fates.push(header === null ? FATE.staged : fate);
+    }
+    return fates;
+  },
+};

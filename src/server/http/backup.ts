@@ -1,0 +1,168 @@
+/** The routes behind `kvorum backup` and `kvorum restore`, for administrators of the cluster. */
+import type { IncomingMessage } from "node:http";
+import type { FastifyInstance, FastifyRequest } from "fastify";
+import { z } from "zod";
+import { MOST_CHUNK_BYTES } from "../../backup/chunks.ts";
+import {
+  cutRequestSchema,
+  cutSchema,
+  destinationSchema,
+  tallySchema,
+  targetSchema,
+} from "../../backup/endpoint.ts";
+import { BackupError, Interruption } from "../../backup/errors.ts";
+import { specSchema, usersSchema } from "../../backup/manifest.ts";
+import { CodecError } from "../../core/bytes.ts";
+import { Backups } from "../backup/backups.ts";
+import type { Holder } from "../backup/holder.ts";
+import { Restores } from "../backup/restores.ts";
+import type { Security } from "../security/security.ts";
+import type { Authentication } from "./authentication.ts";
+import { parseJson, readBody } from "./body.ts";
+import type { RouteInfo } from "./data/route.ts";
+import { HttpProblem, httpProblem, issuesOf, problem } from "./problems.ts";
+
+interface Parts {
+  readonly backups: Backups;
+  readonly restores: Restores;
+  readonly audit: (change: object) => void;
+}
+
+interface Route extends RouteInfo {
+  handle(parts: Parts, request: FastifyRequest): Promise<unknown>;
+}
+
+interface Definition<Input> {
+  readonly summary: string;
+  /** The body; the query if the body is a chunk. */
+  readonly input: z.ZodType<Input>;
+  readonly takesChunk?: true;
+  readonly answer: z.ZodType | "bytes" | null;
+  run(parts: Parts, input: Input, chunk: Buffer): Promise<unknown>;
+}
+
+const NOTHING = z.strictObject({});
+const BODY = { bytes: MOST_CHUNK_BYTES, of: "a restore" };
+
+function post<Input>(name: string, definition: Definition<Input>): Route {
+  const { summary, input, takesChunk = false, answer } = definition;
+  return {
+    method: "POST",
+    path: `/v1/${name}`,
+    id: name.replace(/\/(.)/, (_, first: string) => first.toUpperCase()),
+    group: "Backups",
+    summary,
+    query: takesChunk && input instanceof z.ZodObject ? input : NOTHING,
+    headers: [],
+    body: takesChunk ? "bytes" : input,
+    answers: { [answer === null ? 204 : 200]: { description: "Done.", schema: answer } },
+    async handle(parts, { query, body = Buffer.alloc(0), headers }) {
+      const given = takesChunk ? query : parseJson(body as Buffer, headers);
+      if (given instanceof HttpProblem) throw given;
+      const parsed = input.safeParse(given);
+      if (!parsed.success) throw problem("bad-request", issuesOf(parsed.error, "the request"));
+      return definition.run(parts, parsed.data, body as Buffer);
+    },
+  };
+}
+
+export const BACKUP_ROUTES: readonly Route[] = [
+  post("backup/cut", {
+    summary: "Take snapshots at one moment, and hold them until five minutes after the last read",
+    input: cutRequestSchema,
+    answer: cutSchema,
+    async run({ backups, audit }, request) {
+      const cut = await backups.cut(request);
+      audit({ type: "backup", id: cut.id, keyspaces: request.keyspaces });
+      return cut;
+    },
+  }),
+  post("backup/chunk", {
+    summary: "Read the next chunk of a part of a cut; empty after the last",
+    input: z.strictObject({ cut: z.string(), part: z.int().min(0), index: z.int().min(0) }),
+    answer: "bytes",
+    run: ({ backups }, { cut, part, index }) => backups.chunk(cut, part, index),
+  }),
+  post("backup/release", {
+    summary: "Free the snapshots of a cut",
+    input: z.strictObject({ cut: z.string() }),
+    answer: null,
+    run: ({ backups }, { cut }) => backups.release(cut),
+  }),
+  post("restore/inspect", {
+    summary: "Whether a keyspace exists, and has keys with a prefix (one character for each byte)",
+    input: z.strictObject({ keyspace: z.string(), prefix: z.string() }),
+    answer: targetSchema,
+    run: ({ restores }, { keyspace, prefix }) => restores.inspect(keyspace, prefix),
+  }),
+  post("restore/create", {
+    summary: "Create a keyspace of a backup unless it exists",
+    input: specSchema,
+    answer: specSchema,
+    async run({ restores, audit }, wanted) {
+      const spec = await restores.create(wanted);
+      audit({ type: "restore", keyspace: spec.name });
+      return spec;
+    },
+  }),
+  post("restore/settle", {
+    summary: "Raise a keyspace's fencing tokens, and free half-restored collections",
+    input: destinationSchema,
+    answer: null,
+    run: ({ restores }, destination) => restores.settle(destination),
+  }),
+  post("restore/keys", {
+    summary: "Add the keys of a chunk that are absent",
+    input: destinationSchema,
+    takesChunk: true,
+    answer: tallySchema,
+    run: ({ restores }, destination, chunk) => restores.keys(destination, chunk),
+  }),
+  post("restore/code", {
+    summary: "Add the scripts and libraries of a chunk; answers why any were left out",
+    input: NOTHING,
+    takesChunk: true,
+    answer: z.array(z.string()),
+    run: ({ restores }, _nothing, chunk) => restores.code(chunk),
+  }),
+  post("restore/users", {
+    summary: "Add the users that are absent; answers their names",
+    input: usersSchema,
+    answer: z.array(z.string()),
+    async run({ restores, audit }, users) {
+      const names = await restores.users(users);
+      audit({ type: "restore", users: names });
+      return names;
+    },
+  }),
+];
+
+function throwProblem(error: unknown): never {
+  if (error instanceof Interruption) throw problem("unknown", error.message);
+  if (error instanceof BackupError)
+    throw httpProblem("bad-request", { message: error.message, hint: error.advice });
+  throw error instanceof CodecError ? problem("bad-request", `Malformed data: ${error.message}`) : error;
+}
+
+export function serveBackups(
+  app: FastifyInstance,
+  holder: Holder,
+  security: Security,
+  authentication: Authentication,
+): void {
+  const parts = { backups: new Backups(holder), restores: new Restores(holder.node) };
+  void app.register(async (scope) => {
+    scope.removeAllContentTypeParsers();
+    scope.addContentTypeParser("*", ({ headers }: FastifyRequest, payload: IncomingMessage) =>
+      readBody(payload, headers, BODY),
+    );
+    for (const route of BACKUP_ROUTES)
+      scope.post(route.path, async (request, reply) => {
+        const { user } = authentication.accessOf(request);
+        const audit = (change: object): void =>
+          security.audit.changed(user, request.socket.remoteAddress ?? "?", "http", { change }, "ok");
+        const answer = await route.handle({ ...parts, audit }, request).catch(throwProblem);
+        return reply.code(answer === undefined ? 204 : 200).send(answer);
+      });
+  });
+}

@@ -1,0 +1,144 @@
+/** Backups of real processes while money moves between shards of all ordered protocols, ranges move, and nodes are killed. */
+import { expect, onTestFinished, test } from "vitest";
+import { decodeChunk } from "../../src/backup/chunks.ts";
+import { digestOf } from "../../src/backup/digest.ts";
+import { chunksOf, type Manifest } from "../../src/backup/manifest.ts";
+import { Repository, type Sink } from "../../src/backup/repository.ts";
+import { Restore } from "../../src/backup/restore.ts";
+import { takeBackup } from "../../src/backup/take.ts";
+import { withCluster } from "../../src/cli/backup/remote.ts";
+import { binaryString } from "../../src/core/bytes.ts";
+import { stringValue } from "../../src/data/header.ts";
+import type { KeyspaceDeclaration } from "../../src/node/api.ts";
+import { sleep, TestCluster, type TestNode, until } from "../cluster/cluster.testkit.ts";
+import { extent } from "../extent.ts";
+import { PATIENCE_MS } from "../patience.ts";
+
+const BANKS: readonly KeyspaceDeclaration[] = [
+  { name: "ranged", placement: "range", shards: 2 },
+  { name: "primary", replication: "primary", shards: 1 },
+  { name: "chain", replication: "chain", shards: 1 },
+  { name: "active", replication: "active", shards: 1 },
+];
+const OTHERS: readonly KeyspaceDeclaration[] = [
+  { name: "causes", shards: 4 },
+  { name: "gossip", replication: "gossip", shards: 1 },
+  { name: "paxos", replication: "paxos", shards: 1 },
+];
+const ACCOUNTS = BANKS.flatMap(({ name }) => Array.from({ length: 10 }, (_, i) => `${name}:${i}`));
+/** Each is incremented only after the one before it. */
+const CHAIN = ["causes:a", "causes:b", "causes:c", "causes:d"];
+
+const succeeds = (request: Promise<unknown>): Promise<boolean> =>
+  request.then(
+    () => true,
+    () => false,
+  );
+
+async function checkBooks(repository: Repository, manifest: Manifest): Promise<void> {
+  const chunks = await Promise.all(chunksOf(manifest).map((hash) => repository.get(hash)));
+  const pieces = chunks.flatMap(decodeChunk);
+  const valueOf = (name: string): number =>
+    Number(binaryString(stringValue(pieces.find(({ key }) => key === name)!.header!)));
+  expect(pieces.map(({ key }) => key).sort()).toEqual(
+    [...ACCOUNTS, ...CHAIN, "gossip:large", "paxos:a"].sort(),
+  );
+  expect(ACCOUNTS.map(valueOf).reduce((sum, balance) => sum + balance)).toBe(0);
+  expect(CHAIN.map(valueOf)).toEqual(CHAIN.map(valueOf).sort((a, b) => b - a));
+}
+
+test("every backup balances, and is restored as it was", async () => {
+  const cluster = await TestCluster.create(3);
+  onTestFinished(() => cluster.end());
+  cluster.start();
+  await cluster.untilReady();
+  const [first, second, third] = cluster.nodes as [TestNode, TestNode, TestNode];
+  const clients = cluster.nodes.map((node) => node.client());
+  onTestFinished(() => clients.forEach((client) => client.disconnect()));
+  for (const spec of [...BANKS, ...OTHERS])
+    await until(async () => {
+      await succeeds(third.admin({ type: "keyspace-create", spec }));
+      const all = await Promise.all(cluster.nodes.map((node) => node.status()));
+      return all.every((status) => status?.keyspaces.some(({ name }) => name === spec.name));
+    }, spec.name);
+  for (const key of [...ACCOUNTS, ...CHAIN, "paxos:a"])
+    await until(() => succeeds(clients[2]!.incrby(key, 0)), key);
+  await until(() => succeeds(clients[2]!.set("gossip:large", "x".repeat(1_200_000))), "a large value");
+  for (const client of clients) await expect.poll(() => client.exists("gossip:large")).toBe(1);
+
+  const load = { isOn: true, transfers: 0 };
+  const keepOn = async (step: (turn: number) => Promise<unknown>): Promise<void> => {
+    for (let turn = 0; load.isOn; turn++) await sleep((await succeeds(step(turn))) ? 2 : 100);
+  };
+  const account = (number: number): string => ACCOUNTS[number % ACCOUNTS.length]!;
+  const writers = [
+    ...clients.map((client, i) =>
+      keepOn(async (turn) => {
+        await client
+          .multi()
+          .decrby(account(7 * turn + i), turn + 1)
+          .incrby(account(11 * turn + 13), turn + 1)
+          .exec();
+        load.transfers++;
+      }),
+    ),
+    keepOn(async () => {
+      for (const key of CHAIN) await clients[2]!.incr(key);
+    }),
+    keepOn((turn) =>
+      third.admin({ type: "range-move", name: "ranged", key: "5", shard: turn % 2 }).then(() => sleep(30)),
+    ),
+  ];
+  onTestFinished(() => void (load.isOn = false));
+  await expect
+    .poll(async () => (await third.status())?.keyspaces.find(({ layout }) => layout)?.layout?.totals.moves)
+    .toBeGreaterThan(0);
+
+  const retries: string[] = [];
+  const supervision = {
+    signal: new AbortController().signal,
+    patience: PATIENCE_MS,
+    onRetry: (reason: string) => void retries.push(reason),
+    onProgress() {},
+  };
+  // Each is tried once, for a few seconds.
+  const urls = Array.from({ length: 60 }, () => `http://127.0.0.1:${first.ports.http}`);
+  await Repository.temporary((repository) =>
+    withCluster(urls, async (endpoint) => {
+      const take = async (sink: Sink = repository) =>
+        (await takeBackup(endpoint, [], sink, supervision)).manifest;
+      for (let round = 0; round < extent({ gate: 2, soak: 15 }); round++) {
+        await expect.poll(() => load.transfers).toBeGreaterThan(load.transfers + 3);
+        await checkBooks(repository, await take());
+      }
+
+      await cluster.untilWhole();
+      const manifest = await take({
+        put: (...chunk) => first.signal("SIGKILL").then(() => repository.put(...chunk)),
+        commit: (finished) => repository.commit(finished),
+      });
+      await checkBooks(repository, manifest);
+      load.isOn = false;
+      first.start();
+      await Promise.all(writers);
+      await cluster.untilWhole();
+
+      const transfers = manifest.keyspaces
+        .filter(({ keys }) => keys > 0)
+        .map((saved) => ({ saved, prefix: "", into: { ...saved.spec, name: `${saved.spec.name}2` } }));
+      const killing = { ...supervision, onProgress: () => void second.signal("SIGKILL") };
+      await new Restore(
+        endpoint,
+        repository,
+        { manifest, transfers, code: false, users: false, merges: false },
+        killing,
+      ).run();
+      expect(retries).not.toEqual([]);
+      const copy = await take();
+      for (const { saved, into } of transfers)
+        expect(
+          await digestOf(repository, copy.keyspaces.find(({ spec }) => spec.name === into.name)!, 0),
+        ).toEqual(await digestOf(repository, saved, 0));
+    }),
+  );
+});

@@ -1,0 +1,260 @@
+/** The commands of docs/BACKUP.md and their refusals, on single nodes in this process. */
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { hostname, tmpdir } from "node:os";
+import { join } from "node:path";
+import { Redis } from "ioredis";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { emptyTally } from "../../src/backup/endpoint.ts";
+import { BackupError } from "../../src/backup/errors.ts";
+import { fakeProcess } from "../../src/cli/context.testkit.ts";
+import { createNode } from "../../src/embedded/create-node.ts";
+import { Restores } from "../../src/server/backup/restores.ts";
+import { PATIENCE_MS } from "../patience.ts";
+
+const page = readFileSync(new URL("../../docs/BACKUP.md", import.meta.url), "utf8");
+const [taking, restoring, streaming, scheduling, inUse] = [...page.matchAll(/```sh\n([^`]*)\n```/g)].map(
+  ([, block]) => block!.split("\n"),
+);
+const root = mkdtempSync(join(tmpdir(), "kvorum-backups-"));
+const closers: (() => unknown)[] = [];
+const PASSWORD = "a-long-password";
+const MEMBERS = 20_000;
+
+const wordsOf = (line: string): string[] =>
+  line
+    .replace(/^kvorum /, "")
+    .split(" ")
+    .map((word) => (/^backups|\.kvorum$/.test(word) ? join(root, word) : word));
+
+async function start() {
+  const node = await createNode({
+    dataDir: mkdtempSync(join(root, "node-")),
+    respPort: 0,
+    httpPort: 0,
+    limits: { requestTimeout: 60_000 },
+  });
+  await node.ready(PATIENCE_MS);
+  const redis = new Redis(`redis://${node.addresses.resp}`);
+  closers.push(
+    () => redis.disconnect(),
+    () => node.close(),
+  );
+  const env = { KVORUM_URL: node.addresses.http! };
+  async function cli(line: string, user?: string): Promise<string> {
+    const words = wordsOf(line);
+    const [sign, file] = / [<>] /.test(line) ? words.splice(-2) : [];
+    const written: Buffer[] = [];
+    const { run, err } = fakeProcess({
+      env: { ...env, ...(user && { KVORUM_USER: user, KVORUM_PASSWORD: PASSWORD }) },
+      input: sign === "<" ? readFileSync(file!) : PASSWORD,
+      stdout: { write: (data) => void written.push(Buffer.from(data)), isTTY: false, columns: 120, rows: 8 },
+    });
+    if ((await run(...words)) !== 0) throw new Error(err());
+    if (sign === ">") writeFileSync(file!, Buffer.concat(written));
+    return Buffer.concat(written).toString();
+  }
+  const send = (line: string) => redis.call(line.split(" ")[0]!, line.split(" ").slice(1));
+  return { cli, send, redis, env };
+}
+
+const KEYSPACES = [
+  "carts --shards 3",
+  "events --shards 2 --placement range",
+  "likes --shards 2 --replication gossip",
+  "tags --shards 1 --replication gossip --conflicts timestamps",
+  "best --shards 1 --replication quorum --conflicts max",
+  "flags --shards 2 --replication paxos",
+];
+
+/** A write, and a read that shows it. */
+const STORIES = [
+  ["set carts:eu:1 a", "get carts:eu:1"],
+  ["set carts:eu:é b px 86400000", "pexpiretime carts:eu:é"],
+  ["hset carts:us:1 z 1 a 2", "hgetall carts:us:1"],
+  ["rpush list c a b", "lrange list 0 -1"],
+  ["zadd events:z 2 a 1.5 b", "zrange events:z 0 -1 withscores"],
+  ["xadd stream 1-1 f v", "xrange stream - +"],
+  ["xgroup create stream g 0", "xinfo groups stream"],
+  ["queue.add mail hello ID j", "queue.job mail j"],
+  ["ledger.append log a MORE b c", "ledger.prove log 1"],
+  ["directory.join rooms http://127.0.0.1:1", "type rooms"],
+  ["lock.acquire held me 3600000", "pexpiretime held"],
+  ["set likes:n 5 px 86400000", "pexpiretime likes:n"],
+  ["incrby likes:n 2", "get likes:n"],
+  ["hincrby likes:h f 3", "hgetall likes:h"],
+  ["zadd likes:z 0.5 m", "zcard likes:z"],
+  ["zincrby likes:z 2 m", "zscore likes:z m"],
+  ["sadd likes:s a b", "smembers likes:s"],
+  ["sadd tags:s a b", "scard tags:s"],
+  ["srem tags:s a", "smembers tags:s"],
+  ["set best:n 9", "get best:n"],
+  ["set flags:a on px 86400000", "pexpiretime flags:a"],
+  ["incr flags:b", "get flags:b"],
+] as const;
+
+let source: Awaited<ReturnType<typeof start>>;
+let script: string;
+beforeAll(async () => {
+  source = await start();
+  for (const keyspace of KEYSPACES) await source.cli(`keyspace create ${keyspace}`);
+  for (const [write] of STORIES) await source.send(write);
+  await source.redis.sadd(
+    "carts:huge",
+    Array.from({ length: MEMBERS }, (_, i) => `member-${i}`.padEnd(40, "x")),
+  );
+  await source.redis.set(Buffer.from([0xff, 0, 0xfe]), Buffer.alloc(3_000_000, "large"));
+  await source.redis.function(
+    "LOAD",
+    "#!lua name=lib\nredis.register_function('seven', function() return 7 end)",
+  );
+  script = (await source.redis.script("LOAD", "return 8")) as string;
+  for (const line of taking!) await source.cli(line);
+});
+afterAll(async () => {
+  for (const close of closers) await close();
+  rmSync(root, { recursive: true });
+});
+
+const filesOf = (name: string): string[] =>
+  readdirSync(join(root, name), { recursive: true, encoding: "utf8" }).map((file) => join(root, name, file));
+const backUp = async (line: string) =>
+  JSON.parse(await source.cli(`backup ${line} --json`)) as { id: string; time: string; addedBytes: number };
+
+test("a new cluster gets every kind of key, and fencing tokens go on above those given out since", async () => {
+  const later = (await source.send("lock.acquire fence me 100")) as number;
+  const target = await start();
+  await target.cli(restoring![0]!);
+  expect(await target.redis.dbsize()).toBe(0);
+  expect(await target.cli(restoring![1]!)).not.toContain("note:");
+  for (const read of [
+    ...STORIES.map((story) => story[1]),
+    "smembers carts:huge",
+    "fcall seven 0",
+    `evalsha ${script} 0`,
+  ])
+    expect([read, await target.send(read)]).toEqual([read, await source.send(read)]);
+  expect(await target.redis.strlen(Buffer.from([0xff, 0, 0xfe]))).toBe(3_000_000);
+  await expect(target.send("lock.acquire held you 1000")).rejects.toThrow("LOCKED");
+  expect(await target.send("lock.acquire fence you 100")).toBeGreaterThan(later + 1_000_000);
+  const lease = async ({ send }: typeof source): Promise<number> => {
+    const joined = (await send("directory.join rooms http://127.0.0.1:2")) as unknown[];
+    return joined[joined.indexOf("lease") + 1] as number;
+  };
+  expect(await lease(target)).toBeGreaterThan((await lease(source)) + 1_000_000);
+  expect(filesOf("backups").filter((file) => (statSync(file).mode & 0o077) !== 0)).toEqual([]);
+
+  const changed = ["carts:eu:1", "likes:n", "flags:b"];
+  for (const key of changed) await target.redis.set(key, "newer");
+  await target.redis.del("carts:eu:é", "carts:us:1");
+  await expect(target.cli("restore backups")).rejects.toThrow("already has keys");
+  await target.cli(inUse![0]!);
+  expect(await target.redis.get("carts-old:eu:1")).toBe("a");
+  expect(await target.cli(inUse![1]!)).toContain("1 key restored, 1 already there");
+  expect(await target.cli("restore backups --prefix carts:us:")).toContain("1 key restored");
+  expect(await target.cli("restore backups --merge")).not.toMatch(/[1-9] keys? restored|note:/);
+  for (const key of changed) expect(await target.redis.get(key)).toBe("newer");
+});
+
+test("streams; one that is cut short restores nothing", async () => {
+  for (const line of streaming!) await source.cli(line);
+  expect(await source.redis.scard("carts-copy:huge")).toBe(MEMBERS);
+  await source.cli("keyspace drop carts-copy --yes");
+  writeFileSync(join(root, "short.kvorum"), readFileSync(join(root, "carts.kvorum")).subarray(0, -1));
+  await expect(source.cli("restore short.kvorum --as short")).rejects.toThrow("ends before its manifest");
+  expect(await source.cli("keyspace list")).not.toContain("short");
+});
+
+test("later runs store only what changed; points in time; retention", async () => {
+  const first = await backUp("backups-t --keyspace carts");
+  await source.redis.sadd("carts:huge", "a new first member");
+  const second = await backUp("backups-t --keyspace carts");
+  expect(second.addedBytes).toBeLessThan(first.addedBytes / 2);
+  await source.cli(`restore backups-t --as then --at ${new Date(Date.parse(second.time) - 1).toISOString()}`);
+  expect(await source.redis.scard("then:huge")).toBe(MEMBERS);
+  await source.cli("keyspace drop then --yes");
+  const other = await backUp("backups-t --keyspace best");
+  const files = filesOf("backups-t").length;
+  const third = await backUp("backups-t --keyspace carts --keep 1");
+  expect(third.addedBytes).toBe(0);
+  expect(filesOf("backups-t").length).toBeLessThan(files - 1);
+  expect(await source.cli("backup verify backups-t")).toBe(`${other.id}: sound\n${third.id}: sound\n`);
+});
+
+test("damage is found before anything is written, and the next backup does not inherit it", async () => {
+  await backUp("backups-d --keyspace best");
+  const [chunk, manifest] = [".gz", ".json"].map(
+    (end) => filesOf("backups-d").find((file) => file.endsWith(end))!,
+  );
+  cpSync(filesOf("backups").find((file) => file.endsWith(".gz") && statSync(file).size > 1000)!, chunk!);
+  for (const line of ["backup verify backups-d", "restore backups-d --as broken"])
+    await expect(source.cli(line)).rejects.toThrow("checksum");
+  expect(await source.cli("keyspace list")).not.toContain("broken");
+  await backUp("backups-d --keyspace best");
+  await source.cli("backup verify backups-d");
+  writeFileSync(manifest!, readFileSync(manifest!, "utf8").replace("max", "min"));
+  await expect(source.cli("backup prune backups-d --keep 1")).rejects.toThrow("checksum");
+  writeFileSync(manifest!, '{"format":2}');
+  await expect(source.cli("backup list backups-d")).rejects.toThrow("has format 2");
+  writeFileSync(join(root, "backups-d/lock"), `${process.pid} on ${hostname()}`);
+  await expect(source.cli("backup backups-d")).rejects.toThrow("holds");
+});
+
+/** The next restore's first chunk with the huge set in it never arrives. */
+function loseOneChunk(outcome: () => Promise<ReturnType<typeof emptyTally>>): void {
+  const spy = vi.spyOn(Restores.prototype, "keys").mockImplementationOnce(outcome);
+  onTestFinished(() => spy.mockRestore());
+}
+
+test("a restore is continued after an interruption, and sends a collection again whose start was lost", async () => {
+  const line = "restore backups --prefix carts:huge --as again";
+  loseOneChunk(() => Promise.reject(new BackupError("the disk is full", "")));
+  await expect(source.cli(line)).rejects.toThrow(/incomplete[^]*--merge/);
+  loseOneChunk(async () => emptyTally());
+  expect(await source.cli(`${line} --merge`)).toContain("again: 1 key restored");
+  expect(await source.redis.smembers("again:huge")).toHaveLength(MEMBERS);
+});
+
+test("a test restore notices keys that did not arrive", async () => {
+  loseOneChunk(async () => emptyTally());
+  await expect(source.cli("backup backups-r --keyspace events --test")).rejects.toThrow(
+    "differs from the backup in events",
+  );
+});
+
+test("a schedule runs until it is stopped", async () => {
+  const { run, printed, signal } = fakeProcess({ env: source.env });
+  const ended = run(
+    ...wordsOf(scheduling![0]!.replace("backups", "backups-s").replace("1h --keep 48", "1s --keep 1")),
+    "--keyspace",
+    "best",
+  );
+  await printed(/all equal\nremoved/);
+  signal("SIGTERM");
+  expect(await ended).toBe(0);
+});
+
+test("users come back with their passwords and roles; only administrators may back up or restore", async () => {
+  const [old, fresh] = await Promise.all([start(), start()]);
+  await old.cli("user add root --admin");
+  await old.cli("user add app --grant write:*", "root");
+  await old.cli("backup backups-u --test", "root");
+  expect(await fresh.cli("restore backups-u")).toContain("users restored: root, app");
+  for (const line of ["backup backups-u", "restore backups-u"])
+    await expect(fresh.cli(line, "app")).rejects.toThrow("lacks the role");
+});
+
+test.each([
+  ["backup backups --keyspace nothing", 'no keyspace "nothing"'],
+  ["backup backups --keep 0", "--keep"],
+  ["backup - --every 1h", "need a directory"],
+  ["restore backups --as x", "one keyspace"],
+  ["restore backups --keyspace nothing", "no backup has"],
+  ["restore backups --keyspace carts --as likes", "cannot hold"],
+  ["restore backups --keyspace carts --as flags", "cannot hold"],
+  ["restore backups --keyspace carts --prefix eu:", "none of the keyspaces"],
+  ["restore backups --prefix carts:*", "no key of this backup"],
+  ["restore backups --at 2001-01-01T00:00Z", "the oldest backup is of"],
+  ["restore backups --at 2999-01-01T00:00+01:00", "changes are kept up to"],
+  ["restore backups --at 2026-02-30T00:00", "neither a time"],
+  ["restore -", "not a Kvorum backup"],
+])("%s is refused", (line, reason) => expect(source.cli(line)).rejects.toThrow(reason));
