@@ -2,7 +2,7 @@
  * `kvorum import` and `export` between a local Redis and a cluster, check and comparison included. Nine keys in ten are strings of 100
  * bytes, the rest hashes of five fields; one in five expires.
  *
- *   npm run build && node bench/import.mjs [--keys 100000] [--nodes 3] [--only live] [--port 24900]
+ *   npm run build && node bench/import.mjs [--keys 50000] [--nodes 3] [--only live] [--port 24900]
  */
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -22,7 +22,7 @@ end`;
 
 const option = (fallback) => ({ type: "string", default: fallback });
 const { values } = parseArgs({
-  options: { keys: option("100000"), nodes: option("3"), only: option(""), port: option("24900") },
+  options: { keys: option("50000"), nodes: option("3"), only: option(""), port: option("24900") },
 });
 const port = Number(values.port);
 const redisPort = String(port - 1);

@@ -103,8 +103,10 @@ export class ReplyParser {
   }
 
   #line(): string {
-    const at = this.#buffer.subarray(0, this.#end).indexOf("\r\n", this.#offset, "latin1");
-    if (at < 0) {
+    // Lines are short: `indexOf` would cost more than it saves.
+    let at = this.#offset;
+    while (at + 1 < this.#end && (this.#buffer[at] !== 0x0d || this.#buffer[at + 1] !== 0x0a)) at++;
+    if (at + 1 >= this.#end) {
       if (this.#end - this.#offset > 65_536) throw new ProtocolError("a line of a reply does not end");
       throw new Incomplete(this.#end + 1);
     }
@@ -118,7 +120,7 @@ export class ReplyParser {
     const size = length(header);
     const end = this.#offset + size;
     if (end + 2 > this.#end) throw new Incomplete(end + 2);
-    const bytes = Uint8Array.from(this.#buffer.subarray(this.#offset + skip, end));
+    const bytes = new Uint8Array(this.#buffer.subarray(this.#offset + skip, end));
     this.#offset = end + 2;
     return bytes;
   }

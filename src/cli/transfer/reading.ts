@@ -15,7 +15,16 @@ import { infoField, mergesAt, type Server } from "./server.ts";
 /** So much of a string is fetched without asking for its length. */
 const SHORT_BYTES = 8_192;
 const DUMP_BOUNDS = { elements: 100_000, bytes: BATCH_BYTES };
-const TYPES: readonly string[] = ["string", "list", "set", "hash", "zset", "stream"];
+const LENGTHS: Readonly<Record<string, string>> = {
+  string: "STRLEN",
+  list: "LLEN",
+  set: "SCARD",
+  hash: "HLEN",
+  zset: "ZCARD",
+  stream: "XLEN",
+};
+/** Of collections with up to `elements`, the `first` and then one in `every` are weighed. The others count as `leastBytes` or more. */
+const SAMPLE = { elements: 128, first: 4, every: 64, leastBytes: 16_384 };
 const OWN_TYPES: readonly string[] = ["queue", "ledger", "lock", "directory"];
 
 interface Head {
@@ -87,15 +96,13 @@ export async function* readKeys(server: Server, keys: readonly string[]): AsyncG
     else others.push(head);
   }
 
-  const sizes = await link.all(
-    others.map(({ key, type }) => (type === "string" ? ["STRLEN", key] : ["MEMORY", "USAGE", key])),
-  );
+  const sizes = await sizesOf(server, others);
   const group: Head[] = [];
   let groupBytes = 0;
   for (const [at, head] of others.entries()) {
     const { key, type } = head;
     const size = sizes[at];
-    if (!TYPES.includes(type))
+    if (!Object.hasOwn(LENGTHS, type))
       yield {
         kind: "unfit",
         key,
@@ -113,6 +120,30 @@ export async function* readKeys(server: Server, keys: readonly string[]): AsyncG
     }
   }
   yield* readSmall(server, group);
+}
+
+/** Roughly, in bytes. Kvorum answers MEMORY USAGE one at a time, so there a sample stands for the small collections. */
+async function sizesOf({ link, keyspaces }: Server, heads: readonly Head[]): Promise<Reply[]> {
+  const weigh = ({ key, type }: Head): Words =>
+    type === "string" ? ["STRLEN", key] : ["MEMORY", "USAGE", key];
+  if (keyspaces.size === 0) return link.all(heads.map(weigh));
+  const lengths = (await link.all(heads.map(({ key, type }) => [LENGTHS[type] ?? "EXISTS", key]))).map(
+    Number,
+  );
+  const sample = [...heads.keys()]
+    .filter((at) => heads[at]!.type !== "string")
+    .filter((at, nth) => lengths[at]! > SAMPLE.elements || nth < SAMPLE.first || nth % SAMPLE.every === 0);
+  const replies = await link.all(sample.map((at) => weigh(heads[at]!)));
+  const weights = new Map(sample.map((at, nth) => [at, replies[nth]]));
+  const perElement = Math.max(
+    0,
+    ...sample.map((at) => Number(weights.get(at)) / Math.max(1, lengths[at]!) || 0),
+  );
+  return lengths.map((length, at) =>
+    heads[at]!.type === "string"
+      ? length
+      : (weights.get(at) ?? Math.max(SAMPLE.leastBytes, length * perElement || 0)),
+  );
 }
 
 async function* readSmall(server: Server, heads: readonly Head[]): AsyncGenerator<Item> {
