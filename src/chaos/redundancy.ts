@@ -1,9 +1,7 @@
 /** Does every shard have all the replicas it should have, each of them caught up? */
 import { promisesOf } from "../core/replications.ts";
 import type { NodeStatus, ReplicaStatus } from "../node/api.ts";
-
-/** Under load followers are always a few entries behind. */
-const MOST_BEHIND = 2000;
+import { MOST_BEHIND } from "../node/report/maintenance.ts";
 
 /** What is missing, in words; null: nothing. `statuses`: of all nodes, which are all ready. */
 export function redundancyMissing(statuses: readonly NodeStatus[]): string | null {

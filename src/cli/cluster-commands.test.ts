@@ -330,8 +330,28 @@ describe("kvorum node", () => {
     expect(await wrong.run("node", "remove", "n9", "--url", url)).toBe(2);
     expect(wrong.err()).toMatch(/no node named n9[^]*n1, n2, n3/);
     const right = fakeProcess();
-    expect(await right.run("node", "remove", "n3", "--url", url)).toBe(0);
+    expect(await right.run("node", "remove", "n3", "--no-wait", "--url", url)).toBe(0);
     expect(nodes[0]!.adminRequests).toEqual([{ type: "node-remove", node: "n3" }]);
+  });
+
+  it("says that a removed node may be stopped only when no group needs its vote", async () => {
+    const { url, nodes } = await cluster();
+    const impatient = fakeProcess();
+    expect(await impatient.run("node", "remove", "n3", "--timeout", "0", "--url", url)).toBe(1);
+    expect(impatient.err()).toContain("do not stop n3 yet");
+
+    const { run, out, err, printed } = fakeProcess({ isTTY: true });
+    const exit = run("node", "remove", "n3", "--url", url);
+    await printed(/ok/);
+    const { state } = nodes[0]!;
+    const system = { ...state.replicas[0]!, voters: [nodeId(1), nodeId(2)] };
+    const left = { ...state, nodes: state.nodes.slice(0, 2) };
+    nodes[0]!.state = { ...left, replicas: [{ ...system, outgoing: [nodeId(1), nodeId(3)] }] };
+    await expect.poll(err).toContain("at least 1 group");
+    expect(out()).not.toContain("may be stopped");
+    nodes[0]!.state = { ...left, replicas: [system] };
+    expect(await exit).toBe(0);
+    expect(out()).toContain("n3 has left the cluster: it may be stopped");
   });
 
   it("moves the leadership of one group, of the system group, of all", async () => {

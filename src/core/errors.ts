@@ -357,6 +357,16 @@ export const HTTP_ERRORS = {
     sentence: "Path and headers exceed 64 KiB.",
     hint: "Put long keys into the body of a batch.",
   },
+  "node-needed": {
+    status: 409,
+    sentence: "The cluster cannot spare the node at present.",
+    hint: "Try again when the other nodes are up and have caught up.",
+  },
+  "cannot-restart": {
+    status: 409,
+    sentence: "The node would not start again, so it keeps running.",
+    hint: "Correct what the message names; the node keeps running meanwhile.",
+  },
   "forbidden-host": {
     status: 403,
     sentence: "The node is not known by the name in the Host header.",

@@ -196,6 +196,7 @@ export class Running {
       change: (command, done) => this.administration.change(command, done),
       decides: () => this.replicas.ordered(SYSTEM_GROUP)?.isReady ?? false,
       isUp: (node) => transport.isUp(node),
+      versionOf: (node) => transport.versionOf(node),
       isDead: (node) => {
         const state = this.members?.stateOf(node) ?? null;
         return state === null ? null : state === "dead" || state === "left";

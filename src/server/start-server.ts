@@ -35,6 +35,7 @@ import type { CommandOptions } from "./http/commands/routes.ts";
 import { etcdEngine } from "./etcd-engine.ts";
 import { HeldPorts } from "./held-ports.ts";
 import type { DevLink } from "./dev-link.ts";
+import type { Restarter } from "./restart.ts";
 import { ProcessBox } from "./process-box.ts";
 
 export interface RunningServer {
@@ -71,6 +72,7 @@ export async function startServer(
   doors = ALL_DOORS,
   route: (peer: Address) => Address = (peer) => peer,
   dev?: DevLink,
+  restarter?: Restarter,
 ): Promise<RunningServer> {
   const directory = isAbsolute(options.dataDir) ? options.dataDir : resolve(options.dataDir);
   const lock = await lockDirectory(directory);
@@ -158,7 +160,7 @@ export async function startServer(
     const http =
       ports.http === null
         ? null
-        : await openHttp({ ...behind, holder, resp: () => resp }, options, ports.http, dev);
+        : await openHttp({ ...behind, holder, restarter, resp: () => resp }, options, ports.http, dev);
     if (http !== null) opened.push(() => http.close());
     const shared = new Shared(node, log, respOptions(options));
     shared.notifications.flags = canonicalFlags(options.notifyKeyspaceEvents) ?? "";
@@ -294,6 +296,7 @@ interface Behind {
   readonly log: Logger;
   readonly loopDelays: LoopDelays;
   readonly tls?: TlsIdentity;
+  readonly restarter?: Restarter | undefined;
 }
 
 function openHttp(
@@ -302,7 +305,8 @@ function openHttp(
   port: number,
   dev: DevLink | undefined,
 ): Promise<HttpServer> {
-  const { host, allowedHosts, corsOrigins, openMetrics, limits: clientLimits } = options;
+  const { host, corsOrigins, openMetrics, limits: clientLimits } = options;
+  const allowedHosts = [...options.allowedHosts, options.advertiseHost ?? host];
   const console = { ...options.console, ...(dev && { dev: { port: dev.port, here: false } }) };
   const http = { host, port, allowedHosts, corsOrigins, openMetrics, console, clientLimits, ...behind };
   return startHttpServer(node, http, log);

@@ -10,7 +10,7 @@ import { redundancyMissing } from "../../src/chaos/redundancy.ts";
 import { PATIENCE_MS } from "../patience.ts";
 import type { AdminRequest, AdminResult, NodeStatus } from "../../src/node/api.ts";
 
-const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
+export const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 
 export interface Ports {
   readonly resp: number;
@@ -27,6 +27,8 @@ export class TestNode {
   args: readonly string[];
   /** Options of Node itself. */
   execArgv: readonly string[] = [];
+  /** Which version runs. */
+  main = MAIN;
   #process: ChildProcess | null = null;
 
   constructor(name: string, ports: Ports, directory: string, args: readonly string[]) {
@@ -46,7 +48,7 @@ export class TestNode {
       process.execPath,
       [
         ...this.execArgv,
-        MAIN,
+        this.main,
         "serve",
         `--name=${this.name}`,
         `--data-dir=${this.directory}`,
@@ -59,7 +61,8 @@ export class TestNode {
         "--limits-request-timeout=30s",
         ...this.args,
       ],
-      { stdio: ["ignore", "pipe", "pipe"] },
+      // The last release refuses variables that it does not know.
+      { stdio: ["ignore", "pipe", "pipe"], env: { ...process.env, KVORUM_SOAK: undefined } },
     );
     const log = createWriteStream(`${this.directory}.log`, { flags: "a" });
     child.stdout.pipe(log, { end: false });

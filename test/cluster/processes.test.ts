@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { freePorts } from "../../src/chaos/free-ports.ts";
+import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { until } from "./cluster.testkit.ts";
 
 const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
@@ -55,6 +56,10 @@ class Machine {
     const pid = (directory: string) =>
       (JSON.parse(readFileSync(join(directory, "lock"), "utf8")) as { pid: number }).pid;
     return [pid(this.#data), pid(join(this.#data, "processes", "2"))];
+  }
+
+  get url(): string {
+    return /n1 is ready.*(http:\S+)/.exec(this.#out)![1]!;
   }
 
   timesReady(name: string): number {
@@ -106,6 +111,17 @@ beforeAll(async () => {
 
 afterAll(() => machine.remove());
 
+test("a process restarts on request, and the other one stays", async () => {
+  const [first, second] = machine.pids;
+  await expect
+    .poll(() => fakeProcess().run("node", "restart", "n1.2", "--force", "--url", machine.url), {
+      interval: 1000,
+    })
+    .toBe(0);
+  expect(machine.pids[0]).toBe(first);
+  expect(machine.pids[1]).not.toBe(second);
+});
+
 test("clients of the shared port are handed to the processes in turn, and each serves every key", async () => {
   const clients = [];
   for (let i = 0; i < 4; i++) clients.push(await machine.client(port));
@@ -121,9 +137,10 @@ test("clients of the shared port are handed to the processes in turn, and each s
 });
 
 test("a process that is killed comes back with what it had, the other serves meanwhile", async () => {
+  const before = machine.timesReady("n1.2");
   const [first, second] = machine.pids;
   process.kill(second, "SIGKILL");
-  await until(async () => machine.timesReady("n1.2") === 2, "n1.2 to come back");
+  await until(async () => machine.timesReady("n1.2") > before, "n1.2 to come back");
   expect(machine.timesReady("n1")).toBe(1);
   expect(machine.pids[0]).toBe(first);
   expect(machine.pids[1]).not.toBe(second);

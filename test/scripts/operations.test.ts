@@ -1,4 +1,4 @@
-/** docs/OPERATIONS.md founds a cluster of three machines: here they are three directories, with ports of their own on loopback. */
+/** docs/DEPLOY.md founds a cluster of three machines: here they are three directories, with ports of their own on loopback. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { freePorts } from "../../src/chaos/free-ports.ts";
 import { blocksOf, commandsOf, ROOT, run } from "./readme.testkit.ts";
 
-const PAGE = readFileSync(join(ROOT, "docs/OPERATIONS.md"), "utf8");
+const PAGE = readFileSync(join(ROOT, "docs/DEPLOY.md"), "utf8");
 const MAIN = join(ROOT, "dist/cli/main.js");
 const blocks = blocksOf(PAGE);
 const [prepare, start, use] = blocks.filter(({ language }) => language === "sh");
@@ -93,6 +93,6 @@ test("three machines found a cluster with TLS and a login", async () => {
 });
 
 test("the unit for systemd starts the node as the page does", () => {
-  const unit = blocks.find(({ language }) => language === "ini")!.code;
-  expect(unit).toContain(`ExecStart=/usr/local/bin/${start!.code.trim()}\n`);
+  const unit = readFileSync(join(ROOT, "deploy/systemd/kvorum.service"), "utf8");
+  expect(unit).toContain(`ExecStart=${start!.code.trim()}\n`);
 });

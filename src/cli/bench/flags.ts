@@ -9,7 +9,8 @@ import {
   PROTOCOLS,
   WORKLOAD_NAMES,
 } from "../../bench/settings.ts";
-import { ambiguity, parseBytes, parseDuration } from "../../server/notation.ts";
+import { ambiguity, parseBytes } from "../../server/notation.ts";
+import { durationOf } from "../duration-flag.ts";
 import { usage } from "../failure.ts";
 import { numberOf } from "../sim/flags.ts";
 
@@ -42,7 +43,6 @@ export interface BenchFlags {
 
 const MOST_SLOTS = 16_384;
 const MOST_VALUE_BYTES = 64 * 1_048_576;
-const LONGEST_MS = 24 * 3_600_000;
 
 export function settingsOf(named: string | undefined, flags: BenchFlags): BenchSettings {
   const wanted = DEFAULT_SETTINGS;
@@ -106,16 +106,6 @@ function oneOf<T extends string>(flag: string, text: string | undefined, names: 
   const found = names.find((name) => name === text.trim().toLowerCase());
   if (found === undefined) throw usage(`${flag} is not "${text}"`, `There are: ${names.join(", ")}.`);
   return found;
-}
-
-function durationOf(flag: string, text: string | undefined, least: number): number | undefined {
-  if (text === undefined) return undefined;
-  const value = parseDuration(text, "s");
-  if (value !== null && value >= least && value <= LONGEST_MS) return value;
-  throw usage(
-    `${flag} must be a duration from ${least} ms to a day; ${ambiguity(text) ?? `"${text}" is none`}`,
-    `For example: ${flag} 30s, or 500ms, or 2m; a number alone is seconds.`,
-  );
 }
 
 function sizeOf(text: string | undefined): number | undefined {

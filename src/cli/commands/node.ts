@@ -8,7 +8,9 @@ import type { CliContext } from "../context.ts";
 import { CliError, messageOf, usage } from "../failure.ts";
 import { administer, nodeUrls, reachNode } from "../http-client.ts";
 import { addHelp, command, URL_OPTION } from "../help.ts";
-import { nearest } from "../text/suggest.ts";
+import { noSuchNode } from "../nodes/names.ts";
+import { addRemove } from "../nodes/remove.ts";
+import { addRestart } from "../nodes/restart.ts";
 import { type Column, table } from "../text/table.ts";
 import { plural } from "../text/units.ts";
 
@@ -21,10 +23,13 @@ export function defineNode(node: Command, context: CliContext): void {
     ["kvorum node list", ""],
     ["kvorum node add n4", "prints what to start on the new machine"],
     ["kvorum node remove n1", "moves its replicas to other nodes"],
+    ["kvorum node restart --rolling", "one node at a time"],
     ["kvorum node transfer-leader all --to n2", ""],
   ]);
   addList(node, context);
-  addMembers(node, context);
+  addAdd(node, context);
+  addRemove(node, context);
+  addRestart(node, context);
   addTransfer(node, context);
 }
 
@@ -70,7 +75,7 @@ function listText(status: NodeStatus, context: CliContext): string {
   return table(columns, rows, style);
 }
 
-function addMembers(node: Command, context: CliContext): void {
+function addAdd(node: Command, context: CliContext): void {
   const add = command(node, "add <name>")
     .description("Print the command that starts a new node. Nodes add themselves: they join when they start.")
     .option(...URL_OPTION)
@@ -85,20 +90,6 @@ function addMembers(node: Command, context: CliContext): void {
       context.stdout.write(addText(name, status, url.startsWith("https:"), context));
     });
   addHelp(add, [["kvorum node add n4", ""]]);
-
-  const remove = command(node, "remove <name>")
-    .description("Remove a node from the cluster: its replicas move to other nodes, then it may be stopped.")
-    .option(...URL_OPTION)
-    .action(async (name: string, flags: UrlFlag) => {
-      const { url, status } = await reachNode(nodeUrls(flags.url, context.env));
-      requireNode(status, name);
-      const detail = await administer(url, { type: "node-remove", node: name });
-      context.stdout.write(`${context.style.green("ok")}  ${detail}\n`);
-    });
-  addHelp(remove, [
-    ["kvorum node remove n1", ""],
-    ["kvorum status --watch", "see its replicas move"],
-  ]);
 }
 
 function addText(name: string, status: NodeStatus, isEncrypted: boolean, context: CliContext): string {
@@ -199,15 +190,4 @@ async function moveLeaders(
       "Try again once `kvorum status` shows no lag.",
     );
   }
-}
-
-function requireNode(status: NodeStatus, name: string): void {
-  const names = status.nodes.map((info) => info.name);
-  if (!names.includes(name)) throw noSuchNode(name, names);
-}
-
-function noSuchNode(name: string, names: readonly string[]): CliError {
-  const near = nearest(name, names);
-  const meant = near === null ? "" : ` Did you mean ${near}?`;
-  return usage(`the cluster has no node named ${name}.${meant}`, `Its nodes: ${names.join(", ")}.`);
 }

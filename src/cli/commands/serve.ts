@@ -3,24 +3,35 @@ import { Option, type Command } from "commander";
 import { OPTION_LEAVES, type OptionLeaf, type ServerOptions } from "../../server/options.ts";
 import { DevLink } from "../../server/dev-link.ts";
 import type { ServerLogger } from "../../server/logger.ts";
+import { parseBoolean } from "../../server/notation.ts";
 import { leftOutWarnings } from "../../server/processes/left-out.ts";
 import { Supervision } from "../../server/processes/supervision.ts";
+import { RESTART_EXIT_CODE, type Restarter, SUPERVISED_VARIABLE } from "../../server/restart.ts";
 import type { RunningServer } from "../../server/start-server.ts";
 import type { CliContext } from "../context.ts";
-import { CliError, codeOf, EXIT, messageOf } from "../failure.ts";
+import { CliError, codeOf, EXIT, messageOf, usage } from "../failure.ts";
 import { addHelp } from "../help.ts";
 import { explainOptions, showOption } from "../options/explain.ts";
-import { loadOptions } from "../options/load.ts";
+import { type LoadedOptions, loadOptions } from "../options/load.ts";
 import { flagOf, pathOf } from "../options/names.ts";
 import { createEnd, type EndOfServe } from "../serve/end.ts";
 import { type Notices, supervisedNotices, terminalNotices } from "../serve/notices.ts";
 import { runProcesses } from "../serve/processes.ts";
+import {
+  faultOfCommand,
+  faultOfFiles,
+  faultOfProcess,
+  type Outcome,
+  superviseSelf,
+  tellOpened,
+} from "../serve/restarts.ts";
 
 const POLL_MS = 100;
 
 interface ServeFlags {
   readonly config?: string;
   readonly explainConfig?: true;
+  readonly check?: true;
   readonly supervised?: string;
   readonly devPort?: string;
   readonly [attribute: string]: unknown;
@@ -30,6 +41,7 @@ export function defineServe(serve: Command, context: CliContext): void {
   serve
     .option("--config <file>", "YAML file with options (KVORUM_CONFIG)")
     .option("--explain-config", "print every option with its value and where it came from, and exit")
+    .option("--check", "check the options, the certificates and the password file, and exit")
     // One of several processes: the options come from its supervisor, the name is for who looks at a list of processes.
     .addOption(new Option("--supervised <name>").hideHelp())
     // A node of `kvorum dev`, which listens there.
@@ -39,7 +51,10 @@ export function defineServe(serve: Command, context: CliContext): void {
   serve.action(async (flags: ServeFlags) => {
     if (flags.supervised !== undefined) {
       const supervision = await Supervision.begin();
-      await run(supervision.options, context, supervisedNotices(supervision));
+      const check = (): Promise<string | null> => faultOfProcess(supervision.options, context);
+      exitAfter(
+        await run(supervision.options, context, supervisedNotices(supervision), { check, failure: null }),
+      );
       return;
     }
     const given = options.map(({ leaf, option }) => [pathOf(leaf), flags[option.attributeName()]] as const);
@@ -47,17 +62,14 @@ export function defineServe(serve: Command, context: CliContext): void {
     if (flags.explainConfig === true) {
       for (const warning of loaded.warnings) context.stderr.write(`warning: ${warning}\n`);
       context.stdout.write(explainOptions(loaded, context.style));
-    } else if (loaded.options.processes > 1) await runProcesses(loaded.options, context, loaded.warnings);
-    else {
-      const { options: single, warnings } = loaded;
-      await run(
-        single,
-        context,
-        terminalNotices(single, context),
-        [...warnings, ...leftOutWarnings(single.dataDir, single.name, 1)],
-        flags.devPort === undefined ? undefined : new DevLink(Number(flags.devPort)),
+    } else if (flags.check === true) {
+      const fault = await faultOfFiles(loaded.options);
+      if (fault !== null) throw usage(fault, "Correct the file, or the option that names it.");
+      context.stdout.write(
+        `${context.style.green("ok")}  the options and the files that they name are valid\n`,
       );
-    }
+    } else if (loaded.options.processes > 1) await runProcesses(loaded.options, context, loaded.warnings);
+    else await runSingle(loaded, flags, context);
   });
   addHelp(
     serve,
@@ -76,7 +88,8 @@ export function defineServe(serve: Command, context: CliContext): void {
       "  kvorum serve --name n1 --initial n1=HOST1:7412,n2=HOST2:7412,n3=HOST3:7412",
       "",
       "Every option can also be set in the YAML file (limits.requestTimeout as a key of limits) or in the environment",
-      "(KVORUM_LIMITS_REQUEST_TIMEOUT). Exit codes: 0 stopped, 1 failed, 2 wrong options.",
+      "(KVORUM_LIMITS_REQUEST_TIMEOUT). Exit codes: 0 stopped, 1 failed, 2 wrong options,",
+      "75 start it again (`kvorum node restart`, only with KVORUM_SUPERVISED=true).",
     ].join("\n"),
   );
 }
@@ -93,19 +106,61 @@ function flagFor(leaf: OptionLeaf): Option {
   return option;
 }
 
+function exitAfter(outcome: Outcome): void {
+  if (outcome === "restart") process.exitCode = RESTART_EXIT_CODE;
+}
+
+async function runSingle(
+  { options, warnings }: LoadedOptions,
+  flags: ServeFlags,
+  context: CliContext,
+): Promise<void> {
+  const dev = flags.devPort === undefined ? undefined : new DevLink(Number(flags.devPort));
+  const isSupervised = parseBoolean(context.env[SUPERVISED_VARIABLE] ?? "") === true;
+  const serve = (within: CliContext, failure: string | null): Promise<Outcome> =>
+    run(
+      options,
+      within,
+      {
+        ...terminalNotices(options, within),
+        ...(isSupervised && dev === undefined && { opened: tellOpened }),
+      },
+      { check: faultOfCommand, failure },
+      failure === null
+        ? [...warnings, ...leftOutWarnings(options.dataDir, options.name, 1)]
+        : [`${failure}: going on with the former code and options`],
+      dev,
+    );
+  if (isSupervised) exitAfter(await serve(context, null));
+  else await superviseSelf(context, serve);
+}
+
 async function run(
   options: ServerOptions,
   context: CliContext,
   notices: Notices,
+  restarts: Omit<Restarter, "restart">,
   warnings: readonly string[] = [],
   dev?: DevLink,
-): Promise<void> {
+): Promise<Outcome> {
   const log = await context.createLogger(options.logLevel, options.name);
   for (const warning of warnings) log.warn({}, warning);
   const end = createEnd();
-  const release = context.onSignal((signal) => end.reach({ type: "signal", signal }));
+  let outcome: Outcome = "restart";
+  const release = context.onSignal((signal) => {
+    // Also in the middle of a restart.
+    outcome = "stopped";
+    end.reach({ type: "signal", signal });
+  });
+  const restart = (): void => {
+    notices.restarting?.();
+    end.reach({ type: "restart" });
+  };
   try {
-    const start = context.startServer(options, log, context.version, undefined, undefined, dev);
+    const start = context.startServer(options, log, context.version, undefined, undefined, dev, {
+      ...restarts,
+      restart,
+    });
     await opened(start, notices, end);
     if (end.reached === null) await untilReady(await start, log, notices, end);
     const reason = await end.promise;
@@ -116,6 +171,7 @@ async function run(
     await server.close();
     log.info({}, "stopped");
     if (reason.type === "fatal") throw reason.error;
+    return outcome;
   } catch (error) {
     notices.clear();
     log.error({ error }, "the node cannot run");

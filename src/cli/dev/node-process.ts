@@ -2,6 +2,7 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
 import type { FromDevNode, ToDevNode } from "../../server/dev-link.ts";
+import { RESTART_EXIT_CODE, SUPERVISED_VARIABLE } from "../../server/restart.ts";
 import { rotateLog } from "./directory.ts";
 import { nodeEnvironment } from "./environment.ts";
 import { serveArguments, type DevNode, type Entry } from "./layout.ts";
@@ -87,9 +88,9 @@ export class NodeProcess {
         // node when `kvorum dev` is gone.
         detached: true,
         stdio: ["ignore", "ignore", log, "ipc"],
-        env: nodeEnvironment(this.#settings.env),
+        env: { ...nodeEnvironment(this.#settings.env), [SUPERVISED_VARIABLE]: "true" },
       });
-      this.#follow(child);
+      this.#follow(child, entry);
     } finally {
       closeSync(log);
     }
@@ -146,7 +147,7 @@ export class NodeProcess {
     this.#since = performance.now();
   }
 
-  #follow(child: ChildProcess): void {
+  #follow(child: ChildProcess, entry: Entry): void {
     this.#child = child;
     this.#expected = false;
     this.#lastExit = null;
@@ -164,7 +165,8 @@ export class NodeProcess {
         this.#become(this.#expected && signal !== "SIGKILL" ? "stopped" : "died");
         this.#lastExit = { code, signal, expected: this.#expected };
         resolve();
-        this.#settings.onExit(this.#lastExit);
+        if (code === RESTART_EXIT_CODE && !this.#expected) this.start(entry);
+        else this.#settings.onExit(this.#lastExit);
       };
       child.once("exit", gone);
       // It could not even be started.

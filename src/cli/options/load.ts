@@ -10,6 +10,7 @@ import {
   type OptionLeaf,
   type ServerOptions,
 } from "../../server/options.ts";
+import { SUPERVISED_VARIABLE } from "../../server/restart.ts";
 import { isServiceVariable, variable } from "../environment.ts";
 import { usage, type CliError } from "../failure.ts";
 import { readTextFile } from "../text-file.ts";
@@ -41,7 +42,7 @@ export interface LoadedOptions {
 
 const PREFIX = "KVORUM_";
 /** Variables that the command line itself reads. */
-const OTHER_VARIABLES = ["KVORUM_CONFIG", "KVORUM_DEBUG", ...REMOTE_VARIABLES];
+const OTHER_VARIABLES = ["KVORUM_CONFIG", "KVORUM_DEBUG", SUPERVISED_VARIABLE, ...REMOTE_VARIABLES];
 
 interface Given {
   readonly value: unknown;

@@ -1,6 +1,7 @@
 /** Why `kvorum serve` stops; the first reason counts. */
 export type End =
   | { readonly type: "signal"; readonly signal: NodeJS.Signals }
+  | { readonly type: "restart" }
   /** It can never serve from its directory again. */
   | { readonly type: "fatal"; readonly error: Error };
 

@@ -10,6 +10,7 @@ export interface Notices {
   waiting(reason: string): void;
   opened(server: RunningServer): void;
   ready(server: RunningServer, tookMs: number): void;
+  restarting?(): void;
   /** Nothing is waited for any more. */
   clear(): void;
 }
@@ -31,6 +32,7 @@ export function supervisedNotices(supervision: Supervision): Notices {
     waiting: (reason) => supervision.waiting(reason),
     opened: (server) => supervision.open(server),
     ready: (server) => supervision.ready(server),
+    restarting: () => supervision.closing(),
     clear: () => undefined,
   };
 }

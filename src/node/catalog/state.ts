@@ -1,4 +1,5 @@
 /** The catalog: who the nodes are, which keyspaces there are, and which nodes should hold each shard. The state of the system group. */
+import { parseStored } from "../../core/formats.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import { MESH_SINCE, type Site } from "../../core/mesh.ts";
 import type { Acceptors } from "../../core/per-key.ts";
@@ -136,6 +137,7 @@ export const EMPTY_CATALOG: Catalog = {
   channels: NO_CHANNEL_MEMBERS,
 };
 
+const FORMAT = 1;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
@@ -147,7 +149,7 @@ export function encodeCatalog(catalog: Catalog): Uint8Array {
 
 /** A catalog that an earlier version wrote lacks what came later: no users, no channels, and keyspaces that knew one protocol only. */
 export function decodeCatalog(bytes: Uint8Array): Catalog {
-  const stored = JSON.parse(decoder.decode(bytes)) as Partial<Catalog>;
+  const stored = parseStored<Partial<Catalog>>(decoder.decode(bytes), "the catalog", FORMAT);
   return {
     ...EMPTY_CATALOG,
     ...stored,

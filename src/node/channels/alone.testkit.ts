@@ -15,6 +15,7 @@ export function channelsAlone(delay = 0, limit = 10_000): Channels {
     self: nodeId(1),
     life: 7,
     others: () => [],
+    versionOf: () => 0,
     send: () => false,
     change(command, done) {
       const decide = (): void => {

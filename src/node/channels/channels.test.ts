@@ -185,6 +185,7 @@ test("a node that has missed a view gives its membership up, and takes part agai
     self: nodeId(1),
     life: 7,
     others: () => [],
+    versionOf: () => 0,
     send: () => false,
     change(command, done) {
       ordered.push(command);

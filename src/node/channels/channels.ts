@@ -42,6 +42,8 @@ export interface ChannelsProcess {
   /** This node leads the system group: it takes out who is dead. */
   decides(): boolean;
   isUp(node: NodeId): boolean;
+  /** 0: it cannot be reached. */
+  versionOf(node: NodeId): number;
   /** What membership from peer to peer holds; null: it says nothing. */
   isDead(node: NodeId): boolean | null;
 }
@@ -67,6 +69,8 @@ const NOT_JOINED =
 
 /** Where frames name the guarantee of a message: it is one about who listens. */
 const CENSUS = 255;
+/** An older node never answers, and whoever asked would wait for it. */
+const CENSUS_VERSION = 4;
 
 const SWEEP_MS = 1000;
 /** Without membership from peer to peer: a member without a connection for so long is taken out. */
@@ -94,7 +98,8 @@ export class Channels implements ChannelsApi {
     this.#census = new Census({
       clock: host.clock,
       subscriptions: this.#subscriptions,
-      peers: () => this.#process?.others().filter((node) => this.#process!.isUp(node)) ?? [],
+      peers: () =>
+        this.#process?.others().filter((node) => this.#process!.versionOf(node) >= CENSUS_VERSION) ?? [],
       send: (to, message) => this.#process!.send(to, encodeChannelFrame(CENSUS, message)),
     });
   }

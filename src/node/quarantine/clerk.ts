@@ -2,6 +2,7 @@
  * This node's copy of the docket, and the testimony that the catalog does not have yet. Both are kept on disk: a restarted node replays
  * its logs before its catalog is current, and the killer may have cost the system group its majority.
  */
+import { parseStored } from "../../core/formats.ts";
 import type { Millis } from "../../core/machine.ts";
 import { type Case, MOST_CASES, openCases } from "../../quarantine/cases.ts";
 import type { Clock } from "../../core/world.ts";
@@ -19,6 +20,8 @@ export interface ClerkHost {
   file(testimony: Testimony, done: (isAccepted: boolean) => void): void;
   onChange(): void;
 }
+
+const FORMAT = 1;
 
 interface Kept {
   readonly docket: Docket;
@@ -47,8 +50,9 @@ export class Clerk {
   }
 
   start(): void {
-    const kept = JSON.parse(this.#host.box.kept(this.#host.instance) ?? "null") as Kept | null;
-    if (kept === null) return;
+    const text = this.#host.box.kept(this.#host.instance);
+    if (text === null) return;
+    const kept = parseStored<Kept>(text, `quarantine-${this.#host.instance}`, FORMAT);
     this.docket = kept.docket;
     this.unfiled = kept.unfiled;
     this.#derive();

@@ -37,20 +37,31 @@ export function outagesOf(view: ClusterView): ReadonlyMap<number, Outage> {
   return outages;
 }
 
-function outageOf(shard: ShardView, present: ReadonlySet<string>, hasLeases: boolean): Outage | null {
+/** Whether the replicas on these nodes are enough, whoever leads. */
+export function shortageOf(shard: ShardView, present: ReadonlySet<string>): Outage | null {
   const promises = promisesOf(shard.replication);
   const voters = shard.replicas.filter(({ role, votes }) => votes && role !== "stand-in");
-  const working = voters.filter(({ node, failed }) => present.has(node) && failed === null).length;
+  const works = (name: string): boolean =>
+    present.has(name) && shard.replicas.some(({ node, failed }) => node === name && failed === null);
+  const working = voters.filter(({ node }) => works(node)).length;
   if (working === 0) return "no-replica";
   if (shard.quorum !== null) {
     const { r, w, sloppy } = shard.quorum;
     // Other nodes stand in for writes only.
     return working >= r && (sloppy ? present.size : working) >= w ? null : "no-quorum";
   }
-  if (promises.merges) return null;
-  if (promises.views && !hasLeases) return "no-lease";
   // A view shrinks to the replicas that are left.
-  if (!promises.views && 2 * working <= voters.length) return "no-majority";
+  if (promises.merges || promises.views) return null;
+  const hasMajority = (names: readonly string[]): boolean => 2 * names.filter(works).length > names.length;
+  const incoming = shard.voters ?? voters.map(({ node }) => node);
+  return hasMajority(incoming) && hasMajority(shard.outgoing ?? incoming) ? null : "no-majority";
+}
+
+function outageOf(shard: ShardView, present: ReadonlySet<string>, hasLeases: boolean): Outage | null {
+  const promises = promisesOf(shard.replication);
+  const shortage = shortageOf(shard, present);
+  if (shortage !== null) return shortage;
+  if (promises.views && !hasLeases) return "no-lease";
   // Without a term no replica has reported, and nothing is known about a leader.
   if (!promises.leader || shard.term === null) return null;
   return shard.leader !== null && present.has(shard.leader) ? null : "no-leader";

@@ -45,6 +45,10 @@ export interface ShardView {
    */
   readonly equal: boolean | null;
   readonly replicas: readonly ReplicaView[];
+  /** Of an ordered shard, as its replicas report them. The catalog may want others. */
+  readonly voters?: readonly string[];
+  /** While the voters change: the former ones, of whom a majority is needed too. */
+  readonly outgoing?: readonly string[];
 }
 
 export interface ClusterView {
@@ -118,7 +122,10 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
     );
     const leader =
       leading?.node ?? known.find(({ replica }) => replica.term === newest?.term)?.replica.leader ?? null;
-    const everyone = [...new Set([...members, ...known.map(({ node }) => node)])].sort((a, b) => a - b);
+    const { voters = [], outgoing = [] } = (ordered ? (leading?.replica ?? newest) : null) ?? {};
+    const everyone = [
+      ...new Set([...members, ...voters, ...outgoing, ...known.map(({ node }) => node)]),
+    ].sort((a, b) => a - b);
     return {
       group,
       keyspace,
@@ -132,6 +139,8 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
       term: ordered ? (newest?.term ?? null) : null,
       commitIndex:
         !ordered || known.length === 0 ? null : Math.max(...known.map(({ replica }) => replica.commitIndex)),
+      ...(voters.length > 0 && { voters: voters.map((node) => nameOf(node)!) }),
+      ...(outgoing.length > 0 && { outgoing: outgoing.map((node) => nameOf(node)!) }),
       replicas: everyone.map((node) => {
         const own = known.find((report) => report.node === node)?.replica;
         return {

@@ -6,6 +6,7 @@ import type { NodeStatus } from "../api.ts";
 import { outagesOf } from "./availability.ts";
 import { assembleView, type ClusterView } from "./cluster-view.ts";
 import { diagnose } from "./diagnosis.ts";
+import { whyBehind, whyNeeded } from "./maintenance.ts";
 
 /** From n1, whose own status is changed as given. */
 function viewOf(story: Story, changes: Partial<NodeStatus> = {}): ClusterView {
@@ -92,5 +93,59 @@ describe("the diagnosis", () => {
     const nodes = view.nodes.map((node, index) => (index === 0 ? node : { ...node, status: null }));
     const { problems } = diagnose(assembleView({ url: "", status: nodes[0]!.status! }, nodes));
     expect(problems.map(({ code }) => code)).toEqual(["node-silent", "node-silent"]);
+  });
+});
+
+describe("maintenance", () => {
+  function storyWith(replication: (typeof REPLICATIONS)[number], replicas: number): Story {
+    const story = new Story({ peerVersion: PEER_VERSION, defaultShards: 1 });
+    const spec = { name: "data", replication, shards: 3, replicas };
+    expect(story.admin("n1", { type: "keyspace-create", spec }).ok).toBe(true);
+    story.pass(30_000);
+    return story;
+  }
+
+  test.each(REPLICATIONS)("%s is served when each node goes as soon as it can be spared", (replication) => {
+    const story = storyWith(replication, 3);
+    for (const [name, other] of [
+      ["n2", "n3"],
+      ["n3", "n2"],
+    ] as const) {
+      for (let i = 0; i < 1000 && whyNeeded(viewOf(story), name) !== null; i++) story.pass(20);
+      expect(whyNeeded(viewOf(story), name)).toBe(null);
+      story.host(name).crash();
+      story.pass(10_000);
+      expect(story.do("n1", `set data:k ${name}`)).toBe("OK");
+      expect(whyNeeded(viewOf(story), other)).toMatchObject({ isLasting: false });
+      expect(whyBehind(viewOf(story), name)).toBe("it does not answer");
+      story.host(name).start();
+    }
+    story.pass(30_000);
+    for (const name of ["n1", "n2", "n3"]) expect(whyBehind(viewOf(story), name)).toBe(null);
+  });
+
+  test.each([
+    ["raft", 2, true],
+    ["paxos", 2, true],
+    ["gossip", 1, true],
+    ["gossip", 2, undefined],
+    ["chain", 2, undefined],
+  ] as const)("whether %s with %i replicas always needs each of them", (replication, replicas, isLasting) => {
+    const view = viewOf(storyWith(replication, replicas));
+    expect(whyNeeded(view, view.shards.at(-1)!.replicas[0]!.node)?.isLasting).toBe(isLasting);
+  });
+
+  test("former voters count until the change is finished", () => {
+    const story = storyWith("raft", 3);
+    story.host("n3").crash();
+    story.pass(10_000);
+    const view = viewOf(story);
+    expect(outagesOf(view).size).toBe(0);
+    const outgoing = view.nodes.slice(1).map(({ info }) => info.id);
+    const nodes = view.nodes.map(({ status, ...node }) => ({
+      ...node,
+      status: status && { ...status, replicas: status.replicas.map((replica) => ({ ...replica, outgoing })) },
+    }));
+    expect(outagesOf(assembleView({ url: "", status: nodes[0]!.status! }, nodes)).get(0)).toBe("no-majority");
   });
 });

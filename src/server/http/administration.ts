@@ -3,6 +3,7 @@ import type { FastifyInstance, FastifyReply } from "fastify";
 import type { AdminResult, KvorumNode } from "../../node/api.ts";
 import type { TlsIdentity } from "../../transport/tls-sockets.ts";
 import type { LoopDelays } from "../../world/loop-lag.ts";
+import type { Restarter } from "../restart.ts";
 import { FULL_ACCESS } from "../security/access.ts";
 import { administer } from "../security/administer.ts";
 import type { Security } from "../security/security.ts";
@@ -13,6 +14,7 @@ import { errorAnswer } from "./errors.ts";
 import { HTML_TYPE, PAGE_POLICY } from "./html.ts";
 import { serveLostWrites } from "./lost-writes.ts";
 import { metricsPage } from "./metrics.ts";
+import { serveRestart } from "./restart.ts";
 import { statusPage } from "./status-page.ts";
 import { NO_QUARANTINE } from "../../node/quarantine/describe.ts";
 
@@ -23,6 +25,8 @@ export interface AdministrationOptions {
   readonly openMetrics?: boolean;
   /** Encrypts; without it, the port does not. */
   readonly tls?: TlsIdentity;
+  /** Absent in an embedded node. */
+  readonly restarter?: Restarter | undefined;
 }
 
 export function serveAdministration(
@@ -30,7 +34,7 @@ export function serveAdministration(
   node: KvorumNode,
   security: Security,
   authentication: Authentication,
-  { loopDelays, openMetrics = false, tls }: AdministrationOptions,
+  { loopDelays, openMetrics = false, tls, restarter }: AdministrationOptions,
 ): void {
   app.get("/", async (request, reply) => {
     const status = visibleStatus(node.status(), authentication.accessOf(request));
@@ -61,6 +65,7 @@ export function serveAdministration(
   );
   app.get("/v1/users", async () => node.users().map(({ name, grants }) => ({ name, grants })));
   serveLostWrites(app, node, security, authentication);
+  serveRestart(app, node, security, authentication, restarter);
   app.post("/v1/admin", async (request, reply) => {
     if (request.body === undefined)
       return answer(reply, { ok: false, code: "bad-request", message: "The body is empty." });

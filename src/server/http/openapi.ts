@@ -18,6 +18,7 @@ import { transactionRoute } from "./data/transactions.ts";
 import { LINES_TYPE } from "./lines.ts";
 import { historyRoute } from "./history.ts";
 import { liveRoute } from "./live/serve.ts";
+import { RESTART_ROUTES } from "./restart.ts";
 import { watchRoute } from "./data/watch.ts";
 import { quarantineInfo } from "./quarantine-schema.ts";
 import { MIGRATION_PHASES } from "../../core/migration.ts";
@@ -221,6 +222,7 @@ const OTHER_ROUTES: readonly RouteInfo[] = [
   },
   historyRoute,
   liveRoute,
+  ...RESTART_ROUTES,
   get("/v1/openapi.json", "openapi", "This document.", z.looseObject({})),
   get("/v1/docs", "docs", "This document as a page.", z.string(), "text/html"),
   {

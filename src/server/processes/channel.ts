@@ -12,5 +12,7 @@ export type FromProcess =
   /** Its doors are open: it takes clients. */
   | { readonly type: "open" }
   | { readonly type: "ready"; readonly addresses: RunningServer["addresses"] }
+  /** It restarts, and takes no more clients. */
+  | { readonly type: "closing" }
   /** Not ready yet, and why. */
   | { readonly type: "waiting"; readonly reason: string };

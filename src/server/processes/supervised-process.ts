@@ -10,6 +10,7 @@ import type { Socket } from "node:net";
 import type { Logger } from "../../core/world.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { ServerOptions } from "../options.ts";
+import { RESTART_EXIT_CODE } from "../restart.ts";
 import type { RunningServer } from "../start-server.ts";
 import type { FromProcess, ToProcess } from "./channel.ts";
 import { RestartDelay } from "./restart-delay.ts";
@@ -123,12 +124,13 @@ export class SupervisedProcess implements Taker {
     }, patience);
     const exit = await this.#exited;
     clearTimeout(impatient);
-    return exit.code === 0 || (young && exit.signal === "SIGTERM");
+    return exit.code === 0 || exit.code === RESTART_EXIT_CODE || (young && exit.signal === "SIGTERM");
   }
 
   #heard(child: ChildProcess, message: FromProcess): void {
     if (this.#child !== child) return;
     if (message.type === "waiting") this.#waitingFor = message.reason;
+    if (message.type === "closing") this.#state = "starting";
     if (message.type === "open") this.#state = "open";
     if (message.type === "ready") {
       this.#state = "ready";
@@ -152,6 +154,10 @@ export class SupervisedProcess implements Taker {
     this.#child = null;
     this.#state = "stopped";
     if (this.#stopping) return;
+    if (exit.code === RESTART_EXIT_CODE) {
+      this.start();
+      return;
+    }
     if (!this.#wasReady && exit.signal === null && exit.code !== 0) {
       log.error({ process: this.name, ...exit }, "a process failed to start");
       failed();

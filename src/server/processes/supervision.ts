@@ -45,6 +45,10 @@ export class Supervision {
     this.#send({ type: "ready", addresses });
   }
 
+  closing(): void {
+    this.#send({ type: "closing" });
+  }
+
   waiting(reason: string): void {
     if (reason === this.#said) return;
     this.#said = reason;

@@ -27,7 +27,7 @@ export class TlsFilesIdentity implements TlsIdentity {
     this.#files = files;
     this.#log = log;
     this.#stamp = stampOf(files);
-    this.#material = read(files);
+    this.#material = readTlsFiles(files);
     this.#timer = setInterval(() => this.#look(), pollMs);
     this.#timer.unref();
   }
@@ -49,7 +49,7 @@ export class TlsFilesIdentity implements TlsIdentity {
     try {
       const stamp = stampOf(this.#files);
       if (stamp === this.#stamp) return;
-      this.#material = read(this.#files);
+      this.#material = readTlsFiles(this.#files);
       this.#stamp = stamp;
       for (const server of this.#servers) server.setSecureContext(this.options);
       this.#log.info({ audit: "certificates", ...this.#files }, "reloaded the certificates");
@@ -72,7 +72,7 @@ function statOf(file: string): string {
   }
 }
 
-function read(files: TlsFiles): TlsMaterial {
+export function readTlsFiles(files: TlsFiles): TlsMaterial {
   const [cert, key, ca] = [files.cert, files.key, files.ca].map((file) =>
     parsed(file, () => decodeText(readFileSync(file))),
   ) as [string, string, string];

@@ -1,0 +1,18 @@
+import type { NodeInfo, NodeStatus } from "../../node/api.ts";
+import { type CliError, usage } from "../failure.ts";
+import { nearest } from "../text/suggest.ts";
+
+export function requireNode({ nodes }: NodeStatus, name: string): NodeInfo {
+  const found = nodes.find((info) => info.name === name);
+  if (found !== undefined) return found;
+  throw noSuchNode(
+    name,
+    nodes.map((info) => info.name),
+  );
+}
+
+export function noSuchNode(name: string, names: readonly string[]): CliError {
+  const near = nearest(name, names);
+  const meant = near === null ? "" : ` Did you mean ${near}?`;
+  return usage(`the cluster has no node named ${name}.${meant}`, `Its nodes: ${names.join(", ")}.`);
+}

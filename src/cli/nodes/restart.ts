@@ -1,0 +1,169 @@
+/** `kvorum node restart` and `kvorum node ok-to-stop`. */
+import type { Command } from "commander";
+import { SYSTEM_GROUP } from "../../core/ids.ts";
+import type { NodeInfo, NodeStatus } from "../../node/api.ts";
+import { whyBehind, whyNeeded } from "../../node/report/maintenance.ts";
+import type { NodeRun } from "../../server/http/restart.ts";
+import { clusterView } from "../cluster-status.ts";
+import type { CliContext } from "../context.ts";
+import { durationOf } from "../duration-flag.ts";
+import { CliError, codeOf, EXIT, messageOf, usage } from "../failure.ts";
+import { addHelp, command, URL_OPTION } from "../help.ts";
+import { change, listUsers, lookUp, nodeUrls, reachNode, urlOfHost } from "../http-client.ts";
+import { duration } from "../text/units.ts";
+import { requireNode } from "./names.ts";
+import { urlsBeside, waitFor } from "./waiting.ts";
+
+const PATH = "/v1/restart";
+
+interface Flags {
+  readonly url?: string;
+  readonly timeout: string;
+  readonly rolling?: true;
+  readonly force?: true;
+}
+
+interface Job {
+  readonly url: string;
+  readonly status: NodeStatus;
+  readonly timeoutMs: number;
+  readonly force: boolean;
+  readonly context: CliContext;
+}
+
+export function addRestart(node: Command, context: CliContext): void {
+  const restart = command(node, "restart [name]")
+    .description("Restart a node once the cluster can spare it, and wait until it has caught up.")
+    .option("--rolling", "all nodes, one at a time")
+    .option("--force", "even if some data cannot be served meanwhile")
+    .option("--timeout <duration>", "longest wait before and after each restart", "10min")
+    .option(...URL_OPTION)
+    .action(async (name: string | undefined, flags: Flags) => {
+      if ((name === undefined) === (flags.rolling === undefined))
+        throw usage("give either a node's name or --rolling", "For example: kvorum node restart n1");
+      const job = await prepare(flags, context);
+      const nodes = name === undefined ? leaderLast(job.status) : [requireNode(job.status, name)];
+      // What would stop it halfway stops it before the first node.
+      for (const info of nodes) {
+        await requireRestartable(info);
+        if (!job.force) await obstacleTo(info.name, job);
+      }
+      for (const info of nodes) await restartNode(info, job);
+    });
+  addHelp(restart, [
+    ["kvorum node restart n2", "it reads its configuration again"],
+    ["kvorum node restart --rolling", "after a new version was installed on all machines"],
+  ]);
+
+  const okToStop = command(node, "ok-to-stop <name>")
+    .description("Wait until all data can be served without a node. Exit code 4: it cannot.")
+    .option("--timeout <duration>", "longest wait; 0: only look", "10min")
+    .option(...URL_OPTION)
+    .action(async (name: string, flags: Flags) => {
+      const job = await prepare(flags, context);
+      requireNode(job.status, name);
+      await untilSpared(name, job, () => obstacleTo(name, job));
+      context.stdout.write(`${context.style.green("ok")}  the cluster can spare ${name}\n`);
+    });
+  addHelp(okToStop, [["kvorum node ok-to-stop n2 && systemctl reboot", ""]]);
+}
+
+async function prepare(flags: Flags, context: CliContext): Promise<Job> {
+  const timeoutMs = durationOf("--timeout", flags.timeout, 0)!;
+  const { url, status } = await reachNode(nodeUrls(flags.url, context.env));
+  // It refuses all but administrators. Others may not see every keyspace that needs the node.
+  await listUsers(url);
+  if (status.nodes.length === 0)
+    throw new CliError(`${status.name} belongs to no cluster yet`, "See `kvorum status`.", EXIT.unavailable);
+  return { url, status, timeoutMs, force: flags.force === true, context };
+}
+
+/** So the system group changes its leader only once. */
+function leaderLast({ nodes, replicas }: NodeStatus): readonly NodeInfo[] {
+  const leader = replicas.find(({ group }) => group === SYSTEM_GROUP)?.leader;
+  return [...nodes].sort((a, b) => Number(a.id === leader) - Number(b.id === leader));
+}
+
+const runOf = ({ http }: NodeInfo): Promise<NodeRun> => lookUp(urlOfHost(http), PATH) as Promise<NodeRun>;
+
+async function requireRestartable(info: NodeInfo): Promise<void> {
+  const refusal = (why: string): CliError =>
+    new CliError(
+      `${info.name} cannot be told to restart: ${why}`,
+      `Nothing was restarted. Restart it on its machine, after \`kvorum node ok-to-stop ${info.name}\`.`,
+    );
+  if (info.http === "") throw refusal("it has no HTTP port");
+  await runOf(info).catch((error: unknown) => {
+    throw refusal(codeOf(error) === "not-found" ? "it runs an older version" : messageOf(error));
+  });
+}
+
+/** Null: the cluster can spare the node. Throws if it never will. */
+async function obstacleTo(name: string, { url, status }: Job): Promise<string | null> {
+  const view = await clusterView([url, ...urlsBeside(status, name)]).catch(messageOf);
+  if (typeof view === "string") return view;
+  const need = whyNeeded(view, name);
+  if (need?.isLasting !== true) return need?.reason ?? null;
+  throw new CliError(
+    need.reason,
+    "To accept the outage, use `kvorum node restart` with --force.",
+    EXIT.unavailable,
+  );
+}
+
+async function untilSpared(name: string, job: Job, attempt: () => Promise<string | null>): Promise<void> {
+  const obstacle = await waitFor(`the cluster to spare ${name}`, attempt, job.timeoutMs, job.context);
+  if (obstacle !== null)
+    throw new CliError(
+      `the cluster cannot spare ${name}: ${obstacle}`,
+      "See `kvorum status`.",
+      EXIT.unavailable,
+    );
+}
+
+async function restartNode(info: NodeInfo, job: Job): Promise<void> {
+  const { name } = info;
+  const { force, context } = job;
+  let ended = "";
+  await untilSpared(name, job, async () => {
+    const obstacle = force ? null : await obstacleTo(name, job);
+    if (obstacle !== null) return obstacle;
+    try {
+      ended = ((await change(urlOfHost(info.http), PATH, { node: name, force }, "kvorum status")) as NodeRun)
+        .run;
+      return null;
+    } catch (error) {
+      // The node has the last word.
+      if (codeOf(error) === "node-needed") return messageOf(error);
+      throw error;
+    }
+  });
+  const start = performance.now();
+  const obstacle = await waitFor(
+    `${name} to come back`,
+    () => whyAway(name, ended, job),
+    job.timeoutMs,
+    context,
+  );
+  if (obstacle !== null) throw new CliError(`${name} is not back: ${obstacle}`, HALTED, EXIT.unreachable);
+  context.stdout.write(
+    `${context.style.green("ok")}  ${name} restarted and caught up in ${duration(performance.now() - start)}\n`,
+  );
+}
+
+const HALTED = "See its log. No further node was restarted.";
+
+async function whyAway(name: string, ended: string, { url, status }: Job): Promise<string | null> {
+  const urls = [...urlsBeside(status, name), url];
+  let present: NodeRun;
+  try {
+    // Its new configuration may have another address.
+    present = await runOf(requireNode((await reachNode(urls)).status, name));
+  } catch (error) {
+    return messageOf(error);
+  }
+  if (present.run === ended) return "it is stopping";
+  if (present.failure !== null)
+    throw new CliError(`${name} runs with its former code and options: ${present.failure}`, HALTED);
+  return clusterView(urls).then((view) => whyBehind(view, name), messageOf);
+}

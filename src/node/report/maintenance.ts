@@ -1,0 +1,66 @@
+/** May a node be stopped, and is it back? Unlike a diagnosis, these count only on replicas that are known to be up to date. */
+import { SYSTEM_GROUP } from "../../core/ids.ts";
+import { promisesOf } from "../../core/replications.ts";
+import { shortageOf } from "./availability.ts";
+import type { ClusterView, ReplicaView, ShardView } from "./cluster-view.ts";
+
+/** Under load followers are always a few entries behind. */
+export const MOST_BEHIND = 2000;
+
+interface Need {
+  readonly reason: string;
+  /** Waiting does not help: a shard has too few replicas to spare one. */
+  readonly isLasting: boolean;
+}
+
+const titleOf = ({ group, keyspace, shard }: ShardView): string =>
+  group === SYSTEM_GROUP ? "the system group" : `${keyspace}/${shard}`;
+
+const namesOf = (replicas: readonly ReplicaView[]): Set<string> => new Set(replicas.map(({ node }) => node));
+
+const readyNodes = ({ nodes }: ClusterView): ReadonlySet<string> =>
+  new Set(nodes.filter(({ status }) => status?.ready === true).map(({ info }) => info.name));
+
+/** The shards that count on the node, or will once it has caught up. */
+const shardsOf = ({ shards }: ClusterView, name: string): readonly ShardView[] =>
+  shards.filter(({ replicas }) => replicas.some(({ node, role }) => node === name && role !== "stand-in"));
+
+function isCurrent(shard: ShardView, { node, role, lag, failed }: ReplicaView): boolean {
+  if (failed !== null || role === "unreachable" || role === "catching up") return false;
+  const { ordered, views } = promisesOf(shard.replication);
+  if (views && shard.voters?.includes(node) !== true) return false;
+  return !ordered || (lag !== null && lag <= MOST_BEHIND);
+}
+
+/** Null: every shard of which the node has a replica is served without it. */
+export function whyNeeded(view: ClusterView, name: string): Need | null {
+  const ready = readyNodes(view);
+  if (ready.size === 0 || view.shards[0]?.group !== SYSTEM_GROUP)
+    return { reason: "no node is ready", isLasting: false };
+  let need: Need | null = null;
+  for (const shard of shardsOf(view, name)) {
+    const others = shard.replicas.filter(({ node, role }) => node !== name && role !== "stand-in");
+    const fit = namesOf(others.filter((replica) => ready.has(replica.node) && isCurrent(shard, replica)));
+    if (shortageOf(shard, fit) === null) continue;
+    const unfit = [...namesOf(others.filter(({ node, votes }) => !votes || !fit.has(node)))];
+    if (unfit.length === 0 && shard.outgoing === undefined)
+      return { reason: `${titleOf(shard)} has too few replicas to do without ${name}`, isLasting: true };
+    const cause =
+      unfit.length === 0
+        ? "its voters change"
+        : `${unfit.join(", ")} ${unfit.length === 1 ? "is" : "are"} down or not known to be up to date`;
+    need ??= { reason: `${titleOf(shard)} needs ${name} while ${cause}`, isLasting: false };
+  }
+  return need;
+}
+
+/** Null: the node is ready, and all its replicas have caught up. */
+export function whyBehind(view: ClusterView, name: string): string | null {
+  const status = view.nodes.find(({ info }) => info.name === name)?.status ?? null;
+  if (status === null) return "it does not answer";
+  if (!status.ready) return `it is not ready (${status.obstacle?.reason ?? "starting"})`;
+  const late = shardsOf(view, name).find((shard) =>
+    shard.replicas.some((replica) => replica.node === name && !isCurrent(shard, replica)),
+  );
+  return late === undefined ? null : `its replica of ${titleOf(late)} has not caught up`;
+}

@@ -1,0 +1,197 @@
+/** What docs/UPGRADES.md promises, with processes of the last release beside today's, while clients write. */
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import { Redis } from "ioredis";
+import { expect, onTestFailed, onTestFinished, test } from "vitest";
+import { fakeProcess } from "../../src/cli/context.testkit.ts";
+import { extent } from "../extent.ts";
+import { MAIN, sleep, TestCluster, type TestNode, until } from "./cluster.testkit.ts";
+import { buildRelease, hasRelease, NO_RELEASE } from "./released.testkit.ts";
+
+/** The protocols of the release, each with a keyspace of that name. */
+const PROTOCOLS = ["raft", "gossip", "quorum"] as const;
+
+/** Fills logs quickly, and stays below the size of value files, which close the way back. */
+const padded = (key: string): string => key.padEnd(key.startsWith("raft") ? 50_000 : 0);
+
+type Words = readonly [command: string, ...args: string[]];
+type Written = readonly [write: Words, read: Words, expected: unknown];
+
+const writesTo = (key: string): readonly Written[] => [
+  [["set", `${key}s`, padded(key)], ["get", `${key}s`], padded(key)],
+  [["set", `${key}e`, "v", "ex", "86400"], ["get", `${key}e`], "v"],
+  [["incrby", `${key}c`, "7"], ["get", `${key}c`], "7"],
+  [["hset", `${key}h`, "f", key], ["hget", `${key}h`, "f"], key],
+  [["sadd", `${key}m`, key], ["sismember", `${key}m`, key], 1],
+];
+
+/** Replies and errors; nothing is sent twice. */
+async function send(node: TestNode, commands: readonly Words[]): Promise<unknown[]> {
+  const client = new Redis(node.ports.resp, "127.0.0.1", { retryStrategy: () => null });
+  client.on("error", () => undefined); // Its commands fail too.
+  const replies = await Promise.all(
+    commands.map(([name, ...args]) => client.call(name, args).catch((error: unknown) => error)),
+  );
+  client.disconnect();
+  return replies;
+}
+
+/** Every type in every protocol, through one node after the other. */
+class Load {
+  readonly #acknowledged: Written[] = [];
+  readonly #done: Promise<void>;
+  readonly #stopping = new AbortController();
+
+  constructor(nodes: readonly TestNode[]) {
+    this.#done = this.#run(nodes);
+  }
+
+  async #run(nodes: readonly TestNode[]): Promise<void> {
+    for (let round = 0; !this.#stopping.signal.aborted; round++) {
+      const batch = PROTOCOLS.flatMap((keyspace) => writesTo(`${keyspace}:${round}`));
+      const replies = await send(
+        nodes[round % nodes.length]!,
+        batch.map(([write]) => write),
+      );
+      this.#acknowledged.push(...batch.filter((_, i) => !(replies[i] instanceof Error)));
+      await sleep(300);
+    }
+  }
+
+  async progress(): Promise<void> {
+    const from = this.#acknowledged.length;
+    for (const keyspace of PROTOCOLS) {
+      const isIn = ([[, key]]: Written): boolean => key!.startsWith(keyspace);
+      await until(
+        async () => this.#acknowledged.slice(from).filter(isIn).length >= 15,
+        `writes to ${keyspace}`,
+      );
+    }
+  }
+
+  async expectAllAt(node: TestNode): Promise<void> {
+    let missing = [...this.#acknowledged];
+    const look = async (): Promise<readonly Words[]> => {
+      const replies = await send(
+        node,
+        missing.map(([, read]) => read),
+      );
+      missing = missing.filter(([, , expected], i) => !isDeepStrictEqual(replies[i], expected));
+      return missing.slice(0, 10).map(([, read]) => read);
+    };
+    await expect.poll(look, { interval: 1000 }).toEqual([]);
+  }
+
+  stop(): Promise<void> {
+    this.#stopping.abort();
+    return this.#done;
+  }
+}
+
+const logOf = (node: TestNode): string => readFileSync(`${node.directory}.log`, "utf8");
+const urlOf = (node: TestNode): string => `http://127.0.0.1:${node.ports.http}`;
+
+async function succeeds(node: TestNode, ...words: string[]): Promise<void> {
+  const attempt = async (): Promise<string> => {
+    const { run, out, err } = fakeProcess();
+    return (await run(...words, "--url", urlOf(node))) === 0 ? "ok" : out() + err();
+  };
+  await expect.poll(attempt, { interval: 500 }).toBe("ok");
+}
+
+async function answers(node: TestNode, command: Words, expected: RegExp): Promise<void> {
+  await expect.poll(async () => String(await send(node, [command])), { interval: 200 }).toMatch(expected);
+}
+
+test.runIf(extent({ gate: false, soak: true }))(
+  "the release is upgraded node by node, and back until the last one",
+  async ({ skip }) => {
+    skip(!hasRelease(), NO_RELEASE);
+    const folder = mkdtempSync(join(tmpdir(), "kvorum-release-"));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const released = buildRelease(folder);
+    const cluster = await TestCluster.create(3);
+    const [n1, n2, n3] = cluster.nodes as [TestNode, TestNode, TestNode];
+    let logs: readonly string[] = [];
+    onTestFailed(() => console.error(logs.join("\n")));
+    onTestFinished(() => {
+      logs = cluster.nodes.map((node) => logOf(node).slice(-3000));
+      return cluster.end();
+    });
+    for (const node of cluster.nodes) {
+      node.main = released;
+      // So that a node that was away soon needs a snapshot from the other version.
+      node.args = [
+        ...node.args,
+        "--default-shards=2",
+        "--storage-compact-at-bytes=64KB",
+        "--storage-compact-forced-at-bytes=64KB",
+      ];
+    }
+    cluster.start();
+    await cluster.untilReady();
+    const create = (node: TestNode, name: string, replication: string): Promise<void> =>
+      succeeds(node, "keyspace", "create", name, "--replication", replication, "--shards", "1");
+    for (const protocol of PROTOCOLS) await create(n1, protocol, protocol);
+    const load = new Load([n1, n2, n3]);
+    onTestFinished(() => load.stop());
+
+    async function switchTo(main: string, node: TestNode, signal: NodeJS.Signals = "SIGTERM"): Promise<void> {
+      await succeeds(node, "node", "ok-to-stop", node.name, "--timeout", "0");
+      await node.signal(signal);
+      await load.progress();
+      node.main = main;
+      node.start();
+      await cluster.untilReady();
+      expect(node.isRunning).toBe(true);
+      await load.progress();
+    }
+
+    await load.progress();
+    await switchTo(MAIN, n1);
+    await succeeds(n1, "node", "transfer-leader", "system", "--to", "n1");
+    await create(n1, "meanwhile", "raft");
+    await answers(n1, ["lpush", "list", "a"], /needs all nodes upgraded: n2 .*n3 /);
+    // All of these make a node ask its peers something that the release may not know.
+    for (const path of [
+      "v1/cluster",
+      "v1/cluster/events",
+      "v1/history",
+      "v1/channels",
+      "v1/keyspaces/raft/explain",
+      "metrics",
+    ])
+      await until(async () => (await fetch(`${urlOf(n1)}/${path}`)).ok, path);
+    await answers(n1, ["publish", "news", "hello"], /^0$|upgraded/);
+    for (const node of [n1, n3]) {
+      await succeeds(node, "status");
+      await answers(node, ["mset", "meanwhile:{a}1", "1", "meanwhile:{a}2", "2"], /^OK$/);
+      await answers(node, ["keys", "meanwhile:*1"], /^meanwhile:\{a\}1$/);
+    }
+    const rolling = fakeProcess();
+    expect(await rolling.run("node", "restart", "--rolling", "--url", urlOf(n1))).not.toBe(0);
+    expect(rolling.out()).toBe("");
+    await switchTo(MAIN, n2, "SIGKILL");
+
+    await switchTo(released, n1, "SIGKILL");
+    await switchTo(released, n2);
+    await load.expectAllAt(n1);
+
+    for (const node of [n3, n2, n1]) await switchTo(MAIN, node);
+    await answers(n2, ["lpush", "list", "a"], /^\d+$/);
+    await create(n3, "chained", "chain");
+    await load.stop();
+    await load.expectAllAt(n3);
+    await succeeds(n1, "verify");
+    // A node that took the other version's data for damage would have healed itself, and hidden it.
+    for (const node of cluster.nodes)
+      expect(logOf(node)).not.toMatch(/storage failed|replicas differ|malformed/);
+
+    await n1.signal("SIGTERM");
+    n1.main = released;
+    n1.start();
+    await expect.poll(() => logOf(n1)).toContain("written by a newer Kvorum");
+  },
+);
