@@ -214,7 +214,7 @@ describe("kvorum keyspace", () => {
     expect(await created("--placement ring")).toMatchObject({ spec: { placement: "ring" } });
     expect(await created("--placement here")).toContain("one of spread, ring, rendezvous");
     expect(await created("--replication hope")).toContain(
-      "Choose one of raft, primary, chain, active, gossip, quorum, paxos.",
+      "Choose one of raft, primary, chain, active, gossip, quorum, paxos, etcd.",
     );
     expect(await created("--replication gossip --conflicts first")).toContain("one of latest, siblings");
     expect(await created("--n 3 --replicas 3")).toContain("--n and --replicas say the same");

@@ -152,6 +152,7 @@ describe.skipIf(LACKS_ETCD)("etcd", () => {
     await expect.poll(() => etcdProblems(site)).toMatch(/cannot use etcd, which stores .*ECONNREFUSED/);
     await expect(site.redis.incr("ids:n")).rejects.toThrow(/etcd cannot be used.*It was not done/);
     expect(await site.redis.incr("local:n")).toBe(1);
+    expect(await (await fetch(`${site.http}/metrics`)).text()).toContain("kvorum_etcd_failing 1\n");
     etcd.start();
     expect(await site.db.ids.increment("n")).toBe(2);
     await expect.poll(() => etcdProblems(site)).toBe("");

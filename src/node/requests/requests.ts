@@ -89,7 +89,7 @@ export class Requests {
     this.#tracer = host.tracer;
     this.meter = new Meter(host.clock);
     this.pause = new WritePause(host.clock);
-    this.deadlines = new Deadlines(host.clock, expire);
+    this.deadlines = new Deadlines(host.clock, (request) => expire(request, host.table));
     const once: RoutingHost = {
       clock: host.clock,
       requestTimeout: host.requestTimeout,
@@ -452,6 +452,7 @@ export class Requests {
   }
 }
 
-function expire(request: Request): void {
-  request.giveUp(request.exposed ? "timeout" : request.behind ? "behind" : "no-leader");
+function expire(request: Request, table: RoutingTable): void {
+  const detail = table.isExternal(request.group) ? "etcd did not answer before the deadline." : "";
+  request.giveUp(request.exposed ? "timeout" : request.behind ? "behind" : "no-leader", detail);
 }

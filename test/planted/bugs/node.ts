@@ -38,8 +38,8 @@ export const NODE_BUGS: readonly PlantedBug[] = [
     name: "timeout-is-definite",
     breaks: "A write that ran out of time is answered as surely not done, though it may have been ordered.",
     file: "src/node/requests/requests.ts",
-    find: `request.giveUp(request.exposed ? "timeout" : request.behind ? "behind" : "no-leader");`,
-    replace: `request.giveUp("no-leader");`,
+    find: `request.giveUp(request.exposed ? "timeout" : request.behind ? "behind" : "no-leader", detail);`,
+    replace: `request.giveUp("no-leader", detail);`,
     scenarios: ["partitions", "partitions"],
   },
   {
