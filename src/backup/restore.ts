@@ -1,5 +1,6 @@
 /** Brings a backup into a cluster. All that can refuse is checked before the first write, and no write replaces a key. */
 import { isDeepStrictEqual } from "node:util";
+import { RECOVERY_LEAP } from "../core/recovery-leap.ts";
 import { isMerging, promisesOf } from "../core/replications.ts";
 import { summaryOf } from "../node/catalog/keyspace.ts";
 import { DEFAULT_KEYSPACE } from "../node/catalog/state.ts";
@@ -51,10 +52,15 @@ export const keyPrefixOf = (keyspace: string): string =>
 const renamed = ({ saved, into }: Transfer, key: string): string =>
   keyPrefixOf(into.name) + key.slice(keyPrefixOf(saved.spec.name).length);
 
-/** The source went on giving out fencing tokens after the backup, and the resources that they guard remember them. */
-function floorOf({ commandNumber }: SavedKeyspace, age: number): number {
+/**
+ * The source went on giving out fencing tokens after the backup, and the resources that they guard remember them. It may also have been
+ * recovered, which lifts all keyspaces above the highest.
+ */
+function floorOf({ keyspaces, time }: Manifest): number {
+  const commandNumber = Math.max(0, ...keyspaces.map((saved) => saved.commandNumber));
+  const age = Date.now() - time;
   const skipped = Math.min((Math.max(age, 0) + LEAST_AGE_MS) * COMMANDS_PER_MS, MOST_SKIPPED);
-  return Math.max(commandNumber, Math.min(commandNumber + skipped, HIGHEST_FLOOR));
+  return Math.max(commandNumber, Math.min(commandNumber + RECOVERY_LEAP + skipped, HIGHEST_FLOOR));
 }
 
 function fits(saved: Spec, target: Spec): boolean {
@@ -106,6 +112,8 @@ export class Restore {
   async run(): Promise<Restored> {
     const { manifest, transfers, code, users } = this.#plan;
     const notes = [...manifest.notes];
+    if (floorOf(manifest) >= HIGHEST_FLOOR)
+      notes.push("fencing tokens can skip no further: those given out since the backup may repeat");
     const keyspaces: Restored["keyspaces"] = [];
     for (const { into } of transfers) {
       const spec = await this.#persist(() => this.#endpoint.create(into));
@@ -135,11 +143,11 @@ export class Restore {
 
   async #keyspace(transfer: Transfer): Promise<Tally> {
     const { saved, into } = transfer;
-    const { id, time } = this.#plan.manifest;
+    const { manifest } = this.#plan;
     const destination = {
       keyspace: into.name,
-      floor: this.#plan.isRehearsal === true ? 0 : floorOf(saved, Date.now() - time),
-      token: `${id}/${saved.spec.name}`,
+      floor: this.#plan.isRehearsal === true ? 0 : floorOf(manifest),
+      token: `${manifest.id}/${saved.spec.name}`,
     };
     const total = emptyTally();
     await this.#persist(() => this.#endpoint.settle(destination));

@@ -5,6 +5,7 @@
 import { invariant } from "../core/assert.ts";
 import { type GroupId, nodeId, SYSTEM_GROUP } from "../core/ids.ts";
 import { firstAcceptors } from "../core/per-key.ts";
+import { RECOVERY_LEAP } from "../core/recovery-leap.ts";
 import { PEER_VERSION } from "../core/world.ts";
 import { EMPTY } from "../data/keys.ts";
 import { storeCatalog } from "../node/catalog/applier.ts";
@@ -25,7 +26,7 @@ import { promised, type Workbench } from "./workbench.ts";
  * More than the lost nodes can have handed out unseen. Versions leap no further because directories multiply them for their tokens, and
  * node ids because they are part of replica ids.
  */
-const LEAPS = { version: 1e10, catalog: 1e6, group: 100_000, node: 100 } as const;
+const LEAPS = { version: RECOVERY_LEAP, catalog: 1e6, group: 100_000, node: 100 } as const;
 const CHUNK_BYTES = 4 * 1024 * 1024;
 
 export interface Rebuilt {

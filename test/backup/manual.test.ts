@@ -7,6 +7,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { emptyTally } from "../../src/backup/endpoint.ts";
 import { BackupError } from "../../src/backup/errors.ts";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
+import { RECOVERY_LEAP } from "../../src/core/recovery-leap.ts";
 import { createNode } from "../../src/embedded/create-node.ts";
 import { Restores } from "../../src/server/backup/restores.ts";
 import { PATIENCE_MS } from "../patience.ts";
@@ -135,7 +136,7 @@ test("a new cluster gets every kind of key, and fencing tokens go on above those
     expect([read, await target.send(read)]).toEqual([read, await source.send(read)]);
   expect(await target.redis.strlen(Buffer.from([0xff, 0, 0xfe]))).toBe(3_000_000);
   await expect(target.send("lock.acquire held you 1000")).rejects.toThrow("LOCKED");
-  expect(await target.send("lock.acquire fence you 100")).toBeGreaterThan(later + 1_000_000);
+  expect(await target.send("lock.acquire fence you 100")).toBeGreaterThan(later + RECOVERY_LEAP);
   const lease = async ({ send }: typeof source): Promise<number> => {
     const joined = (await send("directory.join rooms http://127.0.0.1:2")) as unknown[];
     return joined[joined.indexOf("lease") + 1] as number;
