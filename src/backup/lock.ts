@@ -21,6 +21,9 @@ async function acquire(file: string): Promise<void> {
   } catch (error) {
     if (!hasCode(error, "EEXIST")) throw error;
     const owner = await readFile(file, "utf8");
+    // Empty: its owner has not written it yet, or died before that.
+    if (!/^(\d+ on .*)?$/.test(owner))
+      throw new BackupError(`${file} is not the lock of a backup`, "Give backups a directory of their own.");
     const isDead = owner.endsWith(` on ${hostname()}`) && !isRunning(Number.parseInt(owner, 10));
     if (!isDead && Date.now() - (await stat(file)).mtimeMs < ABANDONED_MS)
       throw new BackupError(

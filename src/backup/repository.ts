@@ -127,12 +127,14 @@ export class Repository implements Sink {
   /**
    * Keeps the newest of each series, which is one cluster and choice of keyspaces: the backups of an empty replacement must not push
    * out those of the cluster that was lost. Removes nothing if a manifest cannot be read. Answers the ids that are gone.
+   * `latest` was just taken, and counts as the newest even if a wrong clock has dated others after it.
    */
-  async prune(keep: number): Promise<string[]> {
+  async prune(keep: number, latest?: string): Promise<string[]> {
     const counts = new Map<string, number>();
     const needed = new Set<string>();
     const old: string[] = [];
-    for (const id of (await this.ids()).reverse()) {
+    const ids = (await this.ids()).reverse().sort((a, b) => Number(b === latest) - Number(a === latest));
+    for (const id of ids) {
       const manifest = await this.manifest(id);
       const names = manifest.whole ? [] : manifest.keyspaces.map(({ spec }) => spec.name).sort();
       const series = [manifest.cluster, ...names].join(" ");

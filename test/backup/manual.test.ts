@@ -1,5 +1,14 @@
 /** The commands of docs/BACKUP.md and their refusals, on single nodes in this process. */
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
@@ -259,3 +268,23 @@ test.each([
   ["restore backups --at 2026-02-30T00:00", "neither a time"],
   ["restore -", "not a Kvorum backup"],
 ])("%s is refused", (line, reason) => expect(source.cli(line)).rejects.toThrow(reason));
+
+test("--keep spares the backup just taken, though another is dated later", async () => {
+  const { cli } = await start();
+  const take = async () =>
+    (JSON.parse(await cli("backup backups-clock --keep 1 --json")) as { id: string }).id;
+  const manifests = join(root, "backups-clock/manifests");
+  cpSync(join(manifests, `${await take()}.json`), join(manifests, "29990101T000000000Z-0.json"));
+  const id = await take();
+  expect(readdirSync(manifests)).toEqual([`${id}.json`]);
+});
+
+test("another program's file named lock is left alone", async () => {
+  const { cli } = await start();
+  const directory = mkdtempSync(join(root, "shared-"));
+  const file = join(directory, "lock");
+  writeFileSync(file, "mine");
+  utimesSync(file, 0, 0);
+  await expect(cli(`backup ${directory}`)).rejects.toThrow("is not the lock of a backup");
+  expect(readFileSync(file, "utf8")).toBe("mine");
+});

@@ -166,7 +166,8 @@ async function toDirectory(
     repository.exclusively(async () => {
       const manifest = await take(repository, flags, context, session, context.stdout);
       if (flags.test === true) session.say(await testRestore(repository, manifest, session), aside);
-      for (const id of keep === null ? [] : await repository.prune(keep)) session.say(`removed ${id}`, aside);
+      for (const id of keep === null ? [] : await repository.prune(keep, manifest.id))
+        session.say(`removed ${id}`, aside);
     });
   const period = durationOf("--every", flags.every, 1000);
   if (period === undefined) return once();
