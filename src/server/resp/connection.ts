@@ -13,28 +13,25 @@
 import type { Ack } from "../../core/machine.ts";
 import type { Consistency } from "../../core/replications.ts";
 import type { Socket } from "node:net";
-import { binaryString } from "../../core/bytes.ts";
-import { Failure, OK, QUEUED, type Reply } from "../../core/reply.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
 import type { Args } from "../../data/contract.ts";
 import type { Access as Rights } from "../security/access.ts";
 import type { Principal } from "../security/security.ts";
 import { refusalOf } from "./authorise.ts";
-import { crossSlotOfCommand, crossSlotOfTransaction } from "./cluster/cross-slot.ts";
+import { crossSlotOfCommand } from "./cluster/cross-slot.ts";
 import { redirection } from "./cluster/redirect.ts";
 import type { CommandTable } from "./command-table.ts";
 import { unknownCommand, wrongArity } from "./failures.ts";
 import { KeptLocks } from "./kept-locks.ts";
+import { Multi, type MultiClient } from "./multi.ts";
 import {
   Blocked,
   BlockingOperation,
   DataOperation,
-  ExecOperation,
   NO_ARGS,
-  type OperationClient,
   OrderedOperation,
   type Running,
   ScriptOperation,
-  WatchOperation,
 } from "./operations.ts";
 import { CommandOrder } from "./order.ts";
 import { type ParserLimits, ProtocolError, RequestParser } from "./parser.ts";
@@ -42,19 +39,16 @@ import {
   type Command,
   type DataCommand,
   fullName,
-  type ImmediateCommand,
   type LoginCommand,
   type ReplyMode,
   type ServerContext,
   type Session,
   type SubscriptionCommand,
-  type TransactionCommand,
 } from "./session.ts";
 import { notForSubscribers, Subscriber } from "./subscriber.ts";
 import { subcommandOf } from "./session/subcommands.ts";
 import { Answer, LaterSlot, Marker, type Slot } from "./slots.ts";
 import type { Tracker } from "./tracking/tracker.ts";
-import { EXECABORT, type QueuedCommand, Transaction, Watches } from "./transaction.ts";
 import { Window } from "./window.ts";
 import type { AttachedPeer } from "../wire/attached-client.ts";
 import {
@@ -93,21 +87,6 @@ const WRITE_BYTES = 512 * 1024;
 
 const LOWER_CASE = 0x61;
 
-const NOT_IN_MULTI = new Failure("ERR Command not allowed inside a transaction");
-
-/** UNWATCH as part of a transaction: EXEC has checked the watches by then, and forgets them anyway. */
-const UNWATCH_WITHIN: ImmediateCommand = {
-  kind: "immediate",
-  name: "unwatch",
-  arity: 1,
-  flags: [],
-  group: "transactions",
-  since: "2.2.0",
-  summary: "",
-  multi: "queue",
-  run: () => OK,
-};
-
 /** What was sent behind a login that is not decided yet. */
 interface Held {
   readonly command: Command | Failure;
@@ -115,7 +94,7 @@ interface Held {
   readonly bytes: number;
 }
 
-export class Connection implements OperationClient {
+export class Connection implements MultiClient {
   readonly id: number;
   readonly server: ConnectionHost;
   readonly peer: string;
@@ -144,6 +123,7 @@ export class Connection implements OperationClient {
   readonly #writer: ReplyWriter;
   readonly #parser: RequestParser;
   readonly #order = new CommandOrder();
+  readonly #multi: Multi = new Multi(this);
   readonly #window: Window;
   /** It writes the names of commands in upper case. */
   isUpperCase = false;
@@ -173,9 +153,6 @@ export class Connection implements OperationClient {
   /** Nothing more will be read; the socket closes once all replies are sent. */
   #ending = false;
   #closed = false;
-
-  #transaction: Transaction | null = null;
-  #watches = new Watches();
 
   constructor(id: number, socket: Socket, server: ConnectionHost, writer = server.writer) {
     this.id = id;
@@ -220,11 +197,11 @@ export class Connection implements OperationClient {
   }
 
   get queued(): number {
-    return this.#transaction?.length ?? -1;
+    return this.#multi.queued;
   }
 
   get watching(): number {
-    return this.#watches.names.size;
+    return this.#multi.watching;
   }
 
   get inputBytes(): number {
@@ -240,8 +217,7 @@ export class Connection implements OperationClient {
     this.tracker?.stop();
     this.keptLocks.releaseAll();
     this.subscriber.clear();
-    this.#transaction = null;
-    this.#watches = new Watches();
+    this.#multi.reset();
     this.name = "";
     this.version = 2;
     this.consistency = "linearizable";
@@ -306,66 +282,66 @@ export class Connection implements OperationClient {
     this.#advanceReplyMode();
     this.tracker?.nextCommand();
     if (command instanceof Failure) {
-      this.#refuse(command);
+      this.#multi.refuse(command);
       return;
     }
     const { arity } = command;
     if (arity >= 0 ? args.length + 1 !== arity : args.length + 1 < -arity) {
       this.server.shared.monitoring.rejected(command.name);
-      this.#refuse(wrongArity(command.name));
+      this.#multi.refuse(wrongArity(command.name));
       return;
     }
     const refusal = this.forbidden(command, args);
     if (refusal !== null) {
       this.server.shared.monitoring.rejected(command.name);
-      this.#refuse(refusal);
+      this.#multi.refuse(refusal);
       return;
     }
     if (this.version === 2 && this.subscriber.count > 0) {
       const notNow = notForSubscribers(command);
       if (notNow !== null) {
-        this.#refuse(notNow);
+        this.#multi.refuse(notNow);
         return;
       }
     }
     this.lastCommand = fullName(command, args);
-    const isQueued = this.#transaction !== null;
+    const isQueued = this.#multi.queued >= 0;
     const moved =
       redirection(this, command, args, isQueued) ??
       (isQueued ? null : crossSlotOfCommand(this, command, args));
     if (moved !== null) {
-      this.#refuse(moved);
+      this.#multi.refuse(moved);
       return;
     }
     this.server.shared.monitors.show(command, args, this);
     if (command.kind === "data" && command.spec.resolve !== undefined)
       args = command.spec.resolve(args, Date.now());
-    if (this.#transaction !== null && this.#queue(this.#transaction, command, args, bytes)) return;
+    if (isQueued && this.#multi.queue(command, args, bytes)) return;
     switch (command.kind) {
       case "data":
         if (command.name === "lock.release") this.keptLocks.forget(args);
-        if (runsAsScript(command.spec, args)) this.#submit(new ScriptOperation(this, command, args, bytes));
+        if (runsAsScript(command.spec, args)) this.submit(new ScriptOperation(this, command, args, bytes));
         else if ((command.spec.blocking?.(args, () => "") ?? null) === null)
-          this.#submit(new DataOperation(this, command, args, bytes));
-        else this.#submit((this.#lastBlocker = new BlockingOperation(this, command, args, bytes)));
+          this.submit(new DataOperation(this, command, args, bytes));
+        else this.submit((this.#lastBlocker = new BlockingOperation(this, command, args, bytes)));
         return;
       case "immediate": {
         const startedAt = performance.now();
         const reply = command.run(this, args);
         this.#count(command, args, startedAt, reply);
-        this.#push(reply);
+        this.reply(reply);
         return;
       }
       case "ordered":
         if (command.group === "scripting") this.scriptCalls.forget();
-        this.#submit(new OrderedOperation(this, command, args, bytes));
+        this.submit(new OrderedOperation(this, command, args, bytes));
         return;
       case "login":
       case "subscription":
         this.#runAlone(command, args, bytes);
         return;
       case "transaction":
-        this.#transactional(command, args, bytes);
+        this.#multi.run(command, args, bytes);
     }
   }
 
@@ -393,7 +369,7 @@ export class Connection implements OperationClient {
       else this.#answerLater(slot, reply);
     });
     if (atOnce !== undefined) {
-      this.#push(atOnce);
+      this.reply(atOnce);
       return;
     }
     slot = new LaterSlot(this.version, this.replyMode !== "on" && command.kind === "login", bytes);
@@ -566,7 +542,7 @@ export class Connection implements OperationClient {
       this.server.stats.protocolErrors++;
       this.server.log.warn({ client: this.peer, reason: error.message }, "disconnected a client");
       this.replyMode = "on";
-      this.#push(new Failure(`ERR ${error.message}`));
+      this.reply(new Failure(`ERR ${error.message}`));
       this.closeAfterReply();
     }
   }
@@ -616,7 +592,7 @@ export class Connection implements OperationClient {
     if (this.#closed) return;
     const { options, stats } = this.server;
     const unsent = this.outputBytes;
-    const buffered = this.inputBytes + unsent + (this.#transaction?.bytes ?? 0) + this.#watches.bytes;
+    const buffered = this.inputBytes + unsent + this.#multi.bytes;
     stats.bufferedBytes += buffered - this.#reportedBytes;
     this.#reportedBytes = buffered;
     if (unsent > options.maxOutputBytes) {
@@ -667,7 +643,7 @@ export class Connection implements OperationClient {
     else if (this.replyMode === "skip") this.replyMode = "on";
   }
 
-  #submit(operation: Running): void {
+  submit(operation: Running): void {
     this.#slots.push(operation);
     this.#inputBytes += operation.bytes;
     this.tracker?.submitted(operation);
@@ -675,7 +651,7 @@ export class Connection implements OperationClient {
   }
 
   /** A reply that is known already. */
-  #push(reply: Output): void {
+  reply(reply: Output): void {
     this.#countFailure(reply);
     const bytes = replyBytes(reply);
     this.#replyBytes += bytes;
@@ -686,7 +662,7 @@ export class Connection implements OperationClient {
 
   hear(message: Output): void {
     if (this.#closed) return;
-    this.#push(message);
+    this.reply(message);
     this.#limitPushes();
   }
 
@@ -717,140 +693,5 @@ export class Connection implements OperationClient {
     }
     this.server.stats.slowSubscribersClosed++;
     this.kill(`${unsent} bytes of messages wait for it (limit maxSubscriberBytes, ${limit})`);
-  }
-
-  /** A command that was not even begun; a transaction that it belongs to will not be either. */
-  #refuse(failure: Failure): void {
-    if (this.#transaction !== null) this.#transaction.failed = true;
-    this.#push(failure);
-  }
-
-  /** Between MULTI and EXEC. False: the command is to be run now. */
-  #queue(transaction: Transaction, command: Command, args: Args, bytes: number): boolean {
-    switch (command.kind) {
-      case "transaction":
-        return false;
-      case "ordered":
-        if (command.afterCommit || command.besideCommit || command.asRead !== undefined)
-          return this.#enqueue(transaction, command, args, bytes);
-        this.#refuse(
-          new Failure(`ERR ${command.name.toUpperCase()} cannot be part of a transaction in Kvorum`),
-        );
-        return true;
-      case "login":
-      case "subscription":
-        this.#refuse(NOT_IN_MULTI);
-        return true;
-      case "immediate":
-        if (command.multi === "now") return false;
-        if (command.multi === "refuse") {
-          this.#refuse(NOT_IN_MULTI);
-          return true;
-        }
-        return this.#enqueue(transaction, command, args, bytes);
-      case "data": {
-        // A subcommand that does not exist, or is called wrongly, is refused like a command.
-        const refusal = command.subcommands !== undefined ? (command.spec.validate?.(args) ?? null) : null;
-        if (refusal === null) return this.#enqueue(transaction, command, args, bytes);
-        this.#refuse(refusal);
-        return true;
-      }
-    }
-  }
-
-  #enqueue(transaction: Transaction, command: QueuedCommand, args: Args, bytes: number): true {
-    const limit = this.server.options.maxCommandBytes;
-    if (transaction.bytes + bytes > limit) {
-      this.#refuse(new Failure(`ERR the transaction is over the limit of ${limit} bytes`));
-    } else {
-      // A transaction that is lost already is not worth its memory.
-      if (!transaction.failed) transaction.queue(command, args, bytes);
-      this.#push(QUEUED);
-    }
-    return true;
-  }
-
-  #transactional(command: TransactionCommand, args: Args, bytes: number): void {
-    const transaction = this.#transaction;
-    if (command.name !== "exec" && command.name !== "watch")
-      this.server.shared.monitoring.called(command.name, false);
-    switch (command.name) {
-      case "multi":
-        if (transaction !== null) {
-          this.#push(new Failure("ERR MULTI calls can not be nested"));
-          return;
-        }
-        this.#transaction = new Transaction();
-        this.#push(OK);
-        return;
-      case "discard":
-        if (transaction === null) {
-          this.#push(new Failure("ERR DISCARD without MULTI"));
-          return;
-        }
-        this.#transaction = null;
-        this.#watches = new Watches();
-        this.#push(OK);
-        return;
-      case "exec":
-        this.#exec(command, transaction);
-        return;
-      case "watch":
-        this.#watch(command, transaction, args, bytes);
-        return;
-      case "unwatch":
-        if (transaction === null) {
-          this.#watches = new Watches();
-          this.#push(OK);
-        } else this.#enqueue(transaction, UNWATCH_WITHIN, args, bytes);
-    }
-  }
-
-  #exec(command: TransactionCommand, transaction: Transaction | null): void {
-    if (transaction === null) {
-      this.#push(new Failure("ERR EXEC without MULTI"));
-      return;
-    }
-    const watches = this.#watches;
-    this.#transaction = null;
-    this.#watches = new Watches();
-    if (transaction.failed) {
-      this.#push(EXECABORT);
-      return;
-    }
-    // Its user's roles may have changed since, and so may the leader.
-    const refusal =
-      transaction.refusal(
-        (command, args) => this.forbidden(command, args) ?? redirection(this, command, args, true),
-      ) ?? crossSlotOfTransaction(this, transaction, watches);
-    if (refusal !== null) {
-      this.#push(refusal);
-      return;
-    }
-    const operation = new ExecOperation(this, command, transaction, watches);
-    transaction.settle(this);
-    this.#submit(operation);
-  }
-
-  #watch(command: TransactionCommand, transaction: Transaction | null, args: Args, bytes: number): void {
-    if (transaction !== null) {
-      this.#push(new Failure("ERR WATCH inside MULTI is not allowed"));
-      return;
-    }
-    const watches = this.#watches;
-    const limit = this.server.options.maxCommandBytes;
-    if (watches.bytes + bytes > limit) {
-      watches.failed = true;
-      this.#push(new Failure(`ERR the watched keys are over the limit of ${limit} bytes`));
-      return;
-    }
-    const fresh = args.filter((key) => {
-      const name = binaryString(key);
-      if (watches.names.has(name)) return false;
-      watches.names.add(name);
-      return true;
-    });
-    watches.bytes += bytes;
-    this.#submit(new WatchOperation(this, command, watches, fresh, bytes));
   }
 }

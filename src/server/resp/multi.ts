@@ -1,0 +1,193 @@
+/** MULTI, EXEC, DISCARD and WATCH of one client. */
+import { binaryString } from "../../core/bytes.ts";
+import { Failure, OK, QUEUED, type Reply } from "../../core/reply.ts";
+import type { Args } from "../../data/contract.ts";
+import { crossSlotOfTransaction } from "./cluster/cross-slot.ts";
+import { redirection } from "./cluster/redirect.ts";
+import { ExecOperation, type OperationClient, type Running, WatchOperation } from "./operations.ts";
+import type { Command, ImmediateCommand, TransactionCommand } from "./session.ts";
+import { EXECABORT, type QueuedCommand, Transaction, Watches } from "./transaction.ts";
+
+export interface MultiClient extends OperationClient {
+  reply(reply: Reply): void;
+  submit(operation: Running): void;
+}
+
+const NOT_IN_MULTI = new Failure("ERR Command not allowed inside a transaction");
+
+/** UNWATCH as part of a transaction: EXEC has checked the watches by then, and forgets them anyway. */
+const UNWATCH_WITHIN: ImmediateCommand = {
+  kind: "immediate",
+  name: "unwatch",
+  arity: 1,
+  flags: [],
+  group: "transactions",
+  since: "2.2.0",
+  summary: "",
+  multi: "queue",
+  run: () => OK,
+};
+
+export class Multi {
+  readonly #client: MultiClient;
+  #transaction: Transaction | null = null;
+  #watches = new Watches();
+
+  constructor(client: MultiClient) {
+    this.#client = client;
+  }
+
+  /** -1 outside a transaction. */
+  get queued(): number {
+    return this.#transaction?.length ?? -1;
+  }
+
+  get watching(): number {
+    return this.#watches.names.size;
+  }
+
+  get bytes(): number {
+    return (this.#transaction?.bytes ?? 0) + this.#watches.bytes;
+  }
+
+  reset(): void {
+    this.#transaction = null;
+    this.#watches = new Watches();
+  }
+
+  /** A command that was not even begun; a transaction that it belongs to will not be either. */
+  refuse(failure: Failure): void {
+    if (this.#transaction !== null) this.#transaction.failed = true;
+    this.#client.reply(failure);
+  }
+
+  /** False: the command is to be run now. */
+  queue(command: Command, args: Args, bytes: number): boolean {
+    const transaction = this.#transaction;
+    if (transaction === null) return false;
+    switch (command.kind) {
+      case "transaction":
+        return false;
+      case "ordered":
+        if (command.afterCommit || command.besideCommit || command.asRead !== undefined)
+          return this.#enqueue(transaction, command, args, bytes);
+        this.refuse(
+          new Failure(`ERR ${command.name.toUpperCase()} cannot be part of a transaction in Kvorum`),
+        );
+        return true;
+      case "login":
+      case "subscription":
+        this.refuse(NOT_IN_MULTI);
+        return true;
+      case "immediate":
+        if (command.multi === "now") return false;
+        if (command.multi === "refuse") {
+          this.refuse(NOT_IN_MULTI);
+          return true;
+        }
+        return this.#enqueue(transaction, command, args, bytes);
+      case "data": {
+        // A subcommand that does not exist, or is called wrongly, is refused like a command.
+        const refusal = command.subcommands !== undefined ? (command.spec.validate?.(args) ?? null) : null;
+        if (refusal === null) return this.#enqueue(transaction, command, args, bytes);
+        this.refuse(refusal);
+        return true;
+      }
+    }
+  }
+
+  #enqueue(transaction: Transaction, command: QueuedCommand, args: Args, bytes: number): true {
+    const limit = this.#client.server.options.maxCommandBytes;
+    if (transaction.bytes + bytes > limit) {
+      this.refuse(new Failure(`ERR the transaction is over the limit of ${limit} bytes`));
+    } else {
+      // A transaction that is lost already is not worth its memory.
+      if (!transaction.failed) transaction.queue(command, args, bytes);
+      this.#client.reply(QUEUED);
+    }
+    return true;
+  }
+
+  run(command: TransactionCommand, args: Args, bytes: number): void {
+    const transaction = this.#transaction;
+    if (command.name !== "exec" && command.name !== "watch")
+      this.#client.server.shared.monitoring.called(command.name, false);
+    switch (command.name) {
+      case "multi":
+        if (transaction !== null) {
+          this.#client.reply(new Failure("ERR MULTI calls can not be nested"));
+          return;
+        }
+        this.#transaction = new Transaction();
+        this.#client.reply(OK);
+        return;
+      case "discard":
+        if (transaction === null) {
+          this.#client.reply(new Failure("ERR DISCARD without MULTI"));
+          return;
+        }
+        this.reset();
+        this.#client.reply(OK);
+        return;
+      case "exec":
+        this.#exec(command, transaction);
+        return;
+      case "watch":
+        this.#watch(command, transaction, args, bytes);
+        return;
+      case "unwatch":
+        if (transaction === null) {
+          this.#watches = new Watches();
+          this.#client.reply(OK);
+        } else this.#enqueue(transaction, UNWATCH_WITHIN, args, bytes);
+    }
+  }
+
+  #exec(command: TransactionCommand, transaction: Transaction | null): void {
+    if (transaction === null) {
+      this.#client.reply(new Failure("ERR EXEC without MULTI"));
+      return;
+    }
+    const watches = this.#watches;
+    this.reset();
+    if (transaction.failed) {
+      this.#client.reply(EXECABORT);
+      return;
+    }
+    // Its user's roles may have changed since, and so may the leader.
+    const refusal =
+      transaction.refusal(
+        (command, args) =>
+          this.#client.forbidden(command, args) ?? redirection(this.#client, command, args, true),
+      ) ?? crossSlotOfTransaction(this.#client, transaction, watches);
+    if (refusal !== null) {
+      this.#client.reply(refusal);
+      return;
+    }
+    const operation = new ExecOperation(this.#client, command, transaction, watches);
+    transaction.settle(this.#client);
+    this.#client.submit(operation);
+  }
+
+  #watch(command: TransactionCommand, transaction: Transaction | null, args: Args, bytes: number): void {
+    if (transaction !== null) {
+      this.#client.reply(new Failure("ERR WATCH inside MULTI is not allowed"));
+      return;
+    }
+    const watches = this.#watches;
+    const limit = this.#client.server.options.maxCommandBytes;
+    if (watches.bytes + bytes > limit) {
+      watches.failed = true;
+      this.#client.reply(new Failure(`ERR the watched keys are over the limit of ${limit} bytes`));
+      return;
+    }
+    const fresh = args.filter((key) => {
+      const name = binaryString(key);
+      if (watches.names.has(name)) return false;
+      watches.names.add(name);
+      return true;
+    });
+    watches.bytes += bytes;
+    this.#client.submit(new WatchOperation(this.#client, command, watches, fresh, bytes));
+  }
+}
