@@ -7,7 +7,7 @@ import { addressOfIndexId, INDEX, ITEMS, leavesOfSpan } from "./items.ts";
 
 /** Records that are loaded at once of a scope without an end. */
 const PIECE = 1000;
-/** Of a bucket of the tree, which seldom holds more: a range reads as much as it may. */
+/** Of a bucket of the tree, which seldom holds more. */
 const BUCKET = 48;
 /** Scopes with an end that are loaded at once. */
 const SCOPES = 32;
@@ -51,6 +51,7 @@ export class Walk {
       requests.push({
         space: space === "items" ? ITEMS : INDEX,
         from: at === 0 ? this.#from : from,
+        ...(to !== null && { to }),
         limit: to === null || space === "items" ? PIECE : limitOf({ from, to }),
       });
       if (to === null) break;
