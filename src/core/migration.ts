@@ -14,6 +14,8 @@ export interface Migration {
   readonly attempt: number;
   /** The nodes that have done their part of the phase. */
   readonly reported: readonly NodeId[];
+  /** To a protocol that merges: the keys that each node has copied so far. */
+  readonly keys?: Readonly<Record<NodeId, number>>;
   /** Why the last attempt was given up. */
   readonly reason?: string;
   /** Once done: the longest time for which a shard took no writes, of so many shards that have measured it. */

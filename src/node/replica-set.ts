@@ -285,6 +285,9 @@ export class ReplicaSet {
     this.#replicas.delete(group);
     this.#early.delete(group);
     this.#host.onDeleted(replica);
+    const successor = this.#catalog?.groups.find(({ replaces }) => replaces === group);
+    if (replica.kind === "ordered" && successor?.founders.includes(this.#host.self) === true)
+      for (const request of replica.abdicate()) request.fail("not-leader");
     // Where the group only moved, others can answer what was waiting here.
     replica.close(dropped ? "unknown-keyspace" : "not-leader");
     this.#logger.info({ group, dropped }, "this node no longer holds the group: deleting its replica");

@@ -95,6 +95,7 @@ export interface RunningHost {
 }
 
 const REPORT_RETRY_MS = 100;
+const SHADOW_EXPIRY_MS = 1000;
 
 /** How soon lost writes are kept again when the disk was full. */
 const KEEP_RETRY_MS = 5000;
@@ -244,6 +245,8 @@ export class Running {
       replica: (group) => this.replicas.get(group),
       merges: (group) => table().merges(group),
       engine: (group) => (table().isExternal(group) ? this.external : null),
+      successorOf: (group) => table().successorOf(group),
+      predecessorOf: (group) => table().group(group)?.replaces,
       standIn: (group) =>
         this.#host.options.addresses.mesh === "proxy" ? null : this.replicas.standIn(group),
       nearby: (request) => table().nearby(this.identity.node, request),
@@ -293,7 +296,8 @@ export class Running {
       clock: world.clock,
       self: this.identity.node,
       table,
-      replica: (group) => this.replicas.ordered(group),
+      replica: (group) => this.replicas.get(group),
+      takesWrites: () => !this.space.isLow && this.#refusesWrite(NO_OPERATION) === null,
       isUp: (node) => this.#isUp(node),
       isStopped: () => this.#stopped,
       flush: (groups, done) => this.state.flush(done, groups),
@@ -348,7 +352,9 @@ export class Running {
       },
       expire: (replica: MergingReplica, done) => {
         const operation = { kind: "command", ...internalCall(".expire") } as const;
-        requests.internalWrite(replica, { group: replica.group, operation, quorum: 1 }, done);
+        // The replicas of a shadow have to become equal, whatever their clocks show.
+        if (table().isShadow(replica.group)) clock.setTimer(SHADOW_EXPIRY_MS, done);
+        else requests.internalWrite(replica, { group: replica.group, operation, quorum: 1 }, done);
       },
       ...this.#observation(),
       onFailed: (replica, error) => {

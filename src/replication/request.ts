@@ -64,7 +64,8 @@ const NOBODY: RequestListener = () => undefined;
  * dropped by the `settled` flag, so nothing has to be searched for and taken out of queues.
  */
 export class Request {
-  readonly group: GroupId;
+  /** Changes only when a migration replaces the group. */
+  group: GroupId;
   /** Empty once it is settled: requests are remembered until their deadline, what they carried need not be. */
   operation: Operation;
   readonly write: boolean;
@@ -80,6 +81,8 @@ export class Request {
   settled = false;
   /** A read that this node's replica lags too far behind to serve: the leader has to. */
   leaderOnly = false;
+  /** A stale read that shows keys until the log has expired them, and so never waits for the log. */
+  byLogTime = false;
   /** A merging replica lacks what the session has seen: another one is asked, if there is one. */
   behind = false;
   elsewhere = false;

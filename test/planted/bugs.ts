@@ -14,6 +14,7 @@ import { STREAM_BUGS } from "./bugs/streams.ts";
 import { POP_BUGS } from "./bugs/pops.ts";
 import { MEMBERSHIP_BUGS } from "./bugs/membership.ts";
 import { MERGING_BUGS } from "./bugs/merging.ts";
+import { MIGRATION_BUGS } from "./bugs/migration.ts";
 import { NODE_BUGS } from "./bugs/node.ts";
 import { PAXOS_BUGS } from "./bugs/paxos.ts";
 import { PRIMARY_BUGS } from "./bugs/primary.ts";
@@ -39,6 +40,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...SCRIPT_BUGS,
   ...LEDGER_BUGS,
   ...RANGE_BUGS,
+  ...MIGRATION_BUGS,
   ...LOCK_BUGS,
   ...DIRECTORY_BUGS,
   ...POP_BUGS,

@@ -43,6 +43,7 @@ interface Scenario {
   readonly quorum?: NonNullable<SimulationOptions["quorum"]>;
   readonly ack?: NonNullable<SimulationOptions["ack"]>;
   readonly placement?: "range";
+  readonly migrate?: NonNullable<SimulationOptions["migrate"]>;
   readonly callAck?: NonNullable<SimulationOptions["callAck"]>;
 }
 
@@ -77,6 +78,15 @@ const MOVING = {
   placement: "range",
   shards: 3,
   faults: ["crash", "isolate", "pause"],
+  interval: 1000,
+  lasts: 0.2,
+} as const;
+
+const MIGRATING = {
+  ...USUAL,
+  meaning: "a keyspace that migrates all the time; crashes, partitions",
+  migrate: ["primary", "chain", "active"],
+  faults: ["power-off", "isolate", "pause"],
   interval: 1000,
   lasts: 0.2,
 } as const;
@@ -207,6 +217,8 @@ const SCENARIOS = {
   bank: { ...OVER_SHARDS, meaning: "transfers between shards; crashes, partitions", workload: "bank" },
   lists: { ...OVER_SHARDS, meaning: "lists in several shards; crashes, partitions", workload: "lists" },
   moves: { ...OVER_SHARDS, meaning: "commands over several shards; crashes, partitions", workload: "moves" },
+  migrating: MIGRATING,
+  "migrating-appends": { ...MIGRATING, workload: "appends" },
   "moving-registers": { ...MOVING, workload: "registers" },
   "moving-scans": { ...MOVING, workload: "scans" },
   "moving-retries": { ...MOVING, workload: "retries" },
@@ -526,6 +538,7 @@ export function runScenario(name: ScenarioName, seed: number): readonly string[]
     ...(quorum === undefined ? {} : { quorum }),
     ...(ack === undefined ? {} : { ack }),
     ...(callAck === undefined ? {} : { callAck }),
+    ...(scenario.migrate && { migrate: scenario.migrate }),
     ...(scenario.placement && { placement: scenario.placement }),
     shards,
     clients,

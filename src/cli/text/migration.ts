@@ -7,7 +7,7 @@ export function migrationText(
   { name, migration, shardList }: KeyspaceInfo,
   nodes: readonly NodeInfo[],
 ): string {
-  const { from, to, phase, attempt, reported, reason, pause } = migration!;
+  const { from, to, phase, attempt, reported, reason, pause, keys } = migration!;
   const way = `from ${from} to ${protocolText(to)}`;
   const why = printable(reason ?? "");
   if (phase === "cancelled") return `the migration of ${name} ${way} was called off`;
@@ -22,6 +22,7 @@ export function migrationText(
   const down = holders.filter(({ up }) => !up).map((node) => `${node.name} (down)`);
   const awaited =
     down.length > 0 ? down : holders.filter(({ id }) => !reported.includes(id)).map((node) => node.name);
+  const copied = keys ? `, ${Object.values(keys).reduce((sum, each) => sum + each)} keys copied` : "";
   const again = attempt > 1 ? `; attempt ${attempt}, as ${why}` : "";
-  return `${name} is migrating ${way}: ${phase.replace("-", " ")}, waiting for ${awaited.join(", ")}${again}`;
+  return `${name} is migrating ${way}: ${phase.replace("-", " ")}${copied}, waiting for ${awaited.join(", ")}${again}`;
 }

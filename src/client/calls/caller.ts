@@ -60,19 +60,23 @@ export class Caller {
         'maxStaleness needs consistency: "stale", and is a number of milliseconds from 0.',
       );
     }
-    return this.#submit(options, {
-      target,
-      operation,
-      write: false,
-      repetition: "read",
-      // What the client asks for by default does not concern keyspaces that merge: they have but one way of reading.
-      consistency: merging === null ? consistency : "stale",
-      maxStaleness: merging === null ? (maxStaleness ?? null) : null,
-      quorum: options.quorum ?? null,
-      ack: null,
-      idempotency: null,
-      hedgeAfter: hedgeAfter ?? null,
-    });
+    return this.#submit(
+      options,
+      {
+        target,
+        operation,
+        write: false,
+        repetition: "read",
+        // What the client asks for by default does not concern keyspaces that merge: they have but one way of reading.
+        consistency: merging === null ? consistency : "stale",
+        maxStaleness: merging === null ? (maxStaleness ?? null) : null,
+        quorum: options.quorum ?? null,
+        ack: null,
+        idempotency: null,
+        hedgeAfter: hedgeAfter ?? null,
+      },
+      merging ? null : (timeout) => this.read(target, operation, { ...options, timeout }),
+    );
   }
 
   write(
@@ -124,18 +128,22 @@ export class Caller {
     if (repetition === null) {
       return refusal("contradiction", "A write that depends on a version cannot be at-least-once.");
     }
-    return this.#submit(options, {
-      target,
-      operation,
-      write: true,
-      repetition,
-      consistency: merging === null ? "linearizable" : "stale",
-      maxStaleness: null,
-      quorum: options.quorum ?? null,
-      ack: ack ?? null,
-      idempotency,
-      hedgeAfter: null,
-    });
+    return this.#submit(
+      options,
+      {
+        target,
+        operation,
+        write: true,
+        repetition,
+        consistency: merging === null ? "linearizable" : "stale",
+        maxStaleness: null,
+        quorum: options.quorum ?? null,
+        ack: ack ?? null,
+        idempotency,
+        hedgeAfter: null,
+      },
+      merging ? null : (timeout) => this.write(target, operation, kind, { ...options, timeout }),
+    );
   }
 
   async #writeFenced(
@@ -186,9 +194,11 @@ export class Caller {
     return asked === undefined ? "exactly-once" : null;
   }
 
+  /** `anew`: makes the call again, if its keyspace has migrated to a protocol that merges meanwhile. */
   #submit(
     { timeout = this.defaultTimeout, signal }: Bounds,
     call: Omit<CallSpec, "deadline">,
+    anew: ((timeout: number) => Promise<Reply>) | null,
   ): Promise<Reply> {
     const { driver } = this;
     if (!(timeout > 0 && timeout <= LONGEST_TIMEOUT_MS)) {
@@ -204,6 +214,8 @@ export class Caller {
       const id = driver.submit(spec, (outcome) => {
         signal?.removeEventListener("abort", onAbort);
         if (outcome.ok) resolve(outcome.reply);
+        else if (anew && outcome.error.code === "contradiction" && this.#mergingKeyspace(call.target))
+          resolve(anew(Math.max(1, spec.deadline - driver.clock.now())));
         else reject(outcome.error);
       });
     });

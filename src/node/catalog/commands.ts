@@ -40,6 +40,7 @@ import { changeDocket, EMPTY_DOCKET, type QuarantineCommand } from "./quarantine
 import { awaitedVersion } from "./known-everywhere.ts";
 import { changeLayout, isRangeCommand, type RangeCommand } from "./ranges.ts";
 import { changeMigration, type MigrationCommand, migrationInTheWay } from "./migration.ts";
+import { shadowOf } from "./shadow.ts";
 
 export type CatalogCommand =
   /** The first entry: the founding members. Proposed by the first leader. */
@@ -181,7 +182,7 @@ function disturbedBy({ keyspaces }: Catalog, command: CatalogCommand): readonly 
     command.type === "keyspace-drop" ||
     command.type === "keyspace-spread" ||
     (command.type === "keyspace-alter" && command.ack !== undefined);
-  return disturbs ? keyspaces.filter(({ name }) => name === command.name) : [];
+  return disturbs ? keyspaces.filter(({ name }) => [name, shadowOf(name)].includes(command.name)) : [];
 }
 
 function migrate(catalog: Catalog, command: MigrationCommand): CatalogChange {

@@ -3,11 +3,12 @@ import type { ErrorCode } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
 import { isUnderWay, type Migration } from "../../core/migration.ts";
-import { promisesOf, type Replication, type ReplicationChoice } from "../../core/replications.ts";
+import { isMerging, promisesOf, type Replication, type ReplicationChoice } from "../../core/replications.ts";
 import type { KeyspaceDeclaration } from "../api.ts";
 import { keyspaceSpec, protocolText } from "./keyspace.ts";
-import type { Catalog, CatalogGroup, CatalogKeyspace } from "./state.ts";
+import { type Catalog, type CatalogGroup, type CatalogKeyspace, DEFAULT_KEYSPACE } from "./state.ts";
 import { firstView, preservedAck } from "./views.ts";
+import { withShadow } from "./shadow.ts";
 
 export const MIGRATION_VERSION = 4;
 /** Each one pauses the keyspace. */
@@ -31,6 +32,9 @@ export interface Sealed {
 export type Finding =
   | { readonly is: "ready" }
   | { readonly is: "sealed"; readonly replicas: readonly Sealed[] }
+  | { readonly is: "copying"; readonly keys: number }
+  | { readonly is: "copied"; readonly marks: Readonly<Record<GroupId, string>> }
+  | { readonly is: "impossible"; readonly reason: string }
   | { readonly is: "stuck"; readonly reason: string }
   | { readonly is: "serving"; readonly pauses: readonly Millis[] };
 
@@ -76,10 +80,14 @@ export function changeMigration(
   const groups = new Map(next.groups.map((group) => [group.id, group]));
   const { migration } = next.keyspace;
   return {
-    changes: {
-      keyspaces: catalog.keyspaces.map((each) => (each === keyspace ? next.keyspace : each)),
-      groups: catalog.groups.map((group) => groups.get(group.id) ?? group),
-    },
+    changes: withShadow(
+      {
+        nextGroup: catalog.nextGroup,
+        keyspaces: catalog.keyspaces.map((each) => (each === keyspace ? next.keyspace : each)),
+        groups: catalog.groups.map((group) => groups.get(group.id) ?? group),
+      },
+      next.keyspace,
+    ),
     detail: isUnderWay(migration)
       ? `${name} migrates from ${protocolText(keyspace)} to ${protocolText(migration!.to)}`
       : `${name} stays with ${protocolText(next.keyspace)}`,
@@ -112,12 +120,14 @@ const choiceOf = ({
 function start(catalog: Catalog, subject: Subject, target: MigrationTarget): Subject | Refusal {
   const { keyspace, groups } = subject;
   const { name, replicas, shards, placement, replication: from, migration: last } = keyspace;
+  const never = whyNever(keyspace, target);
+  if (never !== null && target.replication !== from) return contradiction(never);
   const kept = target.replication === from && choiceOf(keyspace);
   const spec = keyspaceSpec({ ...kept, ...target, name, replicas, shards, placement }, replicas);
   if ("code" in spec) return spec;
   const to = choiceOf(spec);
   if (protocolText(to) === protocolText(isUnderWay(last) ? last!.to : keyspace)) return subject;
-  const problem = migrationInTheWay([keyspace]) ?? whyNever(keyspace, to);
+  const problem = migrationInTheWay([keyspace]) ?? never;
   if (problem !== null) return contradiction(problem);
   const moving = groups.find((group) => group.settled.some((node) => !group.replicas.includes(node)));
   if (moving !== undefined)
@@ -135,10 +145,14 @@ function start(catalog: Catalog, subject: Subject, target: MigrationTarget): Sub
   return { keyspace: { ...keyspace, migration }, groups };
 }
 
-function whyNever({ name, replication }: CatalogKeyspace, to: ReplicationChoice): string | null {
+function whyNever({ name, replication }: CatalogKeyspace, to: MigrationTarget): string | null {
   const instead = "Create another keyspace and copy the keys.";
   if (!promisesOf(replication).ordered)
     return `"${name}" cannot migrate: ${replication} has no common log in which a last write could be fixed. ${instead}`;
+  if (isMerging(to.replication))
+    return name === DEFAULT_KEYSPACE
+      ? `"${name}" cannot migrate to ${to.replication}: it also holds scripts and functions. ${instead}`
+      : null;
   return promisesOf(to.replication).ordered
     ? null
     : `No keyspace can migrate to ${to.replication}. ${instead}`;
@@ -161,7 +175,7 @@ const enter = (
   news: Partial<Migration> & Pick<Migration, "phase" | "step">,
 ): Subject =>
   amend(
-    { keyspace, groups: groups.map(({ sealed: _sealed, ...group }) => group) },
+    { keyspace, groups: groups.map(({ sealed: _sealed, copied: _copied, ...group }) => group) },
     { ...news, reported: [] },
   );
 
@@ -169,6 +183,17 @@ function hear(subject: Subject, report: Report, step: number): Subject | Refusal
   const { migration } = subject.keyspace;
   const { node, finding } = report;
   if (migration?.step !== report.step) return contradiction("That step of the migration is over.");
+  if (finding.is === "impossible") return enter(subject, { phase: "failed", step, reason: finding.reason });
+  if (finding.is === "copying") return amend(subject, { keys: { ...migration.keys, [node]: finding.keys } });
+  if (finding.is === "copied") {
+    const { marks } = finding;
+    return {
+      ...subject,
+      groups: subject.groups.map((group) =>
+        group.id in marks ? { ...group, copied: marks[group.id]! } : group,
+      ),
+    };
+  }
   if (finding.is === "stuck") {
     const { attempt } = migration;
     const { reason } = finding;

@@ -1,6 +1,7 @@
 /** Migrations between ordered protocols: stories of whole clusters, in virtual time. */
 import { expect, test } from "vitest";
 import { type Asked, Story } from "../../sim/stories.testkit.ts";
+import { link } from "../../transport/network-faults.ts";
 import { ShardApplier } from "../shard-applier.ts";
 import { MigrationStory, refusal } from "./migration.testkit.ts";
 
@@ -45,6 +46,23 @@ test("versions and the history of watchers go on", () => {
   const { applier } = story.host("n2").node!.running!.replicas.ordered(story.keyspace().shardList[0]!.group)!;
   expect(applier instanceof ShardApplier && applier.history.start).toBe(0);
 });
+
+test.each(["primary", "chain", "active"] as const)(
+  "%s: a replica that misses the switch shows no old value, lease or not",
+  (replication) => {
+    const story = new MigrationStory({ replication });
+    const { hosts, network } = story.cluster;
+    const leader = story.leaderOf("c:a");
+    const knows = ({ name }: typeof leader): boolean => story.keyspace(name).replication === "raft";
+    story.start("raft");
+    story.until("the switch", () => hosts.some(knows));
+    const late = hosts.find((host) => host !== leader && !knows(host))!;
+    network.block(hosts.map(({ name }) => link(name, late.name)));
+    expect(story.do(leader.name, "incr c:a")).toBe(1);
+    expect(story.do(late.name, "get c:a", { consistency: "stale" })).toBe("0");
+    expect(story.do(late.name, "get c:a")).toMatch(/It was not done/);
+  },
+);
 
 test("it waits for a node that is down, serves meanwhile, and refuses what would disturb it", () => {
   const story = new MigrationStory();

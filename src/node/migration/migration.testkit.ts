@@ -32,7 +32,7 @@ export class MigrationStory extends Story {
   /** `meanwhile` is done every other millisecond, until shortly after the end. */
   migrate(replication: Replication, meanwhile: () => void = () => undefined): Migration {
     expect(this.start(replication)).toMatchObject({ ok: true });
-    for (let left = 60, rounds = 0; left > 0 && rounds < 10_000; rounds++) {
+    for (let left = 60, rounds = 0; left > 0 && rounds < 3000; rounds++) {
       meanwhile();
       this.pass(2);
       if (!isUnderWay(this.keyspace().migration)) left--;

@@ -5,8 +5,9 @@ import type { TimerHandle } from "../../core/world.ts";
 import type { RoutingTable } from "../requests/routing-table.ts";
 import { type MigrationHost, Participant } from "./participant.ts";
 
-/** For catching up and for deadlines. Within the pause nothing waits for it. */
 const TICK_MS = 50;
+/** Nobody tells when a shadow is complete. */
+const SEALING_TICK_MS = 4;
 
 /** Whether a replica of that era may go past the seal of that step. An outdated catalog only errs towards waiting. */
 export function isSealLifted(table: RoutingTable, group: GroupId, era: number, step: number): boolean {
@@ -46,6 +47,9 @@ export class Migrations {
     if (this.#host.isStopped()) return;
     for (const [name, participant] of this.#participants)
       if (!participant.tend()) this.#participants.delete(name);
-    if (this.#participants.size > 0) this.#timer = this.#host.clock.setTimer(TICK_MS, () => this.#tend());
+    if (this.#participants.size === 0) return;
+    const { clock, table } = this.#host;
+    const seals = table().catalog.keyspaces.some(({ migration }) => migration?.phase === "sealing");
+    this.#timer = clock.setTimer(seals ? SEALING_TICK_MS : TICK_MS, () => this.#tend());
   }
 }

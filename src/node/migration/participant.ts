@@ -2,18 +2,15 @@
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Migration } from "../../core/migration.ts";
-import type { Clock, Done } from "../../core/world.ts";
-import { isCaughtUp } from "../../replication/log/heir.ts";
+import { isMerging } from "../../core/replications.ts";
+import type { Done } from "../../core/world.ts";
+import { CAUGHT_UP_ENTRIES, isCaughtUp } from "../../replication/log/heir.ts";
 import type { OrderedReplica } from "../../replication/log/ordered-replica.ts";
 import type { Finding, MigrationCommand } from "../catalog/migration.ts";
 import type { CatalogGroup } from "../catalog/state.ts";
-import type { RoutingTable } from "../requests/routing-table.ts";
+import { Shadows, type ShadowsHost } from "./shadows.ts";
 
-export interface MigrationHost {
-  readonly clock: Clock;
-  readonly self: NodeId;
-  table(): RoutingTable;
-  replica(group: GroupId): OrderedReplica | undefined;
+export interface MigrationHost extends ShadowsHost {
   isUp(node: NodeId): boolean;
   isStopped(): boolean;
   /** `done`: what these groups have applied is in the store. */
@@ -27,10 +24,13 @@ const patienceOf = (attempt: number, shards: number): Millis => 500 * attempt + 
 const BACKOFF_MS = 1000;
 /** A pause that has not ended by then is an outage, and not reported. */
 const MEASURE_MS = 10_000;
+const PROGRESS_MS = 2000;
 
 export class Participant {
   readonly #host: MigrationHost;
   readonly #name: string;
+  readonly #shadows: Shadows;
+  #progress = { at: -Infinity, keys: 0 };
   #step = 0;
   #since: Millis = 0;
   /** What is reported in this step, or about to be. */
@@ -42,10 +42,12 @@ export class Participant {
   constructor(host: MigrationHost, name: string) {
     this.#host = host;
     this.#name = name;
+    this.#shadows = new Shadows(host);
   }
 
   /** False: there is nothing more to do. */
   tend(): boolean {
+    this.#shadows.prune();
     const table = this.#host.table();
     const keyspace = table.keyspace(this.#name);
     if (keyspace?.migration === undefined) return false;
@@ -75,13 +77,36 @@ export class Participant {
   /** Undefined also while it is of an earlier era. */
   #replicaOf({ id, era }: CatalogGroup): OrderedReplica | undefined {
     const replica = this.#host.replica(id);
-    return replica?.era === (era?.number ?? 0) ? replica : undefined;
+    return replica?.kind === "ordered" && replica.era === (era?.number ?? 0) ? replica : undefined;
   }
 
-  #catchUp({ attempt }: Migration, own: readonly CatalogGroup[], all: readonly CatalogGroup[]): void {
+  #catchUp({ attempt, to }: Migration, own: readonly CatalogGroup[], all: readonly CatalogGroup[]): void {
+    if (isMerging(to.replication) && !this.#copy(own, null)) return;
     if (this.#elapsed < BACKOFF_MS * (attempt - 1) || !holdersOf(all).every(this.#host.isUp)) return;
+    if (this.#told.has("ready") || !own.every((group) => this.#isFit(group))) return;
+    // A follower that asks is not spared, and so gets the seal at once.
+    for (const group of own)
+      if (group.view === undefined) this.#replicaOf(group)!.askLeadership(() => undefined);
     // Flushed now, so that little is left to flush within the pause.
-    if (own.every((group) => this.#isFit(group))) this.#report({ is: "ready" }, own);
+    this.#report({ is: "ready" }, own);
+  }
+
+  /** True: the shadows here have all that this phase asks for. */
+  #copy(own: readonly CatalogGroup[], seal: number | null): boolean {
+    const finding = this.#shadows.copy(own, seal);
+    if (finding !== null) this.#report(finding, []);
+    if (finding !== null && finding.is !== "copied") return false;
+    const progress = { at: this.#host.clock.now(), keys: this.#shadows.copiedKeys };
+    if (
+      seal === null &&
+      progress.keys !== this.#progress.keys &&
+      progress.at > this.#progress.at + PROGRESS_MS
+    ) {
+      this.#progress = progress;
+      this.#told.delete("copying");
+      this.#report({ is: "copying", keys: progress.keys }, []);
+    }
+    return own.every((group) => this.#shadows.isComplete(group, seal !== null));
   }
 
   #isFit(group: CatalogGroup): boolean {
@@ -89,12 +114,12 @@ export class Participant {
     const { replicas, settled } = group;
     if (replica === undefined || replica.isWaiting) return false;
     if (settled.length !== replicas.length || !replicas.every((node) => settled.includes(node))) return false;
-    if (replica.appliedIndex < replica.machine.commitIndex) return false;
+    if (replica.machine.commitIndex - replica.appliedIndex > CAUGHT_UP_ENTRIES) return false;
     return [...replica.machine.peersLag().keys()].every((node) => isCaughtUp(replica, node));
   }
 
   #seal(
-    { step, attempt, reported }: Migration,
+    { step, attempt, reported, to }: Migration,
     own: readonly CatalogGroup[],
     all: readonly CatalogGroup[],
   ): void {
@@ -105,19 +130,20 @@ export class Participant {
       const reason =
         down.length > 0
           ? `${this.#names(down)} could not be reached`
-          : `${this.#names(awaited)} did not reach the seal within ${patience} ms`;
+          : `${this.#names(awaited)} did not catch up with the seal within ${patience} ms`;
       this.#report({ is: "stuck", reason }, []);
       return;
     }
     const replicas = own.flatMap((group) => this.#replicaOf(group) ?? []);
     for (const replica of replicas) this.#propose(replica, step);
+    if (isMerging(to.replication) && !this.#copy(own, step)) return;
     if (replicas.length < own.length || replicas.some(({ sealedBy }) => sealedBy !== step)) return;
     const sealed = replicas.map(({ group, appliedIndex, isLeader }) => ({
       group,
       base: appliedIndex,
       leads: isLeader,
     }));
-    this.#report({ is: "sealed", replicas: sealed }, own);
+    this.#report({ is: "sealed", replicas: sealed }, isMerging(to.replication) ? [] : own);
   }
 
   #propose(replica: OrderedReplica, step: number): void {
@@ -128,17 +154,21 @@ export class Participant {
     replica.seal(step);
   }
 
-  #measure({ reported }: Migration): boolean {
+  #measure({ reported, to }: Migration): boolean {
     const { clock, self, table } = this.#host;
     if (this.#seals.size === 0 || reported.includes(self) || this.#elapsed > MEASURE_MS) return false;
     for (const [id, { at }] of this.#seals) {
-      const replica = this.#replicaOf(table().group(id)!);
-      const serves = replica !== undefined && (replica.isLeader ? replica.isReady : !replica.isWaiting);
+      const serves = isMerging(to.replication) || this.#serves(table().group(id));
       if (serves && !this.#pauses.has(id)) this.#pauses.set(id, Math.ceil(clock.now() - at));
     }
     if (this.#pauses.size === this.#seals.size)
       this.#report({ is: "serving", pauses: [...this.#pauses.values()] }, []);
     return true;
+  }
+
+  #serves(group: CatalogGroup | undefined): boolean {
+    const replica = group && this.#replicaOf(group);
+    return replica !== undefined && (replica.isLeader ? replica.isReady : !replica.isWaiting);
   }
 
   /** Once these groups are flushed. After a failure a later look finds the same, and reports it again. */

@@ -6,22 +6,25 @@ import type { KeyspaceInfo, MemberState, NodeInfo, NodeStatus, Obstacle, Replica
 import type { Catalog, CatalogGroup, CatalogNode } from "../catalog/state.ts";
 import type { Identity } from "../cluster/formation.ts";
 import type { Replica } from "../../replication/replica.ts";
+import { isShadow } from "../catalog/shadow.ts";
 
 export function describeKeyspaces(
   catalog: Catalog,
   leaderOf: (group: GroupId) => NodeId | null,
 ): readonly KeyspaceInfo[] {
   const replicas = new Map(catalog.groups.map((group) => [group.id, group.replicas]));
-  return catalog.keyspaces.map(({ groups, ...spec }) => ({
-    ...spec,
-    shardList: groups.map((id, shard) => ({
-      group: id,
-      keyspace: spec.name,
-      shard,
-      replicas: replicas.get(id) ?? [],
-      leader: promisesOf(spec.replication).leader ? leaderOf(id) : null,
-    })),
-  }));
+  return catalog.keyspaces
+    .filter(({ name }) => !isShadow(name))
+    .map(({ groups, ...spec }) => ({
+      ...spec,
+      shardList: groups.map((id, shard) => ({
+        group: id,
+        keyspace: spec.name,
+        shard,
+        replicas: replicas.get(id) ?? [],
+        leader: promisesOf(spec.replication).leader ? leaderOf(id) : null,
+      })),
+    }));
 }
 
 interface MemberParts {

@@ -24,6 +24,7 @@ import { Questions } from "./questions.ts";
 import { SeenRequests } from "./seen-requests.ts";
 import { MAX_GATHERED_BYTES, MAX_OPERATION_BYTES } from "../../core/sizes.ts";
 import type { Quarantine } from "../quarantine/quarantine.ts";
+import { refusalOf } from "../../data/merging/index.ts";
 
 export interface RouterHost {
   readonly clock: Clock;
@@ -36,6 +37,9 @@ export interface RouterHost {
   merges(group: GroupId): boolean;
   /** What stores the group in place of replicas. */
   engine(group: GroupId): ExternalEngine | null;
+  /** After a migration to a protocol that merges: the new group of an old one, and the other way round. */
+  successorOf(group: GroupId): GroupId | undefined;
+  predecessorOf(group: GroupId): GroupId | undefined;
   /** A replica that takes writes here for holders that cannot be reached; null where the keyspace does not allow it. */
   standIn(group: GroupId): Replica | null;
   /** Nodes that should hold the group, for those who do not. */
@@ -171,8 +175,10 @@ export class Router {
       else engine.take(request);
       return;
     }
-    if (replica === undefined && this.#sendNearby(request)) return;
-    const unknown = this.#host.merges(group) ? "holder" : "leader";
+    const merges = this.#host.merges(group);
+    if (merges && write && !forwarded && this.#waitsForPredecessor(request)) return;
+    if (replica === undefined && (this.#sendToSuccessor(request) || this.#sendNearby(request))) return;
+    const unknown = merges ? "holder" : "leader";
     switch (replica?.placeOf(request, this.#host.canLog()) ?? unknown) {
       case "here":
         this.#give(request, replica!);
@@ -204,6 +210,37 @@ export class Router {
     }
     request.trace?.enter(!request.write ? "read" : replica.kind === "ordered" ? "queue" : "replicate");
     replica.take(request);
+  }
+
+  #sendToSuccessor(request: Request): boolean {
+    const successor = request.forwarded ? undefined : this.#host.successorOf(request.group);
+    if (successor === undefined) return false;
+    const { operation } = request;
+    if (operation.envelope?.kind === "session") request.giveUp("wrong-shard");
+    else if (
+      operation.kind !== "command" ||
+      operation.envelope !== undefined ||
+      refusalOf(operation) !== null
+    )
+      request.giveUp(
+        "contradiction",
+        "The keyspace has migrated to a protocol that merges, which cannot do this.",
+      );
+    else {
+      request.group = successor;
+      this.submit(request);
+    }
+    return true;
+  }
+
+  /** Writes that the old group has yet to give back come first. */
+  #waitsForPredecessor(request: Request): boolean {
+    const old = this.#host.predecessorOf(request.group);
+    if (old === undefined) return false;
+    if (this.#host.replica(old) === undefined && !this.#parkedWrites.has(old))
+      return this.#waitsForEarlier(request, this.#host.self, old);
+    this.#park(request);
+    return true;
   }
 
   #sendNearby(request: Request): boolean {
@@ -259,8 +296,8 @@ export class Router {
    * The leadership has moved while writes were on their way: what the former leader refuses of them has to come before this one. Parks it
    * until they are answered.
    */
-  #waitsForEarlier(request: Request, to: NodeId): boolean {
-    const lane = this.#lanes.get(request.group);
+  #waitsForEarlier(request: Request, to: NodeId, group = request.group): boolean {
+    const lane = this.#lanes.get(group);
     if (lane === undefined || lane.peer === to || lane.open === 0 || request.forwarded) return false;
     const now = this.#host.clock.now();
     lane.blockedAt ??= now;

@@ -11,6 +11,7 @@ import {
   clusterVersion,
   DEFAULT_KEYSPACE,
 } from "../catalog/state.ts";
+import { isShadow } from "../catalog/shadow.ts";
 
 const COLON = 0x3a;
 const MAX_NAME = 63;
@@ -80,6 +81,15 @@ export class RoutingTable {
   isExternal(id: GroupId): boolean {
     const keyspace = this.keyspaceOfGroup(id);
     return keyspace !== undefined && isExternal(keyspace.replication);
+  }
+
+  isShadow(id: GroupId): boolean {
+    return isShadow(this.#groups.get(id)?.keyspace ?? "");
+  }
+
+  /** The merging group that a migration has put in its place. */
+  successorOf(id: GroupId): GroupId | undefined {
+    return this.#groups.has(id) ? undefined : this.catalog.groups.find(({ replaces }) => replaces === id)?.id;
   }
 
   isLeaderless(id: GroupId): boolean {

@@ -14,7 +14,7 @@ export function fittestHeir(replica: OrderedReplica, isUp: (node: NodeId) => boo
 }
 
 /** A learner this close to the end of the log may become a voter, and a voter this close may take over the leadership. */
-const CAUGHT_UP_ENTRIES = 64;
+export const CAUGHT_UP_ENTRIES = 64;
 
 export function isCaughtUp(replica: OrderedReplica, node: NodeId): boolean {
   const lag = replica.machine.peersLag().get(node);

@@ -769,7 +769,8 @@ export class OrderedReplica implements Hosted {
   #pumpQueue(): void {
     this.#queue.advance(this.#mayApply);
     // What is committed goes first: reads that take their time must not hold up writes one after the other.
-    if (this.#queue.isEmpty || (this.#mayApply() && !this.#queue.isHeld)) this.#reads.serve();
+    if (this.#queue.isEmpty || (this.#mayApply() && (!this.#queue.isHeld || this.sealedBy !== null)))
+      this.#reads.serve();
   }
 
   readonly #mayApply = (): boolean =>

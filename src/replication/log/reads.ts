@@ -133,7 +133,7 @@ export class Reads {
     this.#waiting.push({
       clean: false,
       index,
-      now: null,
+      now: request.byLogTime ? 0 : null,
       logTime: 0,
       validUntil: null,
       since: this.#host.clock.now(),

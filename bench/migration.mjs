@@ -1,0 +1,89 @@
+/**
+ * The pause of a migration beside that of a leader's move, on three nodes with one shard. A Redis connection at each node increments a key, one
+ * write at a time; the pause is the longest that any write took. Medians over the rounds, each of which goes through all ordered pairs.
+ * Last, the keyspace migrates to gossip.
+ *
+ *   npm run build && node bench/migration.mjs [--rounds 3] [--keys 100000] [--port 24900]
+ */
+import { parseArgs } from "node:util";
+import { Redis } from "ioredis";
+import { Cluster, sleep } from "./lib/cluster.mjs";
+import { table } from "./lib/table.mjs";
+
+const { values: options } = parseArgs({
+  options: {
+    rounds: { type: "string", default: "3" },
+    keys: { type: "string", default: "100000" },
+    port: { type: "string", default: "24900" },
+  },
+});
+const TOUR = "primary chain active raft chain primary active chain raft active primary raft".split(" ");
+
+const cluster = new Cluster({ nodes: 3, port: Number(options.port) });
+await cluster.start();
+const status = () => cluster.status(cluster.nodes[0]);
+const keyspace = async () => (await status()).keyspaces.find(({ name }) => name === "m");
+const { nodes } = await status();
+const connections = cluster.ports.map((port) => new Redis(port, "127.0.0.1"));
+const counts = connections.map(() => 0);
+const samples = new Map();
+
+async function measure(name, action) {
+  const over = new AbortController();
+  let longest = 0;
+  const write = async (redis, at) => {
+    while (!over.signal.aborted) {
+      const began = performance.now();
+      if ((await redis.incr(`m:count${at}`)) !== ++counts[at])
+        throw new Error(`${name}: a write is lost or repeated`);
+      longest = Math.max(longest, performance.now() - began);
+    }
+  };
+  const act = async () => {
+    await sleep(50);
+    const began = performance.now();
+    const reported = await action();
+    const whole = performance.now() - began;
+    await sleep(50);
+    over.abort();
+    return [reported, whole];
+  };
+  const [figures] = await Promise.all([act(), ...connections.map(write)]);
+  samples.set(name, [...(samples.get(name) ?? []), [longest, ...figures]]);
+}
+
+async function moveLeader() {
+  const [{ group, leader }] = (await keyspace()).shardList;
+  await cluster.admin({ type: "transfer-leader", group, to: nodes.find(({ id }) => id !== leader).name });
+}
+
+async function migrate(replication) {
+  await cluster.admin({ type: "migration-start", name: "m", to: { replication } });
+  for (; ; await sleep(50)) {
+    const { migration } = await keyspace();
+    if (migration?.phase === "failed") throw new Error(migration.reason);
+    if (migration?.to.replication === replication && migration.pause) return migration.pause.ms;
+  }
+}
+
+try {
+  await cluster.admin({ type: "keyspace-create", spec: { name: "m", shards: 1 } });
+  for (let at = 0; at < Number(options.keys); at += 1000)
+    await connections[0].mset(
+      Array.from({ length: 1000 }, (_, i) => [`m:${at + i}`, "x".repeat(100)]).flat(),
+    );
+  await sleep(2500);
+  for (let round = 0; round < Number(options.rounds); round++)
+    for (const [at, to] of TOUR.entries()) {
+      await measure(`${TOUR.at(at - 1)}: the leader moves`, moveLeader);
+      await measure(`${TOUR.at(at - 1)} to ${to}`, () => migrate(to));
+    }
+  await measure("raft to gossip", () => migrate("gossip"));
+} finally {
+  const median = (rows, at) => rows.toSorted((a, b) => a[at] - b[at])[rows.length >> 1][at]?.toFixed(0) ?? "";
+  const rows = [...samples].map(([name, all]) => [name, ...[0, 1, 2].map((at) => median(all, at))]);
+  rows.sort(([a], [b]) => a.localeCompare(b));
+  console.log(table(["", "longest write, ms", "reported pause, ms", "in all, ms"], rows));
+  for (const redis of connections) redis.disconnect();
+  await cluster.stop();
+}

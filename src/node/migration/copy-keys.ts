@@ -1,0 +1,148 @@
+/** Makes keys of a merging shard equal to those of an ordered one, by ordinary commands. A key that changes meanwhile has to be copied again. */
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
+import { doubleText } from "../../core/double-text.ts";
+import { Double, Failure, type Reply } from "../../core/reply.ts";
+import type { Args, CommandCall } from "../../data/contract.ts";
+import { textOfKey } from "../../data/failures.ts";
+import { internalCall } from "../../data/internal-call.ts";
+import { EMPTY } from "../../data/keys.ts";
+
+export type Side = "source" | "target";
+
+export interface Question {
+  readonly side: Side;
+  readonly call: CommandCall;
+}
+
+/** Yields what it asks at one time, and is resumed with the replies. */
+export type Job<T = void> = Generator<readonly Question[], T, readonly Reply[]>;
+
+type Page = readonly [next: Uint8Array | null, items: Args];
+type Entry = readonly [type: Uint8Array, version: number, ttl: number, value: Uint8Array | null] | null;
+
+export const PAGE = 512;
+/** What is written at one time should fit into a rumor. */
+const BATCH_BYTES = 96 * 1024;
+const BYTES_OF_ITEM = 48;
+/** A guess. */
+const BYTES_OF_COLLECTION = 2048;
+
+interface Commands {
+  readonly scan: string;
+  readonly find: string;
+  readonly add: string;
+  readonly remove: string;
+}
+
+const COLLECTIONS: Readonly<Record<string, Commands>> = {
+  hash: { scan: ".hscan", find: "hmget", add: "hset", remove: "hdel" },
+  set: { scan: ".sscan", find: "smismember", add: "sadd", remove: "srem" },
+  zset: { scan: ".zscan", find: "zmscore", add: "zadd", remove: "zrem" },
+};
+
+/** Says why, as the predicate of a sentence about the key. */
+class Unmergeable extends Error {}
+
+function* ask<T extends Reply>(
+  side: Side,
+  name: string,
+  ...words: readonly (Uint8Array | string | number)[]
+): Job<T> {
+  const args = words.map((word) => (word instanceof Uint8Array ? word : binaryBytes(String(word))));
+  const [reply] = yield [{ side, call: internalCall(name, ...args) }];
+  if (side === "target" && reply instanceof Failure) throw new Unmergeable(`is refused (${reply.message})`);
+  return reply as T;
+}
+
+/** In lockstep, so that their writes share log entries. */
+function* together<T>(jobs: readonly Job<T>[]): Job<T[]> {
+  let steps = jobs.map((job) => job.next());
+  while (steps.some(({ done }) => done !== true)) {
+    const replies = yield steps.flatMap((step) => (step.done === true ? [] : step.value));
+    let at = 0;
+    steps = steps.map((step, i) =>
+      step.done === true ? step : jobs[i]!.next(replies.slice(at, (at += step.value.length))),
+    );
+  }
+  return steps.map(({ value }) => value as T);
+}
+
+export function* scanKeys(side: Side, from: Uint8Array): Job<Page> {
+  return yield* ask<Page>(side, ".scan", from, PAGE, "", "");
+}
+
+/** Answers a sentence for each key that cannot be copied. */
+export function* copyKeys(keys: Args): Job<readonly string[]> {
+  const sizes = yield* together(keys.map((key) => ask("source", "strlen", key)));
+  const problems: string[] = [];
+  for (let at = 0; at < keys.length;) {
+    const batch: Job<string | null>[] = [];
+    for (let bytes = 0; at < keys.length && bytes < BATCH_BYTES; at++) {
+      const size = sizes[at];
+      bytes += BYTES_OF_ITEM + keys[at]!.length + (typeof size === "number" ? size : BYTES_OF_COLLECTION);
+      batch.push(tryKey(keys[at]!));
+    }
+    problems.push(...(yield* together(batch)).filter((problem) => problem !== null));
+  }
+  return problems;
+}
+
+function* tryKey(key: Uint8Array): Job<string | null> {
+  try {
+    yield* copyKey(key);
+    return null;
+  } catch (error) {
+    if (!(error instanceof Unmergeable)) throw error;
+    return `${textOfKey(binaryString(key))} ${error.message}`;
+  }
+}
+
+function* copyKey(key: Uint8Array): Job<unknown> {
+  const entry = yield* ask<Entry>("source", ".entry", key);
+  if (entry === null) return yield* ask("target", "del", key);
+  const [, , ttl, value] = entry;
+  if (value !== null) {
+    const expiry = ttl < 0 ? 0 : Number(yield* ask("source", "pexpiretime", key));
+    return yield* ask("target", "set", key, value, ...(expiry > 0 ? ["pxat", expiry] : []));
+  }
+  const type = binaryString(entry[0]);
+  const commands = COLLECTIONS[type];
+  if (commands === undefined) throw new Unmergeable(`is a ${type}`);
+  if (ttl >= 0) throw new Unmergeable(`is a ${type} that expires`);
+  const present = yield* ask<Entry>("target", ".entry", key);
+  if (present === null || binaryString(present[0]) !== type) yield* ask("target", "del", key);
+  else yield* reconcile("target", key, type);
+  return yield* reconcile("source", key, type);
+}
+
+/** Goes through the elements of one side: removes what only the target has, or writes what differs at the source. */
+function* reconcile(side: Side, key: Uint8Array, type: string): Job {
+  const { scan, find, add, remove } = COLLECTIONS[type]!;
+  const width = type === "set" ? 1 : 2;
+  for (let from: Uint8Array | null = EMPTY; from !== null;) {
+    const page: Page | Failure = yield* ask<Page | Failure>(side, scan, key, from, PAGE, "");
+    // The source has another type by now.
+    if (page instanceof Failure) return;
+    from = page[0];
+    const names = page[1].filter((_, at) => at % width === 0);
+    if (names.length === 0) continue;
+    const found = yield* ask<readonly Reply[] | Failure>(
+      side === "source" ? "target" : "source",
+      find,
+      key,
+      ...names,
+    );
+    if (found instanceof Failure) return;
+    const words = names.flatMap((name, at) => {
+      const isMissing = found[at] === null || (width === 1 && found[at] === 0);
+      if (side === "target" || width === 1) return isMissing ? [name] : [];
+      const value = page[1][2 * at + 1]!;
+      if (!isMissing && textOf(found[at]!) === binaryString(value)) return [];
+      return type === "zset" ? [value, name] : [name, value];
+    });
+    if (words.length > 0) yield* ask("target", side === "source" ? add : remove, key, ...words);
+  }
+}
+
+const textOf = (reply: Reply): string =>
+  reply instanceof Double ? doubleText(reply.value) : binaryString(reply as Uint8Array);

@@ -1,0 +1,96 @@
+/** A node's replicas of a keyspace's shadow (SPEC.md). The first holder of each shard copies; the others wait until they have what it has. */
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
+import type { GroupId, NodeId } from "../../core/ids.ts";
+import type { Replica } from "../../replication/replica.ts";
+import type { MergingReplica } from "../../replication/merging/merging-replica.ts";
+import type { Finding } from "../catalog/migration.ts";
+import { shadowOf } from "../catalog/shadow.ts";
+import type { CatalogGroup } from "../catalog/state.ts";
+import type { RoutingTable } from "../requests/routing-table.ts";
+import type { ShardApplier } from "../shard-applier.ts";
+import { Copier, type CopierHost } from "./copier.ts";
+
+export interface ShadowsHost extends CopierHost {
+  readonly self: NodeId;
+  table(): RoutingTable;
+  replica(group: GroupId): Replica | undefined;
+}
+
+const rootOf = ({ state }: MergingReplica): string =>
+  `${state.summary.tree.root.high}.${state.summary.tree.root.low}`;
+
+export class Shadows {
+  readonly #host: ShadowsHost;
+  /** By the group of the shadow. */
+  readonly #copiers = new Map<GroupId, Copier>();
+
+  constructor(host: ShadowsHost) {
+    this.#host = host;
+  }
+
+  get copiedKeys(): number {
+    return [...this.#copiers.values()].reduce((sum, { copied }) => sum + copied, 0);
+  }
+
+  /** Goes on copying, and answers what there is to report. `seal`: its step; null while catching up. */
+  copy(own: readonly CatalogGroup[], seal: number | null): Finding | null {
+    if (own.some((group) => this.#shadowOf(group).founders.join() !== group.replicas.join()))
+      return { is: "impossible", reason: "its replicas have moved to other nodes" };
+    const groups = own.filter(({ replicas }) => replicas[0] === this.#host.self);
+    const marks: Record<GroupId, string> = {};
+    for (const group of groups) {
+      const source = this.#host.replica(group.id);
+      const target = this.#targetOf(group);
+      if (source?.kind !== "ordered" || source.era !== (group.era?.number ?? 0) || target === null) continue;
+      let copier = this.#copiers.get(target.group);
+      if (copier?.source !== source) {
+        // An earlier process may have reported already, and then clients may be writing to the shadow.
+        if (seal !== null) return { is: "stuck", reason: "a node that copies has restarted" };
+        copier?.stop();
+        copier = new Copier(this.#host, source, target);
+        this.#copiers.set(target.group, copier);
+      }
+      copier.tend();
+      if (copier.problem !== null) return { is: "impossible", reason: copier.problem };
+      if (target.state.busy) continue;
+      if (seal === null) {
+        if (copier.isNear) marks[group.id] = binaryString(target.state.summary.context());
+      } else if (source.sealedBy === seal) {
+        if ((source.applier as ShardApplier).transactions.size > 0)
+          return { is: "stuck", reason: "transactions over several shards are still in use" };
+        if (copier.isExact) marks[group.id] = rootOf(target);
+      }
+    }
+    return groups.length > 0 && groups.every(({ id }) => id in marks) ? { is: "copied", marks } : null;
+  }
+
+  /** The replica here has what the copier's had when it reported. */
+  isComplete(group: CatalogGroup, isSealed: boolean): boolean {
+    const target = this.#targetOf(group);
+    const { copied } = group;
+    if (target === null || copied === undefined) return false;
+    // Removals leave no trace in a context, but roots are equal only while nobody writes.
+    return isSealed
+      ? !target.state.busy && rootOf(target) === copied
+      : target.state.summary.covers(binaryBytes(copied));
+  }
+
+  /** Stops those whose shadow has been promoted or dropped. */
+  prune(): void {
+    for (const [id, copier] of this.#copiers) {
+      if (this.#host.table().isShadow(id)) continue;
+      copier.stop();
+      this.#copiers.delete(id);
+    }
+  }
+
+  #shadowOf({ keyspace, shard }: CatalogGroup): CatalogGroup {
+    const table = this.#host.table();
+    return table.group(table.keyspace(shadowOf(keyspace))!.groups[shard]!)!;
+  }
+
+  #targetOf(group: CatalogGroup): MergingReplica | null {
+    const replica = this.#host.replica(this.#shadowOf(group).id);
+    return replica?.kind === "merging" && replica.isReady ? replica : null;
+  }
+}

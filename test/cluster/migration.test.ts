@@ -1,0 +1,50 @@
+/** The commands of docs/MIGRATION.md, on a real process. */
+import { readFileSync } from "node:fs";
+import { expect, onTestFinished, test } from "vitest";
+import { fakeProcess } from "../../src/cli/context.testkit.ts";
+import { connect, counter } from "../../src/client/index.ts";
+import { PATIENCE_MS } from "../patience.ts";
+import { TestCluster } from "./cluster.testkit.ts";
+
+const page = readFileSync(new URL("../../docs/MIGRATION.md", import.meta.url), "utf8");
+
+test("the page's commands, and what becomes of typed clients", async () => {
+  const cluster = await TestCluster.create(1);
+  onTestFinished(() => cluster.end());
+  cluster.start();
+  await cluster.untilReady();
+  const { ports } = cluster.nodes[0]!;
+  const cli = async (line: string): Promise<string> => {
+    const { run, out, err } = fakeProcess({ env: { KVORUM_URL: `http://127.0.0.1:${ports.http}` } });
+    await run(...line.split(" ").slice(1));
+    return out() + err();
+  };
+  // A command that a stalled process lets time out may be repeated.
+  const says = async (line: string | undefined, words: RegExp): Promise<void> => {
+    await expect.poll(() => cli(line!), { timeout: PATIENCE_MS }).toMatch(words);
+  };
+  const open = () =>
+    connect(`kvorum://127.0.0.1:${ports.resp}`, {
+      keyspaces: { carts: counter() },
+      timeout: PATIENCE_MS,
+      openTimeout: PATIENCE_MS,
+    });
+  const [create, chain, primary, gossip, describe, cancel] = page.match(/^kvorum .*/gm)!;
+
+  await says(create, /8 shards|exists already/);
+  const db = await open();
+  onTestFinished(() => db.close());
+  await db.carts.increment("a");
+  await says(chain, /(has migrated from raft to|stays with) chain/);
+  await Promise.all([db.carts.increment("a"), says(primary, /ok .* primary \(ack all\)/)]);
+  const late = await open();
+  expect(await late.carts.get("a")).toBe(2);
+  await late.close();
+
+  await says(gossip, /ok .* gossip/);
+  await db.carts.increment("a");
+  expect(await db.carts.get("a")).toBe(3);
+  await expect(open()).rejects.toThrow("carts has replication gossip, declared is raft");
+  await says(describe, /has migrated from primary to gossip/);
+  await says(cancel, /switched to gossip already/);
+});
