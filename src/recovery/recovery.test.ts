@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import { REPLICATIONS } from "../core/replications.ts";
 import { MapReply } from "../core/reply.ts";
 import { fromReply, type Lease } from "../data/directory/replies.ts";
+import { commandCall } from "../sim/workloads/workload.ts";
 import { readFence } from "../storage/fence.ts";
 import type { Examination } from "./examine.ts";
 import { Disaster } from "./recovery.testkit.ts";
@@ -260,7 +261,14 @@ describe("shards of different moments", () => {
     for (const early of ["first", "second"]) {
       for (const delay of [0, 2, 4, 8, 500]) {
         const { story, found } = await apart("spread", early, delay, (before) =>
-          before.ask("n1", "mset k:{a} 1 k:{b} 1"),
+          before
+            .host("n1")
+            .node!.transaction(
+              [commandCall("incr", "k:{a}"), commandCall("incr", "k:{b}")],
+              [],
+              {},
+              () => undefined,
+            ),
         );
         const outcome = found.transactions[0]?.outcome;
         expect(story.do("r1", "exists k:{a} k:{b}"), `${early} ${delay}`).toBe(outcome === "torn" ? 1 : 2);
@@ -268,6 +276,20 @@ describe("shards of different moments", () => {
       }
     }
     expect(outcomes).toEqual(new Set(["torn", "completed", undefined]));
+  });
+
+  it("abort a transaction that was prepared and never decided, and free its keys", async () => {
+    const story = new Disaster();
+    story.create({ name: "k", shards: 2, replicas: 1 });
+    const names = ["n1", "n2", "n3"];
+    const isPrepared = (name: string): boolean =>
+      [...story.host(name).node!.running!.replicas.all()].some(
+        (replica) => replica.kind === "ordered" && replica.applier.prepared.size > 0,
+      );
+    story.ask("n1", "mset k:{a} 1 k:{b} 1");
+    story.until("a prepared part", () => names.some(isPrepared));
+    expect(codes(await story.recover(names))).toContain("transaction-in-doubt");
+    expect(story.do("r1", "msetnx k:{a} 2 k:{b} 2")).toBe(1);
   });
 
   it("have each key of a moving range once and whole, or the range is reported", async () => {
