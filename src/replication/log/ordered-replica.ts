@@ -646,12 +646,8 @@ export class OrderedReplica implements Hosted {
 
   /** Where nodes are late an election takes as many times longer as it has steps: it is given that time. */
   #setTimer(timer: string, min: Millis, max: Millis): void {
-    const lateness = timer === "election" ? this.#host.lateness() : 0;
-    const late = STEPS_OF_ELECTION * lateness;
-    const { leader } = this.#machine;
-    // A leader whose connection has ended is not merely late. Candidates only keep out of each other's way.
-    if (late > 0 && leader !== null && !this.#host.isUp(leader)) this.#timers.set(timer, min, max + lateness);
-    else this.#timers.set(timer, min === 0 ? 0 : min + late, max + 2 * late);
+    const late = timer === "election" ? STEPS_OF_ELECTION * this.#host.lateness() : 0;
+    this.#timers.set(timer, min === 0 ? 0 : min + late, max + 2 * late);
   }
 
   #send(to: NodeId, message: unknown): void {
