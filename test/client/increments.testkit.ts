@@ -3,6 +3,7 @@ import { connect, counter, type Database, type Delivery } from "../../src/client
 import { SimulatedRandom } from "../../src/sim/simulated-random.ts";
 import { sleep, TestCluster, until } from "../cluster/cluster.testkit.ts";
 import { RoughProxy } from "./rough-proxy.testkit.ts";
+import { PATIENCE_MS } from "../patience.ts";
 
 export interface IncrementOptions {
   readonly delivery: Delivery;
@@ -30,8 +31,6 @@ export interface IncrementReport {
 const PAGES = ["home", "about", "news", "likes", "visits", "search", "help"];
 /** Calls under way at a time. */
 const USERS = 200;
-/** Longer than any failure here lasts. */
-const TIMEOUT_MS = 60_000;
 const LONGEST_ABSENCE_MS = 1_000;
 
 const keyspaces = { hits: counter({ shards: 4 }) };
@@ -69,15 +68,15 @@ export class RoughCluster {
   }
 
   async increment({ delivery, increments, kills, name }: IncrementOptions): Promise<IncrementReport> {
-    const direct = await connect(this.#url, { keyspaces, ensure: true, openTimeout: TIMEOUT_MS });
+    const direct = await connect(this.#url, { keyspaces, ensure: true, openTimeout: PATIENCE_MS });
     const proxyOf = new Map(
       this.#cluster.nodes.map(({ ports }, i) => [ports.resp, this.#proxies[i]!.port] as const),
     );
     const db = await connect(this.#url, {
       keyspaces,
       delivery,
-      timeout: TIMEOUT_MS,
-      openTimeout: TIMEOUT_MS,
+      timeout: PATIENCE_MS,
+      openTimeout: PATIENCE_MS,
       route: ({ host, port }) => ({ host, port: proxyOf.get(port)! }),
     });
     const keys = PAGES.map((page) => `${name}:${page}`);
@@ -161,6 +160,6 @@ async function valuesOf(
   keys: readonly string[],
 ): Promise<ReadonlyMap<string, number>> {
   const values = new Map<string, number>();
-  for (const key of keys) values.set(key, await db.hits.get(key, { timeout: TIMEOUT_MS }));
+  for (const key of keys) values.set(key, await db.hits.get(key, { timeout: PATIENCE_MS }));
   return values;
 }
