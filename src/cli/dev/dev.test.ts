@@ -107,6 +107,7 @@ describe("a development cluster", () => {
     expect(JSON.parse(readFileSync(join(directory, "n2", "environment"), "utf8"))).toEqual({
       KVORUM_DEFAULT_SHARDS: "3",
       KVORUM_MEMBERSHIP_PERIOD: "2s",
+      KVORUM_SUPERVISED: "true",
     });
   });
 
