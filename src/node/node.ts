@@ -46,7 +46,8 @@ import {
   type TellHoldings,
 } from "./cluster/formation.ts";
 import { saveIdentity } from "./cluster/identity.ts";
-import { type BackupAccess, backupAccess } from "./backup-access.ts";
+import type { BackupAccess } from "./backup-access.ts";
+import { backupAccess } from "./open-backup-access.ts";
 import { laggards, noveltyOf, refuseNovelty } from "./cluster/upgrade.ts";
 import type { MeasuredLegs } from "./report/explain.ts";
 import { Loads } from "./cluster/loads.ts";

@@ -3,7 +3,7 @@ import { Interruption } from "../../backup/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import { EMPTY } from "../../data/keys.ts";
 import type { KvorumNode } from "../../node/api.ts";
-import type { SnapshotHandle } from "../../storage/state/snapshot-export.ts";
+import type { ShardSnapshot } from "../../node/backup-access.ts";
 import { PeerCalls } from "./peer-calls.ts";
 import { accessOf, stored } from "./shards.ts";
 import { type Chunks, type Content, snapshotChunks } from "./snapshot-chunks.ts";
@@ -41,7 +41,7 @@ export function readerOf(chunks: Chunks): Reader {
 
 interface Held {
   readonly serial: number;
-  readonly snapshot: SnapshotHandle;
+  readonly snapshot: ShardSnapshot;
   readonly readers: Partial<Record<Content["type"], Reader>>;
 }
 
@@ -94,7 +94,7 @@ export class Holder {
         call.index,
       );
     }
-    const snapshot = await stored<SnapshotHandle>((done) => accessOf(this.node).snapshot(group, done));
+    const snapshot = await stored<ShardSnapshot>((done) => accessOf(this.node).snapshot(group, done));
     if (!this.#cuts.has(cut))
       this.#cuts.set(cut, { held: new Map(), timer: setTimeout(() => this.#release(cut), IDLE_MS).unref() });
     const { held } = this.#cuts.get(cut)!;

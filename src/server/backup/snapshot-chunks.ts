@@ -7,7 +7,7 @@ import { SPACE as LIBRARIES } from "../../data/scripts/libraries.ts";
 import { SPACE as SCRIPTS } from "../../data/scripts/sources.ts";
 import { rangeOf } from "../../placement/ranges.ts";
 import { includes, type Span } from "../../placement/spans.ts";
-import type { SnapshotHandle } from "../../storage/state/snapshot-export.ts";
+import type { ShardSnapshot } from "../../node/backup-access.ts";
 import { stored } from "./shards.ts";
 
 export type Chunks = AsyncGenerator<Uint8Array, void>;
@@ -25,14 +25,14 @@ const PAGE_BYTES = 256 * 1024;
 const COLLECTIONS_AT_ONCE = 16;
 
 const page = (
-  snapshot: SnapshotHandle,
+  snapshot: ShardSnapshot,
   space: string,
   from: string,
   limit = PAGE_RECORDS,
 ): Promise<LoadedRange> => stored((done) => snapshot.range({ space, from, limit, bytes: PAGE_BYTES }, done));
 
 async function* pages(
-  snapshot: SnapshotHandle,
+  snapshot: ShardSnapshot,
   space: string,
   first?: LoadedRange,
 ): AsyncGenerator<readonly LoadedRecord[]> {
@@ -44,11 +44,7 @@ async function* pages(
   }
 }
 
-async function* addKeys(
-  snapshot: SnapshotHandle,
-  chunker: Chunker,
-  headers: readonly LoadedRecord[],
-): Chunks {
+async function* addKeys(snapshot: ShardSnapshot, chunker: Chunker, headers: readonly LoadedRecord[]): Chunks {
   const collections = headers.filter(({ value }) => isCollection(value));
   const firstPage = ({ value }: LoadedRecord) =>
     page(snapshot, elementSpace(value), "", Math.min(elementCount(value) + 1, PAGE_RECORDS));
@@ -71,7 +67,7 @@ function isWithin(spans: readonly Span[], key: string): boolean {
   return span !== undefined && includes(span, key);
 }
 
-export async function* snapshotChunks(snapshot: SnapshotHandle, content: Content): Chunks {
+export async function* snapshotChunks(snapshot: ShardSnapshot, content: Content): Chunks {
   const chunker = new Chunker();
   const spaces =
     content.type === "keys" ? [content.space] : content.type === "items" ? [ITEMS] : [SCRIPTS, LIBRARIES];
