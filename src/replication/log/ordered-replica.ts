@@ -10,7 +10,7 @@
 import { InvariantError } from "../../core/assert.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import { type GroupId, type NodeId, type RequestId, type WriteId, requestId } from "../../core/ids.ts";
-import type { Ack, Effect, Input, LogIndex, Millis } from "../../core/machine.ts";
+import type { Effect, Input, LogIndex, Millis } from "../../core/machine.ts";
 import type { GroupMembers } from "../../core/merging.ts";
 import type {
   GroupRequest,
@@ -19,36 +19,27 @@ import type {
   OrderedProtocol,
   OrderedVocabulary,
 } from "../../core/ordered.ts";
-import type { Reply } from "../../core/reply.ts";
-import { BatchBuilder, isLasting } from "../../data/batch.ts";
 import type { ShardRecords } from "../../storage/state/records.ts";
 import type { Applier } from "../hosting/applier.ts";
-import { MachineTimers } from "../hosting/machine-timers.ts";
 import { Outlet } from "../hosting/outlet.ts";
 import { Stepper } from "../hosting/stepper.ts";
 import type { ReplicaDescription } from "../../core/replica-description.ts";
 import type { Hosted, Place } from "../hosted.ts";
 import type { ReplicaHost } from "../replica.ts";
 import type { Request } from "../request.ts";
-import { Admission, operationsAfter } from "./admission.ts";
-import { ApplyQueue, type CommandEntry } from "./apply-queue.ts";
+import { ApplyQueue } from "./apply-queue.ts";
 import { Demand } from "./demand.ts";
+import { describeReplica } from "./description.ts";
 import { Drain } from "./drain.ts";
-import { decodeResult, encodeResult, FrontEnd, isBarrier } from "./front-end.ts";
 import { LeaseGate } from "./lease-gate.ts";
 import type { PeerSnapshots } from "./peer-snapshots.ts";
 import { Proposals } from "./proposals.ts";
 import { Reads } from "./reads.ts";
+import { ReplicaTimers } from "./replica-timers.ts";
 import { Runs } from "./runs.ts";
 import { SnapshotTransfers } from "./snapshot-transfers.ts";
 import { Unfinished } from "./unfinished.ts";
-import { encodeSeal } from "./seal.ts";
-
-/** Turns of nodes that follow each other until a vote is won: asked, durable, answered. */
-const STEPS_OF_ELECTION = 3;
-
-/** So long inherited writes wait for their replica to lead. */
-const INHERITANCE_MS = 500;
+import { Writes } from "./writes.ts";
 
 export type AdminOutcome = { readonly ok: true } | { readonly ok: false; readonly error: ErrorCode };
 
@@ -67,13 +58,11 @@ export class OrderedReplica implements Hosted {
 
   readonly #outlet: Outlet;
   readonly #stepper: Stepper<Input<OrderedVocabulary>, Effect<OrderedVocabulary>>;
-  readonly #timers: MachineTimers<string>;
+  readonly #timers: ReplicaTimers;
 
   readonly #gate: LeaseGate;
   readonly #proposals = new Proposals();
-  readonly #admission: Admission;
-  /** Null where only the leader proposes. */
-  readonly #frontEnd: FrontEnd | null;
+  readonly #writes: Writes;
   readonly #queue: ApplyQueue;
   readonly #reads: Reads;
   readonly #snapshots: SnapshotTransfers;
@@ -82,8 +71,6 @@ export class OrderedReplica implements Hosted {
   readonly #admins = new Map<RequestId, (outcome: AdminOutcome) => void>();
   readonly #leadershipQuestions = new Map<RequestId, (until: Millis | null) => void>();
   readonly #drain = new Drain();
-  /** Writes that wait, in their order, until this replica leads the era that it has founded. */
-  #inherited: Request[] | null = null;
   #pumping = false;
   #failure: Error | null = null;
   #closed = false;
@@ -113,10 +100,7 @@ export class OrderedReplica implements Hosted {
       stepped: () => host.onStep?.(this),
       failed: (error) => this.fail(error),
     });
-    this.#timers = new MachineTimers(host.clock, host.random, host.pulses, (timer) => {
-      if (timer === "election" && machine.isImpatient) host.elections.enter(this);
-      else this.step({ type: "timer", timer, late: host.lateness() });
-    });
+    this.#timers = new ReplicaTimers(this, host);
     this.#gate = new LeaseGate(host.self, () => this.#mayAnswer());
     const { clock, logger } = host;
     const parts = {
@@ -134,23 +118,24 @@ export class OrderedReplica implements Hosted {
         mayPassSeal: (step) => host.mayPassSeal(this, step),
         onApply: (index, command) => host.onApply?.(this, index, command),
         beginApply: (request) => this.#proposals.beginApply(request),
-        onApplied: (entry, replies) => this.#onApplied(entry, replies),
+        onApplied: (entry, replies) => {
+          this.#snapshots.storeWhatWaited();
+          this.#writes.onApplied(entry, replies);
+        },
       },
       applier,
       records,
       runs,
     );
-    this.#frontEnd = machine.frontEndFrom === undefined ? null : this.#createFrontEnd();
-    this.#admission = new Admission({
-      ...parts,
-      prepared: () => applier.prepared,
-      unapplied: () => [
-        ...operationsAfter(machine, this.appliedIndex),
-        // A proposal of a front end may not have its place in the log yet.
-        ...(this.#frontEnd === null ? [] : this.#proposals.underWay),
-        ...this.#proposals.batch,
-      ],
-      order: (request) => this.#collect(request),
+    this.#writes = new Writes(this, host, {
+      protocol,
+      proposals: this.#proposals,
+      gate: this.#gate,
+      newRequest: () => this.#newRequest(),
+      needLease: () => this.#needLease(),
+      hasLease: () => this.#mayAnswer(),
+      takesRequests: () => this.#failure === null && !this.#isRetiring,
+      schedule: parts.schedule,
     });
     this.#reads = new Reads(
       {
@@ -188,21 +173,6 @@ export class OrderedReplica implements Hosted {
       },
       snapshots,
     );
-  }
-
-  #createFrontEnd(): FrontEnd {
-    return new FrontEnd({
-      clock: this.#host.clock,
-      leads: () => this.isLeader,
-      isCurrent: () =>
-        this.#failure === null &&
-        !this.#isRetiring &&
-        this.appliedIndex >= (this.#machine.frontEndFrom ?? Infinity),
-      holdsKeys: () => this.#applier.prepared.size > 0,
-      hasLease: () => this.#mayAnswer(),
-      isIdle: () => this.#proposals.areAnswered,
-      onReady: () => this.#host.onReady(this),
-    });
   }
 
   // What the node asks -------------------------------------------------------------------------------------------
@@ -287,28 +257,11 @@ export class OrderedReplica implements Hosted {
   }
 
   describe(): ReplicaDescription {
-    const machine = this.#machine;
-    const { voters, outgoing, learners } = machine.configuration;
-    return {
-      role: this.#failure === null ? machine.role : "failed",
-      term: machine.term,
-      leader: this.leader,
-      lastIndex: machine.lastIndex,
-      commitIndex: machine.commitIndex,
-      appliedIndex: this.appliedIndex,
-      voters,
-      ...(outgoing.length > 0 && { outgoing }),
-      learners,
-      lag: this.isLeader
-        ? Object.fromEntries([...machine.peersLag()].map(([node, lag]) => [String(node), lag]))
-        : {},
-      detail: { asleep: this.isAsleep },
-    };
+    return describeReplica(this);
   }
 
   placeOf(request: Request, canLog: boolean): Place {
-    if (this.#inherited !== null && request.write) return "here";
-    if (request.write) return this.#frontEnd?.placeOf(request, canLog) ?? (this.isLeader ? "here" : "leader");
+    if (request.write) return this.#writes.placeOf(request, canLog);
     if (this.#failure !== null || (request.leaderOnly && !this.isLeader)) return "leader";
     if (!this.#asksGroup(request)) return this.appliedIndex > 0 ? "here" : "leader";
     // A follower asks its leader for the read index and then serves the read from its own state.
@@ -320,7 +273,7 @@ export class OrderedReplica implements Hosted {
     const origin = request.origin ?? this.#host.self;
     if (request.write) {
       this.demand.write(origin);
-      this.propose(request);
+      this.#writes.propose(request);
     } else if (this.#asksGroup(request)) {
       this.demand.read(origin, this.#turn);
       this.read(request);
@@ -376,15 +329,7 @@ export class OrderedReplica implements Hosted {
 
   /** A write, to be ordered with everything else of this turn. Only at the leader, or at a front end. */
   propose(request: Request): void {
-    if (this.#inherited !== null) this.#inherited.push(request);
-    else if (this.#frontEnd !== null && !this.isLeader) this.#collect(request);
-    else this.#admission.take(request);
-  }
-
-  #collect(request: Request): void {
-    if (this.#proposals.isBatchEmpty) this.#host.schedule(this);
-    this.#proposals.collect(request);
-    if (this.#proposals.isBatchFull) this.#proposeBatch();
+    this.#writes.propose(request);
   }
 
   /** A linearizable read, at the leader or at a follower. */
@@ -399,24 +344,12 @@ export class OrderedReplica implements Hosted {
 
   /** An already encoded command (of the catalog), as a log entry of its own. */
   proposeRaw(command: Uint8Array, request: Request): void {
-    request.exposed = true;
-    const id = this.#newRequest();
-    this.#proposals.add(id, { requests: [request], operations: null });
-    this.step({ type: "propose", id, command });
+    this.#writes.proposeRaw(command, request);
   }
 
   /** Orders entries that change nothing, up to an index that `announce` hears before anybody has reached it. Only at the leader. */
   mark(announce: (index: LogIndex) => void): void {
-    const { othersAhead = 0, ack } = this.#protocol;
-    announce(this.#machine.lastIndex + othersAhead + 1);
-    const time = this.#host.proposalTime();
-    const command = new BatchBuilder().finish({ time, seed: 0, maxValueBytes: 0 });
-    const choice = ack === undefined ? {} : { ack: this.#proposals.housekeepingAck(ack) };
-    for (let count = 0; count <= othersAhead; count++) {
-      const id = this.#newRequest();
-      this.#proposals.add(id, { requests: [], operations: [] });
-      this.step({ type: "propose", id, command, ...choice });
-    }
+    this.#writes.mark(announce);
   }
 
   /**
@@ -444,7 +377,7 @@ export class OrderedReplica implements Hosted {
    */
   drain(drained: () => void): void {
     this.#drain.begin(drained);
-    this.#dismissWaiting();
+    this.#writes.dismissWaiting();
     this.#host.schedule(this);
   }
 
@@ -456,11 +389,11 @@ export class OrderedReplica implements Hosted {
   onMembers({ view, ack, holders }: GroupMembers): void {
     // The catalog may have lifted it.
     if (this.sealedBy !== null) this.#host.schedule(this);
-    if (this.#frontEnd !== null) this.#frontEnd.isWanted = holders.includes(this.#host.self);
+    if (this.#writes.frontEnd !== null) this.#writes.frontEnd.isWanted = holders.includes(this.#host.self);
     if (ack !== undefined && this.#protocol.ack !== undefined) this.#protocol.ack = ack;
     if (view === undefined) return;
     this.#drain.onView(view);
-    this.#gate.onView(view, this.#frontEnd !== null);
+    this.#gate.onView(view, this.#writes.frontEnd !== null);
     this.step({ type: "view", view });
   }
 
@@ -484,8 +417,7 @@ export class OrderedReplica implements Hosted {
   flushTurn(): void {
     this.#turn++;
     if (this.#isStopped) return;
-    this.#admission.endTurn();
-    if (!this.#proposals.isBatchEmpty) this.#proposeBatch();
+    this.#writes.endTurn();
     this.#reads.endTurn();
     this.#pump();
   }
@@ -529,33 +461,21 @@ export class OrderedReplica implements Hosted {
 
   /** Only at the leader. */
   seal(step: number): void {
-    this.#needLease();
-    const choice = this.#protocol.ack === undefined ? {} : { ack: "all" as const };
-    this.step({ type: "propose", id: this.#newRequest(), command: encodeSeal(step), ...choice });
+    this.#writes.seal(step);
   }
 
   /** The log ends at its seal for good. Closes, and gives back the writes that were not done, in their order. */
   abdicate(): readonly Request[] {
     this.#gate.answerHeldWrites();
-    const writes = [...this.#proposals.takeUndone(), ...this.#admission.takeAll()];
+    const writes = this.#writes.takeUndone();
     this.close("not-leader");
-    return writes.sort((a, b) => a.sequence - b.sequence);
+    return writes;
   }
 
   /** This replica is to lead a new era. Were the writes refused, later ones that are on their way here would overtake them. */
   inherit(writes: readonly Request[]): void {
-    this.#inherited = [...writes];
-    this.#host.clock.setTimer(INHERITANCE_MS, () => this.#releaseInherited());
+    this.#writes.inherit(writes);
     if (!this.hasViews) this.campaign();
-  }
-
-  #releaseInherited(): void {
-    const writes = this.#inherited ?? [];
-    this.#inherited = null;
-    for (const request of writes) {
-      if (!this.isLeader) request.fail("not-leader", "", this.leader);
-      else if (!request.settled) this.propose(request);
-    }
   }
 
   // The machine --------------------------------------------------------------------------------------------------
@@ -582,11 +502,7 @@ export class OrderedReplica implements Hosted {
         this.#queue.add(effect.entries);
         break;
       case "answered":
-        this.#answer(
-          this.#proposals.get(effect.id)?.requests ?? [],
-          decodeResult(effect.result),
-          effect.index,
-        );
+        this.#writes.onAnswered(effect.id, effect.result, effect.index);
         break;
       case "read-ready":
         for (const id of effect.ids) {
@@ -598,14 +514,11 @@ export class OrderedReplica implements Hosted {
         this.#settle(effect.id, effect.outcome);
         break;
       case "leader":
-        this.#admission.onLeaderChange();
-        this.#proposals.onLeaderChange();
-        if (!this.isLeader) this.#dismissWaiting();
-        if (this.isReady || (this.leader !== null && !this.isLeader)) this.#releaseInherited();
+        this.#writes.onLeaderChange();
         this.#host.onLeaderChange(this);
         break;
       case "set-timer":
-        this.#setTimer(effect.timer, effect.min, effect.max);
+        this.#timers.set(effect.timer, effect.min, effect.max);
         break;
       case "cancel-timer":
         this.#timers.cancel(effect.timer);
@@ -616,7 +529,10 @@ export class OrderedReplica implements Hosted {
         // What was not applied was not acknowledged either, unless the primary alone was enough: it, or this process before its restart, may have done so.
         else if (this.#protocol.ack !== "primary") break;
         // Front ends repeat such writes by themselves: to list what this process has logged would only have them done twice.
-        else if (this.#frontEnd !== null && effect.entries.every(({ index }) => index > this.#recoveredUpTo))
+        else if (
+          this.#writes.frontEnd !== null &&
+          effect.entries.every(({ index }) => index > this.#recoveredUpTo)
+        )
           break;
         this.#host.onDiverged(this, effect.entries, effect.applied);
         break;
@@ -644,12 +560,6 @@ export class OrderedReplica implements Hosted {
     }
   }
 
-  /** Where nodes are late an election takes as many times longer as it has steps: it is given that time. */
-  #setTimer(timer: string, min: Millis, max: Millis): void {
-    const late = timer === "election" ? STEPS_OF_ELECTION * this.#host.lateness() : 0;
-    this.#timers.set(timer, min === 0 ? 0 : min + late, max + 2 * late);
-  }
-
   #send(to: NodeId, message: unknown): void {
     if (this.#host.versionOf(to) < this.#protocol.sinceVersion(message)) return;
     this.#outlet.send(to, message);
@@ -668,34 +578,6 @@ export class OrderedReplica implements Hosted {
     return requestId(this.#nextRequest++);
   }
 
-  #dismissWaiting(): void {
-    for (const request of this.#admission.takeAll()) request.fail("not-leader", "", this.leader);
-  }
-
-  #batchAck(usual: Ack): Ack {
-    const asked = this.#proposals.batchAck(usual);
-    // Its sender may have chosen by the protocol before, where nothing had to be asked for.
-    return this.era > 0 && usual !== "majority" && this.#proposals.batch.some(isLasting) ? "all" : asked;
-  }
-
-  #proposeBatch(): void {
-    this.#needLease();
-    const { ack } = this.#protocol;
-    const choice = ack === undefined ? {} : { ack: this.#batchAck(ack) };
-    const barrier = this.#frontEnd !== null && this.#proposals.batch.some(isBarrier);
-    const id = this.#newRequest();
-    const command = this.#proposals.finishBatch(id, {
-      time: this.#host.proposalTime(),
-      seed: Math.floor(this.#host.random.next() * 2 ** 32),
-      maxValueBytes: this.#host.maxValueBytes(this.group),
-      upgraded: this.#host.isUpgraded(),
-    });
-    // A barrier may have come since the batch was begun.
-    if (this.#frontEnd?.isOpen === false)
-      this.#settle(id, { ok: false, error: "not-leader", leader: this.leader });
-    else this.step({ type: "propose", id, command, barrier, ...choice });
-  }
-
   #settle(
     id: RequestId,
     outcome: { ok: true } | { ok: false; error: ErrorCode; leader?: NodeId | null },
@@ -707,19 +589,19 @@ export class OrderedReplica implements Hosted {
       return;
     }
     this.#answerLeadership(id, null);
-    const isProposal = this.#proposals.get(id) !== undefined;
-    const requests = this.#proposals.get(id)?.requests ?? this.#reads.takeAsked(id);
-    this.#proposals.delete(id);
-    if (outcome.ok) return;
-    if (isProposal) this.#frontEnd?.onRefused();
-    this.#admission.review();
-    for (const request of requests) request.fail(outcome.error, "", outcome.leader ?? null);
+    const reads = this.#reads.takeAsked(id);
+    if (outcome.ok) {
+      this.#proposals.delete(id);
+      return;
+    }
+    const { error, leader = null } = outcome;
+    this.#writes.onRefused(id, error, leader);
+    for (const request of reads) request.fail(error, "", leader);
   }
 
   /** Requests whose deadline passed are settled already; what only serves them is forgotten here. */
   sweep(): void {
-    this.#proposals.sweep();
-    this.#admission.review();
+    this.#writes.sweep();
     this.#reads.sweep();
   }
 
@@ -729,10 +611,8 @@ export class OrderedReplica implements Hosted {
     this.#snapshots.stop();
     this.#timers.cancelAll();
     this.#stepper.stop();
-    const requests = [this.#proposals, this.#admission, this.#reads, this.#gate].flatMap((part) =>
-      part.takeAll(),
-    );
-    this.#releaseInherited();
+    const requests = [this.#writes, this.#reads, this.#gate].flatMap((part) => part.takeAll());
+    this.#writes.releaseInherited();
     const admins = [...this.#admins.values()];
     const questions = [...this.#leadershipQuestions.values()];
     this.#admins.clear();
@@ -750,16 +630,8 @@ export class OrderedReplica implements Hosted {
     this.#pumping = true;
     this.#stepper.guard(() => this.#pumpQueue());
     this.#pumping = false;
-    this.#drain.tend(() => this.#isDrained());
-    this.#frontEnd?.tend();
-  }
-
-  #isDrained(): boolean {
-    if (!this.#proposals.isBatchEmpty || !this.#proposals.isEmpty || this.#gate.holdsWrites) return false;
-    // Other front ends go on writing.
-    if (this.#frontEnd !== null) return true;
-    for (const [peer, lag] of this.#machine.peersLag()) if (lag > 0 && this.#host.isUp(peer)) return false;
-    return true;
+    this.#drain.tend(() => this.#writes.areDrained);
+    this.#writes.frontEnd?.tend();
   }
 
   #pumpQueue(): void {
@@ -774,30 +646,6 @@ export class OrderedReplica implements Hosted {
     !this.#records.installing &&
     !this.#reads.areLoading &&
     this.#failure === null;
-
-  #onApplied(entry: CommandEntry, replies: readonly Reply[]): void {
-    this.#snapshots.storeWhatWaited();
-    const proposal = entry.request === null ? undefined : this.#proposals.get(entry.request);
-    this.#admission.onApplied(proposal?.operations ?? null);
-    this.#frontEnd?.onApplied();
-    if (entry.frontEnd !== undefined) this.#answerFrontEnd(entry.frontEnd, entry.index, replies);
-    if (entry.request === null) return;
-    const requests = proposal?.requests ?? [];
-    this.#proposals.delete(entry.request);
-    this.#answer(requests, replies, entry.index);
-  }
-
-  #answer(requests: readonly Request[], replies: readonly Reply[], index: LogIndex): void {
-    this.#gate.answerWrites(requests, () =>
-      requests.forEach((request, i) => request.succeed(replies[i]!, index)),
-    );
-  }
-
-  #answerFrontEnd(frontEnd: NodeId, index: LogIndex, replies: readonly Reply[]): void {
-    if (this.isLeader) this.demand.write(frontEnd, replies.length);
-    const result = encodeResult(replies);
-    if (result !== null) this.step({ type: "executed", index, result });
-  }
 
   /** Something has gone on in a turn of its own. */
   #goOn(): void {

@@ -45,7 +45,7 @@ export const NODE_BUGS: readonly PlantedBug[] = [
   {
     name: "replies-shifted",
     breaks: "When commands of one batch are answered, each gets the reply of its neighbour.",
-    file: "src/replication/log/ordered-replica.ts",
+    file: "src/replication/log/writes.ts",
     find: `request.succeed(replies[i]!, index)`,
     replace: `request.succeed(replies[(i + 1) % replies.length]!, index)`,
     scenarios: ["counters"],
@@ -53,16 +53,10 @@ export const NODE_BUGS: readonly PlantedBug[] = [
   {
     name: "acknowledged-when-proposed",
     breaks: "A write is answered as soon as the leader has proposed it.",
-    file: "src/replication/log/ordered-replica.ts",
-    find: `this.step({ type: "propose", id, command, barrier, ...choice });
-  }
-
-  #settle(`,
-    replace: `this.step({ type: "propose", id, command, barrier, ...choice });
-    for (const request of this.#proposals.get(id)?.requests ?? []) request.succeed(null);
-  }
-
-  #settle(`,
+    file: "src/replication/log/writes.ts",
+    find: `this.#replica.step({ type: "propose", id, command, barrier, ...choice });`,
+    replace: `this.#replica.step({ type: "propose", id, command, barrier, ...choice });
+    for (const request of this.#proposals.get(id)?.requests ?? []) request.succeed(null);`,
     scenarios: ["power-failures", "partitions"],
   },
   {
