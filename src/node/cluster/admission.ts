@@ -1,0 +1,57 @@
+/** How a member answers a node that wants to join, or to give up its damaged directory and join again. */
+import { formatAddress } from "../../transport/address.ts";
+import type { NodeState } from "../node-state.ts";
+import type { Running } from "../running.ts";
+import type { TellHoldings, JoinDecision } from "./formation.ts";
+import { holdingsFor } from "./spare.ts";
+
+/** Whether a node may join: under the name of one that runs it may not. */
+export function decideJoin(
+  running: Running,
+  ...[{ name, instance, addresses }, answer]: Parameters<JoinDecision>
+): void {
+  const { nodes } = running.host.table().catalog;
+  const namesake = nodes.find((node) => node.name === name);
+  if (namesake !== undefined && namesake.instance !== instance && running.isUp(namesake.id)) {
+    const reason = `a node ${name} runs already, at ${formatAddress(namesake.peer)}: stop it, or choose another name`;
+    answer({ ok: false, reason });
+    return;
+  }
+  running.administration.change({ type: "node-join", name, instance, addresses }, (result) => {
+    if (!result.ok || result.node === undefined) {
+      answer({ ok: false, reason: result.ok ? "no node id was given" : result.message });
+      return;
+    }
+    const { nodes } = running.host.table().catalog;
+    const members = nodes.length > 0 ? nodes : running.identity.members;
+    answer({ ok: true, cluster: running.identity.cluster, node: result.node, members, founding: false });
+  });
+}
+
+/** Not before a linearizable read: what this node says of the shards there are has to be true. */
+export function tellHoldings(
+  state: Readonly<NodeState>,
+  isDamaged: boolean,
+  ...[name, id, answer]: Parameters<TellHoldings>
+): void {
+  const { running } = state;
+  const refuse = (reason: string): void => answer({ ok: false, reason });
+  if (running === null || isDamaged || !state.catalogCurrent) {
+    refuse(`${state.identity.name} is not ready itself`);
+    return;
+  }
+  running.readCatalog((isCurrent) => {
+    if (!isCurrent || running !== state.running) {
+      refuse("the system group has no leader");
+      return;
+    }
+    const { catalog } = state.table;
+    const asker = catalog.nodes.find((node) => (id === null ? node.name === name : node.id === id));
+    if (asker === undefined) {
+      const reason = `The cluster does not know this directory any more: ${name} was removed, or another directory has taken its place. To join again, start with an empty one.`;
+      answer({ ok: false, reason, expelled: true });
+    } else if (id === null && running.host.transport.isUp(asker.id)) refuse(`another ${name} is up`);
+    else
+      answer(holdingsFor(asker.id, running.identity.node, catalog, (group) => running.replicas.get(group)));
+  });
+}

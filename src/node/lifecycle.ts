@@ -1,0 +1,425 @@
+/**
+ * How a node starts, starts anew after damage, and stops.
+ *
+ * Start: directory -> peers can call -> identity (found or join a cluster) -> log and store recovered -> replicas ->
+ * catalog current -> ready. Each step says what it waits for.
+ */
+import { InvariantError } from "../core/assert.ts";
+import { CodecError } from "../core/bytes.ts";
+import { type NodeId, SYSTEM_GROUP } from "../core/ids.ts";
+import { untilNextPeriod } from "../core/periods.ts";
+import { DiskError, type World } from "../core/world.ts";
+import type { Catalog } from "./catalog/state.ts";
+import { tellHoldings } from "./cluster/admission.ts";
+import { Announcer } from "./cluster/announcer.ts";
+import { Fencing } from "./cluster/fencing.ts";
+import { type EstablishedIdentity, Formation, type Identity } from "./cluster/formation.ts";
+import { handOverEverything } from "./cluster/hand-over.ts";
+import { Healing } from "./cluster/healing.ts";
+import { saveIdentity } from "./cluster/identity.ts";
+import type { NodeState } from "./node-state.ts";
+import type { Report } from "./report/report.ts";
+import { RoutingTable } from "./requests/routing-table.ts";
+import { Running, type RunningHost } from "./running.ts";
+import { type OpenStorage, openStorage } from "./storage/open-storage.ts";
+import { Trouble } from "./storage/trouble.ts";
+
+const SWEEP_REPLICAS_MS = 1000;
+const CURRENT_RETRY_MS = 100;
+
+/** What a node has for as long as it exists. */
+interface LastingParts extends Pick<
+  RunningHost,
+  "world" | "options" | "transport" | "requests" | "watches" | "channels" | "lost" | "inquiries" | "loads"
+> {
+  readonly report: Report;
+  onFatal(error: Error): void;
+}
+
+export class Lifecycle {
+  readonly formation: Formation;
+  readonly trouble: Trouble;
+  readonly #state: NodeState;
+  readonly #parts: LastingParts;
+  readonly #world: World;
+  readonly #fencing: Fencing;
+  readonly #healing: Healing;
+  readonly #announcer: Announcer;
+  readonly #readyCallbacks: (() => void)[] = [];
+  #ready = false;
+  #leaderlessSweeps = 0;
+
+  constructor(state: NodeState, parts: LastingParts) {
+    const { world, options, transport, onFatal } = parts;
+    const { clock, log: logger } = world;
+    this.#state = state;
+    this.#parts = parts;
+    this.#world = world;
+    this.#announcer = new Announcer(state, {
+      isDamaged: () => this.trouble.isDamaged,
+      note: (news, done) => this.#note(news, done),
+    });
+    this.#fencing = new Fencing({
+      world,
+      transport,
+      cluster: () => state.identity.cluster,
+      catalog: () => state.table.catalog,
+      onFatal,
+    });
+    this.formation = new Formation(
+      {
+        clock: world.clock,
+        random: world.random,
+        logger: world.log,
+        transport,
+        fencing: this.#fencing,
+        save: (next, done) => this.#saveIdentity(next, done),
+        waitingFor: (reason) => this.#waitFor(reason),
+      },
+      options,
+      state.identity,
+      (established) => this.#openStorage(established),
+    );
+    this.#healing = new Healing({
+      clock: world.clock,
+      random: world.random,
+      logger: world.log,
+      disk: world.disk,
+      askHoldings: (addresses, heard) => this.formation.askHoldings(addresses, heard),
+      waitingFor: (reason) => this.#waitFor(reason),
+      release: (done) => this.#stopServing(done),
+      save: (next, done) => this.#saveIdentity(next, done),
+      failed: (error) => this.trouble.failed(error),
+    });
+    this.trouble = new Trouble({
+      clock,
+      logger,
+      options,
+      healing: this.#healing,
+      identity: () => state.identity,
+      replicas: () => state.running?.replicas.all() ?? null,
+      isClosing: () => state.closing,
+      waitFor: (reason) => {
+        if (reason === null) state.waiting = null;
+        else this.#waitFor(reason);
+      },
+      startAnew: (empty) => this.formation.start(empty),
+      onFatal,
+    });
+  }
+
+  // Starting -----------------------------------------------------------------------------------------------------
+
+  #waitFor(reason: string): void {
+    if (this.#state.waiting?.reason === reason) return;
+    this.#state.waiting = { reason, since: this.#world.clock.now() };
+    this.#world.log.info({ reason }, "waiting");
+  }
+
+  begin(identity: Identity): void {
+    const { unreadable } = identity;
+    if (unreadable === undefined) this.#healing.setAside(identity, (empty) => this.formation.start(empty));
+    else this.#world.clock.defer(() => this.trouble.failed(unreadable));
+  }
+
+  #saveIdentity(identity: Identity, done: () => void): void {
+    saveIdentity(this.#world.disk, identity, (error) => {
+      if (error?.kind === "full") this.trouble.awaitRoom(() => this.#saveIdentity(identity, done));
+      else if (error !== null) {
+        this.trouble.failed(error);
+      } else {
+        this.#state.identity = identity;
+        done();
+      }
+    });
+  }
+
+  #openStorage(identity: EstablishedIdentity): void {
+    const { instance } = identity;
+    openStorage(
+      {
+        world: this.#world,
+        instance,
+        hasServed: identity.served === true,
+        limits: this.#parts.options.limits,
+        waitFor: (reason) => this.#waitFor(reason),
+        onPressure: (groups) => {
+          for (const group of groups) this.#state.running?.replicas.get(group)?.writeCheckpoint();
+          this.#state.running?.loop.schedule();
+        },
+        onFlushed: (group, index) => this.#state.running?.compact(group, index),
+        onFailed: (error) => {
+          if (error.kind === "full" && this.#state.running === null)
+            this.trouble.awaitRoom(() => this.#openStorage(identity));
+          else this.trouble.failed(error, instance);
+        },
+      },
+      (storage) => this.#run(identity, storage),
+    );
+  }
+
+  /** What was acknowledged is in the log, which is read again. */
+  #reopenStorage(identity: EstablishedIdentity): void {
+    this.#world.log.warn({}, "the disk has room again: the state store, which had failed, is opened anew");
+    this.#waitFor("the state store to be opened anew");
+    this.#stopServing(() => this.formation.start(identity));
+  }
+
+  #run(identity: EstablishedIdentity, storage: OpenStorage): void {
+    // Its timers would keep the process alive.
+    if (this.#state.closing) return storage.state.close(() => storage.log.close(() => undefined));
+    const running = new Running(this.#runningHost(identity), identity, storage);
+    this.#state.running = running;
+    this.formation.tellHoldings = (...question) =>
+      tellHoldings(this.#state, this.trouble.isDamaged, ...question);
+    try {
+      running.start();
+    } catch (error) {
+      // Replicas read the catalog and their open transactions as they are opened.
+      if (error instanceof DiskError) {
+        this.trouble.failed(error);
+        return;
+      }
+      if (!(error instanceof InvariantError || error instanceof CodecError)) throw error;
+      // Whole records that do not fit together: the node must not go on from them, and must say so.
+      this.trouble.failed(
+        new DiskError("corrupt", "log", `its records contradict each other: ${error.message}`),
+      );
+      return;
+    }
+    this.#parts.requests.deadlines.start();
+    this.#sweep(running);
+    this.#waitFor("a majority of the system group");
+    this.#becomeCurrent(running);
+  }
+
+  #runningHost({ instance }: EstablishedIdentity): RunningHost {
+    return {
+      ...this.#parts,
+      formation: this.formation,
+      counters: this.#parts.report.counters,
+      table: () => this.#state.table,
+      onCatalog: (catalog) => this.#onCatalog(catalog),
+      storageFailed: (error) => this.trouble.failed(error, instance),
+      foundWrong: (problem) => this.trouble.foundWrong(problem),
+      onDoubt: (group, problem) => this.#parts.report.onDoubt(group, problem),
+      onDeleted: (replica) => this.#parts.report.gone.add(replica),
+    };
+  }
+
+  #becomeCurrent(running: Running): void {
+    if (running !== this.#state.running || this.#state.closing) return;
+    running.readCatalog((isCurrent) => {
+      if (running !== this.#state.running) return;
+      if (!isCurrent) {
+        this.#world.clock.setTimer(CURRENT_RETRY_MS, () => this.#becomeCurrent(running));
+        return;
+      }
+      const serve = (): void => {
+        if (running !== this.#state.running) return;
+        this.#state.catalogCurrent = true;
+        this.#onCatalog(this.#state.table.catalog);
+        this.#announcer.announceAddresses(running);
+        this.#announcer.commitToVersion(running);
+        this.#checkReady();
+      };
+      // Were everything else gone from the directory later, this tells.
+      if (this.#state.identity.served === true) serve();
+      else this.#note({ served: true }, serve);
+    });
+  }
+
+  /** Adds to the identity. On a full disk it is left to the next time. */
+  #note(news: Pick<Identity, "served" | "peerVersion">, done: () => void): void {
+    const noted: Identity = { ...this.#state.identity, ...news };
+    saveIdentity(this.#world.disk, noted, (error) => {
+      if (error === null) this.#state.identity = noted;
+      else if (error.kind !== "full") {
+        this.trouble.failed(error);
+        return;
+      }
+      done();
+    });
+  }
+
+  /** Ready: the catalog is current, and every shard that this node knows of can be served. */
+  #checkReady(): void {
+    if (this.#ready || !this.#state.catalogCurrent || this.#state.closing || this.#state.running === null)
+      return;
+    const { catalog } = this.#state.table;
+    const leaderless = catalog.groups.filter((group) => this.#state.running?.replicas.isWaiting(group.id));
+    if (catalog.keyspaces.length > 0 && leaderless.length === 0) {
+      this.#ready = true;
+      this.#state.waiting = null;
+      for (const callback of this.#readyCallbacks.splice(0)) callback();
+      return;
+    }
+    this.#waitFor(
+      catalog.keyspaces.length === 0
+        ? "the system group's leader to create the default keyspace"
+        : `${leaderless.length} of ${catalog.groups.length} shards to elect a leader or to catch up`,
+    );
+    this.#world.clock.setTimer(CURRENT_RETRY_MS, () => this.#checkReady());
+  }
+
+  whenReady(callback: () => void): void {
+    if (this.#ready) callback();
+    else this.#readyCallbacks.push(callback);
+  }
+
+  get ready(): boolean {
+    return this.#ready && !this.#state.closing;
+  }
+
+  // What happens -------------------------------------------------------------------------------------------------
+
+  #onCatalog(catalog: Catalog): void {
+    this.#state.table = new RoutingTable(catalog);
+    const running = this.#state.running;
+    if (running === null) return;
+    const { peers, replicas, router, controller, views } = running;
+    peers.update();
+    running.quarantine.follow(catalog);
+    controller.hurry();
+    // Each state in its turn: a view that is passed over would be missed.
+    if (catalog.channels.epoch > 0)
+      this.#world.clock.defer(() => this.#parts.channels.follow(catalog.channels));
+    if (!this.#state.catalogCurrent) return;
+    // Not from within the step that applied it: replicas come and go.
+    this.#world.clock.defer(() => {
+      if (this.#state.closing || running !== this.#state.running) return;
+      const { catalog } = this.#state.table;
+      replicas.follow(catalog);
+      // After them: with a new lease they answer, and have to know in which view.
+      views.follow(catalog);
+      router.retryParked();
+      this.#parts.requests.ranges.retry();
+      running.ranges.tend();
+      running.migrations.follow();
+    });
+  }
+
+  onFrames(from: NodeId, frames: readonly Uint8Array[]): void {
+    const running = this.#state.running;
+    if (running === null || this.#state.closing) return;
+    for (const bytes of frames) {
+      try {
+        running.onFrame(from, bytes);
+      } catch (error) {
+        if (!(error instanceof CodecError)) throw error;
+        this.#world.log.warn({ from, problem: error.message }, "dropped a malformed frame");
+      }
+    }
+  }
+
+  onPeerUp(peer: NodeId): void {
+    this.#world.log.debug({ peer }, "peer up");
+    if (this.#state.running === null) return;
+    this.#state.running.onPeerUp(peer);
+    this.#announcer.commitToVersion(this.#state.running);
+  }
+
+  onPeerDown(peer: NodeId): void {
+    this.#world.log.debug({ peer }, "peer down");
+    this.#state.running?.onPeerDown(peer);
+  }
+
+  /** Two processes that vote and acknowledge as one node would break what the protocols promise: this one has to go. */
+  onSupplanted(peer: NodeId): void {
+    const by = this.#state.table.catalog.nodes.find(({ id }) => id === peer)?.name ?? `node ${peer}`;
+    this.#parts.onFatal(
+      new Error(
+        `another process runs as node ${this.#state.identity.name}, and ${by} talks to that one. ` +
+          "Two data directories must not be copies of each other: give this node an empty one and a name of its own.",
+      ),
+    );
+  }
+
+  /** Ends everything that uses the data directory. The doors stay open, and say what is waited for. */
+  #stopServing(done: () => void): void {
+    const running = this.#state.running;
+    if (running === null) {
+      done();
+      return;
+    }
+    this.#state.running = null;
+    this.#ready = false;
+    this.#state.catalogCurrent = false;
+    running.stop();
+    this.#world.clock.defer(() => {
+      this.#parts.transport.forgetIdentity();
+      running.state.close(() => running.log.close(() => done()));
+    });
+  }
+
+  /** Everything that should be here is: what was damaged is not needed any more. */
+  #finishHealing({ identity: { node: self }, replicas }: Running): void {
+    if (!this.#ready || this.#state.identity.damaged === undefined) return;
+    const { groups, systemVoters } = this.#state.table.catalog;
+    const isBack =
+      groups.every((group) => !group.replicas.includes(self) || group.settled.includes(self)) &&
+      (!systemVoters.includes(self) ||
+        replicas.ordered(SYSTEM_GROUP)?.configuration.voters.includes(self) === true);
+    if (!isBack) return;
+    this.#healing.finish(this.#state.identity, () =>
+      this.#world.log.info({}, "all data was copied from the other nodes: removing the damaged files"),
+    );
+  }
+
+  #sweep(running: Running): void {
+    if (this.#state.closing || running !== this.#state.running) return;
+    const { identity, peers, replicas, router } = running;
+    if (running.state.isStuck && !running.space.isLow && this.trouble.problem === null) {
+      this.#reopenStorage(identity);
+      return;
+    }
+    for (const replica of replicas.all()) replica.sweep();
+    router.sweep();
+    running.quarantine.sweep();
+    this.#parts.report.obstacle();
+    this.#fencing.sweep();
+    this.#finishHealing(running);
+    this.#announcer.commitToVersion(running);
+    const { compareEvery, compareLoad } = this.#parts.options.integrity;
+    running.comparisons.tend(replicas.all(), compareEvery, compareLoad / 100);
+    this.#leaderlessSweeps = replicas.ordered(SYSTEM_GROUP)?.leader === null ? this.#leaderlessSweeps + 1 : 0;
+    if (this.#leaderlessSweeps >= 2) peers.askWhoIsThere();
+    running.tellLoad(this.#parts.report.storageTrouble() !== null);
+    const { clock } = this.#world;
+    clock.setTimer(untilNextPeriod(SWEEP_REPLICAS_MS, clock.wall()), () => this.#sweep(running));
+  }
+
+  // Ending -------------------------------------------------------------------------------------------------------
+
+  close(done: () => void): void {
+    if (this.#state.closing) {
+      done();
+      return;
+    }
+    const running = this.#state.running;
+    if (running === null) {
+      this.#state.closing = true;
+      this.formation.close();
+      this.#healing.close();
+      this.#parts.channels.close();
+      this.#parts.requests.deadlines.stop();
+      this.#parts.transport.close(done);
+      return;
+    }
+    running.controller.stop();
+    running.loop.schedule();
+    const isUp = (node: NodeId): boolean => this.#parts.transport.isUp(node);
+    handOverEverything([...running.replicas.all()], running.views, isUp, this.#world.clock, () => {
+      this.#state.closing = true;
+      this.formation.close();
+      this.#healing.close();
+      this.#parts.requests.deadlines.stop();
+      this.#parts.watches.closeAll();
+      this.#parts.channels.close();
+      running.stop();
+      this.#world.clock.defer(() => {
+        this.#parts.transport.close(() => running.state.close(() => running.log.close(() => done())));
+      });
+    });
+  }
+}

@@ -1,0 +1,16 @@
+/** What changes as a node starts, heals and stops. `Lifecycle` writes it; all others only read. */
+import type { Identity } from "./cluster/formation.ts";
+import type { RoutingTable } from "./requests/routing-table.ts";
+import type { Running } from "./running.ts";
+
+export interface NodeState {
+  identity: Identity;
+  /** Null: the node does not serve from its directory. */
+  running: Running | null;
+  /** Of the newest catalog that is known here. */
+  table: RoutingTable;
+  /** The catalog holds everything from before the start of this process. */
+  catalogCurrent: boolean;
+  waiting: { readonly reason: string; readonly since: number } | null;
+  closing: boolean;
+}

@@ -1,0 +1,119 @@
+/** Connects the parts that carry clients' requests and move their data. Parts refer to each other lazily: some do not exist yet. */
+import { SYSTEM_GROUP } from "../../core/ids.ts";
+import { committedVersion } from "../catalog/state.ts";
+import { Migrations } from "../migration/migrations.ts";
+import { Quarantine } from "../quarantine/quarantine.ts";
+import { RangeKeeper } from "../ranges/keeper.ts";
+import { Router } from "../requests/router.ts";
+import type { Running } from "../running.ts";
+import { ShardApplier } from "../shard-applier.ts";
+import { Recovery } from "../transactions/recovery.ts";
+
+export function createQuarantine(running: Running): Quarantine {
+  const { world, options, transport, table } = running.host;
+  return new Quarantine({
+    clock: world.clock,
+    logger: world.log,
+    transport,
+    box: options.box,
+    options: options.quarantine,
+    self: running.identity.node,
+    name: options.name,
+    instance: running.identity.instance,
+    life: running.epoch,
+    committedVersion: committedVersion(running.identity),
+    catalog: () => table().catalog,
+    file: (testimony, done) => running.administration.change(testimony, ({ ok }) => done(ok)),
+    replica: (group) => running.replicas.get(group),
+    schedule: (replica) => running.loop.scheduleReplica(replica),
+  });
+}
+
+export function createRouter(running: Running): Router {
+  const { world, transport, requests, table } = running.host;
+  return new Router({
+    quarantine: running.quarantine,
+    clock: world.clock,
+    self: running.identity.node,
+    epoch: running.epoch,
+    replica: (group) => running.replicas.get(group),
+    merges: (group) => table().merges(group),
+    engine: (group) => (table().isExternal(group) ? running.external : null),
+    successorOf: (group) => table().successorOf(group),
+    predecessorOf: (group) => table().group(group)?.replaces,
+    standIn: (group) =>
+      running.host.options.addresses.mesh === "proxy" ? null : running.replicas.standIn(group),
+    nearby: (request) => table().nearby(running.identity.node, request),
+    holders: (group) => table().group(group)?.replicas ?? [],
+    isUp: (node) => transport.isUp(node),
+    canLog: () => !running.persister.full,
+    send: (to, frame) => transport.send(to, frame),
+    refusesWrite: (operation) => running.refusesWrite(operation),
+    scheduleFlush: () => running.loop.schedule(),
+    trace: (request, traceparent) => requests.trace(request, traceparent),
+    takesTraces: () => table().takesTraces,
+    watch: (request, timeout) => requests.deadlines.watch(request, timeout),
+  });
+}
+
+export function createRecovery(running: Running): Recovery {
+  return new Recovery(running.host.requests.shards, {
+    isUp: (node) => running.isUp(node),
+    led: (group) => {
+      const replica = running.replicas.ordered(group);
+      return replica?.isReady === true && replica.applier instanceof ShardApplier
+        ? replica.applier.transactions
+        : null;
+    },
+  });
+}
+
+export function createRangeKeeper(running: Running): RangeKeeper {
+  const { world, requests, table } = running.host;
+  return new RangeKeeper({
+    clock: world.clock,
+    logger: world.log,
+    table,
+    decides: () => running.replicas.ordered(SYSTEM_GROUP)?.isReady ?? false,
+    isStopped: () => running.isStopped,
+    ask: (group, call, done) => requests.askShard(group, call, {}, done),
+    change: (command, done) => running.administration.change(command, done),
+    reportTraffic: () => {
+      for (const report of requests.ranges.traffic.take()) running.administration.reportTraffic(report);
+    },
+  });
+}
+
+export function createMigrations(running: Running): Migrations {
+  const { world, table } = running.host;
+  return new Migrations({
+    clock: world.clock,
+    self: running.identity.node,
+    table,
+    replica: (group) => running.replicas.get(group),
+    takesWrites: () => running.takesWrites,
+    isUp: (node) => running.isUp(node),
+    isStopped: () => running.isStopped,
+    flush: (groups, done) => running.state.flush(done, groups),
+    change: (command, done) => running.administration.change(command, ({ ok }) => done(ok)),
+  });
+}
+
+export function startChannels(running: Running): void {
+  const { channels, transport, table } = running.host;
+  const self = running.identity.node;
+  channels.start({
+    self,
+    life: running.epoch,
+    others: () => table().catalog.nodes.flatMap(({ id }) => (id === self ? [] : id)),
+    send: (to, frame) => running.send(to, frame),
+    change: (command, done) => running.administration.change(command, done),
+    decides: () => running.replicas.ordered(SYSTEM_GROUP)?.isReady ?? false,
+    isUp: (node) => transport.isUp(node),
+    versionOf: (node) => transport.versionOf(node),
+    isDead: (node) => {
+      const state = running.members?.stateOf(node) ?? null;
+      return state === null ? null : state === "dead" || state === "left";
+    },
+  });
+}

@@ -1,0 +1,86 @@
+/** Connects requests and watches, which exist before the storage is open and outlive it, to whatever runs at the moment. */
+import type { ErrorCode } from "../../core/errors.ts";
+import type { GroupId } from "../../core/ids.ts";
+import type { World } from "../../core/world.ts";
+import type { History } from "../../data/history.ts";
+import { committedVersion } from "../catalog/state.ts";
+import { noveltyOf, refuseNovelty } from "../cluster/upgrade.ts";
+import type { NodeState } from "../node-state.ts";
+import type { NodeOptions } from "../options.ts";
+import type { Requests, RequestsHost } from "../requests/requests.ts";
+import { Watches } from "../requests/watches.ts";
+import { ShardApplier } from "../shard-applier.ts";
+
+export function requestsHost(
+  world: World,
+  options: NodeOptions,
+  state: Readonly<NodeState>,
+  lost: () => string | null,
+): RequestsHost {
+  const ownVersion = committedVersion(options.addresses);
+  return {
+    clock: world.clock,
+    requestTimeout: options.requestTimeout,
+    maxInFlight: options.limits.maxInFlight,
+    tracer: options.tracer,
+    refuseNovelty: (operation, shards) => {
+      const { catalog, clusterVersion } = state.table;
+      const novelty = clusterVersion >= ownVersion ? null : noveltyOf(operation, shards, clusterVersion);
+      return novelty && refuseNovelty(catalog, novelty, (node) => state.running!.versionOf(node));
+    },
+    quarantine: () => state.running?.quarantine,
+    random: () => world.random.next(),
+    change: (command, done) => state.running!.administration.change(command, done),
+    commit: (commit, done) => state.running!.coordinator.commit(commit, done),
+    get table() {
+      return state.table;
+    },
+    get catalogCurrent() {
+      return state.catalogCurrent;
+    },
+    get closing() {
+      return state.closing;
+    },
+    get waitingFor() {
+      return state.waiting?.reason ?? "nothing";
+    },
+    get router() {
+      return state.running?.router ?? null;
+    },
+    get lost() {
+      return lost();
+    },
+  };
+}
+
+export function createWatches(
+  world: World,
+  options: NodeOptions,
+  state: Readonly<NodeState>,
+  requests: Requests,
+): Watches {
+  return new Watches({
+    clock: world.clock,
+    limit: options.limits.maxWatches,
+    refuses: () => refusesWatches(state),
+    exists: (group) => !state.catalogCurrent || state.table.group(group) !== undefined,
+    history: (group) => historyOf(state, group),
+    ask: (group, after, prefix, done) => requests.askForChanges(group, after, prefix, done),
+  });
+}
+
+function refusesWatches(
+  state: Readonly<NodeState>,
+): { readonly error: ErrorCode; readonly detail: string } | null {
+  if (state.closing) return { error: "closing", detail: "" };
+  if (state.running !== null && state.catalogCurrent) return null;
+  return { error: "no-leader", detail: `The node is starting: waiting for ${state.waiting?.reason}.` };
+}
+
+/** Null where there is no replica that has a state and works: then another node is asked. */
+function historyOf(state: Readonly<NodeState>, group: GroupId): History | null {
+  if (state.table.isExternal(group)) return state.running?.external.history(group) ?? null;
+  const replica = state.running?.replicas.get(group);
+  if (replica?.kind !== "ordered" || replica.failure !== null || replica.appliedIndex === 0) return null;
+  return replica.applier instanceof ShardApplier ? replica.applier.history : null;
+}

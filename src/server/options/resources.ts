@@ -1,0 +1,152 @@
+/** Options that bound what a node takes of memory and disk. */
+import { z } from "zod";
+import { DEFAULT_NODE_LIMITS } from "../../node/options.ts";
+import { DEFAULT_OPTIONS as DEFAULT_RESP_OPTIONS } from "../resp/options.ts";
+import { KIB, MIB, duration, count, byteCount } from "./kinds.ts";
+
+export const limits = z.strictObject({
+  requestTimeout: duration(
+    5_000,
+    10,
+    3_600_000,
+    "How long a request may take before it fails with `timeout` (indefinite) or `no-leader` (definite).",
+  ),
+  maxConnections: count(
+    DEFAULT_RESP_OPTIONS.maxConnections,
+    1,
+    1_000_000,
+    "connections",
+    "Simultaneous connections on the RESP port. Further ones get an error and are closed.",
+  ),
+  maxInFlight: count(
+    DEFAULT_NODE_LIMITS.maxInFlight,
+    1,
+    10_000_000,
+    "requests",
+    "Requests in flight at this node. Further ones are refused with `overloaded`.",
+  ),
+  maxPipelinedCommands: count(
+    DEFAULT_RESP_OPTIONS.maxPipelinedCommands,
+    1,
+    1_000_000,
+    "commands",
+    "Unanswered commands of one client at which the node stops reading from it.",
+  ),
+  maxPipelinedBytes: byteCount(
+    DEFAULT_RESP_OPTIONS.maxPipelinedBytes,
+    64 * KIB,
+    "Unanswered requests and unsent replies of one client at which the node stops reading from it.",
+  ),
+  maxCommandBytes: byteCount(
+    DEFAULT_RESP_OPTIONS.maxCommandBytes,
+    64 * KIB,
+    "Largest command with all its arguments, and largest transaction queued by MULTI.",
+  ),
+  maxOutputBytes: byteCount(
+    DEFAULT_RESP_OPTIONS.maxOutputBytes,
+    64 * KIB,
+    "Unsent replies at which a client is disconnected.",
+  ),
+  maxSubscriberBytes: byteCount(
+    DEFAULT_RESP_OPTIONS.maxSubscriberBytes,
+    64 * KIB,
+    "Unsent messages at which a subscriber to channels is disconnected.",
+  ),
+  maxBufferedBytes: byteCount(
+    DEFAULT_RESP_OPTIONS.maxBufferedBytes,
+    1 * MIB,
+    "Buffers of all clients together. Beyond it, the client with the largest buffer is disconnected.",
+  ),
+  maxUnsyncedBytes: byteCount(
+    DEFAULT_NODE_LIMITS.maxUnsyncedBytes,
+    1 * MIB,
+    "Log that is not yet durable. Beyond it, writes are refused with `overloaded`.",
+  ),
+  maxOverlayBytes: byteCount(
+    DEFAULT_NODE_LIMITS.maxOverlayBytes,
+    1 * MIB,
+    "Applied state that has not yet been written to the store. Beyond it, writes are refused with `overloaded`.",
+  ),
+  recordIndexBytes: byteCount(
+    DEFAULT_NODE_LIMITS.recordIndexBytes,
+    0,
+    "Memory for the index of records, which saves overwrites a look-up in the store; 16 to 32 bytes per key.",
+  ),
+  maxShards: count(
+    DEFAULT_NODE_LIMITS.maxShards,
+    1,
+    100_000,
+    "shards",
+    "Shards of which a node may hold a replica. A keyspace that would exceed it is refused. Use the same value on all nodes.",
+  ),
+  maxWatches: count(
+    DEFAULT_NODE_LIMITS.maxWatches,
+    1,
+    1_000_000,
+    "watches",
+    "Watched shards, counted once per watcher. Further ones are refused with `overloaded`.",
+  ),
+  maxSubscriptions: count(
+    DEFAULT_NODE_LIMITS.maxSubscriptions,
+    1,
+    10_000_000,
+    "subscriptions",
+    "Subscriptions to channels and patterns, of all clients of this node. Further ones are refused with `overloaded`.",
+  ),
+  watchHistoryBytes: byteCount(
+    DEFAULT_NODE_LIMITS.watchHistoryBytes,
+    4 * KIB,
+    "Memory for the latest changes of one shard, from which a watch can resume.",
+  ),
+  watchTotalBytes: byteCount(
+    DEFAULT_NODE_LIMITS.watchTotalBytes,
+    1 * MIB,
+    "The same for all shards of the node together: with many shards, each remembers less.",
+  ),
+  watchHistoryChanges: count(
+    DEFAULT_NODE_LIMITS.watchHistoryChanges,
+    1,
+    10_000_000,
+    "changes",
+    "Changes of one shard that are remembered at most.",
+  ),
+  idleTimeout: duration(
+    DEFAULT_RESP_OPTIONS.idleTimeout,
+    0,
+    86_400_000,
+    "Idle time after which a Redis client is disconnected; 0: never.",
+  ),
+});
+
+export const storage = z.strictObject({
+  logSegmentBytes: byteCount(
+    DEFAULT_NODE_LIMITS.logSegmentBytes,
+    1 * MIB,
+    "Size of one segment file of the write-ahead log.",
+  ),
+  logRetainBytes: byteCount(
+    DEFAULT_NODE_LIMITS.logRetainBytes,
+    4 * MIB,
+    "Size of the node's log at which the oldest segments are freed.",
+  ),
+  compactAtBytes: byteCount(
+    DEFAULT_NODE_LIMITS.compactAtBytes,
+    64 * KIB,
+    "Size of a shard's log at which entries that every replica has are compacted.",
+  ),
+  compactForcedAtBytes: byteCount(
+    DEFAULT_NODE_LIMITS.compactForcedAtBytes,
+    64 * KIB,
+    "Size of a shard's log at which entries are compacted even if a replica still lacks them; it then gets a snapshot.",
+  ),
+  snapshotChunkBytes: byteCount(
+    DEFAULT_NODE_LIMITS.snapshotChunkBytes,
+    4 * KIB,
+    "Part of a snapshot that is sent in one message.",
+  ),
+  valueFileBytes: byteCount(
+    DEFAULT_NODE_LIMITS.valueFileBytes,
+    4 * KIB,
+    "Size from which on a value is stored in a file of its own.",
+  ),
+});
