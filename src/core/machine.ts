@@ -94,8 +94,11 @@ export type Input<V extends Vocabulary> =
   | { readonly type: "persisted"; readonly upTo: WriteId }
   /** The transport lost its connection to the peer. A hint, not a proof. */
   | { readonly type: "unreachable"; readonly peer: NodeId }
-  /** The group is asked for something by way of this node, and this machine is not: it makes sure that there is a leader. */
-  | { readonly type: "wake" }
+  /**
+   * The group is asked for something by way of this node, and this machine is not: it makes sure that there is a leader. Or the node of
+   * `reachable` has connected, and a leader makes sure that its replica is not left behind.
+   */
+  | { readonly type: "wake"; readonly reachable?: NodeId }
   /** Who is who from now on. Only for machines whose members do not elect, and the first input after `start`: views.ts. */
   | { readonly type: "view"; readonly view: View }
   /** The state up to this index is durable in the state store: the log before it is no longer needed for recovery. */

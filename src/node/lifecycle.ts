@@ -360,7 +360,8 @@ export class Lifecycle {
       groups.every((group) => !group.replicas.includes(self) || group.settled.includes(self)) &&
       (!systemVoters.includes(self) ||
         replicas.ordered(SYSTEM_GROUP)?.configuration.voters.includes(self) === true);
-    if (!isBack) return;
+    // A group with a short log takes a replica for caught up before it has heard from it.
+    if (!isBack || groups.some(({ id }) => replicas.isWaiting(id))) return;
     this.#healing.finish(this.#state.identity, () =>
       this.#world.log.info({}, "all data was copied from the other nodes: removing the damaged files"),
     );

@@ -101,3 +101,16 @@ test("given nodes that stood still for long, when a leader dies just after, then
   story.until("another leader", () => (story.findLeader("a") ?? lost) !== lost, 2500);
   expect(story.findLeader("a")).not.toBe(lost);
 });
+
+test("given a node that returns empty and opens its replicas long after it has connected, then their groups have not fallen asleep without it", () => {
+  const story = asleep({ defaultShards: 3 });
+  const host = story.host("n1");
+  host.wipe();
+  host.disk.setFaults({ syncLatency: { min: 3000, max: 3000 } });
+  host.start();
+  story.until("its shards", () => (host.node?.status().replicas.length ?? 0) > 1, 120_000);
+  host.healDisk();
+  story.pass(20_000);
+  expect(host.node!.status().replicas.filter(({ leader }) => leader === null)).toEqual([]);
+  expect(awake(story)).toBe(0);
+});

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { nodeId } from "../../core/ids.ts";
+import { Story } from "../../sim/stories.testkit.ts";
 import { Loads } from "./loads.ts";
 
 const n2 = nodeId(2);
@@ -40,3 +41,28 @@ test("one stall counts for little, however long it was; a node that is late all 
   for (const now of [4000, 5000, 6000]) other.onReport(now, n2, stopped.report()!);
   expect([stopped.lateness(6000), other.lateness(6000)]).toEqual([700, 700]);
 });
+
+test("a late node does not make the others wait longer for a leader whose process has ended", () => {
+  const story = new Story();
+  const leader = story.leaderOf("k");
+  const [late, other] = story.cluster.hosts.filter((host) => host !== leader);
+  late!.loopLag = 200;
+  story.pass(1500);
+  story.do(other!.name, "set k 1");
+  leader.crash("process");
+  story.pass(700);
+  expect([late!.name, other!.name]).toContain(story.findLeader("k")?.name);
+});
+
+test.each([1, 2])(
+  "a leader is elected though syncs outlast the election timeout at %i of the two voters left",
+  (slow) => {
+    const story = new Story({ defaultShards: 1, requestTimeout: 25_000 });
+    const leader = story.leaderOf("k");
+    const others = story.cluster.hosts.filter((host) => host !== leader);
+    for (const { disk } of others.slice(0, slow)) disk.setFaults({ syncLatency: { min: 700, max: 900 } });
+    leader.crash("process");
+    story.pass(100);
+    expect(story.do(others[0]!.name, "set k 1")).toBe("OK");
+  },
+);

@@ -45,7 +45,7 @@ import { Replica } from "./replica.ts";
 import type { Role } from "./replica.ts";
 import { becomeFollower, onLeaderUnreachable, waitForElection } from "./roles.ts";
 import { onInstallSnapshot, onSnapshotStored } from "./snapshot-receiver.ts";
-import { onSleep, sleepsOver, stir } from "./sleep.ts";
+import { onPeerReachable, onSleep, sleepsOver, stir } from "./sleep.ts";
 import { onSnapshotChunk, onSnapshotFailed, onSnapshotResponse } from "./snapshot-sender.ts";
 import { checkReplica, replicaStatus } from "./status.ts";
 import { onTransferTimer, requestTransfer } from "./transfer.ts";
@@ -163,7 +163,8 @@ function take(r: Replica, input: RaftInput): void {
       onMessage(r, input.from, input.message);
       return;
     case "wake":
-      stir(r);
+      if (input.reachable === undefined) stir(r);
+      else onPeerReachable(r, input.reachable);
       return;
     case "propose":
       stir(r);

@@ -24,6 +24,13 @@ export function stir(r: Replica): void {
   wake(r);
 }
 
+/** No sleep until it has answered: its replica may be opened much later, and an empty one knows nobody whom it could wake. */
+export function onPeerReachable(r: Replica, peer: NodeId): void {
+  const progress = r.lead?.progress.get(peer);
+  if (progress !== undefined) progress.absent = false;
+  wake(r);
+}
+
 export function wake(r: Replica): void {
   if (!r.asleep) return;
   const { lead } = r;

@@ -316,8 +316,10 @@ export class OrderedReplica implements Hosted {
   }
 
   /** It may have been restarted, and would find out who leads by asking for votes. */
-  onReachable(): void {
-    if (this.isLeader) this.wake();
+  onReachable(peer: NodeId): void {
+    if (!this.isLeader) return;
+    if (this.hasViews) this.wake();
+    else this.step({ type: "wake", reachable: peer });
   }
 
   onMessage(from: NodeId, bytes: Uint8Array): void {
@@ -514,6 +516,7 @@ export class OrderedReplica implements Hosted {
         this.#settle(effect.id, effect.outcome);
         break;
       case "leader":
+        this.#timers.noteTerm();
         this.#writes.onLeaderChange();
         this.#host.onLeaderChange(this);
         break;
