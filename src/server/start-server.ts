@@ -85,6 +85,7 @@ export async function startServer(
     if (tls !== null) undo.push(async () => tls.close());
     const sockets = routed(tls === null ? plainTcp : tlsSockets(tls, log), route);
     const clock = new NodeClock();
+    undo.push(async () => clock.release());
     const random = createNodeRandom();
     const world: World = {
       clock,

@@ -10,6 +10,18 @@ describe("the machine's clock", () => {
     expect(Math.abs(clock.wall() - Date.now())).toBeLessThan(1000);
   });
 
+  it("keeps the process alive by its timers only until it is released", () => {
+    const clock = new NodeClock();
+    const alive = (): number => process.getActiveResourcesInfo().filter((kind) => kind === "Timeout").length;
+    const before = alive();
+    const first = clock.setTimer(1000, () => undefined);
+    clock.release();
+    const second = clock.setTimer(1000, () => undefined);
+    expect(alive()).toBe(before + 1);
+    first.cancel();
+    second.cancel();
+  });
+
   it("does not fire a cancelled timer", async () => {
     const clock = new NodeClock();
     let fired = false;

@@ -11,6 +11,10 @@ class LongTimer implements TimerHandle {
     this.#timeout = this.#arm(delay, fire);
   }
 
+  unref(): void {
+    this.#timeout.unref();
+  }
+
   cancel(): void {
     clearTimeout(this.#timeout);
   }
@@ -28,12 +32,13 @@ class LongTimer implements TimerHandle {
  * machine is suspended.
  *
  * Timers keep the process alive until they have fired or are cancelled: a node that waits for a lock before it listens
- * must not end because nothing else is left to do, and a timer that `close` forgot shows itself as a process that does
- * not end. A timer may fire up to one millisecond early, as libuv's do: who needs certainty re-reads `now`.
+ * must not end because nothing else is left to do.
+ * A timer may fire up to one millisecond early, as libuv's do: who needs certainty re-reads `now`.
  */
 export class NodeClock implements Clock {
   #deferred: (() => void)[] = [];
   #scheduled = false;
+  #isReleased = false;
 
   now(): Millis {
     return performance.now();
@@ -44,7 +49,14 @@ export class NodeClock implements Clock {
   }
 
   setTimer(delay: Millis, fire: () => void): TimerHandle {
-    return new LongTimer(Math.max(0, delay), fire);
+    const timer = new LongTimer(Math.max(0, delay), fire);
+    if (this.#isReleased) timer.unref();
+    return timer;
+  }
+
+  /** Its node has closed: timers that are set from now on, by whatever still retries, do not keep the process alive. */
+  release(): void {
+    this.#isReleased = true;
   }
 
   /** One `setImmediate`, which runs after the poll phase, for all tasks of a turn. A task's own tasks run in the next turn. */
