@@ -43,6 +43,9 @@ import { MAX_BATCH_BYTES } from "../../core/sizes.ts";
 import { Stepper } from "../hosting/stepper.ts";
 import type { Sentry } from "../hosting/sentry.ts";
 
+/** Kept by a stand-in while it opens its state. */
+const MOST_EARLY_MESSAGES = 32;
+
 /** A machine and how its messages and records become bytes. */
 export interface MergingProtocol {
   readonly machine: MergingMachine<unknown, unknown, string>;
@@ -132,6 +135,7 @@ export class MergingReplica implements Hosted {
   readonly #sentry: Sentry;
 
   #opened = false;
+  readonly #early: { readonly from: NodeId; readonly bytes: Uint8Array }[] = [];
   #members: GroupMembers;
   #wasReady = false;
   #nextRequest = 1;
@@ -286,6 +290,7 @@ export class MergingReplica implements Hosted {
       this.#opened = true;
       this.#step({ type: "members", members: this.#members });
       this.#step({ type: "start" });
+      for (const { from, bytes } of this.#early.splice(0)) this.onMessage(from, bytes);
       this.#findExpiry();
       this.#host.schedule(this);
     });
@@ -297,9 +302,13 @@ export class MergingReplica implements Hosted {
     if (this.#opened) this.#step({ type: "members", members });
   }
 
-  /** What comes before the state is open is lost, as any message may be. */
+  /** What comes before the state is open is lost, as any message may be. But a stand-in is opened by a hint, for which a client waits. */
   onMessage(from: NodeId, bytes: Uint8Array): void {
-    if (!this.#opened) return;
+    if (!this.#opened) {
+      if (!this.#members.holders.includes(this.#host.self) && this.#early.length < MOST_EARLY_MESSAGES)
+        this.#early.push({ from, bytes: Uint8Array.from(bytes) });
+      return;
+    }
     const message = this.#outlet.read(from, bytes);
     if (message === null) return;
     this.#step({ type: "message", from, message });
