@@ -90,6 +90,8 @@ export class Request {
   triedNearby = false;
   /** An earlier attempt may have been done. Only an operation in an envelope is sent again after that. */
   doubtful = false;
+  /** The key of a transaction that it was last seen waiting for. */
+  heldKey: string | null = null;
   trace: RequestTrace | null = null;
   /** Grows with every request of this process. */
   readonly sequence: number = ++lastSequence;

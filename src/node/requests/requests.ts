@@ -26,6 +26,7 @@ import {
 } from "./commands.ts";
 import { Deadlines } from "./deadlines.ts";
 import { failureReply } from "../../data/failures.ts";
+import { heldSentence } from "../../data/transactions/holds.ts";
 import { WritePause } from "./write-pause.ts";
 import { stepOf } from "../../replication/log/admission.ts";
 import { internalCall } from "../../data/internal-call.ts";
@@ -453,6 +454,10 @@ export class Requests {
 }
 
 function expire(request: Request, table: RoutingTable): void {
+  if (request.heldKey !== null && !request.exposed) {
+    request.giveUp("contended", heldSentence(request.heldKey));
+    return;
+  }
   const detail = table.isExternal(request.group) ? "etcd did not answer before the deadline." : "";
   request.giveUp(request.exposed ? "timeout" : request.behind ? "behind" : "no-leader", detail);
 }

@@ -90,6 +90,8 @@ test("while the decider is down its keys are refused by name, others are served,
   story.pass(1000);
   expect(story.do(name, "incr a:k")).toMatch(/^CONTENDED The key "a:k"/);
   expect(story.do(story.leaderOf("a:k").name, "get a:k")).toMatch(/^CONTENDED The key "a:k"/);
+  for (const host of story.cluster.hosts.filter(({ isUp }) => isUp))
+    expect(story.do(host.name, "get a:k", { timeout: 200 })).toMatch(/^CONTENDED The key "a:k"/);
   expect(story.do(name, "get a:k", { consistency: "stale" })).toBeNull();
   expect(story.do(name, "incr a:other")).toBe(1);
   story.admin(name, { type: "keyspace-drop", name: "lone" });

@@ -87,6 +87,7 @@ export class Admission {
     const key =
       (held ?? this.#wanted.obstacleTo(claim))?.key ??
       (isInLine ? this.#lines.get(request.origin) : undefined);
+    request.heldKey = key ?? null;
     if (key === undefined) {
       this.#note(step, claim, this.#heldSince);
       this.#host.order(request);

@@ -245,6 +245,7 @@ export class Reads {
       const finish: (() => void)[] = [];
       for (const request of reads) {
         if (request.settled) continue;
+        request.heldKey = null;
         if (this.#applier.prepared.size > 0 && !takesAnyState(request)) {
           const obstacles = this.#applier.obstaclesTo(
             request.operation,
@@ -252,6 +253,7 @@ export class Reads {
             waiting.obstacles !== undefined,
           );
           if (obstacles.length > 0) {
+            request.heldKey = obstacles[0]!.key;
             this.#waiting.push({ ...waiting, obstacles, reads: [request] });
             continue;
           }
