@@ -23,6 +23,7 @@ export interface ChaosClusterSettings {
 }
 
 const POLL_MS = 50;
+const CREATE_ATTEMPTS = 10;
 const ASK_TIMEOUT_MS = 2000;
 /** As long as a start may take: both wait for the disk. */
 const STOP_PATIENCE_MS = 60_000;
@@ -167,7 +168,17 @@ export class ChaosCluster {
   async createKeyspace(name: string, choice: CheckedChoice, shards: number): Promise<void> {
     const [first] = this.nodes;
     const url = `http://${hostOf(first!)}:${first!.http}`;
-    await administer(url, { type: "keyspace-create", spec: { name, ...choice, shards } });
+    for (let attempt = 1; ; attempt++) {
+      try {
+        await administer(url, { type: "keyspace-create", spec: { name, ...choice, shards } });
+        return;
+      } catch (error) {
+        // An election or a stall may leave the outcome open.
+        const known = (await this.statuses()).flatMap((status) => status?.keyspaces ?? []);
+        if (known.some((keyspace) => keyspace.name === name)) return;
+        if (attempt === CREATE_ATTEMPTS) throw error;
+      }
+    }
   }
 
   /** Kills everything, at once. */

@@ -75,6 +75,12 @@ describe("redundancy", () => {
     expect(redundancyMissing(statuses)).toBe("group 5 still needs its former voters");
   });
 
+  test("is not while a node has not heard of a keyspace", () => {
+    const statuses = cluster();
+    Object.assign(statuses[2]!, { keyspaces: [] });
+    expect(redundancyMissing(statuses)).toBe("n3 does not know the keyspace k yet");
+  });
+
   const cases: readonly (readonly [Told, RegExp])[] = [
     [{ led: false }, /shard 0 of k has no leader/],
     [{ voters: [1, 2] }, /2 of 3 voters/],

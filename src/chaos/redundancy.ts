@@ -20,6 +20,9 @@ export function redundancyMissing(statuses: readonly NodeStatus[]): string | nul
   // Whoever was away may not know the newest catalog; the leader of the system group does.
   const catalog = statuses.find(({ id }) => id === system.leader) ?? statuses[0]!;
   for (const { name, replication, replicas, shardList } of catalog.keyspaces) {
+    // It would take the keys for those of the default keyspace.
+    const unaware = statuses.find(({ keyspaces }) => !keyspaces.some((known) => known.name === name));
+    if (unaware !== undefined) return `${unaware.name} does not know the keyspace ${name} yet`;
     for (const { group, shard } of shardList) {
       // Without a leader every replica knows the members.
       const leader = !promisesOf(replication).leader

@@ -1,7 +1,7 @@
 /** What a history of a real cluster says, and with which exit code the command ends. */
 import { checkLiveness } from "../sim/checkers/liveness.ts";
 import { refused, type Verdict, undecided } from "../sim/checkers/verdict.ts";
-import type { HistoryEvent } from "../sim/history/event.ts";
+import type { HistoryEvent, Operation } from "../sim/history/event.ts";
 import { pairOperations } from "../sim/history/pair.ts";
 import { judge, type Judgement } from "../sim/judge.ts";
 import type { Workload } from "../sim/workloads/workload.ts";
@@ -36,15 +36,17 @@ export function judgeChaos(observation: ChaosObservation): readonly Judgement[] 
   if (events.length === 0) return judgements;
   const operations = pairOperations(events);
   judgements.push(...judge(workload, operations));
-  if (recoveredAt !== null) {
-    const healedAt = recoveredAt - ANSWER_LIMIT_MS;
-    const verdict = checkLiveness(operations, { healedAt, within: ANSWER_LIMIT_MS, endedAt: Infinity });
-    judgements.push({ property: "live after healing", verdict });
-  }
+  if (recoveredAt !== null)
+    judgements.push({ property: "live after healing", verdict: judgeLastReads(operations, recoveredAt) });
   return judgements;
 }
 
-function acknowledgedBefore(events: readonly HistoryEvent[], time: number): number {
+export function judgeLastReads(operations: readonly Operation[], recoveredAt: number): Verdict {
+  const healedAt = recoveredAt - ANSWER_LIMIT_MS;
+  return checkLiveness(operations, { healedAt, within: ANSWER_LIMIT_MS, endedAt: Infinity });
+}
+
+export function acknowledgedBefore(events: readonly HistoryEvent[], time: number): number {
   return events.filter((event) => event.type === "ok" && event.time < time).length;
 }
 
