@@ -24,6 +24,7 @@ import { isRangeCommand, isRanged, refuseUnranged } from "../catalog/ranges.ts";
 import type { TrafficReport } from "../ranges/traffic.ts";
 import type { Inquiry } from "../report/inquiries.ts";
 import { MIGRATION_VERSION } from "../catalog/migration.ts";
+import { AnnouncedKeyspaces } from "./announced-keyspaces.ts";
 
 export interface AdministrationHost {
   readonly clock: Clock;
@@ -31,6 +32,8 @@ export interface AdministrationHost {
   /** Drawn at the start of this process, below 2^32. */
   readonly epoch: number;
   table(): RoutingTable;
+  /** True: the catalog here holds everything from before the call. */
+  readCatalog(done: (isCurrent: boolean) => void): void;
   replica(group: GroupId): OrderedReplica | undefined;
   isUp(node: NodeId): boolean;
   /** Of the protocol between nodes; 0 for one that cannot be reached. */
@@ -94,6 +97,7 @@ const NEW_COMMANDS = [
 ] as const;
 
 export class Administration {
+  readonly announced: AnnouncedKeyspaces;
   readonly #host: AdministrationHost;
   readonly #questions: Questions<Asked>;
   readonly #seen = new SeenRequests();
@@ -103,6 +107,7 @@ export class Administration {
 
   constructor(host: AdministrationHost) {
     this.#host = host;
+    this.announced = new AnnouncedKeyspaces(host);
     this.#questions = new Questions<Asked>(host.clock, host.epoch, ({ done }, why) => done(UNANSWERED[why]));
   }
 
@@ -167,7 +172,8 @@ export class Administration {
 
   /**
    * A node whose catalog lags would take keys of a new keyspace for ones of the default keyspace, and acknowledge writes that
-   * nobody finds again: so nobody is told that a keyspace exists before all nodes that are up know it.
+   * nobody finds again: so nobody is told that a keyspace exists before all nodes that are up know it, or have had the time to
+   * hear that they must refuse its keys.
    */
   #untilKnown(name: string, exists: boolean, done: () => void): void {
     const { catalog } = this.#host.table();
@@ -184,10 +190,13 @@ export class Administration {
 
   #awaitKeyspace(name: string, exists: boolean, done: () => void): void {
     const deadline = this.#host.clock.now() + NOTICE_MS;
+    const settle = exists && !this.#closed ? this.announced.add(name) : null;
     const look = (): void => {
       const known = this.#host.table().catalog.keyspaces.some((keyspace) => keyspace.name === name);
-      if (known === exists || this.#closed || this.#host.clock.now() >= deadline) done();
-      else this.#host.clock.setTimer(NOTICE_POLL_MS, look);
+      if (known === exists || this.#closed || this.#host.clock.now() >= deadline) {
+        settle?.();
+        done();
+      } else this.#host.clock.setTimer(NOTICE_POLL_MS, look);
     };
     look();
   }
@@ -396,6 +405,7 @@ export class Administration {
 
   close(): void {
     this.#closed = true;
+    this.announced.close();
     this.#questions.close();
   }
 }

@@ -61,7 +61,7 @@ export interface RequestsHost {
   quarantine(): Quarantine | undefined;
   /** What is stored here is damaged, and nobody else has it: why, and what to do. Null otherwise. */
   readonly lost: string | null;
-  /** Null: every member understands the operation, done in so many shards. Only while there is a router. */
+  /** Null: every member understands the operation, done in so many shards, and this one knows its keyspaces. Only while there is a router. */
   refuseNovelty(operation: Operation, shards: number): Failure | null;
   random(): number;
   /** Only while there is a router. */

@@ -23,6 +23,7 @@ export function createAdministration(running: Running): Administration {
     replica: (group) => running.replicas.ordered(group),
     isUp: (node) => transport.isUp(node),
     versionOf: (node) => running.versionOf(node),
+    readCatalog: (done) => running.readCatalog(done),
     maxShards: options.limits.maxShards,
     hasEngine: running.external !== NO_ENGINE,
     leadership: (group) => running.leaderships.describe(group),

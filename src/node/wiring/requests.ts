@@ -26,7 +26,8 @@ export function requestsHost(
     refuseNovelty: (operation, shards) => {
       const { catalog, clusterVersion } = state.table;
       const novelty = clusterVersion >= ownVersion ? null : noveltyOf(operation, shards, clusterVersion);
-      return novelty && refuseNovelty(catalog, novelty, (node) => state.running!.versionOf(node));
+      if (novelty === null) return state.running!.administration.announced.refuse(operation);
+      return refuseNovelty(catalog, novelty, (node) => state.running!.versionOf(node));
     },
     quarantine: () => state.running?.quarantine,
     random: () => world.random.next(),

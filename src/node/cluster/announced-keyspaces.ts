@@ -1,0 +1,56 @@
+/**
+ * Keyspaces that have been created, and that this node's catalog still lacks. Their keys would go to the default keyspace, where nobody finds
+ * them again, and their creator does not wait long for a node that lags: so it refuses them.
+ */
+import type { Failure } from "../../core/reply.ts";
+import type { Operation } from "../../data/batch.ts";
+import { failureReply } from "../../data/failures.ts";
+import { namedKeys } from "../../data/transactions/holds.ts";
+import type { AdministrationHost } from "./administration.ts";
+
+const RETRY_MS = 250;
+
+type Host = Pick<AdministrationHost, "clock" | "table" | "readCatalog">;
+
+export class AnnouncedKeyspaces {
+  readonly #host: Host;
+  readonly #announced = new Set<{ readonly name: string }>();
+
+  constructor(host: Host) {
+    this.#host = host;
+  }
+
+  /** Call the result once the catalog has had its time. */
+  add(name: string): () => void {
+    const entry = { name };
+    this.#announced.add(entry);
+    const settle = (): void => {
+      if (this.#isKnown(name)) this.#announced.delete(entry);
+      if (!this.#announced.has(entry)) return;
+      // It may have been dropped since, and never show up.
+      this.#host.readCatalog((isCurrent) => {
+        if (isCurrent) this.#announced.delete(entry);
+        else this.#host.clock.setTimer(RETRY_MS, settle);
+      });
+    };
+    return settle;
+  }
+
+  refuse(operation: Operation): Failure | null {
+    if (this.#announced.size === 0) return null;
+    const { reads, writes } = namedKeys(operation);
+    for (const { name } of this.#announced) {
+      if (!this.#isKnown(name) && [...reads, ...writes].some((key) => key.startsWith(`${name}:`)))
+        return failureReply("no-leader", `This node has yet to catch up with the new keyspace "${name}".`);
+    }
+    return null;
+  }
+
+  close(): void {
+    this.#announced.clear();
+  }
+
+  #isKnown(name: string): boolean {
+    return this.#host.table().keyspace(name) !== undefined;
+  }
+}
