@@ -24,18 +24,20 @@ let read = 0;
 
 /** Takes what a socket would, and copies it as the kernel does, to and fro in a block of memory of its own. */
 class Sink {
-  writableLength = 0;
   #block = new Uint8Array(1 << 20);
   #at = 0;
   #written = [];
-  write(bytes) {
+  write(buffer, start, end) {
+    const bytes = buffer.subarray(start, end);
     if (this.#at + bytes.length > this.#block.length) this.#at = 0;
     this.#block.set(bytes, this.#at);
     this.#written.push(new Uint8Array(this.#block.buffer, this.#at, bytes.length));
     this.#at += bytes.length;
+    return false;
   }
-  cork() {}
-  uncork() {}
+  writeAll(pieces) {
+    for (const piece of pieces) this.write(piece);
+  }
   take() {
     const written = this.#written;
     this.#written = [];

@@ -15,6 +15,7 @@ import {
 } from "./machine/machine.ts";
 import type { Outcome } from "./machine/outcome.ts";
 import type { ClientCommand, ClientTransport, Topology } from "./transport.ts";
+import { PendingMap } from "../core/pending-map.ts";
 
 /** Time and chance for the client. `Clock` and `Random` of a `World` fit. */
 export interface ClientRuntime {
@@ -32,7 +33,7 @@ export class ClientDriver {
   readonly random: ClientRuntime["random"];
   readonly #transport: ClientTransport;
   readonly #machine: ClientMachine;
-  readonly #listeners = new Map<number, OutcomeListener>();
+  readonly #listeners = new PendingMap<number, OutcomeListener>();
   #topology: Topology | null = null;
   readonly #topologyListeners = new Set<(topology: Topology) => void>();
   readonly #refusalListeners = new Set<(error: KvorumError) => void>();

@@ -136,6 +136,8 @@ export class ByteWriter {
 /** Reads what `ByteWriter` wrote. Every read is bounds-checked; a length is checked before anything is made of it. */
 export class ByteReader {
   readonly #bytes: Uint8Array;
+  /** Of `#bytes`, once a view was made: V8 does not inline that getter. */
+  #buffer: ArrayBufferLike | null = null;
   #offset = 0;
 
   constructor(bytes: Uint8Array) {
@@ -186,7 +188,8 @@ export class ByteReader {
   raw(length: number): Uint8Array {
     this.#need(length);
     // Not `subarray`: of a Node Buffer that costs twice as much, and gives another one.
-    const out = new Uint8Array(this.#bytes.buffer, this.#bytes.byteOffset + this.#offset, length);
+    this.#buffer ??= this.#bytes.buffer;
+    const out = new Uint8Array(this.#buffer, this.#bytes.byteOffset + this.#offset, length);
     this.#offset += length;
     return out;
   }
@@ -214,8 +217,18 @@ export class ByteReader {
   }
 }
 
+/** One array for each short length: V8 takes arguments from an ordinary array much faster than from a typed one. */
+const SHORT_CODES: readonly number[][] = Array.from({ length: 65 }, (_, length) => [
+  ...new Uint8Array(length),
+]);
+
 /** Bytes as a string with one char per byte: keys of maps, compact and comparable in byte order. */
 export function binaryString(bytes: Uint8Array): string {
+  const codes = SHORT_CODES[bytes.length];
+  if (codes !== undefined) {
+    for (let i = 0; i < codes.length; i++) codes[i] = bytes[i]!;
+    return String.fromCharCode.apply(null, codes);
+  }
   if (bytes.length <= 4096) return String.fromCharCode.apply(null, bytes as unknown as number[]);
   let out = "";
   for (let i = 0; i < bytes.length; i += 4096) out += binaryString(bytes.subarray(i, i + 4096));

@@ -76,11 +76,12 @@ export type AckedReplication = {
 
 export const ALL_REPLICATIONS = Object.keys(PROMISES) as readonly Replication[];
 
-export const isReplication = (name: string): name is Replication => Object.hasOwn(PROMISES, name);
+const BY_NAME: ReadonlyMap<string, Promises> = new Map(Object.entries(PROMISES));
+
+export const isReplication = (name: string): name is Replication => BY_NAME.has(name);
 
 /** A newer node may have a protocol that is unknown here: nothing is counted on. */
-export const promisesOf = (replication: Replication): Promises =>
-  isReplication(replication) ? PROMISES[replication] : MERGING;
+export const promisesOf = (replication: Replication): Promises => BY_NAME.get(replication) ?? MERGING;
 
 export const isMerging = (replication: Replication): boolean => promisesOf(replication).merges === true;
 

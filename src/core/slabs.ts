@@ -11,6 +11,7 @@ export class Slabs {
   readonly #blockBytes: number;
   #block = new ArrayBuffer(0);
   #used = 0;
+  #left = 0;
 
   constructor(blockBytes: number) {
     this.#blockBytes = blockBytes;
@@ -19,12 +20,14 @@ export class Slabs {
   /** `length` zeros. */
   take(length: number): Uint8Array {
     if (length > this.#blockBytes * LARGEST_PART) return new Uint8Array(length);
-    if (this.#used + length > this.#block.byteLength) {
+    if (length > this.#left) {
       this.#block = new ArrayBuffer(this.#blockBytes);
       this.#used = 0;
+      this.#left = this.#blockBytes;
     }
     const bytes = new Uint8Array(this.#block, this.#used, length);
     this.#used += length;
+    this.#left -= length;
     return bytes;
   }
 }

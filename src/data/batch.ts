@@ -240,6 +240,9 @@ export function readCall(reader: ByteReader, id: number): CommandCall {
   const spec = commandById(id);
   if (spec === undefined) throw new CodecError(`command ${id} is not known here; a newer version wrote it`);
   const count = reader.varint();
+  // The first push makes room for 17 elements.
+  if (count === 1) return { spec, args: [reader.bytes()] };
+  if (count === 2) return { spec, args: [reader.bytes(), reader.bytes()] };
   const args: Uint8Array[] = [];
   for (let i = 0; i < count; i++) args.push(reader.bytes());
   return { spec, args };

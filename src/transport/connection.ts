@@ -5,6 +5,7 @@ import type { FrameQueue } from "./frame-queue.ts";
 import { encodeFirstPacket, encodePacket, KIND } from "./packet.ts";
 import { PacketDecoder, type PacketLimit } from "./packet-decoder.ts";
 import { describeSocketError } from "./sockets.ts";
+import { DirectWriter } from "./direct-writer.ts";
 
 export interface ConnectionOwner {
   /** False: the owner closes the connection, no further packet is wanted. */
@@ -28,6 +29,7 @@ export class Connection {
   /** Address and port of the other side; known for connections that we accepted. */
   readonly remote: string;
   readonly #socket: Socket;
+  readonly #output: DirectWriter;
   readonly #owner: ConnectionOwner;
   readonly #decoder: PacketDecoder;
   #open = true;
@@ -41,6 +43,7 @@ export class Connection {
     // Asked for now: a closed socket no longer knows.
     this.remote = `${socket.remoteAddress ?? "?"}:${socket.remotePort ?? "?"}`;
     this.#socket = socket;
+    this.#output = new DirectWriter(socket);
     this.#owner = owner;
     this.#decoder = new PacketDecoder(limit);
     socket.on("data", (chunk: Buffer) => this.#receive(chunk));
@@ -67,7 +70,7 @@ export class Connection {
 
   flush(queue: FrameQueue): void {
     this.#spoke = true;
-    queue.writeTo(this.#socket);
+    queue.writeTo(this.#output);
   }
 
   /**

@@ -1,12 +1,7 @@
 import { FRAME_HEADER_BYTES, HEADER_BYTES, KIND, writeHeader, writeU32 } from "./packet.ts";
+import type { DirectWriter } from "./direct-writer.ts";
 
-/** The part of a socket that the queue needs. */
-export interface ByteSink {
-  readonly writableLength: number;
-  write(bytes: Uint8Array): unknown;
-  cork(): void;
-  uncork(): void;
-}
+export type ByteSink = Pick<DirectWriter, "write" | "writeAll">;
 
 /** Frames from here on are not copied but handed to the socket as they are. */
 const LARGE_FRAME = 32 * 1024;
@@ -57,23 +52,21 @@ export class FrameQueue {
   /** Hands everything to the socket and is empty afterwards. */
   writeTo(sink: ByteSink): void {
     this.#seal();
+    let isLent = true;
     if (this.#large.length === 0) {
-      sink.write(this.#buffer.subarray(0, this.#length));
+      isLent = sink.write(this.#buffer, 0, this.#length);
     } else {
-      sink.cork();
+      const pieces: Uint8Array[] = [];
       let at = 0;
       for (const { at: until, frame } of this.#large) {
-        sink.write(this.#buffer.subarray(at, until));
-        sink.write(frame);
+        pieces.push(this.#buffer.subarray(at, until), frame);
         at = until;
       }
-      if (at < this.#length) sink.write(this.#buffer.subarray(at, this.#length));
-      sink.uncork();
+      if (at < this.#length) pieces.push(this.#buffer.subarray(at, this.#length));
+      sink.writeAll(pieces);
     }
     // Bytes that the kernel has not taken yet are the socket's: only a buffer that is through may be written again.
-    if (sink.writableLength > 0 || this.#buffer.length > KEPT_BUFFER) {
-      this.#buffer = Buffer.allocUnsafeSlow(INITIAL_BUFFER);
-    }
+    if (isLent || this.#buffer.length > KEPT_BUFFER) this.#buffer = Buffer.allocUnsafeSlow(INITIAL_BUFFER);
     this.clear();
   }
 

@@ -42,16 +42,14 @@ class Collector implements ByteSink {
   /** Makes the queue believe that the kernel takes nothing. */
   writableLength = 0;
   written: Uint8Array[] = [];
-  corked = 0;
-  write(bytes: Uint8Array): void {
+  write(bytes: Uint8Array, start?: number, end?: number): boolean {
     // A socket that could not write at once keeps the memory itself, without copying.
-    this.written.push(this.writableLength > 0 ? bytes : Uint8Array.from(bytes));
+    const part = bytes.subarray(start, end);
+    this.written.push(this.writableLength > 0 ? part : Uint8Array.from(part));
+    return this.writableLength > 0;
   }
-  cork(): void {
-    this.corked++;
-  }
-  uncork(): void {
-    this.corked--;
+  writeAll(pieces: readonly Uint8Array[]): void {
+    this.written.push(...pieces);
   }
   stream(): Uint8Array {
     return Buffer.concat([PREFACE, ...this.written]);
@@ -203,7 +201,6 @@ describe("the frames of a flush", () => {
           queue.writeTo(sink);
           expect(sink.stream().length - before).toBe(expected);
           expect(queue.bytes).toBe(0);
-          expect(sink.corked).toBe(0);
         }
         const out = received(sink.stream(), [1, 5000, 40_000]);
         expect(out.length).toBe(sent.length);

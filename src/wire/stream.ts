@@ -8,6 +8,7 @@ import { FrameQueue, longestPacket } from "../transport/frame-queue.ts";
 import { KIND, PREFACE, splitFrames } from "../transport/packet.ts";
 import { PacketDecoder } from "../transport/packet-decoder.ts";
 import { MAX_FRAME_BYTES } from "../core/sizes.ts";
+import { DirectWriter } from "../transport/direct-writer.ts";
 
 export interface FrameStreamOwner {
   /** A view of what was received: valid as long as it is held. */
@@ -23,6 +24,7 @@ export interface FrameStreamOwner {
 /** Takes the socket over: nobody else reads or writes it any more. */
 export class FrameStream {
   readonly #socket: Socket;
+  readonly #output: DirectWriter;
   readonly #owner: FrameStreamOwner;
   readonly #queue = new FrameQueue();
   readonly #decoder: PacketDecoder;
@@ -31,6 +33,7 @@ export class FrameStream {
 
   constructor(socket: Socket, owner: FrameStreamOwner) {
     this.#socket = socket;
+    this.#output = new DirectWriter(socket);
     this.#owner = owner;
     const limit = longestPacket(MAX_FRAME_BYTES);
     this.#decoder = new PacketDecoder((kind) => (kind === KIND.frames ? limit : undefined));
@@ -82,7 +85,7 @@ export class FrameStream {
 
   #flush(): void {
     this.#scheduled = false;
-    if (!this.#closed && this.#queue.bytes > 0) this.#queue.writeTo(this.#socket);
+    if (!this.#closed && this.#queue.bytes > 0) this.#queue.writeTo(this.#output);
   }
 
   #onData(chunk: Uint8Array): void {

@@ -26,6 +26,7 @@ import { atAbort, atDeadline, judge, type Outcome } from "./outcome.ts";
 import { probeOf, Reach, type ReachOptions } from "./reach.ts";
 import { chooseNode, Outages, Routes } from "./routes.ts";
 import { Session } from "./session.ts";
+import { PendingMap } from "../../core/pending-map.ts";
 
 export interface MachineOptions extends ReachOptions {
   /** Open calls of the whole client; beyond it, `overloaded`. */
@@ -85,8 +86,8 @@ const MAX_REDIRECTS = 3;
 export class ClientMachine {
   readonly #options: MachineOptions;
   readonly #random: () => number;
-  readonly #calls = new Map<number, Call>();
-  readonly #attempts = new Map<number, { readonly call: Call; readonly node: NodeId }>();
+  readonly #calls = new PendingMap<number, Call>();
+  readonly #attempts = new PendingMap<number, { readonly call: Call; readonly node: NodeId }>();
   readonly #lanes = new Map<GroupId, Lane>();
   /** Calls made before the topology was known. */
   readonly #unrouted = new Set<Call>();

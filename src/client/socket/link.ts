@@ -16,6 +16,7 @@ import {
 import { MAX_FRAME_BYTES } from "../../core/sizes.ts";
 import type { ReplyListener } from "../transport.ts";
 import type { Channel, Dial, LinkError, SocketAddress } from "./channel.ts";
+import { PendingMap } from "../../core/pending-map.ts";
 
 export interface LinkOptions {
   /** Opens the way to a node. */
@@ -58,7 +59,7 @@ export class Link {
   readonly #deadline: NodeJS.Timeout;
   #phase: Phase = "connecting";
   #error: LinkError | null = null;
-  readonly #pending = new Map<number, ReplyListener>();
+  readonly #pending = new PendingMap<number, ReplyListener>();
   readonly #pendingAdmin = new Map<number, (result: AdminResult) => void>();
   readonly #watches = new Map<number, LinkWatch>();
   #lastId = 0;

@@ -9,7 +9,7 @@ import type { Request } from "../../replication/request.ts";
 const SWEEP_INTERVAL_MS = 25;
 const MOST_IDLE_QUEUES = 4;
 
-/** In the order they came. A ring: they come and go all the time, and about as many as last time. */
+/** In the order they came. A ring of a power of two: they come and go all the time, and about as many as last time. */
 class Queue {
   #ring: (Request | undefined)[] = Array.from({ length: 64 });
   #head = 0;
@@ -26,13 +26,13 @@ class Queue {
       this.#ring = [...ordered, ...Array.from<undefined>({ length })];
       this.#head = 0;
     }
-    this.#ring[(this.#head + this.#length) % this.#ring.length] = request;
+    this.#ring[(this.#head + this.#length) & (this.#ring.length - 1)] = request;
     this.#length++;
   }
 
   shift(): void {
     this.#ring[this.#head] = undefined;
-    this.#head = (this.#head + 1) % this.#ring.length;
+    this.#head = (this.#head + 1) & (this.#ring.length - 1);
     this.#length--;
   }
 }
@@ -77,6 +77,8 @@ export class Deadlines {
       queue = new Queue();
       this.#queues.set(ticks, queue);
     }
+    // Left until the next sweep, they would be copied by the garbage collector.
+    while (queue.first?.settled === true) queue.shift();
     queue.push(request);
     this.#tickSoon();
   }

@@ -12,6 +12,7 @@
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Clock, TimerHandle } from "../../core/world.ts";
+import { PendingMap } from "../../core/pending-map.ts";
 
 export type Silence = "lost" | "late" | "closing";
 
@@ -19,7 +20,7 @@ export class Questions<Question extends { readonly to: NodeId }> {
   readonly #clock: Clock;
   readonly #epoch: number;
   readonly #unanswered: (question: Question, why: Silence) => void;
-  readonly #open = new Map<number, Question>();
+  readonly #open = new PendingMap<number, Question>();
   /** Of those that do not wait for ever. */
   readonly #timers = new Map<number, TimerHandle>();
   #last = 0;
@@ -68,7 +69,7 @@ export class Questions<Question extends { readonly to: NodeId }> {
   }
 
   entries(): Iterable<readonly [number, Question]> {
-    return this.#open.entries();
+    return this.#open;
   }
 
   onPeerDown(peer: NodeId): void {

@@ -5,6 +5,7 @@ import { strongerAck } from "../../core/replications.ts";
 import { MAX_BATCH_BYTES } from "../../core/sizes.ts";
 import { BatchBuilder, type BatchHeader, type Operation } from "../../data/batch.ts";
 import type { Request } from "../request.ts";
+import { PendingMap } from "../../core/pending-map.ts";
 
 export interface Proposal {
   readonly requests: readonly Request[];
@@ -13,7 +14,7 @@ export interface Proposal {
 }
 
 export class Proposals {
-  readonly #proposed = new Map<RequestId, Proposal>();
+  readonly #proposed = new PendingMap<RequestId, Proposal>();
   readonly #maybeDone = new WeakSet<Proposal>();
   readonly #batch = new BatchBuilder();
   #requests: Request[] = [];

@@ -34,7 +34,7 @@ import {
   ScriptOperation,
 } from "./operations.ts";
 import { CommandOrder } from "./order.ts";
-import { type ParserLimits, ProtocolError, RequestParser } from "./parser.ts";
+import { ProtocolError, RequestParser } from "./parser.ts";
 import {
   type Command,
   type DataCommand,
@@ -61,6 +61,8 @@ import {
 } from "./writer.ts";
 import { ScriptCalls } from "./script-calls.ts";
 import { runsAsScript } from "../../data/scripts/scope.ts";
+import { DirectWriter } from "../../transport/direct-writer.ts";
+import { ClientLimits } from "./client-limits.ts";
 
 /** What a connection needs from its server beyond what commands may see. */
 export interface ConnectionHost extends ServerContext {
@@ -77,10 +79,6 @@ export interface ConnectionHost extends ServerContext {
   /** `closed` was called before. The socket is somebody else's now. */
   attach(socket: Socket, peer: AttachedPeer): void;
 }
-
-/** The limits of clients that have not logged in, as in Redis: enough for that. */
-const STRANGERS_BULK_BYTES = 16 * 1024;
-const STRANGERS_COMMAND_BYTES = 64 * 1024;
 
 /** As many bytes are handed to the socket at once, and as many may wait in it before the next are written. */
 const WRITE_BYTES = 512 * 1024;
@@ -120,6 +118,8 @@ export class Connection implements MultiClient {
   readonly keptLocks: KeptLocks;
 
   readonly #socket: Socket;
+  readonly #output: DirectWriter;
+  readonly #limits: ClientLimits;
   readonly #writer: ReplyWriter;
   readonly #parser: RequestParser;
   readonly #order = new CommandOrder();
@@ -144,8 +144,6 @@ export class Connection implements MultiClient {
   #paused = false;
   /** Null while no login is under way. */
   #held: Held[] | null = null;
-  /** The client has not logged in, as of what was read last, and has to. */
-  #stranger = true;
   /** Later commands are ignored. */
   #quitting = false;
   /** Nothing more is read as RESP; the socket is handed over once all replies are sent. */
@@ -159,11 +157,13 @@ export class Connection implements MultiClient {
     this.server = server;
     this.cluster = server.door.keyspace;
     this.#socket = socket;
+    this.#output = new DirectWriter(socket);
+    this.#limits = new ClientLimits(server.options);
     this.#writer = writer;
     this.address = socket.remoteAddress ?? "?";
     this.peer = `${socket.remoteAddress ?? "?"}:${socket.remotePort ?? 0}`;
     this.local = `${socket.localAddress ?? "?"}:${socket.localPort ?? 0}`;
-    this.#parser = new RequestParser(this.#limits(), this);
+    this.#parser = new RequestParser(this.#limits, this);
     this.subscriber = new Subscriber(server.node.channels, {
       push: (message) => this.hear(message),
       kill: (reason) => this.kill(reason),
@@ -376,7 +376,7 @@ export class Connection implements MultiClient {
     this.#slots.push(slot);
     this.#inputBytes += bytes;
     this.#held = [];
-    this.#stranger = false;
+    this.#limits.isStranger = false;
   }
 
   #answerLater(slot: LaterSlot, reply: Output): void {
@@ -398,21 +398,6 @@ export class Connection implements MultiClient {
       }
     });
     this.#settle();
-  }
-
-  #limits(): ParserLimits {
-    const { options } = this.server;
-    const isStranger = (): boolean => this.#stranger;
-    return {
-      get maxBulkBytes() {
-        return isStranger() ? Math.min(options.maxBulkBytes, STRANGERS_BULK_BYTES) : options.maxBulkBytes;
-      },
-      get maxCommandBytes() {
-        return isStranger()
-          ? Math.min(options.maxCommandBytes, STRANGERS_COMMAND_BYTES)
-          : options.maxCommandBytes;
-      },
-    };
   }
 
   /** An operation whose turn in the order has come. */
@@ -472,7 +457,7 @@ export class Connection implements MultiClient {
         slot = slots[this.#head];
       } while (slot !== undefined && slot.answered && writer.length < WRITE_BYTES);
       stats.bytesOut += writer.length;
-      this.#write(writer.take());
+      writer.writeTo(this.#output);
       if (this.#part > 0) {
         this.#flushLater();
         break;
@@ -496,22 +481,11 @@ export class Connection implements MultiClient {
     socket.resume();
   }
 
-  #write(pieces: readonly Uint8Array[]): void {
-    const socket = this.#socket;
-    if (pieces.length === 0) return;
-    if (pieces.length === 1) {
-      socket.write(pieces[0]!);
-      return;
-    }
-    socket.cork();
-    for (const piece of pieces) socket.write(piece);
-    socket.uncork();
-  }
-
   /** Forgets the slots that were sent, in amortised constant time. */
   #compact(): void {
     if (this.#head === this.#slots.length) {
-      if (this.#head > 0) this.#slots = [];
+      // Setting the length would give up the memory, which the next command needs again.
+      while (this.#slots.length > 0) this.#slots.pop();
       this.#lastBlocker = null;
       this.#head = 0;
     } else if (this.#head > 256 && this.#head * 2 > this.#slots.length) {
@@ -524,7 +498,7 @@ export class Connection implements MultiClient {
     if (this.#ending || this.#closed) return;
     this.lastActiveAt = Date.now();
     this.server.stats.bytesIn += chunk.length;
-    this.#stranger = this.#held === null && this.access === null;
+    this.#limits.isStranger = this.#held === null && this.access === null;
     this.#guarded(() => this.#parser.feed(chunk));
     this.#settle();
   }

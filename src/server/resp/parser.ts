@@ -202,21 +202,31 @@ export class RequestParser {
 
   #begin(count: number): void {
     this.#remaining = count;
-    this.#args = [];
     this.#commandBytes = 0;
     this.#name = null;
     this.#oversized = null;
   }
 
   #complete(source: Uint8Array, nameStart: number, nameEnd: number): void {
-    const args = this.#args;
+    const args = this.#takeArgs();
     const bytes = this.#commandBytes;
     const oversized = this.#oversized;
-    this.#args = [];
     this.#commandBytes = 0;
     this.#name = null;
     if (oversized === null) this.#handler.onCommand(source, nameStart, nameEnd, args, bytes);
     else this.#handler.onOversized(oversized);
+  }
+
+  /** An array that has grown has room for 17 elements: short commands get one of their own size. */
+  #takeArgs(): Uint8Array[] {
+    const args = this.#args;
+    if (args.length === 1) return [args.pop()!];
+    if (args.length === 2) {
+      const second = args.pop()!;
+      return [args.pop()!, second];
+    }
+    this.#args = [];
+    return args;
   }
 
   /** From here to its end the present command is read and forgotten. */

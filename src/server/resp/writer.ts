@@ -19,6 +19,7 @@ import {
   SetReply,
   Status,
 } from "../../core/reply.ts";
+import type { DirectWriter } from "../../transport/direct-writer.ts";
 
 export type RespVersion = 2 | 3;
 
@@ -102,6 +103,14 @@ export class ReplyWriter {
     this.#pieces = [];
     this.#closed = 0;
     return pieces;
+  }
+
+  /** Sends what `take` would return. Where the kernel takes it at once, the next replies use the same memory. */
+  writeTo(output: DirectWriter): void {
+    if (this.#pieces.length > 0) output.writeAll(this.take());
+    else if (this.#at > this.#start && output.write(this.#slab, this.#start, this.#at))
+      this.#start = this.#at;
+    else this.#at = this.#start;
   }
 
   /**
@@ -271,8 +280,10 @@ export class ReplyWriter {
 
   #constant(bytes: Uint8Array): void {
     this.#reserve(bytes.length);
-    this.#slab.set(bytes, this.#at);
-    this.#at += bytes.length;
+    const slab = this.#slab;
+    const at = this.#at;
+    for (let i = 0; i < bytes.length; i++) slab[at + i] = bytes[i]!;
+    this.#at = at + bytes.length;
   }
 
   #closePiece(): void {

@@ -171,24 +171,30 @@ export function encodeBatch(seed: number, place: BatchPlace, records: readonly L
   buffer.fill(0, offset);
   addCopied(buffer.length);
 
-  writeHeader(buffer, seed, BATCH_MAGIC, { ...place, payload, records: records.length, checksum });
+  writeHeader(buffer, seed, BATCH_MAGIC, place, { payload, records: records.length, checksum });
   return pieces;
 }
 
 /** Stands where the batch `place` will go, and says that all batches before it were durable. */
 export function encodeEndMark(seed: number, place: BatchPlace): Uint8Array {
   const mark = uninitialized(BATCH_HEADER_BYTES);
-  writeHeader(mark, seed, END_MAGIC, { ...place, payload: 0, records: 0, checksum: 0 });
+  writeHeader(mark, seed, END_MAGIC, place, { payload: 0, records: 0, checksum: 0 });
   return mark;
 }
 
-function writeHeader(buffer: Uint8Array, seed: number, magic: number, header: BatchHeader): void {
+function writeHeader(
+  buffer: Uint8Array,
+  seed: number,
+  magic: number,
+  place: BatchPlace,
+  header: Omit<BatchHeader, keyof BatchPlace>,
+): void {
   const view = viewOf(buffer);
   view.setUint32(0, magic);
   view.setUint32(4, header.payload);
-  view.setFloat64(8, header.sequence);
-  view.setFloat64(16, header.segment);
-  view.setUint32(24, header.offset);
+  view.setFloat64(8, place.sequence);
+  view.setFloat64(16, place.segment);
+  view.setUint32(24, place.offset);
   view.setUint32(28, header.records);
   view.setUint32(32, header.checksum);
   view.setUint32(BATCH_CRC_OFFSET, crc32(buffer.subarray(0, BATCH_CRC_OFFSET), seed));

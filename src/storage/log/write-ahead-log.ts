@@ -254,7 +254,7 @@ export class WriteAheadLog {
       else this.#place(batch, records);
       return;
     }
-    this.#dropped.clear();
+    if (this.#dropped.size > 0) this.#dropped.clear();
     if (this.#closing !== null) {
       this.#markEnd();
       this.#closeFiles(this.#closing);

@@ -2,6 +2,7 @@
 const STEPS = 16;
 /** Up to 2^32 microseconds, which is over an hour. */
 const DOUBLINGS = 32;
+const LONGEST = 2 ** DOUBLINGS - 1;
 
 export class Histogram {
   readonly #counts = new Uint32Array(DOUBLINGS * STEPS);
@@ -35,10 +36,10 @@ export class Histogram {
 }
 
 function placeOf(microseconds: number): number {
-  const whole = Math.min(Math.max(Math.ceil(microseconds), 1), 2 ** DOUBLINGS - 1);
+  const whole = Math.min(Math.max(Math.ceil(microseconds), 1), LONGEST);
   if (whole < STEPS) return whole;
   const doubling = 31 - Math.clz32(whole);
-  return (doubling - 3) * STEPS + Math.floor(whole / 2 ** (doubling - 4)) - STEPS;
+  return (doubling - 3) * STEPS + (whole >>> (doubling - 4)) - STEPS;
 }
 
 function upperBoundOf(place: number): number {

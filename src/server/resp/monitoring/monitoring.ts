@@ -44,12 +44,7 @@ export class Monitoring {
     stats.latency.record(microseconds);
     const { threshold } = this.slowlog;
     if (threshold >= 0 && microseconds >= threshold)
-      this.slowlog.add(
-        client.isUpperCase ? command.name.toUpperCase() : command.name,
-        args,
-        microseconds,
-        client,
-      );
+      this.slowlog.add(command.name, args, microseconds, client);
   }
 
   called(name: string, failed: boolean): CommandStats {

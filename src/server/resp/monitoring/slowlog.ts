@@ -18,11 +18,27 @@ const LONGEST = 10_000;
 const MOST_EXTRA = 128;
 const REDACTED = Buffer.from("(redacted)");
 
+/** Arguments pin all that was read with them, so they are copied; after this delay, by which most entries of a busy node are gone. */
+const COPY_AFTER_MS = 200;
+
+interface Client {
+  readonly peer: string;
+  readonly name: string;
+  readonly isUpperCase: boolean;
+}
+
+interface Noted extends Omit<SlowCommand, "words" | "time"> {
+  readonly name: string;
+  readonly isUpperCase: boolean;
+  readonly args: Args;
+}
+
 export class Slowlog {
   /** Microseconds; commands that took longer are remembered. Negative: none. */
   threshold = 10_000;
   #limit = 128;
   #entries: SlowCommand[] = [];
+  #noted: Noted[] = [];
   #nextId = 0;
 
   get limit(): number {
@@ -33,46 +49,55 @@ export class Slowlog {
   static readonly LONGEST = LONGEST;
 
   set limit(limit: number) {
+    this.#copy();
     this.#limit = limit;
-    this.#trim();
+    this.#trim(this.#entries);
   }
 
   get length(): number {
-    return Math.min(this.#entries.length, this.#limit);
+    return Math.min(this.#entries.length + this.#noted.length, this.#limit);
   }
 
   /** The newest first. */
   latest(count: number): readonly SlowCommand[] {
-    const { length } = this.#entries;
-    return this.#entries.slice(length - Math.min(count, this.length)).toReversed();
+    this.#copy();
+    return this.#entries.slice(Math.max(0, this.length - count)).toReversed();
   }
 
   clear(): void {
     this.#entries = [];
+    this.#noted = [];
   }
 
-  /** `name` as it was typed. Secrets are left out. */
-  add(
-    name: string,
-    args: Args,
-    microseconds: number,
-    client: { readonly peer: string; readonly name: string },
-  ): void {
+  /** Secrets are left out. */
+  add(name: string, args: Args, microseconds: number, client: Client): void {
     if (this.#limit === 0) return;
-    this.#entries.push({
+    const noted = this.#noted.push({
       id: this.#nextId++,
-      time: Math.floor(Date.now() / 1000),
       microseconds: Math.round(microseconds),
-      words: wordsOf(name, args),
+      name,
+      isUpperCase: client.isUpperCase,
+      args,
       client: client.peer,
       clientName: client.name,
     });
-    if (this.#entries.length > this.#limit + MOST_EXTRA) this.#trim();
+    if (noted === 1) setTimeout(() => this.#copy(), COPY_AFTER_MS).unref();
+    else if (noted > this.#limit + MOST_EXTRA) this.#trim(this.#noted);
   }
 
-  #trim(): void {
-    const extra = this.#entries.length - this.#limit;
-    if (extra > 0) this.#entries.splice(0, extra);
+  #copy(): void {
+    const time = Math.floor(Date.now() / 1000);
+    this.#trim(this.#noted);
+    for (const { id, microseconds, name, isUpperCase, args, client, clientName } of this.#noted) {
+      const words = wordsOf(isUpperCase ? name.toUpperCase() : name, args);
+      this.#entries.push({ id, time, microseconds, words, client, clientName });
+    }
+    this.#noted = [];
+    this.#trim(this.#entries);
+  }
+
+  #trim(entries: unknown[]): void {
+    entries.splice(0, entries.length - this.#limit);
   }
 }
 
