@@ -10,13 +10,11 @@ export function toForwarded<Spec extends NumberedCall["spec"]>(
   specOf: (name: CommandName) => Spec,
 ): NodeRequest<{ readonly spec: Spec; readonly args: readonly Uint8Array[] }> {
   const { group, write, consistency, atLeast, maxStaleness, quorum, ack, timeout, envelope } = request;
-  const { operation, traceparent } = request;
-  const wrapped = envelope === null ? {} : { envelope };
-  const rest = { group, write, consistency, atLeast, maxStaleness, quorum, ack, timeout, traceparent };
-  if (operation.kind === "command") {
-    const { name, args } = operation;
-    return { ...rest, operation: { kind: "command", spec: specOf(name), args, ...wrapped } };
-  }
-  const calls = operation.calls.map(({ name, args }) => ({ spec: specOf(name), args }));
-  return { ...rest, operation: { ...operation, calls, ...wrapped } };
+  const { operation: named, traceparent } = request;
+  const operation =
+    named.kind === "command"
+      ? { kind: named.kind, spec: specOf(named.name), args: named.args }
+      : { ...named, calls: named.calls.map(({ name, args }) => ({ spec: specOf(name), args })) };
+  if (envelope !== null) Object.assign(operation, { envelope });
+  return { group, write, consistency, atLeast, maxStaleness, quorum, ack, timeout, traceparent, operation };
 }

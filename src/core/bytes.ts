@@ -15,6 +15,8 @@ const F64_VIEW = new DataView(F64.buffer);
 const SMALLEST = 256;
 /** A writer that is used again starts with what it needed last, up to this. */
 const LARGEST_KEPT = 1 << 16;
+/** A buffer that a large result has made longer is not kept for small ones. */
+const LARGEST_SLAB = 1 << 20;
 
 /** V8 keeps arrays of up to so many bytes in its own heap, which makes them ten times cheaper than a view of a buffer. */
 export const ON_HEAP_BYTES = 64;
@@ -106,7 +108,7 @@ export class ByteWriter {
       return this.#bytes.slice(start, end);
     }
     const out = this.#bytes.subarray(start, end);
-    if (this.#slabs) {
+    if (this.#slabs && this.#bytes.length <= LARGEST_SLAB) {
       this.#start = end;
     } else {
       this.#nextCapacity = Math.max(SMALLEST, Math.min(end, LARGEST_KEPT));

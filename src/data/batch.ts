@@ -79,6 +79,12 @@ export type Transaction = Extract<Operation, { readonly kind: "transaction" }>;
 export const callsOf = (operation: Operation): readonly CommandCall[] =>
   operation.kind === "transaction" ? operation.calls : [operation];
 
+/** Commands are copied field by field, which is many times as fast as a spread. */
+export const inEnvelope = (operation: Operation, envelope: Envelope): Operation =>
+  operation.kind === "command"
+    ? { kind: "command", spec: operation.spec, args: operation.args, envelope }
+    : { ...operation, envelope };
+
 export const isLasting = (operation: Operation): boolean =>
   operation.kind === "command"
     ? operation.spec.lasting
@@ -212,7 +218,7 @@ export function decodeUncheckedOperation(reader: ByteReader): Operation {
   const id = reader.varint();
   if (id !== ENVELOPE) return decodeBare(reader, id);
   const envelope = decodeEnvelope(reader);
-  return { ...decodeBare(reader, reader.varint()), envelope };
+  return inEnvelope(decodeBare(reader, reader.varint()), envelope);
 }
 
 function decodeBare(reader: ByteReader, id: number): Operation {

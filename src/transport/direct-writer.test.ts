@@ -8,7 +8,10 @@ async function pair(): Promise<{ near: Socket; far: Socket; writer: DirectWriter
   const server = createServer({ pauseOnConnect: true }).listen(0, "127.0.0.1");
   await once(server, "listening");
   const near = connect((server.address() as AddressInfo).port, "127.0.0.1");
-  const [[far]] = (await Promise.all([once(server, "connection"), once(near, "connect")])) as [[Socket], unknown];
+  const [[far]] = (await Promise.all([once(server, "connection"), once(near, "connect")])) as [
+    [Socket],
+    unknown,
+  ];
   server.close();
   onTestFinished(() => void [near.destroy(), far.destroy()]);
   return { near, far, writer: new DirectWriter(near) };
@@ -18,7 +21,7 @@ test("bytes keep their order when the kernel's buffer fills, and those that were
   const { near, far, writer } = await pair();
   const sent: Buffer[] = [];
   let bytes = Buffer.alloc(10_007);
-  for (let kept = 0; kept < 5; ) {
+  for (let kept = 0; kept < 5;) {
     for (let at = 0; at < bytes.length; at++) bytes[at] = at + sent.length;
     sent.push(Buffer.from(bytes.subarray(3, 10_000)));
     if (!writer.write(bytes, 3, 10_000)) continue;

@@ -96,8 +96,16 @@ const NODE = { reply: 1, topology: 2, adminResult: 3, watchStart: 4, watchEvents
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
+const sharedWriter = new ByteWriter(1024, { slabs: true });
+
+function emptyWriter(): ByteWriter {
+  // The rest of a message that could not be encoded.
+  if (sharedWriter.length > 0) sharedWriter.finish();
+  return sharedWriter;
+}
+
 export function encodeClientMessage(message: ClientMessage<NumberedCall>): Uint8Array {
-  const writer = new ByteWriter();
+  const writer = emptyWriter();
   switch (message.type) {
     case "request":
       writer.u8(CLIENT.request);
@@ -172,7 +180,7 @@ function decodeClient(reader: ByteReader, kind: number): ClientMessage {
 }
 
 export function encodeNodeMessage(message: NodeMessage): Uint8Array {
-  const writer = new ByteWriter();
+  const writer = emptyWriter();
   switch (message.type) {
     case "reply":
       writer.u8(NODE.reply);

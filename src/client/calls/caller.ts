@@ -46,7 +46,7 @@ export class Caller {
   }
 
   read(target: Target, operation: ClientOperation, options: ReadOptions & OfQuorum = {}): Promise<Reply> {
-    const { hedgeAfter } = { ...this.#defaults, ...options };
+    const { hedgeAfter } = "hedgeAfter" in options ? options : this.#defaults;
     const merging = this.#mergingKeyspace(target);
     if (merging !== null) {
       const problem = readProblem(merging, operation, options);
@@ -210,7 +210,7 @@ export class Caller {
       const onAbort = (): void => driver.abort(id, abortReason(signal!));
       // Before the call: its outcome may be there before `submit` returns.
       signal?.addEventListener("abort", onAbort, { once: true });
-      const spec = { ...call, deadline: driver.clock.now() + timeout, traceparent };
+      const spec = Object.assign(call, { deadline: driver.clock.now() + timeout, traceparent });
       const id = driver.submit(spec, (outcome) => {
         signal?.removeEventListener("abort", onAbort);
         if (outcome.ok) resolve(outcome.reply);

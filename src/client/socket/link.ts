@@ -94,10 +94,10 @@ export class Link {
     return this.#pending.size + this.#pendingAdmin.size + this.#watches.size === 0;
   }
 
-  /** Only while it is attached. `id` of the request is replaced. */
+  /** Only while it is attached. The request is given its `id`. */
   request(request: ClientRequest<NumberedCall>, done: ReplyListener): void {
     const id = ++this.#lastId;
-    const frame = encodeClientMessage({ type: "request", request: { ...request, id } });
+    const frame = encodeClientMessage({ type: "request", request: Object.assign(request, { id }) });
     if (frame.length > MAX_FRAME_BYTES) {
       // The node would end the connection, with everything else on it.
       const text = `TOOLARGE ${ERRORS["too-large"].sentence} The request has ${frame.length} bytes, over ${MAX_FRAME_BYTES}.`;

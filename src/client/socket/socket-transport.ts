@@ -84,7 +84,10 @@ export class SocketTransport implements ClientTransport {
   }
 
   send(node: NodeId, request: ClientRequest, done: ReplyListener): void {
-    const understood = this.#takesTraces ? request : { ...request, traceparent: undefined };
+    const understood =
+      this.#takesTraces || request.traceparent === undefined
+        ? request
+        : { ...request, traceparent: undefined };
     this.#at(node, {
       start: (link) => link.request(toForwarded(understood, numberOf), done),
       fail: ({ code, detail }) => done(failureOf(code, detail), null, null),

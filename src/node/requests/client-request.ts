@@ -25,17 +25,17 @@ export function runClientRequest(node: KvorumNode, request: ClientRequest, done:
     return;
   }
   const { envelope } = operation;
-  const options: CallOptions = {
+  const options: { -readonly [Name in keyof CallOptions]: CallOptions[Name] } = {
     consistency,
     atLeast,
     decider: group,
     traceparent: request.traceparent,
-    ...(maxStaleness === null ? {} : { maxStaleness }),
-    ...(quorum === null ? {} : { quorum }),
-    ...(ack === null ? {} : { ack }),
     timeout: Math.min(timeout, LONGEST_TIMEOUT_MS),
-    ...(envelope === undefined ? {} : { envelope }),
   };
+  if (envelope !== undefined) options.envelope = envelope;
+  if (maxStaleness !== null) options.maxStaleness = maxStaleness;
+  if (quorum !== null) options.quorum = quorum;
+  if (ack !== null) options.ack = ack;
   if (operation.kind === "transaction") {
     const { calls, watched, mode } = operation;
     node.transaction(calls, watched, { ...options, ...(mode && { mode }) }, done);

@@ -7,7 +7,7 @@ import type { GroupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { Failure, NullArray, type Reply } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
-import { isLasting, type Operation } from "../../data/batch.ts";
+import { inEnvelope, isLasting, type Operation } from "../../data/batch.ts";
 import type { CommandCall, WatchedKey } from "../../data/contract.ts";
 import { isAbsentVersion } from "../../data/keys.ts";
 import type { CallOptions, ReplyCallback } from "../api.ts";
@@ -394,7 +394,7 @@ export class Requests {
     const request = new Request(
       {
         group,
-        operation: envelope === undefined ? operation : { ...operation, envelope },
+        operation: envelope === undefined ? operation : inEnvelope(operation, envelope),
         write,
         consistency: options.consistency ?? "linearizable",
         atLeast: options.atLeast ?? 0,

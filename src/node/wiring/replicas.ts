@@ -21,6 +21,7 @@ import { encodeProtocolFrame } from "../requests/frames.ts";
 import type { Running } from "../running.ts";
 import { ShardApplier } from "../shard-applier.ts";
 import { handOverPlace } from "../views/stepping-down.ts";
+import type { NodeLimits } from "../options.ts";
 
 const REPORT_RETRY_MS = 100;
 const SHADOW_EXPIRY_MS = 1000;
@@ -116,12 +117,7 @@ function createApplier(running: Running, group: GroupId, records: ShardRecords):
   if (group === SYSTEM_GROUP) return new CatalogApplier(records, onCatalog);
   const { limits } = options;
   const replicas = (): ReplicaSet => running.replicas;
-  const history: HistoryLimits = {
-    get bytes() {
-      return Math.min(limits.watchHistoryBytes, limits.watchTotalBytes / replicas().size);
-    },
-    changes: limits.watchHistoryChanges,
-  };
+  const history = new SharedHistoryLimits(limits, replicas);
   return new ShardApplier(records, {
     clock: world.clock,
     isLeader: () => replicas().ordered(group)?.isReady ?? false,
@@ -212,4 +208,21 @@ function onViewReport(running: Running, { group }: OrderedReplica, report: ViewR
 function steadyWallTime(clock: Clock): () => number {
   let last = 0;
   return () => (last = Math.max(last, Math.floor(clock.wall())));
+}
+
+/** All replicas of a node share one budget. A class, as V8 does not inline the getters of object literals. */
+class SharedHistoryLimits implements HistoryLimits {
+  readonly changes: number;
+  readonly #limits: NodeLimits;
+  readonly #replicas: () => ReplicaSet;
+
+  constructor(limits: NodeLimits, replicas: () => ReplicaSet) {
+    this.changes = limits.watchHistoryChanges;
+    this.#limits = limits;
+    this.#replicas = replicas;
+  }
+
+  get bytes(): number {
+    return Math.min(this.#limits.watchHistoryBytes, this.#limits.watchTotalBytes / this.#replicas().size);
+  }
 }

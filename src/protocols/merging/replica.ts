@@ -199,7 +199,7 @@ export class MergingReplica<M, T extends string> implements Host<M, T> {
     this.#logBytes += weight(record);
     this.#pendingBytes += weight(record);
     this.#records.push(record);
-    this.#handedOut.push({ ...change, index });
+    this.#handedOut.push({ index, ...change });
     this.#waiting.set(index, then);
     return index;
   }

@@ -98,7 +98,7 @@ export class Site {
     this.#post(this.#prompt, {});
     const after = this.journal.seal();
     this.#post(this.#held, { after });
-    for (const load of this.#loads.splice(0)) this.emit({ ...load, after });
+    for (const load of this.#loads.splice(0)) this.emit(Object.assign(load, { after }));
   }
 
   #post(mail: Mail, when: { readonly after?: WriteId }): void {

@@ -34,6 +34,7 @@ export class Subscriber implements ChannelListener {
   readonly #named: Kind;
   readonly #patterned: Kind;
   readonly #sharded: Kind;
+  #count = 0;
   #closed = false;
 
   constructor(channels: Channels, ear: Ear) {
@@ -73,7 +74,7 @@ export class Subscriber implements ChannelListener {
 
   /** Channels and patterns. */
   get count(): number {
-    return this.#named.names.size + this.#patterned.names.size + this.#sharded.names.size;
+    return this.#count;
   }
 
   get channelCount(): number {
@@ -115,6 +116,7 @@ export class Subscriber implements ChannelListener {
   }
 
   clear(): void {
+    this.#count = 0;
     for (const { names, end } of [this.#named, this.#patterned, this.#sharded]) {
       const left = [...names];
       names.clear();
@@ -147,6 +149,7 @@ export class Subscriber implements ChannelListener {
       const key = binaryString(name);
       if (!kind.names.has(key)) {
         kind.names.add(key);
+        this.#count++;
         kind.begin(name);
       }
       return [kind.began, name, this.#countWith(kind)];
@@ -160,7 +163,10 @@ export class Subscriber implements ChannelListener {
       return;
     }
     this.#confirm(wanted, done, (name) => {
-      if (kind.names.delete(binaryString(name))) kind.end(name);
+      if (kind.names.delete(binaryString(name))) {
+        this.#count--;
+        kind.end(name);
+      }
       return [kind.ended, name, this.#countWith(kind)];
     });
   }
