@@ -50,17 +50,17 @@ export interface RequestsHost {
   /** More are refused as `overloaded`. */
   readonly maxInFlight: number;
   readonly tracer: Tracer | undefined;
-  readonly table: RoutingTable;
+  table(): RoutingTable;
   /** The catalog holds everything from before the start of this process. */
-  readonly catalogCurrent: boolean;
-  readonly closing: boolean;
+  catalogCurrent(): boolean;
+  closing(): boolean;
   /** What the node waits for before it serves. */
-  readonly waitingFor: string;
+  waitingFor(): string;
   /** Null: the node has no storage yet. */
-  readonly router: Router | null;
+  router(): Router | null;
   quarantine(): Quarantine | undefined;
   /** What is stored here is damaged, and nobody else has it: why, and what to do. Null otherwise. */
-  readonly lost: string | null;
+  lost(): string | null;
   /** Null: every member understands the operation, done in so many shards, and this one knows its keyspaces. Only while there is a router. */
   refuseNovelty(operation: Operation, shards: number): Failure | null;
   random(): number;
@@ -90,12 +90,12 @@ export class Requests {
     this.#tracer = host.tracer;
     this.meter = new Meter(host.clock);
     this.pause = new WritePause(host.clock);
-    this.deadlines = new Deadlines(host.clock, (request) => expire(request, host.table));
+    this.deadlines = new Deadlines(host.clock, (request) => expire(request, host.table()));
     const once: RoutingHost = {
       clock: host.clock,
       requestTimeout: host.requestTimeout,
       random: () => host.random(),
-      table: () => host.table,
+      table: () => host.table(),
       execute: (call, options, done) => {
         const refusal = this.#refuse();
         if (refusal === null) this.#route(call, options, done);
@@ -113,8 +113,8 @@ export class Requests {
     const host = this.#host;
     return {
       clock: host.clock,
-      isClosing: () => host.closing,
-      isGone: (group) => group < host.table.catalog.nextGroup && host.table.group(group) === undefined,
+      isClosing: () => host.closing(),
+      isGone: (group) => group < host.table().catalog.nextGroup && host.table().group(group) === undefined,
       send: (group, step, deadline, ack, done) => {
         const options = {
           timeout: Math.max(1, deadline - host.clock.now()),
@@ -122,8 +122,8 @@ export class Requests {
           ...(ack && { ack }),
         };
         // A catalog from before the start may not know yet what a write has to wait for.
-        const isKnown = host.catalogCurrent && host.table.group(group) !== undefined;
-        if (host.closing || !isKnown) done(failureReply(host.closing ? "closing" : "no-leader"), null);
+        const isKnown = host.catalogCurrent() && host.table().group(group) !== undefined;
+        if (host.closing() || !isKnown) done(failureReply(host.closing() ? "closing" : "no-leader"), null);
         else this.#submit(group, step, true, options, done as ReplyCallback);
       },
     };
@@ -138,20 +138,21 @@ export class Requests {
       this.#answer(refusal, done);
       return;
     }
-    if (this.#host.table.hasRanges && this.ranges.concerns([call])) this.ranges.execute(call, options, done);
+    if (this.#host.table().hasRanges && this.ranges.concerns([call]))
+      this.ranges.execute(call, options, done);
     else this.#route(call, options, done);
   }
 
   #route(call: CommandCall, options: CallOptions, done: ReplyCallback): void {
-    if (this.#host.catalogCurrent && options.quorum === undefined && options.ack === undefined) {
-      const group = groupOfOneKey(this.#host.table, call);
+    if (this.#host.catalogCurrent() && options.quorum === undefined && options.ack === undefined) {
+      const group = groupOfOneKey(this.#host.table(), call);
       if (group !== null) {
         const { spec, args } = call;
         this.#submit(group, { kind: "command", spec, args }, spec.access === "write", options, done);
         return;
       }
     }
-    const parts = splitByShard(this.#host.table, call);
+    const parts = splitByShard(this.#host.table(), call);
     if (parts instanceof Failure) {
       this.#answer(this.#refuseUnlessCurrent([]) ?? parts, done);
       return;
@@ -161,7 +162,7 @@ export class Requests {
       return;
     }
     const contradiction =
-      this.#refuseUnlessCurrent(parts) ?? refuseContradiction(this.#host.table, parts, options);
+      this.#refuseUnlessCurrent(parts) ?? refuseContradiction(this.#host.table(), parts, options);
     if (contradiction !== null) {
       this.#answer(contradiction, done);
       return;
@@ -202,7 +203,7 @@ export class Requests {
       this.#refuseUnlessCurrent([{ group }]) ??
       this.check(call) ??
       refuseEnvelope(call.spec.access, options) ??
-      refuseContradiction(this.#host.table, [{ group, call }], options);
+      refuseContradiction(this.#host.table(), [{ group, call }], options);
     if (refusal !== null) {
       this.#answer(refusal, done);
       return;
@@ -219,7 +220,7 @@ export class Requests {
 
   /** For the node's own work on ranges. It is taken also when clients' requests are too many, as they may be waiting for it. */
   askShard(group: GroupId, call: CommandCall, options: CallOptions, done: ReplyCallback): void {
-    const refusal = this.#host.closing ? failureReply("closing") : this.#refuseUnlessCurrent([]);
+    const refusal = this.#host.closing() ? failureReply("closing") : this.#refuseUnlessCurrent([]);
     if (refusal !== null) done(refusal, null);
     else
       this.#submit(group, { kind: "command", ...call }, call.spec.access === "write", options, done, {
@@ -236,7 +237,7 @@ export class Requests {
     this.counters.commands += calls.length;
     if (this.#tracer !== undefined) ({ options, caller } = this.#tracer.enter(calls, options, caller));
     const done = this.meter.start("write", caller);
-    if (this.#host.table.hasRanges && this.#refuse() === null && this.ranges.concerns(calls, watched))
+    if (this.#host.table().hasRanges && this.#refuse() === null && this.ranges.concerns(calls, watched))
       this.ranges.transaction(calls, watched, options, done);
     else this.#transaction(calls, watched, options, done);
   }
@@ -253,7 +254,8 @@ export class Requests {
       this.#answer(refusal, done);
       return;
     }
-    const { table, clock, requestTimeout } = this.#host;
+    const { clock, requestTimeout } = this.#host;
+    const table = this.#host.table();
     const groups = groupsOfTransaction(table, calls, watched, options);
     if (groups instanceof Failure) {
       this.#answer(groups, done);
@@ -308,7 +310,7 @@ export class Requests {
     };
     const begin = (): void => this.#host.commit(commit, end);
     if (!commit.groups.some((group) => this.pause.holds(group))) begin();
-    else this.pause.wait(() => (this.#host.router === null ? end(failureReply("closing"), null) : begin()));
+    else this.pause.wait(() => (this.#host.router() === null ? end(failureReply("closing"), null) : begin()));
   }
 
   /** In this turn or a later one. What a lagging replica remembers is as true as what the leader does. */
@@ -327,7 +329,7 @@ export class Requests {
 
   /** Why no request for an ordered keyspace can be routed now, or null. */
   refuseAny(): Failure | null {
-    const { keyspaces } = this.#host.table.catalog;
+    const { keyspaces } = this.#host.table().catalog;
     return this.#refuse() ?? this.#refuseUnlessCurrent([]) ?? (keyspaces.length === 0 ? NO_KEYSPACES : null);
   }
 
@@ -338,10 +340,11 @@ export class Requests {
   }
 
   #refuse(): Failure | null {
-    if (this.#host.closing) return failureReply("closing");
+    if (this.#host.closing()) return failureReply("closing");
     // No leader will ever come: nobody has to wait for one.
-    if (this.#host.lost !== null) return failureReply("no-leader", this.#host.lost);
-    if (this.#host.router === null) return this.#starting();
+    const lost = this.#host.lost();
+    if (lost !== null) return failureReply("no-leader", lost);
+    if (this.#host.router() === null) return this.#starting();
     if (this.inFlight + this.ranges.waiting >= this.#host.maxInFlight) {
       this.counters.overloaded++;
       return failureReply(
@@ -357,13 +360,13 @@ export class Requests {
    * would be one of the default keyspace; its own name it has for good.
    */
   #refuseUnlessCurrent(parts: readonly { readonly group: GroupId }[]): Failure | null {
-    if (this.#host.catalogCurrent) return null;
-    const isKnown = parts.length > 0 && parts.every(({ group }) => this.#host.table.mergesByName(group));
+    if (this.#host.catalogCurrent()) return null;
+    const isKnown = parts.length > 0 && parts.every(({ group }) => this.#host.table().mergesByName(group));
     return isKnown ? null : this.#starting();
   }
 
   #starting(): Failure {
-    return failureReply("no-leader", `The node is starting: waiting for ${this.#host.waitingFor}.`);
+    return failureReply("no-leader", `The node is starting: waiting for ${this.#host.waitingFor()}.`);
   }
 
   #answer(failure: Failure, done: ReplyCallback, isMetered = true): void {
@@ -385,7 +388,7 @@ export class Requests {
       this.#answer(tooNew, done);
       return;
     }
-    const router = this.#host.router!;
+    const router = this.#host.router()!;
     const timeout = options.timeout ?? this.#host.requestTimeout;
     const deadline = this.#host.clock.now() + timeout;
     const counts = !isStep && (operation.kind === "command" || operation.step === undefined);
@@ -401,7 +404,7 @@ export class Requests {
         maxStaleness: options.maxStaleness ?? null,
         quorum: options.quorum ?? null,
         ack: isLasting(operation)
-          ? lastingAck(this.#host.table.keyspaceOfGroup(group), options.ack)
+          ? lastingAck(this.#host.table().keyspaceOfGroup(group), options.ack)
           : (options.ack ?? null),
         deadline,
       },
@@ -430,7 +433,7 @@ export class Requests {
   }
 
   trace(request: Request, traceparent: string): void {
-    request.trace = this.#tracer?.follow(request, traceparent, this.#host.table) ?? null;
+    request.trace = this.#tracer?.follow(request, traceparent, this.#host.table()) ?? null;
   }
 
   /** A write that the node itself needs (expiry), at this replica only and without another attempt elsewhere. */
@@ -439,7 +442,7 @@ export class Requests {
     wanted: Pick<RequestSpec, "group" | "operation" | "quorum">,
     done: (reply: Reply | null) => void,
   ): void {
-    if (this.#host.closing || this.pause.holds(wanted.group)) {
+    if (this.#host.closing() || this.pause.holds(wanted.group)) {
       done(null);
       return;
     }

@@ -33,24 +33,12 @@ export function requestsHost(
     random: () => world.random.next(),
     change: (command, done) => state.running!.administration.change(command, done),
     commit: (commit, done) => state.running!.coordinator.commit(commit, done),
-    get table() {
-      return state.table;
-    },
-    get catalogCurrent() {
-      return state.catalogCurrent;
-    },
-    get closing() {
-      return state.closing;
-    },
-    get waitingFor() {
-      return state.waiting?.reason ?? "nothing";
-    },
-    get router() {
-      return state.running?.router ?? null;
-    },
-    get lost() {
-      return lost();
-    },
+    table: () => state.table,
+    catalogCurrent: () => state.catalogCurrent,
+    closing: () => state.closing,
+    waitingFor: () => state.waiting?.reason ?? "nothing",
+    router: () => state.running?.router ?? null,
+    lost,
   };
 }
 

@@ -18,6 +18,7 @@ import type {
 import { seededChance } from "./chance.ts";
 import type { Chance } from "./chance.ts";
 import type { EntryRecord, MergingRecord, MergingRecovered } from "./records.ts";
+import { PendingMap } from "../../core/pending-map.ts";
 
 /** An entry weighs this beyond its bytes; an estimate on the safe side. */
 const ENTRY_OVERHEAD_BYTES = 32;
@@ -83,7 +84,7 @@ export class MergingReplica<M, T extends string> implements Host<M, T> {
   #appliedIndex: LogIndex;
   #pendingBytes = 0;
   refusedDeltas = 0;
-  readonly #waiting = new Map<LogIndex, Applied>();
+  readonly #waiting = new PendingMap<LogIndex, Applied>();
   #lastWrite: WriteId = writeId(0);
   #lastQuery: QueryId = 0;
   readonly #queries = new Map<QueryId, (answer: StateAnswer) => void>();

@@ -12,6 +12,7 @@ import type { CallId, QuorumMessage, QuorumTimer } from "./messages.ts";
 import type { QuorumOptions } from "./options.ts";
 import type { Peers } from "./peers.ts";
 import type { RoundTrips } from "./round-trips.ts";
+import { PendingMap } from "../../core/pending-map.ts";
 
 interface Question {
   sentAt: Millis;
@@ -43,7 +44,7 @@ export class PendingReads {
   readonly #roundTrips: RoundTrips;
   readonly #ready: (request: RequestId, index: LogIndex) => void;
   readonly #reply: (request: RequestId, outcome: MergingOutcome) => void;
-  readonly #reads = new Map<CallId, Read>();
+  readonly #reads = new PendingMap<CallId, Read>();
   #isArmed = false;
   #counts = { merged: 0, repairs: 0, timeouts: 0, hedged: 0 };
 

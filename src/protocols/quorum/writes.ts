@@ -16,6 +16,7 @@ import type { CallId, QuorumMessage, QuorumTimer } from "./messages.ts";
 import type { QuorumOptions } from "./options.ts";
 import type { Peers } from "./peers.ts";
 import type { RoundTrips } from "./round-trips.ts";
+import { PendingMap } from "../../core/pending-map.ts";
 
 /** What a write weighs beyond its delta; an estimate on the safe side. */
 const WRITE_OVERHEAD_BYTES = 256;
@@ -58,7 +59,7 @@ export class PendingWrites {
   readonly #reply: (request: RequestId, outcome: MergingOutcome) => void;
   readonly #roundTrips: RoundTrips;
   readonly #peers: Peers;
-  readonly #writes = new Map<CallId, Write>();
+  readonly #writes = new PendingMap<CallId, Write>();
   /** Those that somebody is spared, in their order. */
   #held: Write[] = [];
   #lastAt: Millis = Number.NEGATIVE_INFINITY;

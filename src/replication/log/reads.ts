@@ -17,6 +17,7 @@ import type { Unfinished } from "./unfinished.ts";
 import { heldSentence, type Obstacle } from "../../data/transactions/holds.ts";
 import type { AttemptId } from "../../data/transactions/steps.ts";
 import { hasWaitedEnough } from "./admission.ts";
+import { PendingMap } from "../../core/pending-map.ts";
 
 /** How long a linearizable read waits for this replica to catch up. */
 const PATIENCE_MS = 500;
@@ -84,7 +85,7 @@ export class Reads {
   readonly #unfinished: Unfinished | null;
   #batch: Request[] = [];
   #batchAgain: Request[] = [];
-  readonly #asked = new Map<RequestId, AskedReads>();
+  readonly #asked = new PendingMap<RequestId, AskedReads>();
   #waiting: WaitingReads[] = [];
   /** Reads that wait for records from the disk: nothing is applied under them. */
   #loading = 0;

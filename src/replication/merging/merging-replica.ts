@@ -42,6 +42,7 @@ import { forOneTurn } from "../hosting/one-turn.ts";
 import { MAX_BATCH_BYTES } from "../../core/sizes.ts";
 import { Stepper } from "../hosting/stepper.ts";
 import type { Sentry } from "../hosting/sentry.ts";
+import { PendingMap } from "../../core/pending-map.ts";
 
 /** Kept by a stand-in while it opens its state. */
 const MOST_EARLY_MESSAGES = 32;
@@ -140,8 +141,8 @@ export class MergingReplica implements Hosted {
   #wasReady = false;
   #nextRequest = 1;
   readonly #gathering = new Map<number, Gathering>();
-  readonly #proposals = new Map<RequestId, Proposal>();
-  readonly #wideReads = new Map<RequestId, WideRead>();
+  readonly #proposals = new PendingMap<RequestId, Proposal>();
+  readonly #wideReads = new PendingMap<RequestId, WideRead>();
   #waiting: WaitingRead[] = [];
   /** Reads of sessions that have seen more than there is here. */
   #behind: { readonly request: Request; readonly since: Millis }[] = [];

@@ -1,0 +1,77 @@
+/**
+ * Kvorum beside Redis and beside the most that Node can do: a server that answers a constant without parsing. The load comes from
+ * `redis-benchmark`, which leaves the servers more of the machine than a generator in JavaScript does.
+ *
+ *   npm run build && node bench/ceiling.mjs [--rounds 5] [--port 8500]
+ *
+ * Kvorum and Redis (AOF always, without WAIT) run three processes each. Figures are medians; ratios are taken within a round.
+ */
+import { execFileSync } from "node:child_process";
+import { parseArgs } from "node:util";
+import { Cluster } from "./lib/cluster.mjs";
+import { median } from "./lib/micro.mjs";
+import { PEERS } from "./lib/peers.mjs";
+import { Processes } from "./lib/processes.mjs";
+import { table, times } from "./lib/table.mjs";
+
+const { values: flags } = parseArgs({
+  options: { rounds: { type: "string", default: "5" }, port: { type: "string", default: "8500" } },
+});
+const kvorum = Number(flags.port);
+const redis = kvorum + 50;
+const bare = kvorum + 90;
+const VALUE = "x".repeat(100);
+/** Until the leadership has come to the node that is asked. */
+const WARM_UP_MS = 12_000;
+
+/** `redis-benchmark` begins with two CONFIG commands in one packet. */
+const BARE_SERVER = `
+  const net = require("node:net"), { writeSync } = require("node:fs");
+  const reply = Buffer.from("$100\\r\\n${VALUE}\\r\\n"), buffer = Buffer.alloc(65536);
+  net.createServer({ noDelay: true, pauseOnConnect: true }, (accepted) => {
+    const handle = accepted._handle, { fd } = handle;
+    accepted._handle = null;
+    const callback = () => writeSync(fd, buffer[8] === 67 ? "-ERR\\r\\n-ERR\\r\\n" : reply);
+    new net.Socket({ handle, onread: { buffer, callback } }).on("error", () => {});
+  }).listen(${bare}, "127.0.0.1");`;
+
+const SET = `-n 200000 -P 16 set k__rand_int__ ${VALUE}`;
+const GET = "-n 60000 get k__rand_int__";
+const ROWS = [
+  ["SET in pipelines of 16: Kvorum to Redis", SET, kvorum, redis],
+  ["GET: Kvorum to Redis", GET, kvorum, redis],
+  ["GET: bare Node to Redis", GET, bare, redis],
+  ["gossip INCR, 1 shard: Kvorum to bare Node", "-n 60000 incr g1:__rand_int__", kvorum, bare],
+  ["gossip INCR, 8 shards: Kvorum to bare Node", "-n 40000 incr g8:__rand_int__", kvorum, bare],
+];
+
+function rate(port, load) {
+  const args = `-p ${port} -c 64 -r 1000 --csv ${load}`.split(" ");
+  const lines = execFileSync("redis-benchmark", args, { encoding: "utf8", stdio: "pipe" }).trim().split("\n");
+  return Number(JSON.parse(`[${lines.at(-1)}]`)[1]);
+}
+
+const others = new Processes();
+const cluster = new Cluster({ nodes: 3, port: kvorum });
+try {
+  others.start((folder) => [...PEERS.redis.commands(folder, redis), [process.execPath, "-e", BARE_SERVER]]);
+  await cluster.start();
+  for (const shards of [1, 8]) {
+    const spec = { name: `g${shards}`, replication: "gossip", shards };
+    await cluster.admin({ type: "keyspace-create", spec });
+  }
+  for (const end = performance.now() + WARM_UP_MS; performance.now() < end;) rate(kvorum, SET);
+  const rows = ROWS.map(([name, load, first, second]) => {
+    rate(first, load);
+    const rounds = Array.from({ length: Number(flags.rounds) }, () => [
+      rate(first, load),
+      rate(second, load),
+    ]);
+    const rates = [0, 1].map((side) => Math.round(median(rounds.map((round) => round[side]))));
+    return [name, ...rates.map(String), times(median(rounds.map(([a, b]) => a / b)))];
+  });
+  console.log(table(["64 connections", "first/s", "second/s", "ratio"], rows));
+} finally {
+  await cluster.stop();
+  await others.stop();
+}
