@@ -1,11 +1,12 @@
 /** A batch of commands of this replica being done. */
 import { invariant } from "../../core/assert.ts";
+import type { RangeRequest } from "../../core/records.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { Batch, BatchObserver, Operation } from "../batch.ts";
 import { isWork } from "../work.ts";
 import { mergingCommand } from "./commands.ts";
 import type { BatchDone } from "./contract.ts";
-import type { Writing } from "./look.ts";
+import { TOO_MANY_BYTES, type Writing } from "./look.ts";
 import type { Steps } from "./steps.ts";
 
 export function* batchSteps(batch: Batch, work: Writing, observer?: BatchObserver): Steps<BatchDone> {
@@ -22,11 +23,17 @@ export function* batchSteps(batch: Batch, work: Writing, observer?: BatchObserve
     invariant(command !== undefined, "a command that cannot merge was ordered");
     work.seed(seed, replies.length);
     const requests = command.ranges?.(work, args) ?? NOTHING;
+    let isCut = false;
     if (requests.length > 0) {
       yield* work.commit();
-      work.loaded = (yield requests) ?? NOTHING;
+      // An entry of an earlier release has to be replayed with what it loaded then.
+      const asked: readonly RangeRequest[] = work.upgraded
+        ? requests
+        : requests.map(({ whole: _whole, ...range }) => range);
+      work.loaded = (yield asked) ?? NOTHING;
+      isCut = asked.some(({ whole, limit }, at) => whole === true && work.loaded[at]!.entries.length < limit);
     }
-    const result = command.run(work, args);
+    const result = isCut ? TOO_MANY_BYTES : command.run(work, args);
     replies.push(isWork(result) ? yield* result : result);
     work.loaded = NOTHING;
     observer?.onOperationDone();

@@ -46,10 +46,14 @@ import { isPresent, stampedRemoval } from "./stamped.ts";
 /** No command looks at more elements than this at once. */
 export const MOST_ELEMENTS = 100_000;
 
-export const TOO_LARGE = new Failure(
-  `ERR the collection has more than ${MOST_ELEMENTS} elements; walk with SSCAN, HSCAN or ZSCAN, remove with SREM, HDEL or ZREM piece by piece`,
-  "too-large",
-);
+const moreThan = (bound: string): Failure =>
+  new Failure(
+    `ERR the collection has more than ${bound}; walk with SSCAN, HSCAN or ZSCAN, remove with SREM, HDEL or ZREM piece by piece`,
+    "too-large",
+  );
+
+export const TOO_LARGE = moreThan(`${MOST_ELEMENTS} elements`);
+export const TOO_MANY_BYTES = moreThan("64 MiB");
 
 export type Entries = LoadedRange["entries"];
 
@@ -168,8 +172,9 @@ export class Look {
       const stamped = this.memberKind === STAMPED ? counts.members : 0;
       const items = totalOf(counts) - stamped;
       total += items + stamped;
-      if (stamped > 0) requests.push({ space: PRESENT, from: spanOfKey(key).from, limit: stamped });
-      if (items > 0) requests.push({ space: ITEMS, from: spanOfKey(key).from, limit: items });
+      if (stamped > 0)
+        requests.push({ space: PRESENT, from: spanOfKey(key).from, limit: stamped, whole: true });
+      if (items > 0) requests.push({ space: ITEMS, from: spanOfKey(key).from, limit: items, whole: true });
     }
     return total > MOST_ELEMENTS ? TOO_LARGE : requests;
   }
@@ -178,7 +183,7 @@ export class Look {
   whole(key: string, kind: ElementKind): readonly RangeRequest[] {
     const size = this.size(key, kind);
     if (size instanceof Failure || size === 0 || size > MOST_ELEMENTS) return [];
-    return [{ space: spaceOf(kind), from: spanOfKind(key, kind).from, limit: size }];
+    return [{ space: spaceOf(kind), from: spanOfKind(key, kind).from, limit: size, whole: true }];
   }
 
   /** What `whole` loaded, as the `at`th range. */
@@ -187,7 +192,8 @@ export class Look {
     if (size instanceof Failure) return size;
     if (size > MOST_ELEMENTS) return TOO_LARGE;
     this.trace?.span(spanOfKind(key, kind));
-    return size === 0 ? NO_ENTRIES : this.loaded[at]!.entries;
+    const entries = size === 0 ? NO_ENTRIES : this.loaded[at]!.entries;
+    return entries.length < size ? TOO_MANY_BYTES : entries;
   }
 }
 
