@@ -207,7 +207,7 @@ export const ERRORS = {
   "config-change-pending": {
     definite: true,
     status: 409,
-    sentence: "Another membership change of the group is in progress.",
+    sentence: "Another change of members or protocol is in progress.",
     hint: "Wait for it to finish and try again.",
   },
   timeout: {

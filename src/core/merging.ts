@@ -116,6 +116,8 @@ export type MergingInput<Message, Timer extends string> =
     }
   | { readonly type: "answer"; readonly id: QueryId; readonly answer: StateAnswer }
   | { readonly type: "timer"; readonly timer: Timer }
+  /** Somebody waits for what this peer has: begins anti-entropy with it now, unless an exchange is under way. */
+  | { readonly type: "exchange"; readonly peer: NodeId }
   /** Everything up to this write is durable on this node. */
   | { readonly type: "persisted"; readonly upTo: WriteId }
   /** The transport has lost, or has got, its connection to the peer. Hints, not proofs. A peer of which nothing was said is reachable. */

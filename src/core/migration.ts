@@ -22,5 +22,7 @@ export interface Migration {
   readonly pause?: { readonly ms: number; readonly shards: number };
 }
 
+export const MERGES_NOW = "The keyspace has migrated to a protocol that merges, which cannot do this.";
+
 export const isUnderWay = (migration: Migration | undefined): boolean =>
   migration?.phase === "catching-up" || migration?.phase === "sealing";

@@ -135,6 +135,22 @@ describe("a recovered cluster", () => {
     expect(take("r1")).toBeGreaterThan(lost + 1e9);
   });
 
+  it.each([
+    [10, "raft"],
+    [3000, "gossip"],
+  ])("keeps a keyspace %i ms after its migration to gossip began, with %s", async (delay, replication) => {
+    const story = new Disaster();
+    story.create({ name: "m", shards: 1 });
+    story.do("n1", "incr m:a");
+    story.admin("n1", { type: "migration-start", name: "m", to: { replication: "gossip" } });
+    story.pass(delay);
+    await story.recover(["n1"]);
+    const { keyspaces, replicas } = story.host("r1").node!.status();
+    expect(keyspaces[1]).toMatchObject({ name: "m", replication });
+    expect(replicas.map(({ keyspace }) => keyspace)).not.toContain("m:next");
+    expect(story.do("r1", "incr m:a")).toBe(2);
+  });
+
   it.each([10, 3000])(
     "keeps a keyspace %i ms after its migration began, and can migrate it again",
     async (delay) => {

@@ -1,7 +1,7 @@
 /** The workloads of ordered keyspaces, while their protocol changes all the time. */
 import { expect, test } from "vitest";
 import { extent } from "../../test/extent.ts";
-import { optionsOfSeed } from "./campaign.ts";
+import { type Chosen, optionsOfSeed } from "./campaign.ts";
 import { describeReplay } from "./replay.ts";
 import { simulate } from "./simulate.ts";
 
@@ -34,3 +34,21 @@ test("histories with migrations between all pairs, under faults, are right", () 
   });
   expect(new Set(pairs).size).toBe(12);
 }, 600_000);
+
+const OTHERS: readonly Chosen[] = [
+  { workload: "registers", mix: "partitions", replication: "primary", ack: "primary", callAck: "all" },
+  { workload: "list-pops", mix: "crashes" },
+  { workload: "locks", mix: "partitions" },
+  { workload: "bank", mix: "crashes", shards: 16 },
+];
+
+test.each(OTHERS.slice(0, extent({ gate: 1, soak: OTHERS.length })))(
+  "and so is %j",
+  (chosen) => {
+    const options = optionsOfSeed(1, { ...MIGRATING, nodes: 3, duration: 4000, ...chosen });
+    const { problems, migrations } = simulate(options);
+    expect(problems.map((problem) => `${problem}\n${describeReplay(options)}`)).toEqual([]);
+    expect(migrations).not.toHaveLength(0);
+  },
+  600_000,
+);

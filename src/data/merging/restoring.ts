@@ -40,6 +40,12 @@ function restoreItem(work: Writing, key: string, { kind, part, value, expiry, st
   return FATE.restored;
 }
 
+/** It may have migrated since the restore began. */
+const ORDERED_KEYS = new Failure(
+  "ERR keys of an ordered keyspace cannot be restored into one that merges",
+  "contradiction",
+);
+
 export const restoreCommand: MergingCommand = {
   access: "write",
   *run(work, args): Work {
@@ -48,6 +54,7 @@ export const restoreCommand: MergingCommand = {
       items: piece.elements.map((each) => shownItem(work, each)),
     }));
     if (pieces instanceof Failure) return pieces;
+    if (pieces.some(({ header }) => header !== null && header.length > 0)) return ORDERED_KEYS;
     const fates: number[] = [];
     let count = 0;
     for (const { key, items, header } of pieces) {

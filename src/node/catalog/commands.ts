@@ -40,7 +40,7 @@ import { changeDocket, EMPTY_DOCKET, type QuarantineCommand } from "./quarantine
 import { awaitedVersion } from "./known-everywhere.ts";
 import { changeLayout, isRangeCommand, type RangeCommand } from "./ranges.ts";
 import { changeMigration, type MigrationCommand, migrationInTheWay } from "./migration.ts";
-import { shadowOf } from "./shadow.ts";
+import { isShadow, shadowOf } from "./shadow.ts";
 
 export type CatalogCommand =
   /** The first entry: the founding members. Proposed by the first leader. */
@@ -112,7 +112,7 @@ function accept(
 export function applyCatalogCommand(catalog: Catalog, command: CatalogCommand): CatalogChange {
   if (isRangeCommand(command)) return changeRanges(catalog, command);
   const conflict = migrationInTheWay(disturbedBy(catalog, command));
-  if (conflict !== null) return refuse(catalog, "contradiction", conflict);
+  if (conflict !== null) return refuse(catalog, "config-change-pending", conflict);
   switch (command.type) {
     case "cluster-found":
       return foundCluster(catalog, command.nodes);
@@ -181,7 +181,7 @@ function disturbedBy({ keyspaces }: Catalog, command: CatalogCommand): readonly 
   const disturbs =
     command.type === "keyspace-drop" ||
     command.type === "keyspace-spread" ||
-    (command.type === "keyspace-alter" && command.ack !== undefined);
+    (command.type === "keyspace-alter" && (command.ack !== undefined || isShadow(command.name)));
   return disturbs ? keyspaces.filter(({ name }) => [name, shadowOf(name)].includes(command.name)) : [];
 }
 

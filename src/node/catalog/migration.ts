@@ -60,6 +60,7 @@ interface Subject {
 }
 
 const contradiction = (message: string): Refusal => ({ code: "contradiction", message });
+const notNow = (message: string): Refusal => ({ code: "config-change-pending", message });
 
 export function changeMigration(
   catalog: Catalog,
@@ -127,12 +128,17 @@ function start(catalog: Catalog, subject: Subject, target: MigrationTarget): Sub
   if ("code" in spec) return spec;
   const to = choiceOf(spec);
   if (protocolText(to) === protocolText(isUnderWay(last) ? last!.to : keyspace)) return subject;
-  const problem = migrationInTheWay([keyspace]) ?? never;
-  if (problem !== null) return contradiction(problem);
+  const other = migrationInTheWay([keyspace]);
+  if (other !== null) return notNow(other);
+  if (never !== null) return contradiction(never);
   const moving = groups.find((group) => group.settled.some((node) => !group.replicas.includes(node)));
   if (moving !== undefined)
+    return notNow(`Replicas of ${name}/${moving.shard} are moving to other nodes (kvorum status).`);
+  // After nodes were removed, or a recovery, shards have fewer replicas than the keyspace asks for.
+  const holders = Math.min(...groups.map((group) => group.replicas.length));
+  if (to.quorum !== null && Math.max(to.quorum.r, to.quorum.w) > holders)
     return contradiction(
-      `Replicas of ${name}/${moving.shard} are moving to other nodes: wait for that (kvorum status).`,
+      `"${name}" has only ${holders} of its ${replicas} replicas, too few for ${protocolText(to)}: add nodes, or lower R and W.`,
     );
   const migration: Migration = {
     from,

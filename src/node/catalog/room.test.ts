@@ -23,11 +23,11 @@ test("a keyspace has room as long as no node would hold more shards than the lim
     { type: "keyspace-create", spec: { name: "default", shards: 8, replicas: 4 } },
   ]);
   // Twelve shards on two of four nodes each: six more for each node.
-  const wanted = { name: "many", shards: 12, replicas: 2 };
+  const wanted = { type: "keyspace-create", spec: { name: "many", shards: 12, replicas: 2 } } as const;
   expect(lackOfRoom(catalog, wanted, 14)).toBeNull();
   expect(lackOfRoom(catalog, wanted, 13)).toMatch(
     /^With the 12 shards of "many", on 2 nodes each, the node n\d would hold 14 shards; its limit is 13\. Ask for fewer/,
   );
   // What is wrong with it otherwise is for the catalog to say.
-  expect(lackOfRoom(catalog, { name: "default" }, 1)).toBeNull();
+  expect(lackOfRoom(catalog, { ...wanted, spec: { name: "default" } }, 1)).toBeNull();
 });

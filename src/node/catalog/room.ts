@@ -2,16 +2,17 @@
  * How many shards a node holds. Asked before a keyspace is created, and not while the catalog is applied: there all nodes have to
  * come to the same result, whatever their options and versions are.
  */
-import type { KeyspaceDeclaration } from "../api.ts";
-import { createKeyspace, currentLoads } from "./commands.ts";
+import { applyCatalogCommand, type CatalogCommand, currentLoads } from "./commands.ts";
 import type { Catalog } from "./state.ts";
 
-/** Why the keyspace would be too much for a node; null: it is not. Keyspaces that exist go on, however many shards they have. */
-export function lackOfRoom(catalog: Catalog, wanted: KeyspaceDeclaration, maxShards: number): string | null {
-  const { catalog: after } = createKeyspace(catalog, wanted);
-  // It is refused for another reason, or there are no nodes yet.
+/** Why the keyspace or shadow that the command creates would be too much for a node; null: it is not. Keyspaces that exist go on, however many shards they have. */
+export function lackOfRoom(catalog: Catalog, command: CatalogCommand, maxShards: number): string | null {
+  const { catalog: after } = applyCatalogCommand(catalog, command);
+  // It is refused for another reason, creates nothing, or there are no nodes yet.
   const busiest =
-    after === catalog ? undefined : currentLoads(after).sort((a, b) => b.replicas - a.replicas)[0];
+    after.nextGroup === catalog.nextGroup
+      ? undefined
+      : currentLoads(after).sort((a, b) => b.replicas - a.replicas)[0];
   if (busiest === undefined || busiest.replicas <= maxShards) return null;
   const { name, shards, replicas } = after.keyspaces.at(-1)!;
   const node = catalog.nodes.find(({ id }) => id === busiest.node)!.name;

@@ -53,7 +53,7 @@ export interface CatalogGroup {
   readonly era?: { readonly number: number; readonly base: number };
   /** While a migration seals: who stands before the seal, the leader first. */
   readonly sealed?: { readonly base: number; readonly by: readonly NodeId[] };
-  /** What the copier's replica of its shadow has: while catching up its causal context, while sealing its Merkle root. */
+  /** What the copier's replica of its shadow has: its causal context; while sealing, its Merkle root before that. */
   readonly copied?: string;
   /** The ordered group whose shadow it was. */
   readonly replaces?: GroupId;

@@ -350,9 +350,16 @@ export class Administration {
       }
       const problem =
         unknownTo(catalog, command.spec, (node) => this.#host.versionOf(node)) ??
-        lackOfRoom(catalog, command.spec, this.#host.maxShards);
+        lackOfRoom(catalog, command, this.#host.maxShards);
       if (problem !== null) {
         done(failed("contradiction", problem));
+        return;
+      }
+    }
+    if (command.type === "migration-start") {
+      const problem = lackOfRoom(this.#host.table().catalog, command, this.#host.maxShards);
+      if (problem !== null) {
+        done(failed("contradiction", `The migration needs a copy of each shard. ${problem}`));
         return;
       }
     }

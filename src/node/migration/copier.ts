@@ -46,9 +46,13 @@ export class Copier {
     this.#unknownUpTo = target.machine.lastIndex;
   }
 
+  get isScanning(): boolean {
+    return this.#scans.length > 0;
+  }
+
   /** As of the last `tend`: little enough is left to copy it within the pause. */
   get isNear(): boolean {
-    return this.#scans.length === 0 && this.#changed.size <= PAGE;
+    return !this.isScanning && this.#changed.size <= PAGE;
   }
 
   /** As of the last `tend`. */
@@ -87,7 +91,7 @@ export class Copier {
 
   #beginPass(): void {
     if (++this.#passes > MOST_PASSES)
-      this.problem = `its copy had to begin ${MOST_PASSES} times, as it changes too fast`;
+      this.problem = `its copy had to begin ${MOST_PASSES} times: it changes faster than it is copied, or is flushed`;
     this.#revision = this.#history.revision;
     this.#changed.clear();
     this.#scans = [

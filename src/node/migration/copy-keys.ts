@@ -17,13 +17,16 @@ export interface Question {
 /** Yields what it asks at one time, and is resumed with the replies. */
 export type Job<T = void> = Generator<readonly Question[], T, readonly Reply[]>;
 
+type Words = readonly (Uint8Array | string | number)[];
 type Page = readonly [next: Uint8Array | null, items: Args];
 type Entry = readonly [type: Uint8Array, version: number, ttl: number, value: Uint8Array | null] | null;
 
 export const PAGE = 512;
 /** What is written at one time should fit into a rumor. */
 const BATCH_BYTES = 96 * 1024;
-const BYTES_OF_ITEM = 48;
+const BYTES_OF_WORD = 24;
+/** A collection's pages begin with so many elements and grow by this factor, as their size is unknown. */
+const GROWTH = 16;
 /** A guess. */
 const BYTES_OF_COLLECTION = 2048;
 
@@ -43,26 +46,32 @@ const COLLECTIONS: Readonly<Record<string, Commands>> = {
 /** Says why, as the predicate of a sentence about the key. */
 class Unmergeable extends Error {}
 
-function* ask<T extends Reply>(
-  side: Side,
-  name: string,
-  ...words: readonly (Uint8Array | string | number)[]
-): Job<T> {
+function* ask<T extends Reply>(side: Side, name: string, ...words: Words): Job<T> {
   const args = words.map((word) => (word instanceof Uint8Array ? word : binaryBytes(String(word))));
   const [reply] = yield [{ side, call: internalCall(name, ...args) }];
-  if (side === "target" && reply instanceof Failure) throw new Unmergeable(`is refused (${reply.message})`);
+  if (side === "target" && reply instanceof Failure)
+    throw new Unmergeable(`is refused (${reply.message})`, { cause: reply.code });
   return reply as T;
 }
 
-/** In lockstep, so that their writes share log entries. */
+const bytesOf = (words: Args): number => words.reduce((sum, { length }) => sum + length + BYTES_OF_WORD, 0);
+
+/** In lockstep, so that their writes share log entries. Those that do not fit wait for the next round. */
 function* together<T>(jobs: readonly Job<T>[]): Job<T[]> {
   let steps = jobs.map((job) => job.next());
   while (steps.some(({ done }) => done !== true)) {
-    const replies = yield steps.flatMap((step) => (step.done === true ? [] : step.value));
+    let bytes = 0;
+    const asked = steps.map((step) => {
+      if (step.done === true || bytes >= BATCH_BYTES) return [];
+      for (const { call } of step.value) if (call.spec.access === "write") bytes += bytesOf(call.args);
+      return step.value;
+    });
+    const replies = yield asked.flat();
     let at = 0;
-    steps = steps.map((step, i) =>
-      step.done === true ? step : jobs[i]!.next(replies.slice(at, (at += step.value.length))),
-    );
+    steps = steps.map((step, i) => {
+      const { length } = asked[i]!;
+      return length === 0 ? step : jobs[i]!.next(replies.slice(at, (at += length)));
+    });
   }
   return steps.map(({ value }) => value as T);
 }
@@ -79,7 +88,7 @@ export function* copyKeys(keys: Args): Job<readonly string[]> {
     const batch: Job<string | null>[] = [];
     for (let bytes = 0; at < keys.length && bytes < BATCH_BYTES; at++) {
       const size = sizes[at];
-      bytes += BYTES_OF_ITEM + keys[at]!.length + (typeof size === "number" ? size : BYTES_OF_COLLECTION);
+      bytes += 2 * BYTES_OF_WORD + keys[at]!.length + (typeof size === "number" ? size : BYTES_OF_COLLECTION);
       batch.push(tryKey(keys[at]!));
     }
     problems.push(...(yield* together(batch)).filter((problem) => problem !== null));
@@ -99,40 +108,54 @@ function* tryKey(key: Uint8Array): Job<string | null> {
 
 function* copyKey(key: Uint8Array): Job<unknown> {
   const entry = yield* ask<Entry>("source", ".entry", key);
-  if (entry === null) return yield* ask("target", "del", key);
+  if (entry === null) return yield* replace("del", key);
   const [, , ttl, value] = entry;
   if (value !== null) {
     const expiry = ttl < 0 ? 0 : Number(yield* ask("source", "pexpiretime", key));
-    return yield* ask("target", "set", key, value, ...(expiry > 0 ? ["pxat", expiry] : []));
+    return yield* replace("set", key, value, ...(expiry > 0 ? ["pxat", expiry] : []));
   }
   const type = binaryString(entry[0]);
   const commands = COLLECTIONS[type];
   if (commands === undefined) throw new Unmergeable(`is a ${type}`);
   if (ttl >= 0) throw new Unmergeable(`is a ${type} that expires`);
   const present = yield* ask<Entry>("target", ".entry", key);
-  if (present === null || binaryString(present[0]) !== type) yield* ask("target", "del", key);
+  if (present === null || binaryString(present[0]) !== type) yield* replace("del", key);
   else yield* reconcile("target", key, type);
   return yield* reconcile("source", key, type);
+}
+
+/** A collection that is too large to go in one command is emptied first. */
+function* replace(name: "del" | "set", key: Uint8Array, ...words: Words): Job<unknown> {
+  try {
+    return yield* ask("target", name, key, ...words);
+  } catch (error) {
+    if (!(error instanceof Unmergeable) || error.cause !== "too-large") throw error;
+    const present = yield* ask<Entry>("target", ".entry", key);
+    if (present?.[3] === null) yield* reconcile("target", key, binaryString(present[0]));
+    return yield* ask("target", name, key, ...words);
+  }
 }
 
 /** Goes through the elements of one side: removes what only the target has, or writes what differs at the source. */
 function* reconcile(side: Side, key: Uint8Array, type: string): Job {
   const { scan, find, add, remove } = COLLECTIONS[type]!;
   const width = type === "set" ? 1 : 2;
+  let count = GROWTH;
   for (let from: Uint8Array | null = EMPTY; from !== null;) {
-    const page: Page | Failure = yield* ask<Page | Failure>(side, scan, key, from, PAGE, "");
+    const page: Page | Failure = yield* ask<Page | Failure>(side, scan, key, from, count, "");
     // The source has another type by now.
     if (page instanceof Failure) return;
     from = page[0];
     const names = page[1].filter((_, at) => at % width === 0);
     if (names.length === 0) continue;
-    const found = yield* ask<readonly Reply[] | Failure>(
+    count = Math.min(PAGE, count * GROWTH, Math.ceil((names.length * BATCH_BYTES) / 4 / bytesOf(page[1])));
+    const answer = yield* ask<readonly Reply[] | Failure>(
       side === "source" ? "target" : "source",
       find,
       key,
       ...names,
     );
-    if (found instanceof Failure) return;
+    const found = answer instanceof Failure ? names.map(() => null) : answer;
     const words = names.flatMap((name, at) => {
       const isMissing = found[at] === null || (width === 1 && found[at] === 0);
       if (side === "target" || width === 1) return isMissing ? [name] : [];

@@ -135,7 +135,10 @@ test.each(["raft", "chain"] as const)(
     const nodes = story.host("n1").node!.nodes();
     const spare = story.host(nodes.find(({ id }) => !replicas.includes(id))!.name);
     story.admin("n1", { type: "node-remove", node: nodes.findLast(({ id }) => replicas.includes(id))!.name });
-    expect(story.start("active")).toMatchObject(refusal("are moving to other nodes"));
+    expect(story.start("active")).toMatchObject({
+      ...refusal("are moving to other nodes"),
+      code: "config-change-pending",
+    });
     story.until("a snapshot", () => (spare.node!.running!.replicas.ordered(group)?.appliedIndex ?? 0) > 0);
     expect(story.do(spare.name, "get c:a", { consistency: "stale" })).toBe("1");
   },

@@ -37,6 +37,8 @@ export class Participant {
   #told = new Set<Finding["is"]>();
   /** The seals that were proposed here: when first, and in which term last. */
   readonly #seals = new Map<GroupId, { readonly at: Millis; readonly term: number }>();
+  /** The groups whose followers have been told that the seal is committed. */
+  readonly #announced = new Set<GroupId>();
   readonly #pauses = new Map<GroupId, Millis>();
 
   constructor(host: MigrationHost, name: string) {
@@ -67,6 +69,7 @@ export class Participant {
     this.#since = this.#host.clock.now();
     this.#told = new Set();
     this.#pauses.clear();
+    this.#announced.clear();
     if (phase !== "done") this.#seals.clear();
   }
 
@@ -106,7 +109,7 @@ export class Participant {
       this.#told.delete("copying");
       this.#report({ is: "copying", keys: progress.keys }, []);
     }
-    return own.every((group) => this.#shadows.isComplete(group, seal !== null));
+    return own.map((group) => this.#shadows.catchUp(group, seal !== null)).every(Boolean);
   }
 
   #isFit(group: CatalogGroup): boolean {
@@ -149,9 +152,15 @@ export class Participant {
   #propose(replica: OrderedReplica, step: number): void {
     const { term } = replica.machine;
     const before = this.#seals.get(replica.group);
-    if (!replica.isLeader || !replica.isReady || before?.term === term) return;
-    this.#seals.set(replica.group, { at: before?.at ?? this.#host.clock.now(), term });
-    replica.seal(step);
+    if (!replica.isLeader || !replica.isReady) return;
+    if (before?.term !== term) {
+      this.#seals.set(replica.group, { at: before?.at ?? this.#host.clock.now(), term });
+      replica.seal(step);
+    } else if (replica.sealedBy === step && !this.#announced.has(replica.group)) {
+      // Followers learn of a commit with the next entry, or else only after a delay.
+      this.#announced.add(replica.group);
+      replica.seal(step);
+    }
   }
 
   #measure({ reported, to }: Migration): boolean {

@@ -16,8 +16,13 @@ export interface ShadowsHost extends CopierHost {
   replica(group: GroupId): Replica | undefined;
 }
 
+/** Of one node. Each adds a page of keys to a turn of the event loop, for which clients wait. */
+const MOST_SCANNING = 2;
+
 const rootOf = ({ state }: MergingReplica): string =>
-  `${state.summary.tree.root.high}.${state.summary.tree.root.low}`;
+  `${state.summary.tree.root.high}.${state.summary.tree.root.low} `;
+
+const contextOf = ({ state }: MergingReplica): string => binaryString(state.summary.context());
 
 export class Shadows {
   readonly #host: ShadowsHost;
@@ -38,6 +43,7 @@ export class Shadows {
       return { is: "impossible", reason: "its replicas have moved to other nodes" };
     const groups = own.filter(({ replicas }) => replicas[0] === this.#host.self);
     const marks: Record<GroupId, string> = {};
+    let scanning = 0;
     for (const group of groups) {
       const source = this.#host.replica(group.id);
       const target = this.#targetOf(group);
@@ -46,33 +52,42 @@ export class Shadows {
       if (copier?.source !== source) {
         // An earlier process may have reported already, and then clients may be writing to the shadow.
         if (seal !== null) return { is: "stuck", reason: "a node that copies has restarted" };
+        if (scanning >= MOST_SCANNING) continue;
         copier?.stop();
         copier = new Copier(this.#host, source, target);
         this.#copiers.set(target.group, copier);
       }
       copier.tend();
+      if (copier.isScanning) scanning++;
       if (copier.problem !== null) return { is: "impossible", reason: copier.problem };
+      // The others go by what it has reported, and would seal.
+      if (copier.isScanning && (seal !== null || group.copied !== undefined))
+        return { is: "stuck", reason: "a copy had to begin again" };
       if (target.state.busy) continue;
       if (seal === null) {
-        if (copier.isNear) marks[group.id] = binaryString(target.state.summary.context());
+        if (copier.isNear) marks[group.id] = contextOf(target);
       } else if (source.sealedBy === seal) {
         if ((source.applier as ShardApplier).transactions.size > 0)
           return { is: "stuck", reason: "transactions over several shards are still in use" };
-        if (copier.isExact) marks[group.id] = rootOf(target);
+        if (copier.isExact) marks[group.id] = rootOf(target) + contextOf(target);
       }
     }
     return groups.length > 0 && groups.every(({ id }) => id in marks) ? { is: "copied", marks } : null;
   }
 
-  /** The replica here has what the copier's had when it reported. */
-  isComplete(group: CatalogGroup, isSealed: boolean): boolean {
+  /** True: the replica here has what the copier's had when it reported. Otherwise it asks for that. */
+  catchUp(group: CatalogGroup, isSealed: boolean): boolean {
     const target = this.#targetOf(group);
-    const { copied } = group;
-    if (target === null || copied === undefined) return false;
+    const { copied, replicas } = group;
+    if (target === null || copied === undefined || target.state.busy) return false;
+    if (this.#copiers.get(target.group)?.isNear === false) return false;
     // Removals leave no trace in a context, but roots are equal only while nobody writes.
-    return isSealed
-      ? !target.state.busy && rootOf(target) === copied
-      : target.state.summary.covers(binaryBytes(copied));
+    const root = isSealed ? rootOf(target) : "";
+    if (copied.startsWith(root) && target.state.summary.covers(binaryBytes(copied.slice(root.length))))
+      return true;
+    // Rumors get lost, and none carries a large value.
+    if (target.appliedIndex === target.machine.lastIndex) target.exchangeWith(replicas[0]!);
+    return false;
   }
 
   /** Stops those whose shadow has been promoted or dropped. */

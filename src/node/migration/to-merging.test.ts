@@ -2,14 +2,12 @@
 import { describe, expect, test } from "vitest";
 import { extent } from "../../../test/extent.ts";
 import { isUnderWay } from "../../core/migration.ts";
+import { checkedChoice } from "../../sim/checked-choice.ts";
 import { drawSchedule } from "../../sim/faults/schedule.ts";
 import { Nemesis } from "../../sim/nemesis.ts";
 import { SimulatedRandom } from "../../sim/simulated-random.ts";
 import type { Asked } from "../../sim/stories.testkit.ts";
-import { MigrationStory, refusal } from "./migration.testkit.ts";
-
-const words = (count: number, word: (at: number) => string): string =>
-  Array.from({ length: count }, (_, at) => word(at)).join(" ");
+import { MigrationStory, refusal, words } from "./migration.testkit.ts";
 
 describe.each(["gossip", "quorum"] as const)("to %s", (replication) => {
   test("all types arrive, with what changed after they were copied", () => {
@@ -68,7 +66,10 @@ const SEEDS = Array.from({ length: extent({ gate: 4, soak: 24 }) }, (_, at) => a
 test.each(SEEDS)("under faults nothing acknowledged is lost or done twice, seed %i", (seed) => {
   const random = new SimulatedRandom(seed);
   const story = new MigrationStory(
-    { replication: random.pick(["raft", "primary", "chain"] as const), shards: 2 },
+    {
+      ...checkedChoice({ replication: random.pick(["raft", "primary", "chain", "active"] as const) }),
+      shards: 2,
+    },
     4,
   );
   const { hosts } = story.cluster;

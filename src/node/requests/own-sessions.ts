@@ -68,7 +68,11 @@ export class OwnSessions {
       if (passing && !isDefinite(reply as Failure)) doubt ??= reply as Failure;
       if (passing && write.persists(doubt !== null)) return void this.#clock.setTimer(SOON.retryAfter, send);
       session.open.delete(sequence);
-      const expired = reply instanceof Failure && reply.code === "session-expired";
+      const code = reply instanceof Failure ? reply.code : null;
+      // A migration that replaces the shard ends its sessions too.
+      const expired =
+        code === "session-expired" ||
+        (code === "wrong-shard" && keysOf(call).every((key) => this.#node.groupOfKey(key) !== group));
       if (expired && this.#sessions.get(group) === session) this.#sessions.delete(group);
       if (expired && doubt === null) this.write(write, done);
       else done(passing || expired ? (doubt ?? reply) : reply);

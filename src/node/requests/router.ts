@@ -25,6 +25,7 @@ import { SeenRequests } from "./seen-requests.ts";
 import { MAX_GATHERED_BYTES, MAX_OPERATION_BYTES } from "../../core/sizes.ts";
 import type { Quarantine } from "../quarantine/quarantine.ts";
 import { refusalOf } from "../../data/merging/index.ts";
+import { MERGES_NOW } from "../../core/migration.ts";
 
 export interface RouterHost {
   readonly clock: Clock;
@@ -216,16 +217,16 @@ export class Router {
     const successor = request.forwarded ? undefined : this.#host.successorOf(request.group);
     if (successor === undefined) return false;
     const { operation } = request;
-    if (operation.envelope?.kind === "session") request.giveUp("wrong-shard");
+    const opensSession = operation.kind === "command" && operation.spec.name === ".session-open";
+    // A typed client then fetches the topology, and makes its calls anew without a session.
+    if (opensSession || operation.envelope?.kind === "session") request.giveUp("wrong-shard");
     else if (
       operation.kind !== "command" ||
       operation.envelope !== undefined ||
+      request.ack !== null ||
       refusalOf(operation) !== null
     )
-      request.giveUp(
-        "contradiction",
-        "The keyspace has migrated to a protocol that merges, which cannot do this.",
-      );
+      request.giveUp("contradiction", MERGES_NOW);
     else {
       request.group = successor;
       this.submit(request);

@@ -14,6 +14,7 @@ import { CHANGES_PAGE_BYTES, changesOf, type ChangesPage } from "../../data/chan
 import { commandById } from "../../data/commands.ts";
 import type { ChangeEvent, History } from "../../data/history.ts";
 import type { WatchEvent, WatchHandle, WatchListener, WatchOptions } from "../api.ts";
+import { MERGES_NOW } from "../../core/migration.ts";
 
 export interface WatchesHost {
   readonly clock: Clock;
@@ -22,6 +23,8 @@ export interface WatchesHost {
   refuses(): { readonly error: ErrorCode; readonly detail: string } | null;
   /** False: the group is not (or no longer) in the catalog. */
   exists(group: GroupId): boolean;
+  /** A migration has put a group that merges in its place. */
+  isReplaced?(group: GroupId): boolean;
   /** Of a replica here that has a state and works. */
   history(group: GroupId): History | null;
   /** `.changes` at the leader, or at whatever other replica answers; `after` -1 asks for the present revision. */
@@ -139,9 +142,11 @@ export class Watches {
     this.#ticking = false;
     for (const [group, watchers] of this.#watchers) {
       const gone = !this.#host.exists(group);
+      const isReplaced = gone && this.#host.isReplaced?.(group) === true;
       const here = this.#host.history(group);
       for (const watcher of watchers) {
-        if (gone) this.#end(watcher, "unknown-keyspace", "", watcher.at);
+        if (isReplaced) this.#end(watcher, "contradiction", MERGES_NOW, null);
+        else if (gone) this.#end(watcher, "unknown-keyspace", "", watcher.at);
         else if (here === null || !watcher.started || isForgotten(here, watcher)) this.#schedule(watcher);
       }
     }

@@ -53,6 +53,7 @@ export function createWatches(
     limit: options.limits.maxWatches,
     refuses: () => refusesWatches(state),
     exists: (group) => !state.catalogCurrent || state.table.group(group) !== undefined,
+    isReplaced: (group) => state.table.successorOf(group) !== undefined,
     history: (group) => historyOf(state, group),
     ask: (group, after, prefix, done) => requests.askForChanges(group, after, prefix, done),
   });

@@ -195,6 +195,9 @@ export class Gossip implements MergingMachine<GossipMessage, MergingRecord, Goss
       case "answer":
         r.onAnswer(input.id, input.answer);
         return;
+      case "exchange":
+        this.#shared.exchangeWith(input.peer);
+        return;
       case "timer":
         if (input.timer === "round") {
           this.#spreadNews();

@@ -120,6 +120,10 @@ export class AntiEntropy {
     this.#arm();
   }
 
+  exchangeWith(peer: NodeId): void {
+    if (this.#session === null) this.#begin([peer]);
+  }
+
   onTimer(timer: AntiEntropyTimer): void {
     if (timer === "patience") {
       if (this.#session !== null) this.#giveUp();
@@ -228,9 +232,9 @@ export class AntiEntropy {
 
   // ---- the side that asks
 
-  #begin(): void {
+  #begin(among = this.#host.holders): void {
     const host = this.#host;
-    const peers = host.holders.filter((peer) => this.#isPeer(peer));
+    const peers = among.filter((peer) => this.#isPeer(peer));
     if (!host.isHolder || peers.length === 0 || host.isFull) return;
     const peer = peers[Math.floor(host.chance() * peers.length)]!;
     const { tree } = host.summary;

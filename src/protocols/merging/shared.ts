@@ -35,6 +35,10 @@ export class SharedParts {
     this.#handover.onReachable(peer, reachable);
   }
 
+  exchangeWith(peer: NodeId): void {
+    this.#antiEntropy.exchangeWith(peer);
+  }
+
   onWritten(): void {
     this.#antiEntropy.onWritten();
   }

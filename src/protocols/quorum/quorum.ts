@@ -196,6 +196,9 @@ export class Quorum implements MergingMachine<QuorumMessage, MergingRecord, Quor
       case "answer":
         r.onAnswer(input.id, input.answer);
         return;
+      case "exchange":
+        this.#shared.exchangeWith(input.peer);
+        return;
       case "timer":
         if (input.timer === "requests") {
           this.#isArmed = false;

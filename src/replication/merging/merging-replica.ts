@@ -323,6 +323,11 @@ export class MergingReplica implements Hosted {
     if (this.#opened) this.#step({ type: "reachable", peer });
   }
 
+  /** Anti-entropy, ahead of its time. */
+  exchangeWith(peer: NodeId): void {
+    if (this.#opened) this.#step({ type: "exchange", peer });
+  }
+
   wake(): void {
     // It never sleeps.
   }
