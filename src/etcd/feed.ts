@@ -6,7 +6,7 @@ import { encodeEvent } from "../data/changes.ts";
 import { bodyOffset, type Header, LOCK, newCollectionHeader, newHeader, STRING } from "../data/header.ts";
 import { type ChangeEvent, History, type HistoryLimits } from "../data/history.ts";
 import { decodeChanges, endOf, STEPS } from "./layout.ts";
-import { only } from "./messages.ts";
+import { only, type RangeResponse } from "./messages.ts";
 import { eventsUnder, type Store } from "./store.ts";
 
 const RETRY_MS = 250;
@@ -26,26 +26,37 @@ async function* pagesAfter(
   stop: AbortController,
 ): AsyncGenerator<Page, void> {
   const key = paths.changes(keyspace);
-  const { revision, ranges } = await gateway.read([{ ...only(key), keys_only: true }]);
   let from = Math.max(1, Math.floor((after + 1) / STEPS));
+  const { revision, ranges } = await gateway.read([{ ...only(key), keys_only: true }]);
   // Who has missed nothing goes on, however far etcd has compacted.
-  if (after < 0 || Number(ranges[0]!.kvs?.[0]?.mod_revision ?? 0) < from) {
+  if (after < 0 || lastChange(ranges) < from) {
     yield { start: 0, upTo: Math.max(after, endOf(revision)), events: [] };
     from = revision + 1;
   }
-  for await (const { compact_revision: compacted, events = [] } of gateway.watch(key, from, stop)) {
-    if (compacted !== undefined) {
-      yield { start: endOf(Number(compacted) - 1), upTo: after, events: [] };
-      return;
-    }
-    if (events.length > 0)
+  for (;;) {
+    let oldest = 0;
+    for await (const { compact_revision: compacted, events = [] } of gateway.watch(key, from, stop)) {
+      oldest = Number(compacted ?? 0);
+      if (oldest > 0) break;
+      if (events.length === 0) continue;
+      from = Number(events.at(-1)!.kv.mod_revision) + 1;
       yield {
         start: 0,
-        upTo: endOf(Number(events.at(-1)!.kv.mod_revision)),
+        upTo: endOf(from - 1),
         events: events.flatMap(({ kv }) => decodeChanges(kv)).filter((event) => event.revision > after),
       };
+    }
+    // The position in a quiet keyspace is often older than the compaction, although none of its changes was lost.
+    const kept = await gateway.read([{ ...only(key), keys_only: true, revision: oldest }]);
+    if (lastChange(kept.ranges) >= from) {
+      yield { start: endOf(oldest - 1), upTo: after, events: [] };
+      return;
+    }
+    from = oldest + 1;
   }
 }
+
+const lastChange = ([range]: readonly RangeResponse[]): number => Number(range!.kvs?.[0]?.mod_revision ?? 0);
 
 /** Answers `.changes`. */
 export async function changesAfter(

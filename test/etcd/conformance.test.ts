@@ -199,6 +199,9 @@ describe.skipIf(LACKS_ETCD)("etcd alone", () => {
     await resumed.started();
     await db.flags.set("a", "2");
     expect(await take(resumed, 1)).toEqual([{ kind: "set", key: "a", value: "2" }]);
+    // Its position is compacted and it has missed a change, but that came after the compaction.
+    const late = (await open()).db.flags.watch({ from: watch.revision! });
+    expect(await take(late, 1)).toEqual([{ kind: "set", key: "a", value: "2" }]);
   });
 
   test("the command line creates, explains and drops, and the data stays", async () => {
