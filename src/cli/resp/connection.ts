@@ -1,6 +1,5 @@
 /** One connection to a node's RESP door, for the command line: answers come in the order of the commands. */
 import type { Socket } from "node:net";
-import { binaryString } from "../../core/bytes.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Address } from "../../core/world.ts";
 import type { NodeStatus } from "../../node/api.ts";
@@ -68,12 +67,11 @@ export function connectResp(
 ): Promise<Connection> {
   return new Promise((resolve, reject) => {
     const socket = openSocket(address, how);
-    socket.setTimeout(CONNECT_TIMEOUT_MS, () => {
-      socket.destroy(timedOut());
-    });
+    const giveUp = (): void => void socket.destroy(timedOut());
+    socket.setTimeout(CONNECT_TIMEOUT_MS, giveUp);
     socket.once("error", reject);
     socket.once(how.encrypted ? "secureConnect" : "connect", () => {
-      socket.off("error", reject);
+      socket.off("error", reject).off("timeout", giveUp);
       socket.setTimeout(0);
       resolve(new Connection(socket, address, replyTimeoutMs));
     });
@@ -180,23 +178,37 @@ class Connection implements RespConnection {
 /** A command as RESP sends it: an array of bulk strings. */
 export const encodeCommand = (args: Words): Uint8Array => encodeCommands([args]);
 
-/** Up to here, joining text is cheaper than another buffer. */
-const SHORT_BYTES = 128;
+/** The marker, a length and two line ends fit. */
+const FRAME_BYTES = 16;
 
+/** Byte by byte: for words as short as most are, that is faster than joining text or `Buffer.write`. */
 function encodeCommands(commands: readonly Words[]): Uint8Array {
-  const parts: Uint8Array[] = [];
-  let text = "";
+  let most = 0;
   for (const words of commands) {
-    text += `*${words.length}\r\n`;
+    most += FRAME_BYTES;
+    for (const word of words) most += FRAME_BYTES + (typeof word === "number" ? String(word) : word).length;
+  }
+  const out = Buffer.allocUnsafe(most);
+  let at = 0;
+  for (const words of commands) {
+    out[at] = 0x2a;
+    at = putLine(out, at + 1, String(words.length));
     for (const word of words) {
-      if (typeof word === "object" && word.length > SHORT_BYTES) {
-        parts.push(Buffer.from(`${text}$${word.length}\r\n`, "latin1"), word);
-        text = "\r\n";
-      } else {
-        const short = typeof word === "object" ? binaryString(word) : String(word);
-        text += `$${short.length}\r\n${short}\r\n`;
-      }
+      const content = typeof word === "number" ? String(word) : word;
+      out[at] = 0x24;
+      at = putLine(out, putLine(out, at + 1, String(content.length)), content);
     }
   }
-  return Buffer.concat([...parts, Buffer.from(text, "latin1")]);
+  return out.subarray(0, at);
+}
+
+/** Returns where it ends. */
+function putLine(out: Uint8Array, at: number, content: string | Uint8Array): number {
+  if (typeof content === "string")
+    for (let i = 0; i < content.length; i++) out[at + i] = content.charCodeAt(i);
+  else out.set(content, at);
+  const end = at + content.length;
+  out[end] = 0x0d;
+  out[end + 1] = 0x0a;
+  return end + 2;
 }

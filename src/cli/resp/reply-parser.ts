@@ -6,6 +6,7 @@ export class ProtocolError extends Error {
   override readonly name = "ProtocolError";
 }
 
+const SHORT_LINE = 12;
 const MAX_DEPTH = 32;
 const MAX_LENGTH = 512 * 1024 * 1024;
 
@@ -110,7 +111,7 @@ export class ReplyParser {
       if (this.#end - this.#offset > 65_536) throw new ProtocolError("a line of a reply does not end");
       throw new Incomplete(this.#end + 1);
     }
-    const line = this.#buffer.toString("utf8", this.#offset, at);
+    const line = textIn(this.#buffer, this.#offset, at);
     this.#offset = at + 2;
     return line;
   }
@@ -120,7 +121,7 @@ export class ReplyParser {
     const size = length(header);
     const end = this.#offset + size;
     if (end + 2 > this.#end) throw new Incomplete(end + 2);
-    const bytes = new Uint8Array(this.#buffer.subarray(this.#offset + skip, end));
+    const bytes = copyOf(this.#buffer, Math.min(this.#offset + skip, end), end);
     this.#offset = end + 2;
     return bytes;
   }
@@ -130,6 +131,21 @@ export class ReplyParser {
     for (let index = 0; index < count; index++) items.push(this.#value(depth + 1));
     return items;
   }
+}
+
+/** Most lines are a few ASCII characters, for which a call of the decoder costs more than the decoding. */
+function textIn(buffer: Buffer, from: number, to: number): string {
+  let text = "";
+  if (to - from <= SHORT_LINE)
+    for (let at = from; at < to && buffer[at]! < 0x80; at++) text += String.fromCharCode(buffer[at]!);
+  return text.length === to - from ? text : buffer.toString("utf8", from, to);
+}
+
+/** Short ones come from Node's pool: memory of their own is slow to allocate and to collect. */
+function copyOf(buffer: Buffer, from: number, to: number): Uint8Array {
+  const copy = Buffer.allocUnsafe(to - from);
+  buffer.copy(copy, 0, from, to);
+  return new Uint8Array(copy.buffer, copy.byteOffset, copy.length);
 }
 
 function length(text: string): number {
