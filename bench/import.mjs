@@ -37,7 +37,7 @@ function start(program, args) {
 }
 
 async function measure(title, args, onProgress = () => {}) {
-  const from = performance.now();
+  const [from, before] = [performance.now(), cluster.cpuOfAll().all];
   const child = start(process.execPath, ["--import", METER, MAIN, ...args, `--address=127.0.0.1:${port}`]);
   let [out, err] = ["", ""];
   child.stdout.on("data", (text) => (out += text));
@@ -46,8 +46,9 @@ async function measure(title, args, onProgress = () => {}) {
   const [summary, usage] = out.split("\n");
   const { userCPUTime, systemCPUTime, maxRSS } = JSON.parse(usage);
   const [seconds, cpu] = [(performance.now() - from) / 1e3, (userCPUTime + systemCPUTime) / 1e6];
+  const nodes = (cluster.cpuOfAll().all - before) / 1e6;
   console.log(
-    `${title.padEnd(18)} ${seconds.toFixed(1)} s; the tool: ${cpu.toFixed(1)} CPU-s, ${maxRSS >> 10} MiB; ${summary}`,
+    `${title.padEnd(18)} ${seconds.toFixed(1)} s; the tool: ${cpu.toFixed(1)} CPU-s, ${maxRSS >> 10} MiB; the nodes: ${nodes.toFixed(1)} CPU-s; ${summary}`,
   );
 }
 

@@ -130,6 +130,14 @@ describe.skipIf(!redisIsInstalled())("import and export", () => {
     );
   });
 
+  test("prefixes that name no keyspace yet are pointed out", async () => {
+    await stage.redis.mset(
+      ["cart:1", "user:1", "user:2", "likes:1", "No name:1", "plain"].flatMap((key) => [key, 1]),
+    );
+    const { err } = await stage.start(`import ${stage.url} --dry-run`).ended;
+    expect(err).toContain("default gets user:* (2), cart:* (1). Creating");
+  });
+
   test("a key whose later piece is too large replaces nothing", async () => {
     await stage.ok("keyspace create tiny --shards 1 --max-value-bytes 1024");
     await stage.kvorum.set("tiny:l", "old");
@@ -137,6 +145,28 @@ describe.skipIf(!redisIsInstalled())("import and export", () => {
     const lines = `${head},"value":[1]}\n${head},"append":true,"value":["${"x".repeat(2_000)}"]}`;
     expect(await stage.ok("import - --existing replace --skip-unsupported", lines)).toContain("1 KiB");
     expect(await stage.kvorum.get("tiny:l")).toBe("old");
+  });
+
+  test("a collection may be larger than the keyspace's largest value, and leaves without the keyspace's name", async () => {
+    const { redis, url } = stage;
+    await stage.ok("keyspace create narrow --shards 1 --max-value-bytes 1024");
+    await fill(redis, 8, 100);
+    await redis.del("long");
+    const expected = await contents(redis);
+    await stage.ok(`import ${url} --prefix narrow:`);
+    await redis.flushall();
+    await stage.ok(`export ${url} --keyspace narrow --match narrow:* --strip-keyspace`);
+    expect(await contents(redis)).toEqual(expected);
+    expect(await stage.fails("export - --strip-keyspace", "", 2)).toContain("Add --keyspace");
+  });
+
+  test("whoever keeps existing keys is not told to replace them, but what is incomplete", async () => {
+    const { redis, kvorum, url } = stage;
+    await kvorum.rpush("list", ...numbered(18).map((name) => name.padEnd(70_000)));
+    await redis.call("ACL", "SETUSER", "ann", "on", ">x", "~*", "+@all", "-rpush");
+    expect(await stage.fails(`export ${url.replace("//", "//ann:x@")} --existing keep`)).toContain(
+      'delete what may be incomplete ("list") and run it again\n',
+    );
   });
 
   test("several databases are neither mixed nor forgotten", async () => {

@@ -209,15 +209,50 @@ describe.skipIf(!redisIsInstalled())("a live import", () => {
     onTestFinished(() => second.close());
     await (await first.connect()).call("SET", "a", "1");
     let current = first;
-    const running = await following(
-      await unreliable(
-        () => `redis://${current.address}`,
-        () => false,
-      ),
+    const url = await unreliable(
+      () => `redis://${current.address}`,
+      () => false,
     );
+    const running = await following(url);
     current = second;
     await first.close();
     expect((await running.ended).err).toContain("has restarted with 0 of its 1 keys");
+    expect(await stage.fails(line(`${url} --live`))).toContain("has restarted with 0 of its 1 keys");
     expect(await stage.kvorum.get("a")).toBe("1");
+    await switched(await following(`${url} --accept-restart`));
+    expect(await keys()).toEqual([]);
+  });
+
+  test("a plain copy fails when Redis comes back empty", async () => {
+    const empty = await startRedis({});
+    onTestFinished(() => empty.close());
+    await stage.redis.set("a", 1);
+    let scans = 0;
+    const url = await unreliable(
+      () => (scans < 2 ? stage.url : `redis://${empty.address}`),
+      (request) => request.includes("SCAN") && ++scans === 2,
+    );
+    expect(await stage.fails(`import ${url}`)).toContain("has restarted with 0 of its 1 keys");
+  });
+
+  test("a key that expires unannounced, while writes are paused, does not stay for ever", async () => {
+    const { redis } = stage;
+    await redis.mset("brief", 1, "lasting", 1);
+    const running = await following(`${stage.url} --no-compare`);
+    onTestFinished(async () => void (await redis.client("UNPAUSE")));
+    await redis.multi().pexpire("brief", 400).call("CLIENT", "PAUSE", 600_000, "WRITE").exec();
+    await switched(running);
+    expect(await keys()).toEqual(["lasting"]);
+  });
+
+  test("evictions are followed and counted", async () => {
+    const { redis } = stage;
+    await redis.multi().setex("cached", 9_000, 1).set("lasting", 1).exec();
+    const running = await following();
+    await redis.config("SET", "maxmemory-policy", "volatile-lru");
+    await redis.config("SET", "maxmemory", 1);
+    await expect.poll(keys).toEqual(["lasting"]);
+    await redis.config("SET", "maxmemory", 0);
+    expect(await switched(running)).toContain("1 evicted by Redis");
   });
 });

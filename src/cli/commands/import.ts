@@ -55,6 +55,10 @@ export function defineImport(target: Command, context: CliContext): void {
       ]),
     )
     .option("--state <path>", `folder from which a live import resumes (default: ${DEFAULT_STATE})`)
+    .option(
+      "--accept-restart",
+      "resume although Redis has restarted without most keys, and delete those here",
+    )
     .option("--trust-notifications", "where Redis refuses CONFIG GET: notify-keyspace-events is EA")
     .action((from: string | undefined, flags: Flags) =>
       reported(flags, context, context.stdout, (report) => runImport(from, flags, context, report)),
@@ -74,6 +78,7 @@ export function defineImport(target: Command, context: CliContext): void {
 export function defineExport(target: Command, context: CliContext): void {
   withCommonOptions(target)
     .option("--keyspace <name>", "only the keys of this keyspace; without functions")
+    .option("--strip-keyspace", "take its name and the colon off every key")
     .action((to: string, flags: Flags) =>
       reported(flags, context, to === "-" ? context.stderr : context.stdout, (report) =>
         runExport(to, flags, context, report),

@@ -2,7 +2,7 @@
 import { Failure, type Reply } from "../../core/reply.ts";
 import { CliError } from "../failure.ts";
 import type { RespConnection } from "../resp/connection.ts";
-import { BATCH_KEYS } from "./items.ts";
+import { checkSurvival, type Life } from "./life.ts";
 import { Link, listOf, passes, textOf } from "./link.ts";
 import type { Report } from "./report.ts";
 import { infoField, type Server } from "./server.ts";
@@ -14,11 +14,14 @@ const SILENT =
   /^cmdstat_(flushdb|flushall|swapdb|replicaof|slaveof|config\|set|config\|resetstat):calls=\d+/gm;
 
 export class Changes {
-  /** Why changes may have been missed; null if none were. Whoever reconciles resets it first. */
+  /** Why changes may have been missed; null if none were. */
   gap: string | null = null;
-  /** Notifications of selected keys, apart from expiries. */
+  /** Notifications of selected keys, apart from expiries and evictions. */
   writes = 0;
   lastWritten = "";
+  evictions = 0;
+  /** As last seen, perhaps by an earlier run. */
+  life: Life | null = null;
   readonly #redis: Server;
   readonly #selects: (key: string) => boolean;
   readonly #trusted: boolean;
@@ -26,7 +29,7 @@ export class Changes {
   readonly #waiting = new Set<string>();
   #waitingBytes = 0;
   #channel: "keyevent" | "keyspace" | null = null;
-  #seen: { readonly life: string; readonly silent: string; readonly size: number } | null = null;
+  #silent: string | null = null;
 
   constructor(redis: Server, selects: (key: string) => boolean, trusted: boolean, report: Report) {
     this.#redis = redis;
@@ -40,14 +43,21 @@ export class Changes {
   }
 
   /** The oldest. A key that changes again from now on comes again. */
-  take(): string[] {
+  take(most: number): string[] {
     const keys: string[] = [];
     for (const key of this.#waiting) {
       this.#waiting.delete(key);
       this.#waitingBytes -= key.length + ENTRY_BYTES;
-      if (keys.push(key) === BATCH_KEYS) break;
+      if (keys.push(key) === most) break;
     }
     return keys;
+  }
+
+  /** For whoever is about to read all keys. */
+  reset(): void {
+    this.gap = null;
+    this.#waiting.clear();
+    this.#waitingBytes = 0;
   }
 
   /** Afterwards every earlier change is waiting, or there is a gap: the reply comes behind their notifications. */
@@ -70,17 +80,18 @@ export class Changes {
         `${link.name} is a replica, which may lag or reload without a notification`,
         "Follow its master.",
       );
-    const [life, size] = [infoField(info, "run_id"), Number(link.accepted(keys, "DBSIZE"))];
-    const silent = (info.match(SILENT) ?? []).toSorted().join();
-    const seen = this.#seen ?? { life, silent, size };
-    if (life !== seen.life && size < seen.size / 2)
-      throw new CliError(
-        `${link.name} has restarted with ${size} of its ${seen.size} keys`,
-        "Kvorum keeps its copies, without expiry. Running the import again deletes those that Redis lacks.",
-      );
+    const life = { id: infoField(info, "run_id"), keys: Number(link.accepted(keys, "DBSIZE")) };
+    checkSurvival(
+      this.#redis,
+      this.life ?? life,
+      life,
+      "Kvorum keeps its copies, without expiry. Bring the data back to Redis, or add --accept-restart to delete here what it lacks.",
+    );
     this.#checkSetting(listOf(setting)[1]);
-    if (silent !== seen.silent) this.gap ??= "Redis was flushed, swapped or reconfigured";
-    this.#seen = { life, silent, size };
+    const silent = (info.match(SILENT) ?? []).toSorted().join();
+    if (silent !== (this.#silent ?? silent)) this.gap ??= "Redis was flushed, swapped or reconfigured";
+    this.#silent = silent;
+    this.life = life;
   }
 
   #checkSetting(setting: Reply | undefined): void {
@@ -123,7 +134,8 @@ export class Changes {
 
   #note(key: string, event: string): void {
     if (event === "keymiss" || !this.#selects(key)) return;
-    if (event !== "expired") {
+    if (event === "evicted") this.evictions++;
+    else if (event !== "expired") {
       this.writes++;
       this.lastWritten = key;
     }

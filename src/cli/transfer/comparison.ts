@@ -2,10 +2,10 @@
 import { binaryBytes } from "../../core/bytes.ts";
 import { avalanche, hash64 } from "../../core/hash64.ts";
 import { encodeId } from "../../data/streams/ids.ts";
-import { BATCH_KEYS, type Items, type Piece } from "./items.ts";
+import { ahead, BATCH_KEYS, type Items, type Piece } from "./items.ts";
 import { pairsOf } from "./link.ts";
 import { NameSet } from "./name-set.ts";
-import { readKeys } from "./reading.ts";
+import { readExpecting } from "./reading.ts";
 import type { Server } from "./server.ts";
 
 /** The sum of the hashes of a key's elements. */
@@ -100,12 +100,13 @@ export async function* compare(
   items: Items,
   target: Server,
 ): AsyncGenerator<(readonly [key: string, difference: string | null])[]> {
-  for await (const batch of digests(items)) {
+  for await (const batch of ahead(digests(items))) {
     const found = new Map<string, Digest>();
     for await (const some of digests(
-      readKeys(
+      readExpecting(
         target,
-        batch.map(({ key }) => key),
+        batch.filter(({ type }) => type !== "string").map(({ key }) => key),
+        batch.filter(({ type }) => type === "string").map(({ key }) => key),
       ),
     ))
       for (const digest of some) found.set(digest.key, digest);

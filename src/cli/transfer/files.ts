@@ -34,7 +34,9 @@ export async function openFile(
       path = join(scratch(), "input");
       await pipeline(unpacked(input), createWriteStream(path));
     }
-    return /^(REDIS|VALKEY)/.test(await startOf(path))
+    const start = await startOf(path);
+    if (start === "") report.say(`note: ${name} is empty`);
+    return /^(REDIS|VALKEY)/.test(start)
       ? rdbFile(path, name, db, (text) => report.say(text))
       : jsonFile(path, name);
   } catch (error) {

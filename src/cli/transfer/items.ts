@@ -78,6 +78,17 @@ export async function* inBatches(items: Items): AsyncGenerator<Item[]> {
   if (batch.length > 0) yield batch;
 }
 
+/** Fetches the next while the caller works on one. */
+export async function* ahead<T>(source: AsyncIterator<T>): AsyncGenerator<T> {
+  for (let next = await source.next(); next.done !== true;) {
+    const coming = source.next();
+    // Thrown below, unless the caller has failed first.
+    coming.catch(() => undefined);
+    yield next.value;
+    next = await coming;
+  }
+}
+
 export const binaryOf = (text: string): string => Buffer.from(text).toString("latin1");
 
 export const asBuffer = (bytes: Uint8Array): Buffer =>

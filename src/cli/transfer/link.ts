@@ -1,4 +1,4 @@
-/** Pipelines to a server, through cut connections and elections. They are repeated whole, so they have to be idempotent. */
+/** Pipelines to a server, through cut connections and elections. Commands are repeated, so they have to be idempotent. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { binaryString } from "../../core/bytes.ts";
 import { ERRORS } from "../../core/errors.ts";
@@ -8,6 +8,9 @@ import type { RespConnection, Words } from "../resp/connection.ts";
 import type { Report } from "./report.ts";
 
 const PATIENCE_MS = 600_000;
+/** A node that has served nothing for so long may be cut off from the others: the next connection goes to another. */
+const STUCK_MS = 15_000;
+const FIRST_PAUSE_MS = 20;
 const LONGEST_PAUSE_MS = 2_000;
 /** The first words of errors that another attempt may not meet: Redis', then Kvorum's. */
 const PASSING: ReadonlySet<string> = new Set([
@@ -45,30 +48,47 @@ export class Link {
     if (this.#report.signal.aborted) this.#connection.close();
   }
 
-  /** Errors that last are among the replies. */
-  async all(commands: readonly Words[]): Promise<Reply[]> {
+  /** Replies of one attempt. Errors that last are among them. */
+  all(commands: readonly Words[]): Promise<Reply[]> {
+    return this.each(commands, () => 0);
+  }
+
+  /**
+   * Like `all`, but goes on at the first command that failed: a slow server may never finish the whole pipeline within its timeout.
+   * `startOf`: the first command that has to be repeated with that one.
+   */
+  async each(commands: readonly Words[], startOf = (failed: number): number => failed): Promise<Reply[]> {
     if (commands.length === 0) return [];
-    const deadline = performance.now() + PATIENCE_MS;
-    for (let pause = 20; ; pause = Math.min(2 * pause, LONGEST_PAUSE_MS)) {
+    let done: Reply[] = [];
+    let advancedAt = performance.now();
+    for (let pause = FIRST_PAUSE_MS; ; pause = Math.min(2 * pause, LONGEST_PAUSE_MS)) {
       this.#report.signal.throwIfAborted();
       let why: string;
+      let connection: RespConnection | null = null;
       try {
         if (this.#connection?.open !== true) await this.connect();
-        const replies = await this.#connection!.callAll(commands);
+        connection = this.#connection!;
+        const replies = done.concat(await connection.callAll(commands.slice(done.length)));
         const failure = replies.find(passes);
         if (failure === undefined) return replies;
         why = failure.message;
+        const next = startOf(replies.indexOf(failure));
+        if (next > done.length) [advancedAt, pause] = [performance.now(), FIRST_PAUSE_MS];
+        else if (performance.now() - advancedAt > STUCK_MS) connection.close();
+        done = replies.slice(0, next);
       } catch (error) {
-        if (error instanceof CliError && error.exitCode !== EXIT.unreachable) throw error;
+        if (connection === null && error instanceof CliError && error.exitCode !== EXIT.unreachable)
+          throw error;
         why = messageOf(error);
       }
-      if (performance.now() > deadline)
+      if (performance.now() - advancedAt > PATIENCE_MS)
         throw new CliError(
           `gave up on ${this.name}: ${why}`,
           "Run the command again when it is back.",
           EXIT.unreachable,
         );
-      this.#report.progress(`waiting for ${this.name}: ${why}`);
+      // The advice that follows the cause is for those who do not retry.
+      this.#report.progress(`waiting for ${this.name}: ${why.split(/[.;] /, 1)[0]}`);
       await sleep(pause);
     }
   }
@@ -82,7 +102,7 @@ export class Link {
   }
 
   async exist(keys: readonly string[]): Promise<boolean[]> {
-    const replies = await this.all(keys.map((key) => ["EXISTS", key]));
+    const replies = await this.each(keys.map((key) => ["EXISTS", key]));
     return replies.map((reply) => this.accepted(reply, "EXISTS") === 1);
   }
 

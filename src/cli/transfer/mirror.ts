@@ -10,14 +10,17 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { CliError } from "../failure.ts";
 import type { Changes } from "./changes.ts";
 import { compare } from "./comparison.ts";
-import { type Item, quoted } from "./items.ts";
+import { ahead, BATCH_KEYS, type Item, quoted } from "./items.ts";
+import { NameSet } from "./name-set.ts";
 import { headsOf, readKeys, scan } from "./reading.ts";
-import { Findings } from "./report.ts";
+import { type Counter, Findings } from "./report.ts";
 import type { Server } from "./server.ts";
 import type { State } from "./state.ts";
 import { type Transfer, verdict } from "./transfer.ts";
 import { write } from "./writing.ts";
 
+/** Several batches, so that one is read while another is written. */
+const ROUND_KEYS = 8 * BATCH_KEYS;
 const IDLE_MS = 20;
 const INSPECT_MS = 500;
 /** A switch begins only if nobody has written for so long. */
@@ -41,7 +44,7 @@ export class Mirror {
   /** Until a switch succeeds. Returns the verdict of its comparison. */
   async run(compares: boolean): Promise<string> {
     const [changes, transfer] = [this.#changes, this.#transfer];
-    await changes.barrier();
+    await this.#barrier();
     await this.#reconcile();
     for (;;) {
       await this.#follow();
@@ -57,12 +60,17 @@ export class Mirror {
     }
   }
 
+  async #barrier(): Promise<void> {
+    await this.#changes.barrier();
+    this.#state.remember(this.#changes.life!);
+  }
+
   /** Until a switch is wanted. */
   async #follow(): Promise<void> {
     const changes = this.#changes;
     const { report } = this.#transfer;
     for (let announced = false; ;) {
-      await changes.barrier();
+      await this.#barrier();
       if (changes.gap !== null) {
         report.say(`${changes.gap}: looking for differences`);
         await this.#reconcile();
@@ -81,7 +89,7 @@ export class Mirror {
         performance.now() < until && !this.#state.switchWanted;
       ) {
         report.progress(`following: ${changes.writes} changes seen, ${changes.waiting} keys behind`);
-        await (changes.waiting === 0 ? sleep(IDLE_MS) : this.#refresh(changes.take()));
+        await (changes.waiting === 0 ? sleep(IDLE_MS) : this.#refresh(changes.take(ROUND_KEYS)));
       }
     }
   }
@@ -105,70 +113,82 @@ export class Mirror {
     if (!compares) return "not compared";
     const differences = new Findings(transfer.report, "differs:");
     const compared = await transfer.compareAll(differences);
-    for await (const keys of this.#leftOver()) {
-      // Some have only just expired there.
-      await keptStill();
-      for (const { key } of await headsOf(transfer.target, keys))
-        differences.add(key, "deleted at the source");
-    }
     return (await keptStill()) ? verdict(compared, differences) : null;
   }
 
   async #setExpiries(): Promise<void> {
     const { target, choices, owned } = this.#transfer;
-    for await (const keys of this.#pass("setting expiries")) {
+    const present = new NameSet();
+    const count = await this.#counter("setting expiries");
+    for await (const keys of ahead(scan(this.#redis, this.#match))) {
+      count(keys.length);
       const heads = (await headsOf(this.#redis, keys)).filter(({ key }) => owned.has(choices.prefix + key));
+      for (const { key } of heads) present.add(key);
       await write(
         target,
         heads.flatMap(({ key, expiresAt }) =>
-          expiresAt === null ? [] : [["PEXPIREAT", choices.prefix + key, expiresAt]],
+          expiresAt === null ? [] : [[["PEXPIREAT", choices.prefix + key, expiresAt]]],
         ),
       );
       // Deliveries and acknowledgements send no notification.
       await this.#repair(heads.filter(({ type }) => type === "stream").map(({ key }) => key));
     }
+    // Under CLIENT PAUSE, keys expire without a notification.
+    await this.#deleteGone(present);
   }
 
   /** Writes only what is missing or different, and deletes what has gone. */
   async #reconcile(): Promise<void> {
     const fresh = this.#transfer.owned.size === 0;
-    this.#changes.gap = null;
-    for await (const keys of this.#pass(fresh ? "copying" : "reconciling")) {
-      await this.#repair(keys);
-      await this.#refresh(this.#changes.take());
+    this.#changes.reset();
+    const count = await this.#counter(fresh ? "copying" : "reconciling");
+    for await (const keys of this.#rounds()) {
+      await this.#repair(keys, count);
+      await this.#refresh(this.#changes.take(ROUND_KEYS));
     }
-    if (!fresh) for await (const keys of this.#leftOver()) await this.#delete(keys);
+    if (!fresh) await this.#deleteGone();
   }
 
-  async *#pass(doing: string): AsyncGenerator<string[]> {
-    const count = this.#transfer.report.counter(doing, Number(await this.#redis.link.call("DBSIZE")));
-    for await (const keys of scan(this.#redis, this.#match)) {
-      yield keys;
-      count(keys.length);
-    }
+  async #counter(doing: string): Promise<Counter> {
+    return this.#transfer.report.counter(doing, Number(await this.#redis.link.call("DBSIZE")));
   }
 
-  async #repair(keys: readonly string[]): Promise<void> {
+  async *#rounds(): AsyncGenerator<string[]> {
+    const round = new Set<string>();
+    for await (const keys of ahead(scan(this.#redis, this.#match))) {
+      for (const key of keys) round.add(key);
+      if (round.size < ROUND_KEYS) continue;
+      yield [...round];
+      round.clear();
+    }
+    yield [...round];
+  }
+
+  async #repair(keys: readonly string[], count?: Counter): Promise<void> {
     const transfer = this.#transfer;
     const { prefix } = transfer.choices;
     const known = keys.filter((key) => transfer.owned.has(prefix + key));
     const equal = new Set<string>();
     for await (const batch of compare(transfer.adapted(readKeys(this.#redis, known)), transfer.target))
       for (const [key, difference] of batch) if (difference === null) equal.add(key);
-    await this.#refresh(keys.filter((key) => !equal.has(prefix + key)));
+    count?.(equal.size);
+    await this.#refresh(
+      keys.filter((key) => !equal.has(prefix + key)),
+      count,
+    );
   }
 
   /** With those that wait now. */
   async #catchUp(): Promise<void> {
     for (let left = this.#changes.waiting; left > 0;) {
       this.#transfer.report.progress(`catching up: ${this.#changes.waiting} keys behind`);
-      const keys = this.#changes.take();
+      const keys = this.#changes.take(ROUND_KEYS);
       left -= keys.length;
       await this.#refresh(keys);
     }
   }
 
-  async #refresh(keys: readonly string[]): Promise<void> {
+  async #refresh(keys: readonly string[], count?: Counter): Promise<void> {
     if (keys.length === 0) return;
     const { choices, owned } = this.#transfer;
     const gone = new Set(keys);
@@ -178,19 +198,21 @@ export class Mirror {
         yield item;
       }
     }
-    await this.#transfer.copy(noted(readKeys(this.#redis, keys)));
+    await this.#transfer.copy(noted(readKeys(this.#redis, keys)), count);
     await this.#delete([...gone].map((key) => choices.prefix + key).filter((key) => owned.has(key)));
   }
 
-  /** Owned keys that the target has and the source has not. */
-  async *#leftOver(): AsyncGenerator<string[]> {
+  /** Deletes the owned keys that the source has not. It is not asked for those that are known to be `present`. */
+  async #deleteGone(present = new NameSet()): Promise<void> {
     const { choices, owned, report, target } = this.#transfer;
+    if (present.size === owned.size) return;
     const count = report.counter("looking for deleted keys", owned.size);
     for await (const keys of this.#state.keys()) {
-      const atSource = await this.#redis.link.exist(keys.map((key) => key.slice(choices.prefix.length)));
-      const gone = keys.filter((_, at) => !atSource[at]!);
+      const doubtful = keys.map((key) => key.slice(choices.prefix.length)).filter((key) => !present.has(key));
+      const atSource = await this.#redis.link.exist(doubtful);
+      const gone = doubtful.filter((_, at) => !atSource[at]!).map((key) => choices.prefix + key);
       const atTarget = await target.link.exist(gone);
-      if (atTarget.includes(true)) yield gone.filter((_, at) => atTarget[at]!);
+      await this.#delete(gone.filter((_, at) => atTarget[at]!));
       count(keys.length);
     }
   }
@@ -201,7 +223,7 @@ export class Mirror {
     await this.#changes.inspect();
     await write(
       this.#transfer.target,
-      keys.map((key) => ["UNLINK", key]),
+      keys.map((key) => [["UNLINK", key]]),
     );
   }
 }

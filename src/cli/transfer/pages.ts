@@ -1,5 +1,5 @@
 /** Reads a value of any size with ordinary commands, none of which holds up the server for long. */
-import type { Reply } from "../../core/reply.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
 import type { GroupValue, Pending, Value } from "../../data/rdb/value.ts";
 import { nearestDouble } from "../../data/sorted-sets/scores.ts";
 import { idReply, LAST_ID, parseId } from "../../data/streams/ids.ts";
@@ -16,6 +16,10 @@ const SCANS = { set: "SSCAN", hash: "HSCAN", zset: "ZSCAN" } as const;
 /** As many as fill a piece, if they are like the last ones. */
 const countAfter = (value: Value): number =>
   Math.min(PIECE_ELEMENTS, Math.ceil((countOf(value) * PIECE_BYTES) / bytesOf(value)));
+
+/** A cursor of Kvorum is known only to the node that made it. */
+export const isLostCursor = (reply: Reply | undefined): boolean =>
+  reply instanceof Failure && reply.message.startsWith("ERR unknown cursor");
 
 const idOf = (reply: Reply | undefined): bigint => (reply instanceof Uint8Array ? parseId(reply)! : 0n);
 
@@ -45,7 +49,9 @@ async function* scannedPages(ask: Ask, key: string, type: keyof typeof SCANS): A
   const seen = new NameSet();
   let [cursor, count] = ["0", FIRST_COUNT];
   do {
-    const [next, page] = listOf(await ask(SCANS[type], key, cursor, "COUNT", count));
+    let reply = await ask(SCANS[type], key, cursor, "COUNT", count);
+    if (isLostCursor(reply)) reply = await ask(SCANS[type], key, 0, "COUNT", count);
+    const [next, page] = listOf(reply);
     cursor = textOf(next) || "0";
     const flat = listOf<Uint8Array>(page);
     const fresh = (type === "set" ? flat.map((member) => [member]) : pairsOf(flat)).filter(([name]) =>

@@ -9,7 +9,7 @@ import { atOnce } from "../../data/work.ts";
 import type { Words } from "../resp/connection.ts";
 import { BATCH_BYTES, BATCH_KEYS, countOf, type Item, PIECE_BYTES, quoted } from "./items.ts";
 import { listOf, textOf } from "./link.ts";
-import { pagesOf } from "./pages.ts";
+import { isLostCursor, pagesOf } from "./pages.ts";
 import { infoField, mergesAt, type Server } from "./server.ts";
 
 /** So much of a string is fetched without asking for its length. */
@@ -43,7 +43,7 @@ export async function* scan({ link }: Server, match: string): AsyncGenerator<str
     ]);
     const before = life;
     life = infoField(textOf(info), "run_id");
-    if (cursor !== "0" && (life !== before || (page instanceof Failure && /cursor/i.test(page.message)))) {
+    if (cursor !== "0" && (life !== before || isLostCursor(page))) {
       cursor = "0";
       continue;
     }
@@ -60,7 +60,7 @@ export async function headsOf({ link, version }: Server, keys: readonly string[]
   const commands: Words[] = [];
   for (const key of keys) commands.push(["TYPE", key], [exact ? "PEXPIRETIME" : "PTTL", key]);
   if (!exact) commands.push(["TIME"]);
-  const replies = await link.all(commands);
+  const replies = await (exact ? link.each(commands) : link.all(commands));
   for (const reply of replies) link.accepted(reply, "to tell a key's type and expiry");
   const [seconds = 0, micros = 0] = exact ? [] : listOf(replies.at(-1)).map((part) => Number(textOf(part)));
   const base = seconds * 1_000 + Math.floor(micros / 1_000);
@@ -81,21 +81,47 @@ const whole = ({ key, expiresAt }: Head, value: Value): Item => ({
   expiresAt,
 });
 
+/** An empty reply to GETRANGE may also mean that there is no such key. */
+const isWholeString = (start: Reply | undefined): start is Uint8Array =>
+  start instanceof Uint8Array && start.length > 0 && start.length <= SHORT_BYTES;
+
+/** Like `readKeys`, but saves asking for the type of those that should be strings. */
+export async function* readExpecting(
+  server: Server,
+  others: readonly string[],
+  strings: readonly string[],
+): AsyncGenerator<Item> {
+  const rest = [...others];
+  const commands: Words[] = [];
+  if (server.version >= 700)
+    for (const key of strings) commands.push(["GETRANGE", key, 0, SHORT_BYTES], ["PEXPIRETIME", key]);
+  const replies = await server.link.each(commands);
+  for (const [at, key] of strings.entries()) {
+    const [bytes, time] = [replies[2 * at], replies[2 * at + 1]];
+    if (isWholeString(bytes) && typeof time === "number" && time !== -2)
+      yield whole({ key, type: "string", expiresAt: time < 0 ? null : time }, { type: "string", bytes });
+    else rest.push(key);
+  }
+  yield* readKeys(server, rest);
+}
+
 /** In any order. Keys that do not exist are left out. */
 export async function* readKeys(server: Server, keys: readonly string[]): AsyncGenerator<Item> {
-  const { link } = server;
-  const heads = await headsOf(server, keys);
-  const strings = heads.filter(({ type }) => type === "string");
-  const others = heads.filter(({ type }) => type !== "string");
-  const starts = await link.all(strings.map(({ key }) => ["GETRANGE", key, 0, SHORT_BYTES]));
-  for (const [at, head] of strings.entries()) {
-    const bytes = starts[at];
-    // An empty reply may also mean that the key has just gone.
-    if (bytes instanceof Uint8Array && bytes.length > 0 && bytes.length <= SHORT_BYTES)
-      yield whole(head, { type: "string", bytes });
-    else others.push(head);
+  for (let from = 0; from < keys.length; from += BATCH_KEYS) {
+    const heads = await headsOf(server, keys.slice(from, from + BATCH_KEYS));
+    const strings = heads.filter(({ type }) => type === "string");
+    const others = heads.filter(({ type }) => type !== "string");
+    const starts = await server.link.each(strings.map(({ key }) => ["GETRANGE", key, 0, SHORT_BYTES]));
+    for (const [at, head] of strings.entries()) {
+      const bytes = starts[at];
+      if (isWholeString(bytes)) yield whole(head, { type: "string", bytes });
+      else others.push(head);
+    }
+    yield* readBySize(server, others);
   }
+}
 
+async function* readBySize(server: Server, others: readonly Head[]): AsyncGenerator<Item> {
   const sizes = await sizesOf(server, others);
   const group: Head[] = [];
   let groupBytes = 0;
@@ -126,14 +152,14 @@ export async function* readKeys(server: Server, keys: readonly string[]): AsyncG
 async function sizesOf({ link, keyspaces }: Server, heads: readonly Head[]): Promise<Reply[]> {
   const weigh = ({ key, type }: Head): Words =>
     type === "string" ? ["STRLEN", key] : ["MEMORY", "USAGE", key];
-  if (keyspaces.size === 0) return link.all(heads.map(weigh));
-  const lengths = (await link.all(heads.map(({ key, type }) => [LENGTHS[type] ?? "EXISTS", key]))).map(
+  if (keyspaces.size === 0) return link.each(heads.map(weigh));
+  const lengths = (await link.each(heads.map(({ key, type }) => [LENGTHS[type] ?? "EXISTS", key]))).map(
     Number,
   );
   const sample = [...heads.keys()]
     .filter((at) => heads[at]!.type !== "string")
     .filter((at, nth) => lengths[at]! > SAMPLE.elements || nth < SAMPLE.first || nth % SAMPLE.every === 0);
-  const replies = await link.all(sample.map((at) => weigh(heads[at]!)));
+  const replies = await link.each(sample.map((at) => weigh(heads[at]!)));
   const weights = new Map(sample.map((at, nth) => [at, replies[nth]]));
   const perElement = Math.max(
     0,
@@ -150,7 +176,7 @@ async function* readSmall(server: Server, heads: readonly Head[]): AsyncGenerato
   const canDump = ({ key, type }: Head): boolean => type !== "string" && !mergesAt(server, key);
   const dumped = heads.filter(canDump);
   const rest = heads.filter((head) => !canDump(head));
-  const payloads = await server.link.all(dumped.map(({ key }) => ["DUMP", key]));
+  const payloads = await server.link.each(dumped.map(({ key }) => ["DUMP", key]));
   for (const [at, head] of dumped.entries()) {
     const value = decode(payloads[at]);
     if (value === null) rest.push(head);
@@ -177,16 +203,20 @@ function decode(payload: Reply | undefined): Value | null {
   }
 }
 
-async function* readInPages({ link, version }: Server, { key, type, expiresAt }: Head): AsyncGenerator<Item> {
+async function* readInPages(
+  { link, fieldsExpire }: Server,
+  { key, type, expiresAt }: Head,
+): AsyncGenerator<Item> {
   const ask = async (...words: Words): Promise<Reply> => {
     const reply = await link.attempt(...words);
+    if (isLostCursor(reply)) return reply;
     // The key has changed meanwhile, which a notification or the comparison will tell.
     if (reply instanceof Failure && /^(WRONGTYPE|NOGROUP|ERR no such key)/.test(reply.message)) return null;
     return link.accepted(reply, `${String(words[0])} of ${quoted(key)}`);
   };
   let offset = 0;
   for await (const value of pagesOf(ask, key, type as Value["type"])) {
-    if (value.type === "hash" && version >= 704) {
+    if (value.type === "hash" && fieldsExpire) {
       const fields = value.elements.filter((_, at) => at % 2 === 0);
       if (
         listOf(await ask("HPTTL", key, "FIELDS", fields.length, ...fields)).some((left) => Number(left) >= 0)

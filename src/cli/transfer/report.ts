@@ -9,6 +9,8 @@ import { NameSet } from "./name-set.ts";
 
 const NAMES_PER_REASON = 20;
 
+export type Counter = (keys: number) => void;
+
 export class Report {
   /** Aborted by Ctrl-C. */
   readonly signal: AbortSignal;
@@ -30,7 +32,7 @@ export class Report {
   }
 
   /** Returns what counts the keys of a pass. `total` is 0 if unknown. */
-  counter(doing: string, total: number): (keys: number) => void {
+  counter(doing: string, total: number): Counter {
     const start = performance.now();
     let done = 0;
     return (keys) => {

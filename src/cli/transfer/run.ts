@@ -8,15 +8,17 @@ import { CliError, usage } from "../failure.ts";
 import { respAddresses } from "../resp/resp-client.ts";
 import { plural } from "../text/units.ts";
 import { Changes } from "./changes.ts";
+import { openCluster } from "./cluster.ts";
 import { openFile, saveText } from "./files.ts";
 import { binaryOf, inBatches, quoted, type Source } from "./items.ts";
 import { libraryLine, pieceLine } from "./json-writer.ts";
 import { librariesOf } from "./libraries.ts";
+import { checkSurvival, lifeOf } from "./life.ts";
 import { Mirror } from "./mirror.ts";
 import { NameSet } from "./name-set.ts";
 import { readKeys, scan } from "./reading.ts";
 import { Findings, type Report } from "./report.ts";
-import { keyspaceOf, openCluster, openRedis, type RedisFlags, type Server } from "./server.ts";
+import { keyspaceOf, openRedis, type RedisFlags, type Server } from "./server.ts";
 import { State } from "./state.ts";
 import { type Choices, Transfer, verdict } from "./transfer.ts";
 
@@ -25,6 +27,7 @@ export interface Flags extends RedisFlags {
   readonly match?: string;
   readonly prefix?: string;
   readonly keyspace?: string;
+  readonly stripKeyspace?: true;
   readonly existing: Choices["existing"];
   readonly skipUnsupported?: true;
   readonly functions: boolean;
@@ -35,6 +38,7 @@ export interface Flags extends RedisFlags {
   readonly live?: true;
   readonly switch?: true;
   readonly state?: string;
+  readonly acceptRestart?: true;
   readonly trustNotifications?: true;
 }
 
@@ -45,7 +49,8 @@ const matchOf = (flags: Flags): string => binaryOf(flags.match ?? "*");
 
 const choicesOf = (flags: Flags): Choices => ({
   prefix: binaryOf(flags.prefix ?? ""),
-  selects: compileGlob(matchOf(flags)),
+  // The scan has matched the names that the keys had before.
+  selects: compileGlob(flags.stripKeyspace === true ? "*" : matchOf(flags)),
   existing: flags.existing,
   skipUnsupported: flags.skipUnsupported === true,
   functions: flags.functions && flags.match === undefined && flags.keyspace === undefined,
@@ -72,6 +77,15 @@ function serverSource(server: Server, flags: Flags): Source {
   };
 }
 
+function stripped(source: Source, length: number): Source {
+  return {
+    ...source,
+    async *items() {
+      for await (const item of source.items()) yield { ...item, key: item.key.slice(length) };
+    },
+  };
+}
+
 async function compared(transfer: Transfer): Promise<string> {
   const differences = new Findings(transfer.report, "differs:");
   return verdict(await transfer.compareAll(differences), differences);
@@ -85,7 +99,7 @@ async function copyOnce(source: Source, target: Server, flags: Flags, report: Re
   await transfer.copyLibraries();
   await transfer.copyAll().catch((error: unknown) => {
     if (transfer.owned.size > 0)
-      report.say(`${transfer.summary}; to complete the copy, run it again with --existing replace`);
+      report.say(`${transfer.summary}; to complete the copy, ${transfer.howToComplete}`);
     throw error;
   });
   const { summary } = transfer;
@@ -102,6 +116,8 @@ async function copyLive(
   const [choices, match, source] = [choicesOf(flags), matchOf(flags), serverSource(redis, flags)];
   const changes = new Changes(redis, choices.selects, flags.trustNotifications === true, report);
   await changes.inspect();
+  // Subscribes, which Redis may forbid.
+  await changes.barrier();
   if (flags.dryRun === true) return copyOnce(source, cluster, flags, report);
   state.open(
     `${redis.identity} to ${cluster.identity}, --match ${quoted(match)} --prefix ${quoted(choices.prefix)}`,
@@ -109,12 +125,14 @@ async function copyLive(
   try {
     const transfer = new Transfer(source, cluster, choices, state, report);
     transfer.holdsExpiry = true;
+    if (flags.acceptRestart !== true) changes.life = state.life ?? changes.life;
     for await (const keys of state.keys()) for (const key of keys) transfer.owned.add(key);
     if (state.begun) report.say(`resuming with ${plural(transfer.owned.size, "key")}`);
     else await transfer.check();
     await transfer.copyLibraries();
     const comparison = await new Mirror(redis, match, transfer, state, changes).run(flags.compare);
-    const summary = `switched: ${transfer.summary}; ${comparison}`;
+    const evicted = changes.evictions > 0 ? `, ${changes.evictions} evicted by Redis` : "";
+    const summary = `switched: ${transfer.summary}${evicted}; ${comparison}`;
     state.disown();
     state.answer(summary);
     return summary;
@@ -144,9 +162,17 @@ export async function runImport(
   const cluster = await openCluster(respAddresses(flags.address, context.env), report);
   if (isAddress(from)) {
     const redis = await openRedis(from, "source", flags, context.env, report);
-    return flags.live === true
-      ? copyLive(redis, cluster, state, flags, report)
-      : copyOnce(serverSource(redis, flags), cluster, flags, report);
+    if (flags.live === true) return copyLive(redis, cluster, state, flags, report);
+    const life = await lifeOf(redis);
+    const summary = await copyOnce(serverSource(redis, flags), cluster, flags, report);
+    // An empty source equals any target.
+    checkSurvival(
+      redis,
+      life,
+      await lifeOf(redis),
+      "The copy may not be complete. Bring the data back to Redis, and import it again.",
+    );
+    return summary;
   }
   let folder: string | undefined;
   const scratch = (): string => (folder = mkdtempSync(join(tmpdir(), "kvorum-import-")));
@@ -173,13 +199,16 @@ export async function runExport(
       "--dry-run and --compare-only are for an export to Redis",
       "To compare a file: kvorum import FILE --compare-only",
     );
+  if (flags.stripKeyspace === true && (flags.keyspace ?? "default") === "default")
+    throw usage("--strip-keyspace has no name to take off", "Add --keyspace, with one other than default.");
   const cluster = await openCluster(respAddresses(flags.address, context.env), report);
   if (flags.keyspace !== undefined && !cluster.keyspaces.has(flags.keyspace))
     throw usage(`there is no keyspace ${flags.keyspace}`, "See them with: kvorum keyspace list");
   for (const { name, conflicts } of cluster.keyspaces.values())
     if (conflicts === "siblings" && (flags.keyspace ?? name) === name)
       report.say(`of concurrent values in the keyspace ${name}, only the latest is exported`);
-  const source = serverSource(cluster, flags);
+  const whole = serverSource(cluster, flags);
+  const source = flags.stripKeyspace === true ? stripped(whole, `${flags.keyspace}:`.length) : whole;
   if (isAddress(to))
     return copyOnce(source, await openRedis(to, "target", flags, context.env, report), flags, report);
 

@@ -3,14 +3,13 @@ import { isMerging, isMonotonic, promisesOf } from "../../core/replications.ts";
 import { Failure } from "../../core/reply.ts";
 import type { Address } from "../../core/world.ts";
 import { nearestDouble } from "../../data/sorted-sets/scores.ts";
-import type { KeyspaceInfo, NodeStatus } from "../../node/api.ts";
+import type { KeyspaceInfo } from "../../node/api.ts";
 import { formatAddress, parseAddress } from "../../server/notation.ts";
 import { whyUnreachable } from "../door.ts";
 import type { Environment } from "../environment.ts";
 import { CliError, EXIT, usage } from "../failure.ts";
 import { firstLine, type Remote } from "../login.ts";
 import { connectResp, type RespConnection, type Words } from "../resp/connection.ts";
-import { connectFirst } from "../resp/resp-client.ts";
 import { loginOf } from "../target.ts";
 import { readTextFile } from "../text-file.ts";
 import { bytes, plural } from "../text/units.ts";
@@ -18,12 +17,14 @@ import { allStrings, binaryOf, type Piece } from "./items.ts";
 import { Link, passes, textOf } from "./link.ts";
 import type { Report } from "./report.ts";
 
-const REPLY_TIMEOUT_MS = 60_000;
+export const REPLY_TIMEOUT_MS = 60_000;
 
 export interface Server {
   readonly link: Link;
   /** Of the Redis whose commands it has: 602 for 6.2. */
   readonly version: number;
+  /** Whether the fields of a hash may have expiries of their own. */
+  readonly fieldsExpire: boolean;
   /** The same in every run. */
   readonly identity: string;
   /** A Redis has none. */
@@ -37,14 +38,6 @@ export interface RedisFlags {
   readonly redisCa?: string;
   readonly redisCert?: string;
   readonly redisKey?: string;
-}
-
-export async function openCluster(addresses: readonly Address[], report: Report): Promise<Server> {
-  const link = new Link("Kvorum", () => connectFirst(addresses, REPLY_TIMEOUT_MS), report);
-  await link.connect();
-  const status = JSON.parse(textOf(await link.call("KVORUM", "STATUS"))) as NodeStatus;
-  const keyspaces = new Map(status.keyspaces.map((keyspace) => [keyspace.name, keyspace]));
-  return { link, version: 700, identity: `cluster ${status.cluster}`, keyspaces, db: 0 };
 }
 
 const REDIS_URL = /^redis(s?):\/\/(?:[^@/]*@)?(\[[^\]@]+\]|[^:/@?#]+)(?::(\d+))?(?:\/(\d{1,9})?)?$/i;
@@ -133,7 +126,10 @@ export async function openRedis(
     );
     checkDatabases(link.name, new Map(sizes), chosen);
   }
-  return { link, version: 100 * major + minor, identity: `${link.name}/${db}`, keyspaces: new Map(), db };
+  const version = 100 * major + minor;
+  // Every Valkey calls itself Redis 7.2.
+  const fieldsExpire = version >= 704 || parseInt(infoField(info, "valkey_version")) >= 9;
+  return { link, version, fieldsExpire, identity: `${link.name}/${db}`, keyspaces: new Map(), db };
 }
 
 /** Neither mixes databases nor leaves one behind unasked. */

@@ -3,6 +3,7 @@
  *
  *   about    source, target and selection        keys     the keys that the import has written, or was about to
  *   pid      the process that runs it            switch   there while a switch is wanted; `outcome` is the answer
+ *   life     the run id of Redis and about how many keys it had
  */
 import {
   appendFileSync,
@@ -17,18 +18,20 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { CliError, codeOf, usage } from "../failure.ts";
+import { CliError, codeOf, messageOf, usage } from "../failure.ts";
 import { BATCH_KEYS } from "./items.ts";
 import { linesOf } from "./json-file.ts";
+import type { Life } from "./life.ts";
 import type { Report } from "./report.ts";
 
-type File = "about" | "keys" | "pid" | "switch" | "outcome";
+type File = "about" | "keys" | "life" | "pid" | "switch" | "outcome";
 const VERSION = "version 1";
 
 type Outcome = { readonly summary: string } | { readonly message: string; readonly advice: string };
 
 export class State {
   readonly folder: string;
+  #remembered: Life | null = null;
 
   constructor(folder: string) {
     this.folder = folder;
@@ -43,9 +46,25 @@ export class State {
     return existsSync(this.#path("switch"));
   }
 
+  get life(): Life | null {
+    const [, id, keys] = /^(\S*) (\d+)$/.exec(this.#read("life") ?? "") ?? [];
+    return id === undefined || !this.begun ? null : { id, keys: Number(keys) };
+  }
+
+  remember({ id, keys }: Life): void {
+    const known = this.#remembered;
+    if (known?.id === id && Math.abs(known.keys - keys) <= known.keys / 16) return;
+    writeFileSync(this.#path("life"), `${id} ${keys}`, { flush: true });
+    this.#remembered = { id, keys };
+  }
+
   open(about: string): void {
     const elsewhere = "Name another folder with --state.";
-    mkdirSync(this.folder, { recursive: true, mode: 0o700 });
+    try {
+      mkdirSync(this.folder, { recursive: true, mode: 0o700 });
+    } catch (error) {
+      throw usage(`cannot keep the import's state: ${messageOf(error)}`, elsewhere);
+    }
     const earlier = this.#read("about");
     if (earlier === null && readdirSync(this.folder).some((name) => name !== "outcome"))
       throw usage(`${this.folder} holds other files`, elsewhere);
@@ -87,7 +106,7 @@ export class State {
 
   close(): void {
     this.#remove("pid");
-    if (!this.begun) this.#remove("about", "switch");
+    if (!this.begun) this.#remove("life", "about", "switch");
     this.#tidy();
   }
 

@@ -3,11 +3,12 @@ import { CliError } from "../failure.ts";
 import type { Words } from "../resp/connection.ts";
 import { plural } from "../text/units.ts";
 import { compare } from "./comparison.ts";
-import { inBatches, type Item, type Items, type Source } from "./items.ts";
+import { Destinations } from "./destinations.ts";
+import { ahead, inBatches, type Item, type Items, quoted, type Source } from "./items.ts";
 import { lackingLibraries, libraryName, loadLibrary } from "./libraries.ts";
 import { NameSet } from "./name-set.ts";
-import { Findings, type Report } from "./report.ts";
-import { keyspaceOf, type Server, whyUnfit } from "./server.ts";
+import { type Counter, Findings, type Report } from "./report.ts";
+import { type Server, whyUnfit } from "./server.ts";
 import type { State } from "./state.ts";
 import { commandsFor, write } from "./writing.ts";
 
@@ -42,6 +43,8 @@ export class Transfer {
   readonly #ownLibraries = new Set<string>();
   readonly #expired = new NameSet();
   #written = 0;
+  /** Collections of the latest batch that are written by several commands, or may go on in the next. */
+  #unfinished: readonly string[] = [];
 
   constructor(source: Source, target: Server, choices: Choices, state: State | null, report: Report) {
     this.#source = source;
@@ -83,23 +86,18 @@ export class Transfer {
     const { target, report } = this;
     const count = report.counter("checking", this.total);
     const mayClash = this.choices.existing !== "replace" && (await target.link.attempt("DBSIZE")) !== 0;
-    const places = new Map<ReturnType<typeof keyspaceOf>, number>();
+    const destinations = new Destinations(target);
     this.total = 0;
-    for await (const batch of inBatches(this.adapted(this.#source.items()))) {
+    for await (const batch of ahead(inBatches(this.adapted(this.#source.items())))) {
       const keys = keysBegunIn(batch);
-      for (const key of keys) {
-        const keyspace = keyspaceOf(target, key);
-        places.set(keyspace, (places.get(keyspace) ?? 0) + 1);
-      }
+      for (const key of keys) destinations.add(key);
       if (mayClash) await this.#vacant(keys);
       // A file alone never lets the event loop see Ctrl-C.
       else await new Promise(setImmediate);
       this.total += keys.length;
       count(keys.length);
     }
-    for (const [keyspace, keys] of places)
-      if (keyspace !== undefined)
-        report.say(`${plural(keys, "key")} for the keyspace ${keyspace.name} (${keyspace.replication})`);
+    for (const line of destinations.lines()) report.say(line);
     this.#stopIfUnsettled();
     await this.#librariesToLoad();
   }
@@ -109,12 +107,19 @@ export class Transfer {
   }
 
   /** One batch is read while the one before is written. */
-  async copy(items: Items, count?: (keys: number) => void): Promise<void> {
-    const batches = inBatches(this.adapted(items));
-    for (let next = await batches.next(); next.done !== true;) {
-      count?.(keysBegunIn(next.value).length);
-      [, next] = await Promise.all([this.#store(next.value), batches.next()]);
+  async copy(items: Items, count?: Counter): Promise<void> {
+    for await (const batch of ahead(inBatches(this.adapted(items)))) {
+      count?.(keysBegunIn(batch).length);
+      await this.#store(batch);
     }
+  }
+
+  /** After `copyAll` has failed. */
+  get howToComplete(): string {
+    // `replace` would overwrite the very keys that were to be kept.
+    if (this.choices.existing !== "keep") return "run it again with --existing replace";
+    if (this.#unfinished.length === 0) return "run it again";
+    return `delete what may be incomplete (${this.#unfinished.map(quoted).join(", ")}) and run it again`;
   }
 
   async copyLibraries(): Promise<void> {
@@ -158,12 +163,18 @@ export class Transfer {
     this.state?.record(claimed);
     for (const key of claimed) owned.add(key);
     const ours = batch.filter(({ key }) => owned.has(key));
-    await write(
-      target,
-      ours.flatMap((item): Words[] =>
-        item.kind === "piece" ? commandsFor(target, item) : [["UNLINK", item.key]],
-      ),
+    const units = ours.map((item): Words[] =>
+      item.kind === "piece" ? commandsFor(target, item) : [["UNLINK", item.key]],
     );
+    const last = ours.filter(
+      (item) => item === batch.at(-1) && item.kind === "piece" && item.value.type !== "string",
+    );
+    const inSteps = ours.filter(
+      (item, at) => item.kind === "unfit" || item.offset > 0 || units[at]!.length > 1,
+    );
+    this.#unfinished = Array.from(new Set([...inSteps, ...last]), ({ key }) => key);
+    await write(target, units);
+    this.#unfinished = last.map(({ key }) => key);
     this.#written += keysBegunIn(ours).length;
   }
 

@@ -10,13 +10,23 @@ import { atOnce } from "../../data/work.ts";
 import type { Words } from "../resp/connection.ts";
 import { BATCH_BYTES, bytesOf, PIECE_ELEMENTS, type Piece, quoted } from "./items.ts";
 import { listOf } from "./link.ts";
-import { mergesAt, type Server } from "./server.ts";
+import { keyspaceOf, mergesAt, type Server } from "./server.ts";
 
 /** What a piece of a stream is answered the second time. */
 const DONE_BEFORE = /^BUSYGROUP|XADD is equal or smaller/;
 
-export async function write(server: Server, commands: readonly Words[]): Promise<void> {
-  (await server.link.all(commands)).forEach((reply, at) => {
+/** The commands of a unit are only repeated together. */
+export async function write(server: Server, units: readonly (readonly Words[])[]): Promise<void> {
+  const commands: Words[] = [];
+  const starts: number[] = [];
+  for (const unit of units) {
+    const start = commands.length;
+    for (const command of unit) {
+      commands.push(command);
+      starts.push(start);
+    }
+  }
+  (await server.link.each(commands, (failed) => starts[failed]!)).forEach((reply, at) => {
     for (const each of reply instanceof Failure ? [reply] : listOf(reply)) {
       if (!(each instanceof Failure) || DONE_BEFORE.test(each.message)) continue;
       const [name, first, second] = commands[commands[at]![0] === "EXEC" ? at - 1 : at]!;
@@ -36,7 +46,10 @@ export function commandsFor(server: Server, { key, value, offset, expiresAt }: P
   if (offset === 0 && modern && !mergesAt(server, key) && bytesOf(value) <= 2 * BATCH_BYTES) {
     const body = new ByteWriter();
     atOnce(writeValue(body, value));
-    return [["RESTORE", key, expiresAt ?? 0, atOnce(seal(body)), "REPLACE", "ABSTTL"]];
+    const payload = atOnce(seal(body));
+    // A keyspace takes the whole payload for one value.
+    if (payload.length <= (keyspaceOf(server, key)?.limits.maxValueBytes ?? Infinity))
+      return [["RESTORE", key, expiresAt ?? 0, payload, "REPLACE", "ABSTTL"]];
   }
   return [...(offset === 0 ? [["UNLINK", key]] : []), ...additions(server, key, value, offset), ...expiry];
 }

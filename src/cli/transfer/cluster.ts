@@ -1,0 +1,37 @@
+/** The cluster as a server: any of its nodes will do, also one that the command line does not name. */
+import type { Address } from "../../core/world.ts";
+import type { NodeStatus } from "../../node/api.ts";
+import { formatAddress, parseAddress } from "../../server/notation.ts";
+import { CliError, messageOf } from "../failure.ts";
+import { openConnection, type RespConnection, statusOver } from "../resp/connection.ts";
+import { connectFirst } from "../resp/resp-client.ts";
+import { Link, textOf } from "./link.ts";
+import type { Report } from "./report.ts";
+import { REPLY_TIMEOUT_MS, type Server } from "./server.ts";
+
+export async function openCluster(given: readonly Address[], report: Report): Promise<Server> {
+  const openGiven = (): Promise<RespConnection> => connectFirst(given, REPLY_TIMEOUT_MS);
+  let open = openGiven;
+  const link = new Link("Kvorum", () => open(), report);
+  await link.connect();
+  const status = JSON.parse(textOf(await link.call("KVORUM", "STATUS"))) as NodeStatus;
+  const others = status.nodes.flatMap(({ id, resp }) =>
+    id === status.id ? [] : (parseAddress(resp ?? "") ?? []),
+  );
+  const ways = [...others.map((address) => () => openConnection(address, REPLY_TIMEOUT_MS)), openGiven];
+  let turn = 0;
+  open = async () => {
+    const way = ways[turn++ % ways.length]!;
+    const connection = await way().catch((error: unknown) => {
+      // Only a `CliError` ends the attempts, and a node that is starting refuses logins too.
+      const lasts = way === openGiven && error instanceof CliError && error.message.includes("WRONGPASS");
+      throw lasts ? error : new Error(messageOf(error));
+    });
+    // Behind forwarded ports, the address that a node gives itself may lead to another cluster.
+    if ((await statusOver(connection))?.cluster === status.cluster) return connection;
+    connection.close();
+    throw new Error(`${formatAddress(connection.address)} is not of the same cluster`);
+  };
+  const keyspaces = new Map(status.keyspaces.map((keyspace) => [keyspace.name, keyspace]));
+  return { link, version: 700, fieldsExpire: false, identity: `cluster ${status.cluster}`, keyspaces, db: 0 };
+}

@@ -1,0 +1,20 @@
+/** Tells a Redis that has come back without its data from one whose keys were deleted. */
+import { CliError } from "../failure.ts";
+import { textOf } from "./link.ts";
+import { infoField, type Server } from "./server.ts";
+
+export interface Life {
+  /** New at each start. */
+  readonly id: string;
+  readonly keys: number;
+}
+
+export async function lifeOf({ link }: Server): Promise<Life> {
+  const [keys, info] = await link.all([["DBSIZE"], ["INFO", "server"]]);
+  return { id: infoField(textOf(info), "run_id"), keys: Number(link.accepted(keys, "DBSIZE")) };
+}
+
+export function checkSurvival({ link }: Server, before: Life, now: Life, advice: string): void {
+  if (now.id !== before.id && now.keys < before.keys / 2)
+    throw new CliError(`${link.name} has restarted with ${now.keys} of its ${before.keys} keys`, advice);
+}
