@@ -1,10 +1,11 @@
 /**
- * How long backup and restore take, what a second run stores, and how long a writer waits meanwhile.
+ * How long backup and restore take, what a second run stores, what following costs, and how long a writer waits meanwhile.
  *
  *   npm run build && node bench/backup.mjs [--keys 300000] [--nodes 3] [--shards 8] [--hashes]
  */
-import { execFile } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs, promisify } from "node:util";
@@ -37,6 +38,33 @@ try {
   await fill("later", Number(values.keys) / 100);
   await measure("after 1% more keys", "backup", directory);
   await measure("restore", "restore", directory, "--as", "copy");
+  await write("writes");
+  const follower = spawn(
+    process.execPath,
+    [
+      MAIN,
+      "backup",
+      `${directory}-followed`,
+      "--keyspace",
+      "default",
+      "--follow",
+      "--url",
+      `127.0.0.1:${PORT}`,
+    ],
+    { stdio: ["ignore", "pipe", "inherit"] },
+  );
+  const exit = once(follower, "exit");
+  await Promise.race([once(follower.stdout, "data"), exit]);
+  await write("writes while followed").finally(() => follower.kill());
+  await exit;
+  await measure(
+    "rebuilding the last moment",
+    "restore",
+    `${directory}-followed`,
+    "--as",
+    "moment",
+    "--dry-run",
+  );
 } finally {
   redis.disconnect();
   await cluster.stop();
@@ -53,6 +81,24 @@ async function fill(prefix, count) {
     if (values.hashes) await Promise.all(pairs.map(([key, value]) => redis.hset(key, "a", value, "b", 1)));
     else await redis.mset(pairs.flat());
   }
+}
+
+/** Fifty writers for five seconds. */
+async function write(title) {
+  const times = [];
+  const end = performance.now() + 5000;
+  const writer = async () => {
+    for (let sent = performance.now(); sent < end; sent = performance.now()) {
+      await redis.set(`hot:${Math.floor(Math.random() * 100_000)}`, String(sent).padEnd(100));
+      times.push(performance.now() - sent);
+    }
+  };
+  await Promise.all(Array.from({ length: 50 }, writer));
+  times.sort((a, b) => a - b);
+  const at = (share) => times[Math.floor(share * (times.length - 1))].toFixed(1);
+  console.log(
+    `${title}: ${Math.round(times.length / 5)}/s, p50 ${at(0.5)} ms, p99 ${at(0.99)} ms, slowest ${at(1)} ms\n`,
+  );
 }
 
 async function measure(title, ...args) {

@@ -34,6 +34,10 @@ export async function persist<T>(
   }
 }
 
+/** False: the signal came. */
+export const rest = (milliseconds: number, signal: AbortSignal): Promise<boolean> =>
+  sleep(Math.max(milliseconds, 0), true, { signal }).catch(() => false);
+
 /** At most `width` at a time. After a failure none is begun, and those under way end before it is thrown. */
 export async function inParallel<T, R>(
   items: readonly T[],

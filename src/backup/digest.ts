@@ -29,13 +29,19 @@ export async function digestOf(
   for (const chunk of shards.flat()) {
     for (const { key, elements, header } of decodeChunk(await repository.get(chunk))) {
       for (const element of elements) {
-        const { value, expiry } =
-          conflicts === null ? { value: element.value, expiry: 0 } : shownItem({ conflicts }, element);
+        const {
+          value,
+          expiry,
+          siblings = [],
+        } = conflicts === null
+          ? { value: element.value, expiry: 0, siblings: [] }
+          : shownItem({ conflicts }, element);
         if (!lives(expiry)) continue;
         hasItems = true;
         writer.binary(element.id);
         writer.bytes(value);
         writer.varint(expiry);
+        for (const sibling of siblings) writer.bytes(sibling.value);
       }
       if (header !== null) writer.binary(key.slice(keyPrefixOf(name).length));
       if (header !== null && conflicts === null)

@@ -7,11 +7,34 @@ const part = z.int().min(0).meta({ description: "Names a sequence of chunks." })
 export const cutRequestSchema = z.strictObject({
   keyspaces: z.array(z.string()).meta({ description: "None: the whole cluster." }),
   attempt: z.int().min(1).meta({ description: "Later attempts may pause writes for longer." }),
+  follow: z.boolean().exactOptional().meta({ description: "Also keep the changes from then on." }),
 });
 
 export const cutSchema = momentSchema.extend({
-  keyspaces: z.array(z.object({ spec: specSchema, commandNumber: z.int(), shards: z.array(part) })),
+  keyspaces: z.array(
+    z.object({
+      spec: specSchema,
+      commandNumber: z.int(),
+      shards: z.array(part),
+      origins: z
+        .array(z.object({ group: z.int(), part: part.nullable() }))
+        .exactOptional()
+        .meta({
+          description: "For each shard that is followed: what its changes build on, besides its keys.",
+        }),
+    }),
+  ),
   code: part.nullable(),
+  feed: z
+    .string()
+    .exactOptional()
+    .meta({ description: "Names the changes, which are read and released like a cut." }),
+});
+
+export const changesSchema = z.object({
+  time: z.int().nullable().meta({ description: "Null: the shards came to no common moment; ask again." }),
+  pauseMilliseconds: z.int(),
+  parts: z.array(part),
 });
 
 export const destinationSchema = z.strictObject({
@@ -39,6 +62,7 @@ export const tallySchema = z.object({
 
 export type CutRequest = z.infer<typeof cutRequestSchema>;
 export type Cut = z.infer<typeof cutSchema>;
+export type Changes = z.infer<typeof changesSchema>;
 export type Destination = z.infer<typeof destinationSchema>;
 export type Target = z.infer<typeof targetSchema>;
 export type Tally = z.infer<typeof tallySchema>;
@@ -49,6 +73,8 @@ export interface BackupEndpoint {
   cut(request: CutRequest): Promise<Cut>;
   /** Each index once, in order. Empty after the last. */
   chunk(cut: string, part: number, index: number): Promise<Uint8Array>;
+  /** Up to a new moment. The parts of the one before must have been read; after a failure the feed is of no use. */
+  changes(feed: string): Promise<Changes>;
   release(cut: string): Promise<void>;
 }
 

@@ -57,7 +57,15 @@ const chunks = z.array(z.string().regex(/^[0-9a-f]{64}$/));
 
 const manifestSchema = momentSchema.extend({
   keyspaces: z.array(
-    z.object({ spec: specSchema, commandNumber: count, keys: count, bytes: count, shards: z.array(chunks) }),
+    z.object({
+      spec: specSchema,
+      commandNumber: count,
+      keys: count,
+      bytes: count,
+      shards: z.array(chunks),
+      /** For each shard, if its changes are kept: chunks of changes with what they build on, besides its keys. */
+      origins: z.array(z.object({ group: count, chunks })).exactOptional(),
+    }),
   ),
   code: chunks,
 });
@@ -69,8 +77,12 @@ export type SavedKeyspace = Manifest["keyspaces"][number];
 
 export const sha256 = (data: Uint8Array | string): string => createHash("sha256").update(data).digest("hex");
 
+/** What an id begins with, so that ids sort by time. */
+export const stampOf = (time: number): string => new Date(time).toISOString().replace(/[-:.]/g, "");
+
 export const chunksOf = ({ keyspaces, code }: Pick<Manifest, "keyspaces" | "code">): string[] => [
   ...keyspaces.flatMap(({ shards }) => shards.flat()),
+  ...keyspaces.flatMap(({ origins = [] }) => origins.flatMap((origin) => origin.chunks)),
   ...code,
 ];
 

@@ -1,13 +1,12 @@
-/** A directory of backups: `manifests/ID.json`, and the `chunks/ab/SHA256.gz` that they share. */
+/** A directory of backups: `manifests/ID.json`, the `chunks/ab/SHA256.gz` that they share, and `changes/ID.log`. */
 import { randomUUID } from "node:crypto";
-import { access, mkdir, mkdtemp, open, readdir, readFile, rename, rm } from "node:fs/promises";
+import { access, mkdir, mkdtemp, open, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
-import { promisify } from "node:util";
-import { gunzip, gzip } from "node:zlib";
 import { inParallel } from "./attempts.ts";
-import { MOST_CHUNK_BYTES } from "./chunks.ts";
-import { BackupError, damaged, hasCode } from "./errors.ts";
+import { ChangeLog, ChangeLogWriter } from "./change-log.ts";
+import { compress, decompress } from "./compression.ts";
+import { BackupError, damaged, unlessMissing } from "./errors.ts";
 import { withLock } from "./lock.ts";
 import { chunksOf, decodeManifest, encodeManifest, type Manifest, sha256 } from "./manifest.ts";
 
@@ -21,24 +20,26 @@ export interface Sink {
 const FILES_AT_ONCE = 4;
 const MANIFEST_FILE = /^\d{8}T\d{9}Z-\w+\.json$/;
 const CHUNK_FILE = /^[0-9a-f]{64}\.gz/;
-
-export const compress = (chunk: Uint8Array): Promise<Buffer> =>
-  promisify(gzip)(chunk, { level: 3, chunkSize: 128 * 1024 });
+const LOG_FILE = /^\d{8}T\d{9}Z-\w+\.log$/;
 
 async function sync(path: string): Promise<void> {
   const handle = await open(path, "r");
   await handle.sync().finally(() => handle.close());
 }
 
-const namesIn = (directory: string): Promise<string[]> =>
-  readdir(directory, { recursive: true }).catch((error: unknown) => {
-    if (hasCode(error, "ENOENT")) return [];
-    throw error;
-  });
+const namesIn = async (directory: string): Promise<string[]> =>
+  (await unlessMissing(readdir(directory, { recursive: true }))) ?? [];
+
+async function required<T>(path: string, use: (path: string) => Promise<T>): Promise<T> {
+  const result = await unlessMissing(use(path));
+  if (result === null) throw damaged(`${path} is missing`);
+  return result;
+}
 
 export class Repository implements Sink {
   readonly directory: string;
   readonly #isDurable: boolean;
+  #confirmLock: (() => Promise<void>) | null = null;
 
   constructor(directory: string, isDurable = true) {
     this.directory = directory;
@@ -57,7 +58,14 @@ export class Repository implements Sink {
   /** For all that writes. */
   async exclusively<T>(work: () => Promise<T>): Promise<T> {
     await mkdir(join(this.directory, "chunks"), { recursive: true, mode: 0o700 });
-    return withLock(this.directory, work);
+    return withLock(this.directory, (confirm) => {
+      this.#confirmLock = confirm;
+      return work().finally(() => (this.#confirmLock = null));
+    });
+  }
+
+  async confirmLock(): Promise<void> {
+    await this.#confirmLock?.();
   }
 
   /** The oldest first. */
@@ -73,16 +81,33 @@ export class Repository implements Sink {
     return decodeManifest(await readFile(this.#manifestPath(id)), this.#manifestPath(id));
   }
 
+  /** Null: the backup was not followed. */
+  changes({ id, time, keyspaces }: Manifest): ChangeLog | null {
+    return keyspaces.some(({ origins }) => origins !== undefined)
+      ? new ChangeLog(this.#logPath(id), time)
+      : null;
+  }
+
+  async momentUpTo(manifest: Manifest, limit: number): Promise<number> {
+    return (await this.changes(manifest)?.momentUpTo(limit)) ?? manifest.time;
+  }
+
+  async beginChanges(id: string): Promise<ChangeLogWriter> {
+    const path = this.#logPath(id);
+    await this.#write(path, new Uint8Array(0));
+    await this.#sync([dirname(path)]);
+    return new ChangeLogWriter(await open(path, "a"));
+  }
+
+  removeChanges(id: string): Promise<void> {
+    return rm(this.#logPath(id), { force: true });
+  }
+
   /** Throws unless it matches its checksum. */
   async get(hash: string): Promise<Uint8Array> {
     const path = this.#chunkPath(hash);
-    const packed = await readFile(path).catch((error: unknown) => {
-      throw hasCode(error, "ENOENT") ? damaged(`${path} is missing`) : error;
-    });
-    const chunk = await promisify(gunzip)(packed, {
-      maxOutputLength: MOST_CHUNK_BYTES,
-      chunkSize: 128 * 1024,
-    }).catch((error: Error) => {
+    const packed = await required(path, (file) => readFile(file));
+    const chunk = await decompress(packed).catch((error: Error) => {
       throw damaged(`${path} cannot be unpacked (${error.message})`);
     });
     if (sha256(chunk) !== hash) throw damaged(`${path} does not match its checksum`);
@@ -118,8 +143,9 @@ export class Repository implements Sink {
   async commit(manifest: Manifest): Promise<void> {
     const paths = chunksOf(manifest).map((hash) => this.#chunkPath(hash));
     const path = this.#manifestPath(manifest.id);
-    await inParallel(paths, FILES_AT_ONCE, access);
+    await inParallel(paths, FILES_AT_ONCE, (chunk) => required(chunk, access));
     await this.#sync([...new Set(paths.map(dirname)), join(this.directory, "chunks"), this.directory]);
+    await this.confirmLock();
     await this.#write(path, encodeManifest(manifest));
     await this.#sync([dirname(path), this.directory]);
   }
@@ -128,9 +154,11 @@ export class Repository implements Sink {
    * Keeps the newest of each series, which is one cluster and choice of keyspaces: the backups of an empty replacement must not push
    * out those of the cluster that was lost. Removes nothing if a manifest cannot be read. Answers the ids that are gone.
    * `latest` was just taken, and counts as the newest even if a wrong clock has dated others after it.
+   * Whatever is needed to restore a time from `since` on stays too.
    */
-  async prune(keep: number, latest?: string): Promise<string[]> {
+  async prune(keep: number, latest?: string, since = Infinity): Promise<string[]> {
     const counts = new Map<string, number>();
+    const reach = new Map<string, number>();
     const needed = new Set<string>();
     const old: string[] = [];
     const ids = (await this.ids()).reverse().sort((a, b) => Number(b === latest) - Number(a === latest));
@@ -139,14 +167,25 @@ export class Repository implements Sink {
       const names = manifest.whole ? [] : manifest.keyspaces.map(({ spec }) => spec.name).sort();
       const series = [manifest.cluster, ...names].join(" ");
       counts.set(series, (counts.get(series) ?? 0) + 1);
-      if (counts.get(series)! > keep) old.push(id);
-      else for (const hash of chunksOf(manifest)) needed.add(`${hash}.gz`);
+      if (counts.get(series)! > keep && reach.get(series)! <= since) old.push(id);
+      else {
+        needed.add(`${id}.log`);
+        for (const hash of chunksOf(manifest)) needed.add(`${hash}.gz`);
+      }
+      reach.set(series, manifest.time);
     }
+    await this.confirmLock();
     for (const id of old) await rm(this.#manifestPath(id));
     if (old.length > 0) await this.#sync([join(this.directory, "manifests")]);
-    for (const name of await namesIn(join(this.directory, "chunks")))
-      if (CHUNK_FILE.test(basename(name)) && !needed.has(basename(name)))
-        await rm(join(this.directory, "chunks", name));
+    for (const [folder, pattern] of [
+      ["changes", LOG_FILE],
+      ["chunks", CHUNK_FILE],
+    ] as const)
+      for (const name of await namesIn(join(this.directory, folder))) {
+        if (!pattern.test(basename(name)) || needed.has(basename(name))) continue;
+        await this.confirmLock();
+        await rm(join(this.directory, folder, name));
+      }
     return old;
   }
 
@@ -157,14 +196,17 @@ export class Repository implements Sink {
   async #write(path: string, bytes: Uint8Array): Promise<void> {
     await mkdir(dirname(path), { recursive: true, mode: 0o700 });
     const unfinished = `${path}.${randomUUID()}.part`;
-    const file = await open(unfinished, "wx", 0o600);
     try {
-      await file.writeFile(bytes);
-      if (this.#isDurable) await file.sync();
-    } finally {
-      await file.close();
+      await writeFile(unfinished, bytes, { flag: "wx", mode: 0o600, flush: this.#isDurable });
+      await rename(unfinished, path);
+    } catch (error) {
+      await rm(unfinished, { force: true });
+      throw error;
     }
-    await rename(unfinished, path);
+  }
+
+  #logPath(id: string): string {
+    return join(this.directory, "changes", `${id}.log`);
   }
 
   #chunkPath(hash: string): string {

@@ -1,6 +1,5 @@
 /** Brings a backup into a cluster. All that can refuse is checked before the first write, and no write replaces a key. */
 import { isDeepStrictEqual } from "node:util";
-import { RECOVERY_LEAP } from "../core/recovery-leap.ts";
 import { isMerging, promisesOf } from "../core/replications.ts";
 import { summaryOf } from "../node/catalog/keyspace.ts";
 import { DEFAULT_KEYSPACE } from "../node/catalog/state.ts";
@@ -8,6 +7,7 @@ import { inParallel, persist, type Supervision } from "./attempts.ts";
 import { decodeChunk, encodeChunk } from "./chunks.ts";
 import { type Destination, emptyTally, type RestoreEndpoint, type Tally } from "./endpoint.ts";
 import { BackupError, Interruption } from "./errors.ts";
+import { HIGHEST_FLOOR } from "./fencing.ts";
 import { chunksOf, type Manifest, type SavedKeyspace, type Spec } from "./manifest.ts";
 import type { Repository } from "./repository.ts";
 
@@ -26,8 +26,8 @@ export interface Plan {
   readonly users: boolean;
   /** The destinations may have keys. */
   readonly merges: boolean;
-  /** Fencing tokens do not skip ahead, so that directories stay comparable. */
-  readonly isRehearsal?: boolean;
+  /** Command numbers go on above it. With 0, directories stay as they were, and can be compared. */
+  readonly floor: number;
 }
 
 export interface Restored {
@@ -38,30 +38,11 @@ export interface Restored {
 
 const SHARDS_AT_ONCE = 4;
 
-/** More than a shard can do. */
-const COMMANDS_PER_MS = 1000;
-/** Covers clocks that differ. */
-const LEAST_AGE_MS = 60_000;
-/** Directories multiply command numbers by 4,096, and the product has to stay a safe integer. */
-const MOST_SKIPPED = 2 ** 34;
-const HIGHEST_FLOOR = 2 ** 39;
-
 export const keyPrefixOf = (keyspace: string): string =>
   keyspace === DEFAULT_KEYSPACE ? "" : `${keyspace}:`;
 
 const renamed = ({ saved, into }: Transfer, key: string): string =>
   keyPrefixOf(into.name) + key.slice(keyPrefixOf(saved.spec.name).length);
-
-/**
- * The source went on giving out fencing tokens after the backup, and the resources that they guard remember them. It may also have been
- * recovered, which lifts all keyspaces above the highest.
- */
-function floorOf({ keyspaces, time }: Manifest): number {
-  const commandNumber = Math.max(0, ...keyspaces.map((saved) => saved.commandNumber));
-  const age = Date.now() - time;
-  const skipped = Math.min((Math.max(age, 0) + LEAST_AGE_MS) * COMMANDS_PER_MS, MOST_SKIPPED);
-  return Math.max(commandNumber, Math.min(commandNumber + RECOVERY_LEAP + skipped, HIGHEST_FLOOR));
-}
 
 function fits(saved: Spec, target: Spec): boolean {
   if (isMerging(saved.replication) || isMerging(target.replication))
@@ -99,7 +80,7 @@ export class Restore {
       if (hasKeys && !merges)
         throw new BackupError(
           `${into.name} already has keys${prefix === "" ? "" : " with this prefix"}, which may be newer; nothing was restored`,
-          `--merge adds only what is missing, and completes an interrupted restore. ${aside}`,
+          `--merge adds only what is missing. ${aside}`,
         );
     }
     const needed = chunksOf({
@@ -112,8 +93,10 @@ export class Restore {
   async run(): Promise<Restored> {
     const { manifest, transfers, code, users } = this.#plan;
     const notes = [...manifest.notes];
-    if (floorOf(manifest) >= HIGHEST_FLOOR)
-      notes.push("fencing tokens can skip no further: those given out since the backup may repeat");
+    if (this.#plan.floor >= HIGHEST_FLOOR)
+      notes.push(
+        "fencing tokens can skip no further: those given out since the backup may repeat, unless --tokens-above names the highest",
+      );
     const keyspaces: Restored["keyspaces"] = [];
     for (const { into } of transfers) {
       const spec = await this.#persist(() => this.#endpoint.create(into));
@@ -126,8 +109,6 @@ export class Restore {
       const { name } = transfer.into;
       const { restored, kept, expired, hidden } = await this.#keyspace(transfer);
       keyspaces.push({ name, restored, kept, expired });
-      if (transfer.into.conflicts === "siblings")
-        notes.push(`of siblings in ${name}, only the value that a plain read shows was restored`);
       if (hidden > 0)
         notes.push(`${hidden} keys of ${name} begin with the name of another keyspace, which hides them`);
     }
@@ -146,8 +127,8 @@ export class Restore {
     const { manifest } = this.#plan;
     const destination = {
       keyspace: into.name,
-      floor: this.#plan.isRehearsal === true ? 0 : floorOf(manifest),
-      token: `${manifest.id}/${saved.spec.name}`,
+      floor: this.#plan.floor,
+      token: `${manifest.id}/${manifest.time}/${saved.spec.name}`,
     };
     const total = emptyTally();
     await this.#persist(() => this.#endpoint.settle(destination));

@@ -4,9 +4,10 @@
  *     "kvorum backup 1\n" | (length u32 | SHA-256 | compressed chunk)* | length u32 | 32 zeros | manifest
  */
 import { MOST_CHUNK_BYTES } from "./chunks.ts";
+import { compress } from "./compression.ts";
 import { BackupError, damaged } from "./errors.ts";
 import { decodeManifest, encodeManifest } from "./manifest.ts";
-import { compress, type Repository, type Sink } from "./repository.ts";
+import type { Repository, Sink } from "./repository.ts";
 
 const NAME = "kvorum backup ";
 const MAGIC = `${NAME}1\n`;
@@ -59,7 +60,9 @@ export async function unpackStream(
   };
 
   const magic = (await upTo(MAGIC.length)).toString("latin1");
-  if (magic !== MAGIC)
+  if (magic === "")
+    throw new BackupError(`${name} is empty, and not a Kvorum backup`, "Check the command that wrote it.");
+  if (!MAGIC.startsWith(magic))
     throw magic.startsWith(NAME)
       ? new BackupError(
           `${name} has a newer format`,

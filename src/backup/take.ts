@@ -1,4 +1,5 @@
 /** Copies a cut into a sink. An interruption costs a new cut; the chunks that were stored are reused. */
+import { headerVersion } from "../data/header.ts";
 import { inParallel, persist, type Supervision } from "./attempts.ts";
 import { decodeChunk } from "./chunks.ts";
 import type { BackupEndpoint, Cut } from "./endpoint.ts";
@@ -14,16 +15,41 @@ export interface Taken {
   readonly addedBytes: number;
 }
 
-/** No `keyspaces`: the whole cluster. */
+/** `paxos` keyspaces have no command numbers: only their keys tell how far versions have got. */
+export function countInto(
+  size: Pick<SavedKeyspace, "keys" | "bytes" | "commandNumber">,
+  chunk: Uint8Array,
+): void {
+  size.bytes += chunk.length;
+  for (const { header } of decodeChunk(chunk)) {
+    if (header === null) continue;
+    size.keys++;
+    if (header.length > 0) size.commandNumber = Math.max(size.commandNumber, headerVersion(header));
+  }
+}
+
+export const releaseCut = (endpoint: BackupEndpoint, id: string): Promise<void> =>
+  endpoint.release(id).catch((error: unknown) => {
+    // A node that cannot be told lets go by itself.
+    if (!(error instanceof Interruption)) throw error;
+  });
+
+/** No `keyspaces`: the whole cluster. `follow` is given each cut before it is copied, and has to release its feed. */
 export async function takeBackup(
   endpoint: BackupEndpoint,
   keyspaces: string[],
   sink: Sink,
   supervision: Supervision,
+  follow?: (cut: Cut) => Promise<void>,
 ): Promise<Taken> {
   let addedBytes = 0;
 
-  async function copyPart(cut: Cut, part: number, onChunk?: (chunk: Uint8Array) => void): Promise<string[]> {
+  async function copyPart(
+    cut: Cut,
+    part: number | null,
+    onChunk?: (chunk: Uint8Array) => void,
+  ): Promise<string[]> {
+    if (part === null) return [];
     const hashes: string[] = [];
     for (let chunk = await endpoint.chunk(cut.id, part, 0); chunk.length > 0;) {
       supervision.signal.throwIfAborted();
@@ -38,30 +64,33 @@ export async function takeBackup(
     return hashes;
   }
 
-  async function copy(cut: Cut): Promise<Manifest> {
+  async function copy({ feed: _feed, ...cut }: Cut): Promise<Manifest> {
     const saved: SavedKeyspace[] = [];
-    for (const keyspace of cut.keyspaces) {
-      const size = { keys: 0, bytes: 0 };
+    for (const { origins, ...keyspace } of cut.keyspaces) {
+      const size = { keys: 0, bytes: 0, commandNumber: keyspace.commandNumber };
       const count = (chunk: Uint8Array): void => {
-        size.keys += decodeChunk(chunk).filter(({ header }) => header !== null).length;
-        size.bytes += chunk.length;
+        countInto(size, chunk);
         supervision.onProgress(`copying ${keyspace.spec.name}: ${size.keys} keys`);
       };
       const shards = await inParallel(keyspace.shards, SHARDS_AT_ONCE, (part) => copyPart(cut, part, count));
-      saved.push({ ...keyspace, ...size, shards });
+      const followed = origins && {
+        origins: await inParallel(origins, SHARDS_AT_ONCE, async ({ group, part }) => ({
+          group,
+          chunks: await copyPart(cut, part),
+        })),
+      };
+      saved.push({ ...keyspace, ...size, shards, ...followed });
     }
-    return { ...cut, keyspaces: saved, code: cut.code === null ? [] : await copyPart(cut, cut.code) };
+    return { ...cut, keyspaces: saved, code: await copyPart(cut, cut.code) };
   }
 
   const manifest = await persist(supervision, async (attempt) => {
-    const cut = await endpoint.cut({ keyspaces, attempt });
+    const cut = await endpoint.cut({ keyspaces, attempt, ...(follow && { follow: true }) });
     try {
+      await follow?.(cut);
       return await copy(cut);
     } finally {
-      await endpoint.release(cut.id).catch((error: unknown) => {
-        // A node that cannot be told lets go by itself.
-        if (!(error instanceof Interruption)) throw error;
-      });
+      await releaseCut(endpoint, cut.id);
     }
   });
   await sink.commit(manifest);

@@ -39,6 +39,13 @@ export function replicaOf(node: NodeId, life: number): ReplicaId {
   return replicaId(life * NODES_IN_REPLICA_IDS + node);
 }
 
+/** A further name under which only this replica writes: another life of its node, as unlikely to be drawn as its own. */
+export const aliasOf = (replica: ReplicaId, rank: number): ReplicaId =>
+  replicaOf(
+    nodeId(replica % NODES_IN_REPLICA_IDS),
+    (Math.floor(replica / NODES_IN_REPLICA_IDS) + rank) % LIVES,
+  );
+
 const NODES_IN_REPLICA_IDS = 2 ** 22;
 const LIVES = 2 ** 31;
 

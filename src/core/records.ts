@@ -55,3 +55,6 @@ export interface LoadedRange {
   /** The range goes on beyond the last entry. */
   readonly more: boolean;
 }
+
+/** Is shown every record that is written; null: deleted. */
+export type RecordTap = (space: string, id: string, value: Uint8Array | null) => void;

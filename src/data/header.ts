@@ -181,6 +181,8 @@ export function isKeySpace(space: string): boolean {
   return space.length === 5 && space.startsWith("k");
 }
 
+export const isElementSpace = (space: string): boolean => space.length === 9 && space.startsWith("e");
+
 /** Types whose keys can be listed without a scan. */
 export const INDEXED_TYPES = [QUEUE, LEDGER, DIRECTORY, LOCK] as const;
 export type IndexedType = (typeof INDEXED_TYPES)[number];

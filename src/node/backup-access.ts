@@ -1,6 +1,6 @@
 /** What backup and restore (`src/server/backup`) need of a node's insides. */
 import type { GroupId } from "../core/ids.ts";
-import type { LoadedRange, RangeRequest } from "../core/records.ts";
+import type { LoadedRange, RangeRequest, RecordTap } from "../core/records.ts";
 import type { Reply } from "../core/reply.ts";
 import type { Done } from "../core/world.ts";
 import type { CommandCall } from "../data/contract.ts";
@@ -17,11 +17,21 @@ export interface ShardSnapshot {
   release(): void;
 }
 
+/** Of `ShardRecords`. */
+export interface ReplicaRecords {
+  readonly meta: Uint8Array;
+  readonly isAtRest: boolean;
+  readonly generation: number;
+  tap(tap: RecordTap): () => void;
+}
+
 export interface BackupAccess {
   readonly catalog: Catalog;
   readonly pause: Pick<WritePause, "begin" | "end">;
   /** Of the replica here. */
   snapshot(group: GroupId, done: Done<ShardSnapshot>): void;
+  /** Null: there is no working replica here. */
+  records(group: GroupId): ReplicaRecords | null;
   /** Asks exactly this shard, whatever the keys and their sizes. */
   ask(group: GroupId, call: CommandCall, done: (reply: Reply) => void): void;
   /** True: the catalog here now has every change from before this call. */

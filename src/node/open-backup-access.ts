@@ -12,6 +12,7 @@ export const backupAccess = (requests: Requests, running: Running, catalog: Cata
     if (running.replicas.get(group)?.failure === null) running.state.exportSnapshot(group, done);
     else done(new DiskError("missing", "state", "it has no working replica"));
   },
+  records: (group) => (running.replicas.get(group)?.failure === null ? running.state.openGroup(group) : null),
   ask: (group, call, done) => requests.askShard(group, call, {}, done),
   confirmCatalog: (done) => running.readCatalog(done),
 });

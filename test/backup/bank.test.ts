@@ -2,10 +2,12 @@
 import { expect, onTestFinished, test } from "vitest";
 import { decodeChunk } from "../../src/backup/chunks.ts";
 import { digestOf } from "../../src/backup/digest.ts";
-import { chunksOf, type Manifest } from "../../src/backup/manifest.ts";
+import { Follower } from "../../src/backup/follower.ts";
+import type { Manifest } from "../../src/backup/manifest.ts";
 import { Repository, type Sink } from "../../src/backup/repository.ts";
 import { Restore } from "../../src/backup/restore.ts";
 import { takeBackup } from "../../src/backup/take.ts";
+import { withPoint } from "../../src/cli/backup/choose.ts";
 import { withCluster } from "../../src/cli/backup/remote.ts";
 import { binaryString } from "../../src/core/bytes.ts";
 import { stringValue } from "../../src/data/header.ts";
@@ -36,7 +38,9 @@ const succeeds = (request: Promise<unknown>): Promise<boolean> =>
   );
 
 async function checkBooks(repository: Repository, manifest: Manifest): Promise<void> {
-  const chunks = await Promise.all(chunksOf(manifest).map((hash) => repository.get(hash)));
+  const chunks = await Promise.all(
+    manifest.keyspaces.flatMap(({ shards }) => shards.flat()).map((hash) => repository.get(hash)),
+  );
   const pieces = chunks.flatMap(decodeChunk);
   const valueOf = (name: string): number =>
     Number(binaryString(stringValue(pieces.find(({ key }) => key === name)!.header!)));
@@ -47,7 +51,7 @@ async function checkBooks(repository: Repository, manifest: Manifest): Promise<v
   expect(CHAIN.map(valueOf)).toEqual(CHAIN.map(valueOf).sort((a, b) => b - a));
 }
 
-test("every backup balances, and is restored as it was", async () => {
+test("every backup and every moment after it balances, and is restored as it was", async () => {
   const cluster = await TestCluster.create(3);
   onTestFinished(() => cluster.end());
   cluster.start();
@@ -107,9 +111,21 @@ test("every backup balances, and is restored as it was", async () => {
     withCluster(urls, async (endpoint) => {
       const take = async (sink: Sink = repository) =>
         (await takeBackup(endpoint, [], sink, supervision)).manifest;
-      for (let round = 0; round < extent({ gate: 2, soak: 15 }); round++) {
+      for (let round = 0; round < extent({ gate: 2, soak: 8 }); round++) {
         await expect.poll(() => load.transfers).toBeGreaterThan(load.transfers + 3);
-        await checkBooks(repository, await take());
+        let follower: Follower | undefined;
+        const { manifest } = await takeBackup(endpoint, [], repository, supervision, async (cut) => {
+          await follower?.stop();
+          follower = new Follower(endpoint, cut, await repository.beginChanges(cut.id), 100);
+        });
+        const times = new Set([manifest.time]);
+        // A stall may end it early.
+        while (
+          times.add(follower!.reached).size < 3 &&
+          (await Promise.race([follower!.ended, sleep(20)])) === undefined
+        );
+        await follower!.stop();
+        for (const time of times) await withPoint(repository, { manifest, time }, supervision, checkBooks);
       }
 
       await cluster.untilWhole();
@@ -130,7 +146,7 @@ test("every backup balances, and is restored as it was", async () => {
       await new Restore(
         endpoint,
         repository,
-        { manifest, transfers, code: false, users: false, merges: false },
+        { manifest, transfers, code: false, users: false, merges: false, floor: 1e10 },
         killing,
       ).run();
       expect(retries).not.toEqual([]);

@@ -13,18 +13,24 @@ import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { encodeChunk } from "../../src/backup/chunks.ts";
 import { emptyTally } from "../../src/backup/endpoint.ts";
 import { BackupError } from "../../src/backup/errors.ts";
+import type { Manifest } from "../../src/backup/manifest.ts";
+import { Repository } from "../../src/backup/repository.ts";
+import { choosePoint, withPoint } from "../../src/cli/backup/choose.ts";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { RECOVERY_LEAP } from "../../src/core/recovery-leap.ts";
+import { linkTo, type Piece } from "../../src/data/backup/pieces.ts";
+import { newCollectionHeader, SET } from "../../src/data/header.ts";
 import { createNode } from "../../src/embedded/create-node.ts";
 import { Restores } from "../../src/server/backup/restores.ts";
 import { PATIENCE_MS } from "../patience.ts";
 
 const page = readFileSync(new URL("../../docs/BACKUP.md", import.meta.url), "utf8");
-const [taking, restoring, streaming, scheduling, inUse] = [...page.matchAll(/```sh\n([^`]*)\n```/g)].map(
-  ([, block]) => block!.split("\n"),
-);
+const [taking, restoring, streaming, scheduling, inUse, following] = [
+  ...page.matchAll(/```sh\n([^`]*)\n```/g),
+].map(([, block]) => block!.split("\n"));
 const root = mkdtempSync(join(tmpdir(), "kvorum-backups-"));
 const closers: (() => unknown)[] = [];
 const PASSWORD = "a-long-password";
@@ -49,7 +55,7 @@ async function start() {
     () => redis.disconnect(),
     () => node.close(),
   );
-  const env = { KVORUM_URL: node.addresses.http! };
+  const env = { KVORUM_URL: node.addresses.http!, XDG_STATE_HOME: join(root, "state") };
   async function cli(line: string, user?: string): Promise<string> {
     const words = wordsOf(line);
     const [sign, file] = / [<>] /.test(line) ? words.splice(-2) : [];
@@ -153,6 +159,20 @@ test("a new cluster gets every kind of key, and fencing tokens go on above those
   expect(await lease(target)).toBeGreaterThan((await lease(source)) + 1_000_000);
   expect(filesOf("backups").filter((file) => (statSync(file).mode & 0o077) !== 0)).toEqual([]);
 
+  const versionOf = async (key: string): Promise<number> => {
+    const { headers } = await fetch(`http://${target.env.KVORUM_URL}/v1/keyspaces/flags/keys/${key}`);
+    return Number(/\d+/.exec(headers.get("etag")!)![0]);
+  };
+  expect(await versionOf("b")).toBeGreaterThan(RECOVERY_LEAP);
+  let fresh = 0;
+  await expect
+    .poll(() => target.redis.set(`flags:new${++fresh}`, "x").then(() => versionOf(`new${fresh}`)), {
+      interval: 500,
+    })
+    .toBeGreaterThan(RECOVERY_LEAP);
+  await target.cli("restore backups --keyspace events --as fenced --tokens-above 400000000000");
+  expect(await target.send("lock.acquire fenced:l me 100")).toBeGreaterThan(4e11);
+
   const changed = ["carts:eu:1", "likes:n", "flags:b"];
   for (const key of changed) await target.redis.set(key, "newer");
   await target.redis.del("carts:eu:é", "carts:us:1");
@@ -220,8 +240,114 @@ test("a restore is continued after an interruption, and sends a collection again
   loseOneChunk(() => Promise.reject(new BackupError("the disk is full", "")));
   await expect(source.cli(line)).rejects.toThrow(/incomplete[^]*--merge/);
   loseOneChunk(async () => emptyTally());
-  expect(await source.cli(`${line} --merge`)).toContain("again: 1 key restored");
+  expect(await source.cli(line)).toContain("again: 1 key restored");
   expect(await source.redis.smembers("again:huge")).toHaveLength(MEMBERS);
+});
+
+test("the same command continues with the same backup, and only until it has succeeded", async () => {
+  const line = "restore backups-c --as continued";
+  const { id } = await backUp("backups-c --keyspace events");
+  loseOneChunk(() => Promise.reject(new BackupError("the disk is full", "")));
+  await expect(source.cli(line)).rejects.toThrow("incomplete");
+  await source.redis.set("continued:other", 1);
+  await backUp("backups-c --keyspace events");
+  await expect(source.cli(`${line} --at ${id}`)).rejects.toThrow("already has keys");
+  expect(await source.cli(line)).toMatch(new RegExp(`${id}[^]*1 key restored`));
+  await expect(source.cli(line)).rejects.toThrow("already has keys");
+});
+
+test("a damaged manifest does not hide the backups before it", async () => {
+  const first = await backUp("backups-m --keyspace best");
+  writeFileSync(join(root, "backups-m/manifests/29990101T000000000Z-0.json"), "{");
+  const line = "restore backups-m --as earlier --dry-run";
+  await expect(source.cli(line)).rejects.toThrow("is not a manifest");
+  expect(await source.cli(`${line} --at ${first.time}`)).toContain(first.id);
+});
+
+test("every moment of --follow equals a backup taken then, and outlives a dropped keyspace", async () => {
+  const { cli, send, redis, env } = await start();
+  for (const keyspace of KEYSPACES) await cli(`keyspace create ${keyspace}`);
+  await redis.sadd(
+    "{s}old",
+    Array.from({ length: 700 }, (_, i) => String(i).padEnd(1000, "x")),
+  );
+  await send("sadd likes:old a b");
+  // A collection that is half restored when the first backup is taken.
+  const half = { key: "staged", follows: "", elements: [{ id: "a", value: Buffer.alloc(0) }], header: null };
+  const other = {
+    ...half,
+    follows: linkTo(half),
+    elements: [{ id: "b", value: Buffer.alloc(0) }],
+    header: newCollectionHeader(SET, 1, 2),
+  };
+  const stage = (piece: Piece) =>
+    fetch(`http://${env.KVORUM_URL}/v1/restore/keys?keyspace=default&floor=0&token=t`, {
+      method: "POST",
+      headers: { "content-type": "application/octet-stream" },
+      body: Buffer.from(encodeChunk([piece])),
+    }).then((answer) => answer.json());
+  await stage(half);
+
+  const { run, printed, signal, err } = fakeProcess({ env });
+  const lines = following!.map((line) => line.replace("backups", "backups-f"));
+  const ended = run(...wordsOf(`${lines[0]!.replace("48", "1")} --resolution 100ms`));
+  onTestFinished(() => signal("SIGTERM"));
+  await printed(/^backup /);
+  const [followed, plain] = ["backups-f", "backups-p"].map((name) => new Repository(join(root, name))) as [
+    Repository,
+    Repository,
+  ];
+  const nextMoment = async (): Promise<string> => {
+    const newest = async () => (await choosePoint(followed, [], undefined)).time;
+    // Twice: replicas that merge are marked before a moment's time is read.
+    for (const _ of [1, 2]) await expect.poll(newest).toBeGreaterThan(Date.now());
+    return new Date(await newest()).toISOString();
+  };
+  const sendAll = (...writes: string[]) => Promise.all(writes.map(send));
+  const moments: { at: string; id: string }[] = [];
+  expect(await stage(other)).toMatchObject({ restored: 1 });
+  for (const step of [
+    () =>
+      sendAll(...STORIES.map(([write]) => write).filter((write) => !/flags:|directory|ledger/.test(write))),
+    () =>
+      sendAll(
+        "rename {s}old {s}new",
+        "sadd {s}new y",
+        "hset {s}old f v",
+        "lpop list",
+        "srem likes:old a",
+        "del likes:h carts:us:1",
+      ),
+    () => redis.set(Buffer.from([0xff, 0, 0xfe]), Buffer.alloc(1_500_000, "large")),
+    () => sendAll("flushall", "rpush list anew", "ledger.append log a"),
+  ]) {
+    await step();
+    const at = await nextMoment();
+    moments.push({ at, id: (JSON.parse(await cli("backup backups-p --json")) as { id: string }).id });
+  }
+  await cli("keyspace drop carts --yes");
+  await nextMoment();
+  signal("SIGTERM");
+  expect(await ended).toBe(0);
+  expect(err()).toMatch(/flags \(paxos\) are not kept[^]*again from the next backup/);
+
+  const quiet = { signal: new AbortController().signal, patience: 0, onRetry() {}, onProgress() {} };
+  const contentOf = ({ keyspaces }: Manifest) =>
+    keyspaces.map(({ spec, keys, shards }) => [spec.name, keys, shards]);
+  for (const { at, id } of moments) {
+    const replayed = await withPoint(
+      followed,
+      await choosePoint(followed, [], at),
+      quiet,
+      async (_, manifest) => manifest,
+    );
+    expect(contentOf(replayed)).toEqual(contentOf(await plain.manifest(id)));
+  }
+  expect(await cli(lines[1]!.replace("14:03:19", moments[0]!.at))).toContain("carts: 1 key restored");
+  expect(await redis.get("carts:eu:1")).toBe("a");
+  expect(await cli("backup verify backups-f")).toContain("sound");
+  await cli("backup prune backups-f --keep 1");
+  expect(filesOf("backups-f/changes")).toHaveLength(1);
 });
 
 test("a test restore notices keys that did not arrive", async () => {
@@ -257,6 +383,11 @@ test.each([
   ["backup backups --keyspace nothing", 'no keyspace "nothing"'],
   ["backup backups --keep 0", "--keep"],
   ["backup - --every 1h", "need a directory"],
+  ["backup - --follow", "need a directory"],
+  ["backup backups --resolution 1s", "needs --follow"],
+  ["backup backups --follow --resolution 2m", "at most a minute"],
+  ["backup backups --follow --keyspace flags", "cannot be followed"],
+  ["restore backups --tokens-above many", "not a fencing token"],
   ["restore backups --as x", "one keyspace"],
   ["restore backups --keyspace nothing", "no backup has"],
   ["restore backups --keyspace carts --as likes", "cannot hold"],

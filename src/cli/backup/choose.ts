@@ -1,61 +1,82 @@
-/** Which backup of a directory is meant. */
-import type { Manifest } from "../../backup/manifest.ts";
-import type { Repository } from "../../backup/repository.ts";
-import { parseDuration } from "../../server/notation.ts";
-import { CliError, usage } from "../failure.ts";
+/** Which backup of a directory is meant, and which moment after it. */
+import type { Supervision } from "../../backup/attempts.ts";
+import { type Manifest, stampOf } from "../../backup/manifest.ts";
+import { Repository } from "../../backup/repository.ts";
+import { CliError } from "../failure.ts";
+import { timeOf, timeText } from "./times.ts";
 
 const LIST = "`kvorum backup list` shows the backups.";
-const DATE_AND_TIME = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|[+-]\d\d:?\d\d)?$/;
 
-export const timeText = (time: number): string => new Date(time).toISOString();
-
-function timeOf(text: string): number {
-  const ago = /^(.+) ago$/i.exec(text.trim())?.[1];
-  const [, date = "", clock, zone = ""] =
-    DATE_AND_TIME.exec(text.trim().toUpperCase().replace("UTC", "Z")) ?? [];
-  const time =
-    ago === undefined
-      ? Date.parse(`${date}T${clock}${zone}`)
-      : Date.now() - (parseDuration(ago, "s") ?? Number.NaN);
-  // `Date` takes the 30th of February for a day in March.
-  if (time >= 0 && (ago !== undefined || timeText(Date.parse(date)).startsWith(date))) return time;
-  throw usage(
-    `--at: "${text}" is neither a time nor the id of a backup`,
-    'Write 2026-03-05T14:00Z, "2026-03-05 15:00" (local time) or "2h ago".',
-  );
+export interface Point {
+  readonly manifest: Manifest;
+  /** That of the backup, or a moment in its log. */
+  readonly time: number;
+  /** By how many milliseconds it is earlier than was asked for. */
+  readonly shortfall: number;
 }
 
-/** The newest that has the keyspaces and is no later than `at`. Without keyspaces, one of the whole cluster comes first. */
-export async function chooseBackup(
+/** Without keyspaces, one of the whole cluster comes first. */
+async function newestWith(
+  repository: Repository,
+  ids: readonly string[],
+  keyspaces: readonly string[],
+): Promise<Manifest | undefined> {
+  let partial: Manifest | undefined;
+  for (const id of ids.toReversed()) {
+    const manifest = await repository.manifest(id);
+    if (!keyspaces.every((name) => manifest.keyspaces.some(({ spec }) => spec.name === name))) continue;
+    if (manifest.whole || keyspaces.length > 0) return manifest;
+    partial ??= manifest;
+  }
+  return partial;
+}
+
+/** The last one that has the keyspaces and is no later than `at`. Later manifests are not read: they may be damaged. */
+export async function choosePoint(
   repository: Repository,
   keyspaces: readonly string[],
   at: string | undefined,
-): Promise<Manifest> {
+): Promise<Point> {
   const ids = await repository.ids();
   const isId = at !== undefined && ids.includes(at);
-  const limit = at === undefined || isId ? null : timeOf(at);
-  let later: Manifest | undefined;
-  let chosen: Manifest | undefined;
-  for (const id of isId ? [at] : ids.toReversed()) {
-    const manifest = await repository.manifest(id);
-    if (!keyspaces.every((name) => manifest.keyspaces.some(({ spec }) => spec.name === name))) continue;
-    if (limit !== null && manifest.time > limit) later = manifest;
-    else if (manifest.whole || keyspaces.length > 0) {
-      chosen = manifest;
-      break;
-    } else chosen ??= manifest;
-  }
-  if (chosen === undefined)
-    throw later === undefined
-      ? new CliError(`${isId ? `${at} lacks` : "no backup has"} "${keyspaces.join('" and "')}"`, LIST)
-      : new CliError(
-          `nothing is kept from ${timeText(limit!)}: the oldest backup is of ${timeText(later.time)}`,
-          LIST,
-        );
-  if (limit !== null && later === undefined && limit > chosen.time)
+  const limit = at === undefined || isId ? null : timeOf(at, Date.now());
+  const candidates = isId ? [at] : ids.filter((id) => limit === null || id.split("-")[0]! <= stampOf(limit));
+  if (candidates.length === 0) {
+    const oldest = await repository.manifest(ids[0]!);
     throw new CliError(
-      `changes are kept up to ${timeText(chosen.time)}, not ${timeText(limit)}`,
-      "Leave out --at to use that backup.",
+      `nothing is kept from ${timeText(limit!)}: the oldest backup is of ${timeText(oldest.time)}`,
+      LIST,
     );
-  return chosen;
+  }
+  const manifest = await newestWith(repository, candidates, keyspaces);
+  if (manifest === undefined) {
+    const none = isId ? `${at} lacks` : `no backup ${limit === null ? "" : `up to ${timeText(limit)} `}has`;
+    throw new CliError(`${none} "${keyspaces.join('" and "')}"`, LIST);
+  }
+  const time = isId ? manifest.time : await repository.momentUpTo(manifest, limit ?? Infinity);
+  const shortfall = (limit ?? time) - time;
+  if (
+    shortfall > 0 &&
+    candidates.length === ids.length &&
+    time === (await repository.momentUpTo(manifest, Infinity))
+  )
+    throw new CliError(
+      `changes are kept up to ${timeText(time)}, not ${timeText(limit!)}`,
+      "Leave out --at to use that moment. `kvorum backup --follow` keeps the changes between backups.",
+    );
+  return { manifest, time, shortfall };
+}
+
+/** Lends the point as a backup of its own. */
+export async function withPoint<T>(
+  repository: Repository,
+  { manifest, time }: Pick<Point, "manifest" | "time">,
+  supervision: Supervision,
+  use: (repository: Repository, manifest: Manifest) => Promise<T>,
+): Promise<T> {
+  if (time === manifest.time) return use(repository, manifest);
+  const { replay } = await import("./replay.ts");
+  return Repository.temporary(async (scratch) =>
+    use(scratch, await replay(repository, manifest, time, scratch, supervision)),
+  );
 }

@@ -48,7 +48,7 @@ export function rehearse(
         server.node.whenReady(ready);
         server.onFatal(fail);
       });
-      const plan = { manifest, transfers, code: true, users: true, merges: false, isRehearsal: true };
+      const plan = { manifest, transfers, code: true, users: true, merges: false, floor: 0 };
       await new Restore(new Restores(server.node), repository, plan, supervision).run();
       copy = (await takeBackup(new Backups(new Holder(server.node)), [], scratch, supervision)).manifest;
     } finally {

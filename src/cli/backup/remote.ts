@@ -10,9 +10,13 @@ import { remote } from "../login.ts";
 
 const TIMEOUT_MS = 45_000;
 
+export interface Cluster extends BackupEndpoint, RestoreEndpoint {
+  id(): Promise<string>;
+}
+
 export async function withCluster<T>(
   urls: readonly string[],
-  use: (endpoint: BackupEndpoint & RestoreEndpoint) => Promise<T>,
+  use: (cluster: Cluster) => Promise<T>,
 ): Promise<T> {
   const { url: first, status } = await reachNode(urls);
   const known = [
@@ -20,11 +24,12 @@ export async function withCluster<T>(
   ];
   const agent = new (remote().encrypted ? SecureAgent : Agent)({ keepAlive: true });
   let current = first;
+  let id = status.cluster;
 
   /** Behind forwarded ports, the address that a node gives itself may lead to another cluster. */
   const isFit = (url: string): Promise<boolean> =>
     fetchStatus(url).then(
-      ({ cluster, ready }) => ready && cluster === status.cluster,
+      ({ cluster, ready }) => ready && cluster === id,
       () => false,
     );
 
@@ -49,11 +54,21 @@ export async function withCluster<T>(
       throw new BackupError(`${url} runs a version without online backups`, "Upgrade all nodes first.");
     const { message = `HTTP status ${answer.status}`, hint = "See the node's log." } =
       (answer.body as { error?: { message?: string; hint?: string } } | null)?.error ?? {};
-    throw answer.status > 500 ? await interruption(url, message) : new BackupError(message, hint);
+    const mayPass = answer.status > 500 || answer.status === 408 || answer.status === 429;
+    throw mayPass ? await interruption(url, message) : new BackupError(message, hint);
   }
 
   try {
     return await use({
+      async id() {
+        id ??= await fetchStatus(first).then(
+          ({ cluster }) => cluster,
+          () => null,
+        );
+        if (id === null) throw new Interruption(`${first} has not joined a cluster yet`);
+        return id;
+      },
+      changes: (feed) => post("backup/changes", { feed }),
       cut: (request) => post("backup/cut", request),
       chunk: (cut, part, index) => post("backup/chunk", { cut, part, index }),
       release: (cut) => post("backup/release", { cut }),

@@ -2,29 +2,49 @@
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { addAbortSignal } from "node:stream";
+import type { Command } from "commander";
 import type { Supervision } from "../../backup/attempts.ts";
-import { BackupError } from "../../backup/errors.ts";
+import { BackupError, Interruption } from "../../backup/errors.ts";
 import { Repository } from "../../backup/repository.ts";
 import { unpackStream } from "../../backup/stream.ts";
 import { durationOf } from "../duration-flag.ts";
 import type { CliContext, Output } from "../context.ts";
 import { CliError, EXIT, usage } from "../failure.ts";
+import { URL_OPTION } from "../help.ts";
+import { nodeUrls } from "../http-client.ts";
 import { typedPath } from "../text-file.ts";
 import { printable } from "../text/printable.ts";
 import { waitingLine } from "../text/waiting.ts";
+import { type Cluster, withCluster } from "./remote.ts";
 
-export const RETRY_OPTION = [
-  "--retry-for <duration>",
-  "how long to keep trying after a node or a leader is lost (default: 2m)",
-] as const;
+export interface ClusterFlags {
+  readonly url?: string;
+  readonly keyspace?: string[];
+  readonly retryFor?: string;
+  readonly json?: true;
+}
+
+/** The options of `ClusterFlags`. */
+export const withClusterOptions = (command: Command): Command =>
+  command
+    .option(...URL_OPTION)
+    .option("--keyspace <names>", "only these, without users and functions", collectNames)
+    .option(
+      "--retry-for <duration>",
+      "how long to keep trying after a node or a leader is lost (default: 2m)",
+    )
+    .option("--json", "print JSON");
 
 export interface Session extends Supervision {
   /** One line; by default on standard output. */
   say(text: string, output?: Output): void;
+  /** One line on standard error. */
+  warn(text: string): void;
+  withCluster<T>(use: (cluster: Cluster) => Promise<T>): Promise<T>;
 }
 
 /** For an option that may be repeated, or hold several names with commas. */
-export function collectNames(text: string, earlier: readonly string[] = []): string[] {
+function collectNames(text: string, earlier: readonly string[] = []): string[] {
   const names = text.split(",").map((name) => name.trim().toLowerCase());
   return [...new Set([...earlier, ...names])];
 }
@@ -33,6 +53,7 @@ export function collectNames(text: string, earlier: readonly string[] = []): str
 export function failureOf(error: unknown): CliError {
   if (error instanceof CliError) return error;
   if (error instanceof BackupError) return new CliError(error.message, error.advice, EXIT.failed, error);
+  if (error instanceof Interruption) return new CliError(error.message, "Try again.", EXIT.failed, error);
   if (error instanceof Error && error.name === "AbortError")
     return new CliError("interrupted", "Earlier backups are untouched.");
   if (error instanceof Error && "syscall" in error)
@@ -47,7 +68,7 @@ export function failureOf(error: unknown): CliError {
 
 export async function inSession(
   context: CliContext,
-  retryFor: string | undefined,
+  { retryFor, url }: ClusterFlags,
   work: (session: Session) => Promise<void>,
 ): Promise<void> {
   const patience = durationOf("--retry-for", retryFor, 0) ?? 120_000;
@@ -67,6 +88,8 @@ export async function inSession(
       signal: stop.signal,
       patience,
       say,
+      warn: (text) => say(text, context.stderr),
+      withCluster: (use) => withCluster(nodeUrls(url, context.env), use),
       onRetry: (reason) => say(`trying again: ${reason}`, context.stderr),
       onProgress(text) {
         if (context.stderr.isTTY)

@@ -1,42 +1,43 @@
 /** `kvorum backup`: takes, lists, verifies and prunes backups. */
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
+import type { BackupEndpoint, Cut } from "../../backup/endpoint.ts";
 import { BackupError } from "../../backup/errors.ts";
 import { chunksOf, type Manifest } from "../../backup/manifest.ts";
 import { Repository, type Sink } from "../../backup/repository.ts";
 import { streamSink } from "../../backup/stream.ts";
 import { takeBackup } from "../../backup/take.ts";
 import { parseNumber } from "../../server/notation.ts";
-import { chooseBackup, timeText } from "../backup/choose.ts";
-import { withCluster } from "../backup/remote.ts";
+import { choosePoint, withPoint } from "../backup/choose.ts";
+import { follow, repeat } from "../backup/schedule.ts";
 import {
-  collectNames,
+  type ClusterFlags,
   existingRepository,
-  failureOf,
   inSession,
-  RETRY_OPTION,
   type Session,
+  withClusterOptions,
   withSource,
 } from "../backup/session.ts";
+import { timeText } from "../backup/times.ts";
 import type { CliContext, Output } from "../context.ts";
 import { durationOf } from "../duration-flag.ts";
 import { CliError, usage } from "../failure.ts";
-import { addHelp, command, URL_OPTION } from "../help.ts";
-import { nodeUrls } from "../http-client.ts";
+import { addHelp, command } from "../help.ts";
 import { typedPath } from "../text-file.ts";
 import { table } from "../text/table.ts";
 import { bytes, duration, plural } from "../text/units.ts";
 
-interface Flags {
-  readonly url?: string;
-  readonly keyspace?: string[];
+interface Flags extends ClusterFlags {
   readonly every?: string;
+  readonly follow?: true;
+  readonly resolution?: string;
   readonly keep?: string;
   readonly at?: string;
-  readonly retryFor?: string;
   readonly test?: true;
-  readonly json?: true;
 }
+
+const FOLLOW_PERIOD_MS = 3_600_000;
+/** Nodes drop changes that nobody fetches for two minutes. */
+const RESOLUTION_MS = { least: 100, usual: 1000, most: 60_000 } as const;
 
 const KEEP_OPTION = ["--keep <count>", "remove all but so many of the newest backups"] as const;
 const TEST_OPTION = ["--test", "also restore into a temporary node, and compare"] as const;
@@ -44,6 +45,7 @@ const TEST_OPTION = ["--test", "also restore into a temporary node, and compare"
 const EXAMPLES = [
   ["kvorum backup backups", "the whole cluster; the next run stores only what changed"],
   ["kvorum backup backups --every 1h --keep 48", "until it is stopped"],
+  ["kvorum backup backups --follow --keep 48", "the same, and every second in between"],
   ["kvorum backup - --keyspace carts > carts.kvorum", "one keyspace, as a stream"],
   ["kvorum backup list backups", ""],
   ["kvorum backup verify backups --test", "checksums of all, and a test restore of the newest"],
@@ -54,15 +56,13 @@ export function defineBackup(backup: Command, context: CliContext): void {
   const action =
     (run: (place: string, flags: Flags, context: CliContext, session: Session) => Promise<void>) =>
     (place: string, flags: Flags) =>
-      inSession(context, flags.retryFor, (session) => run(place, flags, context, session));
-  backup
-    .option(...URL_OPTION)
-    .option("--keyspace <names>", "only these, without users and functions", collectNames)
+      inSession(context, flags, (session) => run(place, flags, context, session));
+  withClusterOptions(backup)
     .option("--every <duration>", "repeat at this interval until stopped")
+    .option("--follow", "also keep the changes between backups (default for --every: 1h)")
+    .option("--resolution <duration>", "with --follow: from one restorable moment to the next (default: 1s)")
     .option(...KEEP_OPTION)
     .option(...TEST_OPTION)
-    .option(...RETRY_OPTION)
-    .option("--json", "print one JSON object for each backup")
     .action(action((place, ...rest) => (place === "-" ? toStream(...rest) : toDirectory(place, ...rest))));
   command(backup, "list <source>")
     .description("List the backups in a directory or file.")
@@ -108,17 +108,24 @@ function keepOf(text: string): number {
   throw usage(`--keep: "${text}" is not a number of backups`, "Give a whole number from 1.");
 }
 
+function resolutionOf(flags: Flags): number {
+  if (flags.resolution !== undefined && flags.follow !== true)
+    throw usage("--resolution needs --follow", "Add it, or use --every.");
+  const resolution = durationOf("--resolution", flags.resolution, RESOLUTION_MS.least) ?? RESOLUTION_MS.usual;
+  if (resolution <= RESOLUTION_MS.most) return resolution;
+  throw usage("--resolution is at most a minute", "For longer intervals, use --every without --follow.");
+}
+
 async function take(
+  endpoint: BackupEndpoint,
   sink: Sink,
   flags: Flags,
-  context: CliContext,
   session: Session,
   output: Output,
+  onCut?: (cut: Cut) => Promise<void>,
 ): Promise<Manifest> {
   const start = performance.now();
-  const { manifest, addedBytes } = await withCluster(nodeUrls(flags.url, context.env), (endpoint) =>
-    takeBackup(endpoint, flags.keyspace ?? [], sink, session),
-  );
+  const { manifest, addedBytes } = await takeBackup(endpoint, flags.keyspace ?? [], sink, session, onCut);
   const summary = summaryOf(manifest);
   const content = `${plural(summary.keys, "key")} in ${plural(summary.keyspaces.length, "keyspace")}, ${bytes(summary.bytes)}`;
   const cost = `${bytes(addedBytes)} written in ${duration(performance.now() - start)}, writes paused for ${summary.pauseMilliseconds} ms`;
@@ -128,15 +135,18 @@ async function take(
       : `backup ${summary.id}: ${content}; ${cost}`,
     output,
   );
-  for (const note of summary.notes) session.say(`note: ${note}`, context.stderr);
+  for (const note of summary.notes) session.warn(`note: ${note}`);
+  for (const { spec, origins } of manifest.keyspaces)
+    if (onCut !== undefined && origins === undefined)
+      session.warn(`note: the changes of ${spec.name} (${spec.replication}) are not kept between backups`);
   return manifest;
 }
 
 async function toStream(flags: Flags, context: CliContext, session: Session): Promise<void> {
   const { stdout, stderr } = context;
-  if ((flags.every ?? flags.keep ?? flags.test) !== undefined)
+  if ((flags.every ?? flags.follow ?? flags.resolution ?? flags.keep ?? flags.test) !== undefined)
     throw usage(
-      "--every, --keep and --test need a directory",
+      "--every, --follow, --keep and --test need a directory",
       "`kvorum backup verify FILE --test` tests a stream.",
     );
   if (stdout.isTTY) throw usage("standard output is a terminal", "Redirect it to a file or a program.");
@@ -145,7 +155,7 @@ async function toStream(flags: Flags, context: CliContext, session: Session): Pr
     stdout.write(data);
     await stdout.drained?.();
   });
-  await take(sink, flags, context, session, stderr);
+  await session.withCluster((cluster) => take(cluster, sink, flags, session, stderr));
 }
 
 async function toDirectory(
@@ -162,32 +172,27 @@ async function toDirectory(
   const keep = flags.keep === undefined ? null : keepOf(flags.keep);
   const repository = new Repository(typedPath(directory));
   const aside = flags.json === true ? context.stderr : context.stdout;
-  const once = (): Promise<void> =>
-    repository.exclusively(async () => {
-      const manifest = await take(repository, flags, context, session, context.stdout);
-      if (flags.test === true) session.say(await testRestore(repository, manifest, session), aside);
-      for (const id of keep === null ? [] : await repository.prune(keep, manifest.id))
-        session.say(`removed ${id}`, aside);
-    });
-  const period = durationOf("--every", flags.every, 1000);
-  if (period === undefined) return once();
-
-  const { signal } = session;
-  const start = performance.now();
-  for (let isFirst = true; !signal.aborted; isFirst = false) {
-    try {
-      if (!isFirst) await sleep(period - ((performance.now() - start) % period), undefined, { signal });
-      await once();
-    } catch (error) {
-      if (signal.aborted) return;
-      // A schedule that has never worked is probably set up wrongly, and must not look healthy.
-      if (isFirst) throw error;
-      session.say(
-        `error: the backup of ${timeText(Date.now())} failed: ${failureOf(error).message}`,
-        context.stderr,
-      );
-    }
-  }
+  const every = durationOf("--every", flags.every, 1000);
+  const period = every ?? FOLLOW_PERIOD_MS;
+  const resolution = resolutionOf(flags);
+  const finish = async (manifest: Manifest): Promise<void> => {
+    if (flags.test === true) session.say(await testRestore(repository, manifest, session), aside);
+    if (keep === null) return;
+    // Dropping a keyspace brings about a backup, which must not displace those that have it.
+    const since = flags.follow === true ? manifest.time - keep * period : Infinity;
+    for (const id of await repository.prune(keep, manifest.id, since)) session.say(`removed ${id}`, aside);
+  };
+  const run = (): Promise<void> =>
+    repository.exclusively(() =>
+      session.withCluster(async (endpoint) => {
+        const takeOne = (onCut?: (cut: Cut) => Promise<void>) =>
+          take(endpoint, repository, flags, session, context.stdout, onCut);
+        if (flags.follow === true)
+          await follow({ endpoint, repository, period, resolution, take: takeOne, finish }, session);
+        else await finish(await takeOne());
+      }),
+    );
+  return every === undefined || flags.follow === true ? run() : repeat(every, session, run);
 }
 
 async function testRestore(repository: Repository, manifest: Manifest, session: Session): Promise<string> {
@@ -198,7 +203,6 @@ async function testRestore(repository: Repository, manifest: Manifest, session: 
 /** Goes on after a damaged backup. Answers the failure to end with, if there was one. */
 async function visitEach(
   ids: readonly string[],
-  { stderr }: CliContext,
   session: Session,
   visit: (id: string) => Promise<unknown>,
 ): Promise<CliError | null> {
@@ -207,7 +211,7 @@ async function visitEach(
     await visit(id).catch((error: unknown) => {
       if (!(error instanceof BackupError)) throw error;
       unusable++;
-      session.say(`${id}: ${error.message}`, stderr);
+      session.warn(`${id}: ${error.message}`);
     });
   if (unusable === 0) return null;
   return new CliError(
@@ -218,14 +222,16 @@ async function visitEach(
 
 const list = (source: string, flags: Flags, context: CliContext, session: Session): Promise<void> =>
   withSource(source, context, session, async (repository) => {
-    const all: ReturnType<typeof summaryOf>[] = [];
-    const failure = await visitEach(await repository.ids(), context, session, async (id) =>
-      all.push(summaryOf(await repository.manifest(id))),
-    );
-    const columns = ["ID", "TIME", "KEYS", "SIZE", "KEYSPACES"].map((title) => ({ title }));
+    const all: (ReturnType<typeof summaryOf> & { until: string })[] = [];
+    const failure = await visitEach(await repository.ids(), session, async (id) => {
+      const manifest = await repository.manifest(id);
+      all.push({ ...summaryOf(manifest), until: timeText(await repository.momentUpTo(manifest, Infinity)) });
+    });
+    const columns = ["ID", "TIME", "CHANGES UNTIL", "KEYS", "SIZE", "KEYSPACES"].map((title) => ({ title }));
     const rows = all.map((each) => [
       each.id,
       each.time,
+      each.until === each.time ? "-" : each.until,
       String(each.keys),
       bytes(each.bytes),
       each.whole ? "(all)" : each.keyspaces.join(" "),
@@ -238,15 +244,19 @@ const list = (source: string, flags: Flags, context: CliContext, session: Sessio
 
 const verify = (source: string, { at, test }: Flags, context: CliContext, session: Session): Promise<void> =>
   withSource(source, context, session, async (repository) => {
-    const ids = at === undefined ? await repository.ids() : [(await chooseBackup(repository, [], at)).id];
+    const ids =
+      at === undefined ? await repository.ids() : [(await choosePoint(repository, [], at)).manifest.id];
     const sound = new Set<string>();
-    const failure = await visitEach(ids, context, session, async (id) => {
-      await repository.verify(chunksOf(await repository.manifest(id)), session.signal, sound);
+    const failure = await visitEach(ids, session, async (id) => {
+      const manifest = await repository.manifest(id);
+      await repository.verify(chunksOf(manifest), session.signal, sound);
+      await repository.changes(manifest)?.verify(session.signal);
       session.say(`${id}: sound`);
     });
     if (failure !== null) throw failure;
-    if (test === true)
-      session.say(await testRestore(repository, await chooseBackup(repository, [], at), session));
+    if (test !== true) return;
+    const point = await choosePoint(repository, [], at);
+    session.say(await withPoint(repository, point, session, (...backup) => testRestore(...backup, session)));
   });
 
 async function prune(directory: string, flags: Flags, _context: CliContext, session: Session): Promise<void> {

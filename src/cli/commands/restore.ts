@@ -1,56 +1,57 @@
 /** `kvorum restore`: a backup, or a part of it, into a running cluster. */
+import { resolve } from "node:path";
 import type { Command } from "commander";
+import { persist } from "../../backup/attempts.ts";
+import { floorAbove, floorOf } from "../../backup/fencing.ts";
 import type { Manifest } from "../../backup/manifest.ts";
-import { keyPrefixOf, type Plan, Restore, type Restored } from "../../backup/restore.ts";
+import { keyPrefixOf, Restore, type Restored, type Transfer } from "../../backup/restore.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
-import { chooseBackup, timeText } from "../backup/choose.ts";
-import { withCluster } from "../backup/remote.ts";
+import { parseNumber } from "../../server/notation.ts";
+import { Bookmark } from "../backup/bookmark.ts";
+import { choosePoint, type Point, withPoint } from "../backup/choose.ts";
 import {
-  collectNames,
+  type ClusterFlags,
   failureOf,
   inSession,
-  RETRY_OPTION,
   type Session,
+  withClusterOptions,
   withSource,
 } from "../backup/session.ts";
+import { timeText } from "../backup/times.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, usage } from "../failure.ts";
-import { addHelp, URL_OPTION } from "../help.ts";
-import { nodeUrls } from "../http-client.ts";
-import { plural } from "../text/units.ts";
+import { addHelp } from "../help.ts";
+import { duration, plural } from "../text/units.ts";
 
-interface Flags {
-  readonly url?: string;
-  readonly keyspace?: string[];
+interface Flags extends ClusterFlags {
   readonly prefix?: string;
   readonly as?: string;
   readonly at?: string;
-  readonly retryFor?: string;
+  readonly tokensAbove?: string;
   readonly users: boolean;
   readonly merge?: true;
   readonly dryRun?: true;
-  readonly json?: true;
 }
+
+/** A moment that is further from the time asked for gets a note. */
+const NEAR_MS = 5000;
 
 const PREFIX_ADVICE = "Write the start of the keys as Redis clients see them, without wildcards: carts:eu:";
 
 export function defineRestore(restore: Command, context: CliContext): void {
-  restore
-    .option(...URL_OPTION)
-    .option("--keyspace <names>", "only these", collectNames)
+  withClusterOptions(restore)
     .option("--prefix <text>", "only keys that begin with it, the keyspace's name included")
     .option("--as <name>", "into a keyspace of this name")
     .option(
       "--at <time|id>",
-      "the last backup up to this time, or the one with this id (default: the newest)",
+      "the last moment kept up to this time, or the backup with this id (default: the newest)",
     )
     .option("--merge", "go ahead where there are keys: they stay, and missing ones are added")
     .option("--no-users", "leave out the users")
     .option("--dry-run", "check the backup and the cluster, and write nothing")
-    .option(...RETRY_OPTION)
-    .option("--json", "print JSON")
+    .option("--tokens-above <tokens>", "fencing tokens go on above these, separated by spaces")
     .action((source: string, flags: Flags) =>
-      inSession(context, flags.retryFor, (session) => run(source, flags, context, session)),
+      inSession(context, flags, (session) => run(source, flags, context, session)),
     );
   addHelp(
     restore,
@@ -60,11 +61,18 @@ export function defineRestore(restore: Command, context: CliContext): void {
       ["kvorum restore backups --prefix carts:eu: --merge", "keys that were deleted by mistake"],
       ["kvorum restore - < carts.kvorum", "from a stream"],
     ],
-    "A key that exists is never replaced.",
+    "A key that exists is never replaced. After an interruption, the same command continues.",
   );
 }
 
-function planOf(manifest: Manifest, flags: Flags): Plan {
+function floorOfToken(text: string): number {
+  const token = parseNumber(text);
+  const floor = token !== null && Number.isSafeInteger(token) && token >= 0 ? floorAbove(token) : null;
+  if (floor !== null) return floor;
+  throw usage(`--tokens-above: "${text}" is not a fencing token`, "Give a whole number up to 2^52.");
+}
+
+function transfersOf(manifest: Manifest, flags: Flags): Transfer[] {
   const prefix = Buffer.from(flags.prefix ?? "").toString("latin1");
   let chosen = manifest.keyspaces.filter(({ spec }) => flags.keyspace?.includes(spec.name) ?? true);
   if (flags.prefix !== undefined) {
@@ -75,50 +83,81 @@ function planOf(manifest: Manifest, flags: Flags): Plan {
   }
   if (flags.as !== undefined && chosen.length !== 1)
     throw usage("--as renames one keyspace", "Name it with --keyspace.");
-  const transfers = chosen.map((saved) => ({
+  return chosen.map((saved) => ({
     saved,
     prefix,
     into: { ...saved.spec, name: flags.as?.toLowerCase() ?? saved.spec.name },
   }));
-  const isWhole = (flags.keyspace ?? flags.prefix ?? flags.as) === undefined;
-  return { manifest, transfers, code: isWhole, users: isWhole && flags.users, merges: flags.merge === true };
 }
 
 const run = (source: string, flags: Flags, context: CliContext, session: Session): Promise<void> =>
-  withCluster(nodeUrls(flags.url, context.env), (endpoint) =>
+  session.withCluster((cluster) =>
     withSource(source, context, session, async (repository) => {
-      const plan = planOf(await chooseBackup(repository, flags.keyspace ?? [], flags.at), flags);
-      const backup = { id: plan.manifest.id, time: timeText(plan.manifest.time) };
+      const { keyspace, prefix, as, at } = flags;
+      const floors = flags.tokensAbove?.trim().split(/\s+/).map(floorOfToken) ?? [];
+      const target = await persist(session, () => cluster.id());
+      const bookmark = new Bookmark(context.env, [target, resolve(source), keyspace, prefix, as, at]);
+      const unfinished = await bookmark.read(repository);
+      const point = unfinished ?? (await choosePoint(repository, keyspace ?? [], at));
+      const backup = { id: point.manifest.id, time: timeText(point.time) };
       const report = (facts: object, text: string): void =>
         session.say(flags.json === true ? JSON.stringify({ ...backup, ...facts }) : text);
-      const restore = new Restore(endpoint, repository, plan, session);
-      if (flags.json !== true) session.say(`backup ${backup.id} of ${backup.time}`);
-      await restore.check();
-      if (flags.dryRun === true) {
+      if (unfinished !== null) session.warn("continuing an interrupted restore");
+      if (flags.json !== true)
+        session.say(
+          `backup ${backup.id} ${point.time === point.manifest.time ? "of" : "with changes up to"} ${backup.time}`,
+        );
+      if (point.shortfall > NEAR_MS)
+        session.warn(`note: the last moment kept is ${duration(point.shortfall)} before the time asked for`);
+
+      const keyspaces = transfersOf(point.manifest, flags).map(({ saved }) => saved);
+      const needed = { ...point, manifest: { ...point.manifest, keyspaces } };
+      await withPoint(repository, needed, session, async (chunks, manifest) => {
+        const isWhole = (keyspace ?? prefix ?? as) === undefined;
+        const plan = {
+          manifest,
+          transfers: transfersOf(manifest, flags),
+          code: isWhole,
+          users: isWhole && flags.users,
+          merges: flags.merge === true || unfinished !== null,
+          floor: Math.max(...floors, ...[point.manifest, manifest].map((each) => floorOf(each, Date.now()))),
+        };
+        const restore = new Restore(cluster, chunks, plan, session);
+        await restore.check();
         const names = plan.transfers.map(({ into }) => into.name);
-        report({ wouldRestore: names }, `would restore ${names.join(", ")}; nothing was written`);
-        return;
-      }
-      const result = await restore.run().catch((error: unknown) => {
-        const { message, advice, exitCode } = failureOf(error);
-        throw new CliError(
-          `the restore is incomplete: ${message}`,
-          `${advice} To continue, repeat the command with --merge --at ${backup.id}`,
-          exitCode,
-          error,
-        );
+        if (flags.dryRun === true)
+          return report({ wouldRestore: names }, `would restore ${names.join(", ")}; nothing was written`);
+        const result = await runResumably(restore, bookmark, point);
+        if (result.keyspaces.every(({ restored, kept, expired }) => restored + kept + expired === 0)) {
+          if (prefix !== undefined)
+            throw new CliError(
+              `no key of this backup begins with "${prefix}"`,
+              `Choose an earlier one with --at. ${PREFIX_ADVICE}`,
+            );
+          result.notes.push(
+            "there were no keys at that moment; `kvorum backup list` shows earlier ones for --at",
+          );
+        }
+        report(result, textOf(result));
       });
-      if (
-        flags.prefix !== undefined &&
-        result.keyspaces.every(({ restored, kept, expired }) => restored + kept + expired === 0)
-      )
-        throw new CliError(
-          `no key of this backup begins with "${flags.prefix}"`,
-          `Choose an earlier one with --at. ${PREFIX_ADVICE}`,
-        );
-      report(result, textOf(result));
     }),
   );
+
+async function runResumably(restore: Restore, bookmark: Bookmark, point: Point): Promise<Restored> {
+  const isMarked = await bookmark.write(point);
+  const result = await restore.run().catch((error: unknown) => {
+    const { message, advice, exitCode } = failureOf(error);
+    const how = isMarked ? "; on another machine or after a day," : "";
+    throw new CliError(
+      `the restore is incomplete: ${message}`,
+      `${advice} To continue, repeat the command${how} with --merge --at ${timeText(point.time)}`,
+      exitCode,
+      error,
+    );
+  });
+  if (isMarked) await bookmark.remove();
+  return result;
+}
 
 const textOf = ({ keyspaces, users, notes }: Restored): string =>
   [

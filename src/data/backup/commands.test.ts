@@ -2,6 +2,10 @@ import { expect, test } from "vitest";
 import { ByteWriter } from "../../core/bytes.ts";
 import { bytes, Shard } from "../data.testkit.ts";
 import { newCollectionHeader, SET, withExpiry } from "../header.ts";
+import { spanOfKey } from "../merging/address.ts";
+import { ITEMS } from "../merging/items.ts";
+import { type Replica, threeReplicas } from "../merging/merging.testkit.ts";
+import { checkRecords as checkItems } from "../merging/records.testkit.ts";
 import { checkRecords } from "../records.testkit.ts";
 import { FATE, linkTo, type Piece, writePiece } from "./pieces.ts";
 
@@ -15,7 +19,7 @@ const first = pieceOf("a");
 const second = pieceOf("b", first);
 const last = { ...pieceOf("c", second), header: newCollectionHeader(SET, 7, 3) };
 
-function send(shard: Shard, piece: Piece, token = "t") {
+function send(shard: Shard | Replica, piece: Piece, token = "t") {
   const writer = new ByteWriter();
   writePiece(writer, piece);
   return shard.run(".restore", 1000, token, piece.key, writer.finish());
@@ -50,4 +54,33 @@ test("malformed pieces change nothing", () => {
     expect(send(shard, { ...first, header: Uint8Array.from(header) })).toHaveProperty("error");
   expect(shard.run(".restore", 0, "t", "k", "junk")).toHaveProperty("error");
   expect(shard.records.dump()).toEqual({});
+});
+
+test("all siblings come back and reach the other replicas, each time that they were deleted", () => {
+  const replicas = threeReplicas("siblings");
+  const [a] = replicas;
+  const spread = (): void => {
+    for (const delta of replicas.flatMap(({ deltas }) => deltas))
+      for (const each of replicas) each.merge(delta);
+  };
+  const valuesAt = (replica: Replica) =>
+    ["f", "g"].map((field) => (replica.run(".siblings", "h", field) as unknown[])[1]);
+  for (const each of replicas) each.run("hset", "h", "f", `of ${each.id}`, "g", each.id);
+  spread();
+  a.run("hincrby", "h", "g", 10);
+  const before = valuesAt(a);
+  expect(before.flat()).toHaveLength(6);
+  const elements = a.records
+    .load({ space: ITEMS, from: "", limit: 9 })
+    .entries.map(({ id, value }) => ({ id: id.slice(spanOfKey("h").from.length), value }));
+  for (const restorer of [a, ...replicas]) {
+    restorer.run("del", "h");
+    expect(send(restorer, { key: "h", follows: "", elements, header: bytes("") })).toEqual([FATE.restored]);
+    spread();
+    expect(replicas.map(valuesAt)).toEqual([before, before, before]);
+    replicas.forEach(checkItems);
+  }
+  a.run("hset", "h", "f", "one", "g", "two");
+  spread();
+  expect(valuesAt(replicas[2])).toEqual([["one"], ["two"]]);
 });

@@ -27,12 +27,14 @@ import { FATE, linkTo, type Piece, piecesOf } from "./pieces.ts";
 
 const BACKUP_VERSION = 4;
 
-const STAGES = "b";
+export const STAGES = "b";
 
 /** A collection that no header names yet: its id, and the token and link that its next piece must have. */
 type Stage = readonly [id: number, next: string];
 
 const stageOf = (record: Uint8Array): Stage => JSON.parse(binaryString(record)) as Stage;
+
+export const stagedSpace = (record: Uint8Array): string => newElementSpace(stageOf(record)[0]);
 
 function checked(piece: Piece): Piece {
   const { header, follows, elements } = piece;
@@ -131,7 +133,7 @@ export const backupCommands: readonly CommandSpec[] = [
     ranges: () => [{ space: STAGES, from: "", limit: PIECE }],
     run(records, _args, { loaded: [stages] }) {
       for (const { id, value } of stages!.entries) {
-        records.drop(newElementSpace(stageOf(value)[0]));
+        records.drop(stagedSpace(value));
         records.delete(STAGES, id);
       }
       return Number(stages!.more);

@@ -14,7 +14,7 @@ import { DEFAULT_SETTINGS, KEPT_CHANGES } from "./limits.ts";
 import { type Entry, Index, type Root, type Server, Table, type Tenure } from "./records.ts";
 
 /** No command takes more serial numbers, so a directory that is deleted and made again begins above all that it gave out. */
-const SERIALS_PER_COMMAND = 4096;
+export const SERIALS_PER_COMMAND = 4096;
 
 export const NEVER: Millis = Number.MAX_SAFE_INTEGER;
 

@@ -1,5 +1,6 @@
 /** What a command sees of the shard, and what one that writes does to it. */
 import { invariant } from "../../core/assert.ts";
+import { aliasOf, type ReplicaId } from "../../core/ids.ts";
 import type { LoadedRange, RangeRequest, RecordReader } from "../../core/records.ts";
 import type { Conflicts } from "../../core/replications.ts";
 import { Failure } from "../../core/reply.ts";
@@ -13,6 +14,7 @@ import {
   type Dot,
   type DotFun,
   dotSets,
+  knows,
   type Mutation,
   nextDot,
   type Stamp,
@@ -34,7 +36,7 @@ import {
   STAMPED,
   STRING,
 } from "./address.ts";
-import { type Cell, cells, changedCell, isDue } from "./cells.ts";
+import { type Cell, cells, changedCell, isDue, type Write } from "./cells.ts";
 import { encodeDelta, type Item, type Store, storesOf } from "./delta.ts";
 import { type Counts, countOf, totalOf } from "./headers.ts";
 import { type Held, ITEMS, type Items, PRESENT, spaceOf } from "./items.ts";
@@ -208,6 +210,8 @@ export class Writing extends Look {
   /** The counters of this batch's own dots: from the first up to the next one. */
   #first = 1;
   #next = 1;
+  /** The last counter of each alias that this batch wrote under. */
+  #aliases: Map<ReplicaId, number> | null = null;
   /** The item that was asked for last: most commands look at one and then change it. */
   #last: { readonly key: string; readonly kind: Kind; readonly part: string; readonly held: Held } | null =
     null;
@@ -215,6 +219,7 @@ export class Writing extends Look {
   begin(): void {
     this.#changed.clear();
     this.#dots = [];
+    this.#aliases = null;
     this.#last = null;
     this.#first = nextDot(this.meta.context, this.meta.clock.node).counter;
     this.#next = this.#first;
@@ -244,6 +249,21 @@ export class Writing extends Look {
     const { store, replaced } = mutation(cell, dot);
     if (this.#note(held, cells.dots(store), replaced, dot))
       this.items.change(held, changedCell(cell, store, replaced));
+  }
+
+  /** Beside the write that was just made. A cell holds one write of each replica, so each sibling is written under an alias. */
+  addSiblings(key: string, kind: CellKind, part: string, siblings: readonly Write[]): void {
+    const held = this.#hold(key, kind, part);
+    const aliases = (this.#aliases ??= new Map<ReplicaId, number>());
+    const writes = siblings.map((value, at) => {
+      const replica = aliasOf(this.meta.clock.node, at + 1);
+      const last = aliases.get(replica);
+      const dot = last === undefined ? nextDot(this.meta.context, replica) : { replica, counter: last + 1 };
+      aliases.set(replica, dot.counter);
+      this.#dots.push(dot);
+      return { dot, value };
+    });
+    this.items.change(held, changedCell(this.items.storeOf(held) as Cell, { writes, counts: [] }, NONE));
   }
 
   changeMember(key: string, member: string, mutation: Mutation<DotFun<null>>): void {
@@ -341,7 +361,8 @@ export class Writing extends Look {
   }
 
   #isOwn({ dot }: Written<unknown>): boolean {
-    return dot.replica === this.meta.clock.node && dot.counter >= this.#first;
+    if (dot.replica === this.meta.clock.node) return dot.counter >= this.#first;
+    return this.#aliases?.has(dot.replica) === true && !knows(this.meta.context, dot);
   }
 }
 

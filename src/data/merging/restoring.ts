@@ -3,10 +3,10 @@ import { binaryBytes, CodecError } from "../../core/bytes.ts";
 import type { LoadedRecord } from "../../core/records.ts";
 import { Failure } from "../../core/reply.ts";
 import { FATE, piecesOf } from "../backup/pieces.ts";
-import { fromBytes, type Stamp } from "../lattices/index.ts";
+import { compareStamps, fromBytes, type Stamp } from "../lattices/index.ts";
 import { PIECE, type Work } from "../work.ts";
 import { type Kind, KINDS, MEMBER, SCORE, splitAddress, STAMPED } from "./address.ts";
-import { cells, expiryOf, shown, writing } from "./cells.ts";
+import { type Cell, cells, expiryOf, shown, textOf, type Write, writing } from "./cells.ts";
 import type { MergingCommand, Writing } from "./look.ts";
 import { scoreOf } from "./ranking.ts";
 import { type Policy, shownValue } from "./registers.ts";
@@ -19,7 +19,15 @@ interface ShownItem {
   readonly expiry: number;
   /** Kept, so that a later write which has not arrived yet wins. */
   readonly stamp?: Stamp | undefined;
+  /** The concurrent writes besides this one, where the keyspace shows them; the latest first. */
+  readonly siblings?: readonly Write[];
 }
+
+const siblingsOf = ({ writes, counts }: Cell): Write[] =>
+  writes
+    .toSorted((a, b) => compareStamps(b.value.stamp, a.value.stamp))
+    .slice(1)
+    .map((write) => ({ ...write.value, value: textOf({ writes: [write], counts })! }));
 
 /** Of an element of a piece. Throws `CodecError`. */
 export function shownItem(policy: Policy, element: LoadedRecord): ShownItem {
@@ -28,15 +36,20 @@ export function shownItem(policy: Policy, element: LoadedRecord): ShownItem {
   const cell = fromBytes(cells, element.value);
   const value = kind === SCORE ? binaryBytes(String(scoreOf(policy, cell))) : shownValue(policy, cell);
   if (value === null) throw new CodecError("an item is empty");
-  return { kind, part, value, expiry: expiryOf(cell), stamp: shown(cell)?.stamp };
+  const siblings = policy.conflicts === "siblings" && kind !== SCORE ? siblingsOf(cell) : [];
+  return { kind, part, value, expiry: expiryOf(cell), stamp: shown(cell)?.stamp, siblings };
 }
 
-function restoreItem(work: Writing, key: string, { kind, part, value, expiry, stamp }: ShownItem): number {
+function restoreItem(work: Writing, key: string, item: ShownItem): number {
+  const { kind, part, value, expiry, stamp, siblings = [] } = item;
   if (kind === MEMBER ? work.hasMember(key, part) : work.cell(key, kind, part) !== undefined)
     return FATE.kept;
   if (expiry !== 0 && expiry <= work.now) return FATE.expired;
   if (kind === MEMBER) addMember(work, key, part);
-  else work.changeCell(key, kind, part, writing(value, expiry, stamp ?? work.stamp()));
+  else {
+    work.changeCell(key, kind, part, writing(value, expiry, stamp ?? work.stamp()));
+    if (siblings.length > 0) work.addSiblings(key, kind, part, siblings);
+  }
   return FATE.restored;
 }
 

@@ -5,7 +5,7 @@ import type { Clock, TimerHandle } from "../../core/world.ts";
 
 export class WritePause {
   readonly #clock: Clock;
-  #pause: { readonly id: string; readonly groups: ReadonlySet<GroupId>; readonly timer: TimerHandle } | null =
+  #pause: { readonly ids: Set<string>; readonly groups: Set<GroupId>; readonly timer: TimerHandle } | null =
     null;
   #waiting: (() => void)[] = [];
 
@@ -13,9 +13,15 @@ export class WritePause {
     this.#clock = clock;
   }
 
-  /** Ends by itself after `limit`, which a second backup cannot prolong. */
+  /** Ends by itself after `limit`. A second backup shares the pause, and cannot prolong that. */
   begin(id: string, groups: readonly GroupId[], limit: Millis): void {
-    this.#pause ??= { id, groups: new Set(groups), timer: this.#clock.setTimer(limit, () => this.end(id)) };
+    this.#pause ??= {
+      ids: new Set(),
+      groups: new Set(),
+      timer: this.#clock.setTimer(limit, () => this.#resume()),
+    };
+    this.#pause.ids.add(id);
+    for (const group of groups) this.#pause.groups.add(group);
   }
 
   holds(group: GroupId): boolean {
@@ -27,8 +33,11 @@ export class WritePause {
   }
 
   end(id: string): void {
-    if (this.#pause?.id !== id) return;
-    this.#pause.timer.cancel();
+    if (this.#pause?.ids.delete(id) === true && this.#pause.ids.size === 0) this.#resume();
+  }
+
+  #resume(): void {
+    this.#pause?.timer.cancel();
     // Writes that arrive meanwhile join the end of this line, and so keep their order.
     for (const write of this.#waiting) write();
     this.#waiting = [];

@@ -1,13 +1,16 @@
 /** The node that is asked for a backup takes the cut, and passes on the chunks of all others. */
 import { randomBytes } from "node:crypto";
 import { inParallel } from "../../backup/attempts.ts";
-import type { BackupEndpoint, Cut, CutRequest } from "../../backup/endpoint.ts";
+import type { BackupEndpoint, Changes, Cut, CutRequest } from "../../backup/endpoint.ts";
 import { BackupError, Interruption } from "../../backup/errors.ts";
-import { specSchema, usersSchema } from "../../backup/manifest.ts";
+import { specSchema, stampOf, usersSchema } from "../../backup/manifest.ts";
+import type { NodeId } from "../../core/ids.ts";
 import { promisesOf } from "../../core/replications.ts";
+import { contextOfMeta } from "../../data/merging/meta.ts";
 import type { KeyspaceInfo, ShardInfo } from "../../node/api.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
-import { Cutter, type OrderedSnapshot, spansOf } from "./cut.ts";
+import { Cutter, feedOf, type OrderedSnapshot, type Snapshot, spansOf } from "./cut.ts";
+import { Feed } from "./feed.ts";
 import { type Holder, IDLE_MS, type Reader, readerOf } from "./holder.ts";
 import { agreedChunks, joinedChunks } from "./leaderless-chunks.ts";
 import { accessOf, currentKeyspaces, titleOf } from "./shards.ts";
@@ -19,14 +22,18 @@ const MOST_CUTS = 8;
 interface OpenCut {
   /** By which holders know it: they are asked before its time is known. */
   readonly name: string;
-  readonly parts: readonly Reader[];
+  /** Null: its parts are those of snapshots. */
+  readonly feed: Feed | null;
+  parts: readonly Reader[];
   readonly timer: NodeJS.Timeout;
   keptAt: number;
 }
 
 const isExternal = ({ replication }: KeyspaceInfo): boolean => promisesOf(replication).external === true;
-const groupsOf = (keyspaces: readonly KeyspaceInfo[]): string =>
-  keyspaces.flatMap(({ shardList }) => shardList.map(({ group }) => group)).join();
+const shapeOf = (keyspaces: readonly KeyspaceInfo[]): string =>
+  keyspaces
+    .flatMap(({ replication, shardList }) => [replication, ...shardList.map(({ group }) => group)])
+    .join();
 
 export class Backups implements BackupEndpoint {
   readonly #holder: Holder;
@@ -39,22 +46,41 @@ export class Backups implements BackupEndpoint {
   async cut(request: CutRequest): Promise<Cut> {
     const name = randomBytes(4).toString("hex");
     const parts: Reader[] = [];
-    const cut = await this.#take(name, request, (chunks) => parts.push(readerOf(chunks)) - 1).catch(
+    const { cut, feed } = await this.#take(name, request, (chunks) => parts.push(readerOf(chunks)) - 1).catch(
       (error: unknown) => {
-        this.#holder.tellAll({ type: "release", cut: name });
+        for (const each of [name, feedOf(name)]) this.#holder.tellAll({ type: "release", cut: each });
         throw error;
       },
     );
-    const timer = setTimeout(() => this.#cuts.delete(cut.id), IDLE_MS).unref();
-    this.#cuts.set(cut.id, { name, parts, timer, keptAt: performance.now() });
-    if (this.#cuts.size > MOST_CUTS) await this.release(this.#cuts.keys().next().value!);
-    return cut;
+    await this.#open(cut.id, { name, parts, feed: null });
+    if (request.follow !== true) return cut;
+    await this.#open(feedOf(cut.id), { name: feedOf(name), parts: [], feed });
+    return { ...cut, feed: feedOf(cut.id) };
   }
 
   async chunk(id: string, part: number, index: number): Promise<Uint8Array> {
+    const read = this.#use(id).parts[part];
+    if (read === undefined) throw new Interruption("the cut has no such part");
+    return read(index);
+  }
+
+  async changes(id: string): Promise<Changes> {
+    const cut = this.#use(id);
+    if (cut.feed === null) throw new BackupError(`${id} is not a feed`, "Ask for a cut with `follow`.");
+    const { changes, ...moment } = await cut.feed.next();
+    cut.parts = changes.map(readerOf);
+    return { ...moment, parts: [...changes.keys()] };
+  }
+
+  async #open(id: string, cut: Pick<OpenCut, "name" | "parts" | "feed">): Promise<void> {
+    const timer = setTimeout(() => this.#cuts.delete(id), IDLE_MS).unref();
+    this.#cuts.set(id, { ...cut, timer, keptAt: performance.now() });
+    if (this.#cuts.size > MOST_CUTS) await this.release(this.#cuts.keys().next().value!);
+  }
+
+  #use(id: string): OpenCut {
     const cut = this.#cuts.get(id);
-    const read = cut?.parts[part];
-    if (cut === undefined || read === undefined) throw new Interruption("the node no longer has the cut");
+    if (cut === undefined) throw new Interruption("the node no longer has the cut");
     this.#cuts.delete(id);
     this.#cuts.set(id, cut);
     cut.timer.refresh();
@@ -62,7 +88,7 @@ export class Backups implements BackupEndpoint {
       cut.keptAt = performance.now();
       this.#holder.tellAll({ type: "keep", cut: cut.name });
     }
-    return read(index);
+    return cut;
   }
 
   async release(id: string): Promise<void> {
@@ -75,13 +101,18 @@ export class Backups implements BackupEndpoint {
 
   async #take(
     name: string,
-    { keyspaces: names, attempt }: CutRequest,
+    { keyspaces: names, attempt, follow = false }: CutRequest,
     partOf: (chunks: Chunks) => number,
-  ): Promise<Cut> {
+  ): Promise<{ cut: Cut; feed: Feed }> {
     const { node } = this.#holder;
     const chosen = await this.#choose(names);
+    if (follow && names.length > 0 && chosen.every(({ replication }) => promisesOf(replication).perKey))
+      throw new BackupError(
+        "the changes of paxos keyspaces cannot be followed",
+        "Use --every without --follow.",
+      );
     const { id: self, cluster, version } = node.status();
-    const cutter = new Cutter(this.#holder, name, self);
+    const cutter = new Cutter(this.#holder, name, self, follow);
     const ordered = chosen
       .filter(({ replication }) => promisesOf(replication).ordered)
       .flatMap(({ shardList }) => shardList);
@@ -92,28 +123,42 @@ export class Backups implements BackupEndpoint {
         .map((keyspace) => `${keyspace.name} is left out: its data is in ${keyspace.replication}`),
     );
 
+    const merging: Snapshot[] = [];
     const keyspaces = await inParallel(
       chosen.filter((keyspace) => !isExternal(keyspace)),
       Infinity,
       async (keyspace) => {
         const own = snapshots.filter(({ shard }) => shard.keyspace === keyspace.name);
         const { merges = false, perKey = false } = promisesOf(keyspace.replication);
+        const replicas = await inParallel(merges ? keyspace.shardList : [], Infinity, (shard) =>
+          cutter.merging(shard, this.#reachable(shard, self, notes)),
+        );
+        merging.push(...replicas.map(([first]) => first!));
         const shards = merges
-          ? await inParallel(keyspace.shardList, Infinity, (shard) => this.#joined(cutter, shard, notes))
+          ? replicas.map(mergingChunks)
           : perKey
             ? keyspace.shardList.map((shard) => agreedChunks(node, shard))
             : orderedChunks(own);
         const commandNumber = Math.max(0, ...own.map(({ state }) => state.version));
-        return { spec: specSchema.parse(keyspace), commandNumber, shards: shards.map(partOf) };
+        const saved = { spec: specSchema.parse(keyspace), commandNumber, shards: shards.map(partOf) };
+        if (!follow || perKey) return saved;
+        const origins = keyspace.shardList.map(({ group }, i) => ({
+          group,
+          part: merges ? null : partOf(originChunks(own[i]!)),
+        }));
+        return { ...saved, origins };
       },
     );
-    if (groupsOf(await this.#choose(names)) !== groupsOf(chosen))
-      throw new Interruption("the keyspaces changed during the cut");
+    const checkKeyspaces = async (): Promise<void> => {
+      if (shapeOf(await this.#choose(names)) !== shapeOf(chosen))
+        throw new Interruption("a keyspace was created, dropped or migrated");
+    };
+    await checkKeyspaces();
 
     const whole = names.length === 0;
     const home = whole ? snapshots.find(({ shard }) => shard.keyspace === DEFAULT_KEYSPACE) : undefined;
-    return {
-      id: `${new Date(time).toISOString().replace(/[-:.]/g, "")}-${name}`,
+    const cut = {
+      id: `${stampOf(time)}-${name}`,
       time,
       cluster: cluster!,
       version,
@@ -124,6 +169,7 @@ export class Backups implements BackupEndpoint {
       keyspaces,
       code: home === undefined ? null : partOf(home.read({ type: "code" })),
     };
+    return { cut, feed: new Feed(cutter, snapshots, merging, checkKeyspaces) };
   }
 
   async #choose(names: readonly string[]): Promise<readonly KeyspaceInfo[]> {
@@ -138,7 +184,8 @@ export class Backups implements BackupEndpoint {
     return all.filter(({ name }) => names.length === 0 || names.includes(name));
   }
 
-  async #joined(cutter: Cutter, shard: ShardInfo, notes: Set<string>): Promise<Chunks> {
+  /** A complete replica first; if possible the one here. */
+  #reachable(shard: ShardInfo, self: NodeId | null, notes: Set<string>): NodeId[] {
     const { node } = this.#holder;
     // While a shard moves, its data may be only with those that it leaves.
     const complete = accessOf(node).catalog.groups.find(({ id }) => id === shard.group)?.settled ?? [];
@@ -149,8 +196,23 @@ export class Backups implements BackupEndpoint {
     for (const { name, up } of nodes)
       if (!up)
         notes.add(`${name} was down: writes to ${shard.keyspace} that no running replica had are missing`);
-    return joinedChunks(await cutter.merging(shard, reached));
+    const rank = (id: NodeId): number => 2 * Number(complete.includes(id)) + Number(id === self);
+    return reached.sort((a, b) => rank(b) - rank(a));
   }
+}
+
+const mergingChunks = (replicas: readonly Snapshot[]): Chunks =>
+  joinedChunks(
+    replicas.map((each) => ({ items: each.read({ type: "items" }), knows: contextOfMeta(each.meta) })),
+  );
+
+function originChunks(snapshot: OrderedSnapshot): Chunks {
+  const { keySpace, ownership } = snapshot.state;
+  return snapshot.read({
+    type: "origin",
+    space: keySpace,
+    arriving: ownership?.phase === "receiving" ? ownership.slice : null,
+  });
 }
 
 function orderedChunks(snapshots: readonly OrderedSnapshot[]): Chunks[] {

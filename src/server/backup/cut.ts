@@ -4,14 +4,12 @@ import { inParallel } from "../../backup/attempts.ts";
 import { Interruption } from "../../backup/errors.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { RecordReader } from "../../core/records.ts";
-import { contextOfMeta } from "../../data/merging/meta.ts";
 import { decodeShardState, ShardState } from "../../data/shard-state.ts";
 import type { ShardInfo } from "../../node/api.ts";
 import { joined, type Span } from "../../placement/spans.ts";
-import type { Holder } from "./holder.ts";
-import type { ReplicaItems } from "./leaderless-chunks.ts";
+import type { Holder, Wanted } from "./holder.ts";
 import { ask, titleOf } from "./shards.ts";
-import type { Chunks, Content } from "./snapshot-chunks.ts";
+import type { Chunks } from "./snapshot-chunks.ts";
 
 /** Well below the time after which a request fails. */
 const PAUSE_LIMITS_MS = [500, 1000, 2000] as const;
@@ -23,14 +21,15 @@ const BLANK_RECORDS: RecordReader = { get: () => new Uint8Array(16), firstByte: 
 
 type Position = readonly [commandNumber: number, prepared: number];
 
-interface Snapshot {
+/** Or a mark in a journal, which stands for the state there. */
+export interface Snapshot {
+  readonly shard: ShardInfo;
   readonly at: NodeId;
   readonly meta: Uint8Array;
-  read(content: Content): Chunks;
+  read(content: Wanted): Chunks;
 }
 
 export interface OrderedSnapshot extends Snapshot {
-  readonly shard: ShardInfo;
   readonly state: ShardState;
 }
 
@@ -38,6 +37,27 @@ export interface Moment {
   readonly snapshots: readonly OrderedSnapshot[];
   readonly time: number;
   readonly pauseMilliseconds: number;
+}
+
+/** A leader is missing, a replica is behind, or writes went on. Journals are unharmed. */
+export class NoMoment extends Interruption {
+  pauseMilliseconds = 0;
+}
+
+export const stateOf = (meta: Uint8Array): ShardState =>
+  meta.length === 0 ? new ShardState() : decodeShardState(meta, BLANK_RECORDS);
+
+/** Journals have a name of their own, as they outlive the snapshots. */
+export const feedOf = (cut: string): string => `${cut}-feed`;
+
+/** Repeats `take` until the replica has reached the command number. */
+async function caughtUp(commandNumber: number, take: () => Promise<Snapshot>): Promise<OrderedSnapshot> {
+  for (const end = performance.now() + CATCH_UP_MS; ; await sleep(POLL_MS)) {
+    const snapshot = await take();
+    const state = stateOf(snapshot.meta);
+    if (state.version >= commandNumber) return { ...snapshot, state };
+    if (performance.now() > end) throw new NoMoment("a replica is behind");
+  }
 }
 
 /** The keys that count at a shard; null: all. A slice that is released and not yet adopted has no owner, and is complete at its target. */
@@ -53,27 +73,58 @@ export class Cutter {
   readonly #holder: Holder;
   readonly #cut: string;
   readonly #self: NodeId | null;
+  readonly #follows: boolean;
   #serial = 0;
 
-  constructor(holder: Holder, cut: string, self: NodeId | null) {
+  constructor(holder: Holder, cut: string, self: NodeId | null, follows = false) {
+    this.#follows = follows;
     this.#holder = holder;
     this.#cut = cut;
     this.#self = self;
   }
 
-  async ordered(shards: readonly ShardInfo[], attempt: number): Promise<Moment> {
+  ordered(shards: readonly ShardInfo[], attempt: number): Promise<Moment> {
+    return this.#moment(shards, attempt, (i, number, earlier) =>
+      this.#takeFrom(shards[i]!, number, earlier?.at ?? this.#self),
+    );
+  }
+
+  /** A later moment of the same replicas, as marks in their journals. */
+  later(earlier: readonly Snapshot[], attempt: number): Promise<Moment> {
+    const shards = earlier.map(({ shard }) => shard);
+    return this.#moment(shards, attempt, (i, number) => caughtUp(number, () => this.mark(earlier[i]!)));
+  }
+
+  mark({ shard, at }: Snapshot): Promise<Snapshot> {
+    return this.#call("mark", shard, at);
+  }
+
+  /** Of each of these nodes, since any of them may be alone with a write. Only the first is followed. */
+  async merging(shard: ShardInfo, nodes: readonly NodeId[]): Promise<Snapshot[]> {
+    if (this.#follows) await this.#call("follow", shard, nodes[0]!);
+    return inParallel(nodes, Infinity, (at) => this.#call("take", shard, at));
+  }
+
+  async #moment(
+    shards: readonly ShardInfo[],
+    attempt: number,
+    take: (index: number, commandNumber: number, earlier?: Snapshot) => Promise<OrderedSnapshot>,
+  ): Promise<Moment> {
     const positions = () =>
-      inParallel(shards, Infinity, (shard) => ask<Position>(this.#holder.node, shard, ".position"));
-    const takeAll = (wanted: readonly Position[], earlier: readonly Snapshot[]) =>
-      inParallel([...shards.entries()], Infinity, ([i, shard]) =>
-        this.#takeFrom(shard, wanted[i]![0], earlier[i]?.at ?? this.#self),
+      inParallel(shards, Infinity, (shard) => ask<Position>(this.#holder.node, shard, ".position")).catch(
+        (error: unknown) => {
+          throw error instanceof Interruption ? new NoMoment(error.message) : error;
+        },
       );
+    const takeAll = (wanted: readonly Position[], earlier: readonly Snapshot[]) =>
+      inParallel([...shards.keys()], Infinity, (i) => take(i, wanted[i]![0], earlier[i]));
     // Before anybody has to wait: this wakes the shards, finds replicas that keep up, and flushes their overlays.
     let snapshots = await takeAll(await positions(), []);
     if (shards.length <= 1) return { snapshots, time: Date.now(), pauseMilliseconds: 0 };
 
     const limit = PAUSE_LIMITS_MS[Math.min(attempt, PAUSE_LIMITS_MS.length) - 1]!;
     const start = performance.now();
+    const paused = (): number => Math.min(Math.round(performance.now() - start), limit);
     this.#holder.tellAll({ type: "pause", cut: this.#cut, groups: shards.map(({ group }) => group), limit });
     try {
       let before = await positions();
@@ -87,24 +138,18 @@ export class Cutter {
           snapshots = await takeAll(after, snapshots);
           restless = snapshots.findIndex(({ state }, i) => state.version !== after[i]![0]);
         }
-        const paused = Math.round(performance.now() - start);
-        if (restless < 0) return { snapshots, time, pauseMilliseconds: Math.min(paused, limit) };
-        if (paused > limit)
-          throw new Interruption(`${titleOf(shards[restless]!)} did not come to rest within ${limit} ms`);
+        if (restless < 0) return { snapshots, time, pauseMilliseconds: paused() };
+        if (paused() === limit)
+          throw new NoMoment(`${titleOf(shards[restless]!)} did not come to rest within ${limit} ms`);
         before = after;
         await sleep(POLL_MS);
       }
+    } catch (error) {
+      if (error instanceof NoMoment) error.pauseMilliseconds = paused();
+      throw error;
     } finally {
       this.#holder.tellAll({ type: "resume", cut: this.#cut });
     }
-  }
-
-  /** Of each of these nodes, since any of them may be alone with a write. */
-  merging(shard: ShardInfo, nodes: readonly NodeId[]): Promise<ReplicaItems[]> {
-    return inParallel(nodes, Infinity, async (at) => {
-      const snapshot = await this.#take(shard, at);
-      return { items: snapshot.read({ type: "items" }), knows: contextOfMeta(snapshot.meta) };
-    });
   }
 
   /** From any replica that has reached the command number. */
@@ -114,17 +159,14 @@ export class Cutter {
     preferred: NodeId | null,
   ): Promise<OrderedSnapshot> {
     const leader = this.#holder.node.leaderOf(shard.group) ?? [];
-    let problem = "its replicas are behind";
+    let problem = "it has no replicas";
     for (const at of new Set(
       shard.replicas.filter((id) => id === preferred).concat(leader, shard.replicas),
     )) {
       try {
-        for (const end = performance.now() + CATCH_UP_MS; performance.now() < end; await sleep(POLL_MS)) {
-          const snapshot = await this.#take(shard, at);
-          const state =
-            snapshot.meta.length === 0 ? new ShardState() : decodeShardState(snapshot.meta, BLANK_RECORDS);
-          if (state.version >= commandNumber) return { ...snapshot, shard, state };
-        }
+        // Before the snapshot, so that no change falls between the two.
+        if (this.#follows) await this.#call("follow", shard, at);
+        return await caughtUp(commandNumber, () => this.#call("take", shard, at));
       } catch (error) {
         if (!(error instanceof Interruption)) throw error;
         problem = error.message;
@@ -133,13 +175,18 @@ export class Cutter {
     throw new Interruption(`${titleOf(shard)}: ${problem}`);
   }
 
-  async #take({ group }: ShardInfo, at: NodeId): Promise<Snapshot> {
+  async #call(type: "take" | "follow" | "mark", shard: ShardInfo, at: NodeId): Promise<Snapshot> {
     const holder = this.#holder;
     const peer = at === this.#self ? null : at;
-    const name = { cut: this.#cut, group, serial: ++this.#serial };
+    const name = {
+      cut: type === "take" ? this.#cut : feedOf(this.#cut),
+      group: shard.group,
+      serial: ++this.#serial,
+    };
     return {
+      shard,
       at,
-      meta: await holder.call(peer, { type: "take", ...name }),
+      meta: await holder.call(peer, { type, ...name }),
       async *read(content) {
         for (let index = 0; ; index++) {
           const chunk = await holder.call(peer, { type: "read", ...name, content, index });

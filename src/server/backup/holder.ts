@@ -1,12 +1,22 @@
-/** Every node's part in a cut: it pauses writes, and holds snapshots for the node that coordinates. */
+/** Every node's part in a cut: it pauses writes, and holds snapshots and journals for the node that coordinates. */
+import { encodeChanges, META } from "../../backup/changes.ts";
 import { Interruption } from "../../backup/errors.ts";
+import { invariant } from "../../core/assert.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import { EMPTY } from "../../data/keys.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import type { ShardSnapshot } from "../../node/backup-access.ts";
+import { Journal, newBudget } from "./journal.ts";
 import { PeerCalls } from "./peer-calls.ts";
 import { accessOf, stored } from "./shards.ts";
-import { type Chunks, type Content, snapshotChunks } from "./snapshot-chunks.ts";
+import {
+  type Chunks,
+  type Content,
+  hiddenChunks,
+  type Origin,
+  type Ranges,
+  snapshotChunks,
+} from "./snapshot-chunks.ts";
 
 /** A cut that nobody reads for so long is given up. */
 export const IDLE_MS = 300_000;
@@ -18,10 +28,15 @@ export type Notice = { readonly cut: string } & (
   | { readonly type: "resume" | "keep" | "release" }
 );
 
-/** `take` answers the snapshot's meta, and replaces the cut's earlier one of the group. `serial` tells them apart. */
+export type Wanted = Content | Origin | { readonly type: "changes"; readonly withMeta: boolean };
+
+/**
+ * `take` answers the snapshot's meta, and replaces the cut's earlier one of the group. `serial` tells them apart. `follow` begins a
+ * journal; `mark` is to it what `take` is to a snapshot.
+ */
 export type Call = { readonly cut: string; readonly group: GroupId; readonly serial: number } & (
-  | { readonly type: "take" }
-  | { readonly type: "read"; readonly content: Content; readonly index: number }
+  | { readonly type: "take" | "follow" | "mark" }
+  | { readonly type: "read"; readonly content: Wanted; readonly index: number }
 );
 
 /** Answers the chunk with this index; an empty one after the last. */
@@ -41,13 +56,24 @@ export function readerOf(chunks: Chunks): Reader {
 
 interface Held {
   readonly serial: number;
-  readonly snapshot: ShardSnapshot;
-  readonly readers: Partial<Record<Content["type"], Reader>>;
+  readonly meta: Uint8Array;
+  readonly source: ShardSnapshot | Journal;
+  readonly readers: Partial<Record<Wanted["type"], Reader>>;
+}
+
+async function* chunksOf(group: GroupId, { source, meta }: Held, wanted: Wanted): Chunks {
+  if (wanted.type === "origin" || (wanted.type === "changes" && wanted.withMeta))
+    yield* encodeChanges(group, [[META, "", meta]]);
+  if (source instanceof Journal) return yield* encodeChanges(group, source.take());
+  invariant(wanted.type !== "changes", "changes are read from a journal");
+  const ranges: Ranges = (request) => stored((done) => source.range(request, done));
+  yield* wanted.type === "origin" ? hiddenChunks(ranges, group, wanted) : snapshotChunks(ranges, wanted);
 }
 
 export class Holder {
   readonly node: KvorumNode;
   readonly #peers: PeerCalls<Call>;
+  readonly #budget = newBudget();
   readonly #cuts = new Map<string, { readonly held: Map<GroupId, Held>; readonly timer: NodeJS.Timeout }>();
 
   constructor(node: KvorumNode) {
@@ -82,24 +108,36 @@ export class Holder {
     const cut = this.#cuts.get(id);
     this.#cuts.delete(id);
     clearTimeout(cut?.timer);
-    for (const { snapshot } of cut?.held.values() ?? []) snapshot.release();
+    for (const { source } of cut?.held.values() ?? []) source.release();
   }
 
   async #perform(call: Call): Promise<Uint8Array> {
     const { cut, group, serial } = call;
+    const held = this.#cuts.get(cut)?.held.get(group);
     if (call.type === "read") {
-      const held = this.#cuts.get(cut)?.held.get(group);
       if (held?.serial !== serial) throw new Interruption("the snapshot is gone");
-      return (held.readers[call.content.type] ??= readerOf(snapshotChunks(held.snapshot, call.content)))(
-        call.index,
-      );
+      return (held.readers[call.content.type] ??= readerOf(chunksOf(group, held, call.content)))(call.index);
     }
-    const snapshot = await stored<ShardSnapshot>((done) => accessOf(this.node).snapshot(group, done));
+    if (call.type === "take") {
+      const snapshot = await stored<ShardSnapshot>((done) => accessOf(this.node).snapshot(group, done));
+      return this.#hold(call, snapshot, snapshot.meta);
+    }
+    const records = () => this.node.backup?.records(group) ?? null;
+    // Never a second one, which would lack what the first has.
+    const journal = held?.source ?? (call.type === "follow" ? new Journal(records, this.#budget) : null);
+    if (!(journal instanceof Journal)) throw new Interruption("the changes are gone");
+    this.#hold(call, journal, EMPTY);
+    return this.#hold(call, journal, await journal.mark());
+  }
+
+  #hold({ cut, group, serial }: Call, source: Held["source"], meta: Uint8Array): Uint8Array {
     if (!this.#cuts.has(cut))
       this.#cuts.set(cut, { held: new Map(), timer: setTimeout(() => this.#release(cut), IDLE_MS).unref() });
-    const { held } = this.#cuts.get(cut)!;
-    held.get(group)?.snapshot.release();
-    held.set(group, { serial, snapshot, readers: {} });
-    return snapshot.meta;
+    const { held, timer } = this.#cuts.get(cut)!;
+    timer.refresh();
+    const earlier = held.get(group)?.source;
+    if (earlier !== source) earlier?.release();
+    held.set(group, { serial, meta, source, readers: {} });
+    return meta;
   }
 }

@@ -16,6 +16,7 @@ import type { ErrorCode } from "../../core/errors.ts";
 import { promisesOf } from "../../core/replications.ts";
 import { Failure } from "../../core/reply.ts";
 import { FATE, type Piece, writePiece } from "../../data/backup/pieces.ts";
+import { newHeader, STRING } from "../../data/header.ts";
 import { SPACE as LIBRARIES } from "../../data/scripts/libraries.ts";
 import { sha1 } from "../../data/scripts/sha1.ts";
 import type { AdminRequest, AdminResult, KeyspaceInfo, KvorumNode, ShardInfo } from "../../node/api.ts";
@@ -72,6 +73,10 @@ export class Restores implements RestoreEndpoint {
 
   async settle({ keyspace, floor, token }: Destination): Promise<void> {
     const { replication, shardList } = this.#keyspace(keyspace);
+    if (promisesOf(replication).perKey === true)
+      await inParallel(shardList, CALLS_AT_ONCE, (shard) =>
+        ask(this.#node, shard, ".restore", String(floor), token, ...expiredKey()),
+      );
     if (!promisesOf(replication).ordered) return;
     await inParallel(shardList, CALLS_AT_ONCE, async (shard) => {
       await ask(this.#node, shard, ".restore", String(floor), token);
@@ -150,6 +155,14 @@ export class Restores implements RestoreEndpoint {
     const result = await new Promise<AdminResult>((done) => this.#node.admin(request, done));
     if (!result.ok && result.code !== "exists") throw errorOf(result.code as ErrorCode, result.message);
   }
+}
+
+/** Under `paxos`, new keys begin above the versions of forgotten ones. This one stores only its version, and is soon forgotten. */
+function expiredKey(): [key: string, piece: Uint8Array] {
+  const key = "\0restored";
+  const writer = new ByteWriter();
+  writePiece(writer, { key, follows: "", elements: [], header: newHeader(STRING, 0, 1, 0) });
+  return [key, writer.finish()];
 }
 
 /** What goes into one command. */

@@ -4,6 +4,7 @@ import type { FastifyInstance, FastifyRequest } from "fastify";
 import { z } from "zod";
 import { MOST_CHUNK_BYTES } from "../../backup/chunks.ts";
 import {
+  changesSchema,
   cutRequestSchema,
   cutSchema,
   destinationSchema,
@@ -82,6 +83,12 @@ export const BACKUP_ROUTES: readonly Route[] = [
     input: z.strictObject({ cut: z.string(), part: z.int().min(0), index: z.int().min(0) }),
     answer: "bytes",
     run: ({ backups }, { cut, part, index }) => backups.chunk(cut, part, index),
+  }),
+  post("backup/changes", {
+    summary: "Gather what has changed since a feed's last moment, up to a new one",
+    input: z.strictObject({ feed: z.string() }),
+    answer: changesSchema,
+    run: ({ backups }, { feed }) => backups.changes(feed),
   }),
   post("backup/release", {
     summary: "Free the snapshots of a cut",

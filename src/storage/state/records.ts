@@ -2,7 +2,7 @@
 import { invariant } from "../../core/assert.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
-import type { LoadedRange, RangeRequest, RecordWriter } from "../../core/records.ts";
+import type { LoadedRange, RangeRequest, RecordTap, RecordWriter } from "../../core/records.ts";
 import { DiskError } from "../../core/world.ts";
 import type { Clock, Store } from "../../core/world.ts";
 import type { Demand } from "../pacer.ts";
@@ -43,6 +43,7 @@ export class ShardRecords implements RecordWriter {
   readonly #state: GroupState;
   readonly #host: RecordsHost;
   readonly #key = new LookupKey();
+  #taps: Set<RecordTap> | null = null;
 
   constructor(state: GroupState, host: RecordsHost) {
     this.#state = state;
@@ -76,6 +77,20 @@ export class ShardRecords implements RecordWriter {
   /** Neither an entry nor a snapshot is half applied. */
   get isAtRest(): boolean {
     return !this.#state.midEntry && !this.#state.switching;
+  }
+
+  /** Another one when all records were replaced at once, which no tap is told. */
+  get generation(): number {
+    return this.#state.generation;
+  }
+
+  /** Until the answer is called. */
+  tap(tap: RecordTap): () => void {
+    (this.#taps ??= new Set()).add(tap);
+    return () => {
+      this.#taps?.delete(tap);
+      if (this.#taps?.size === 0) this.#taps = null;
+    };
   }
 
   /** Every id that the space may have, for one who can list the store's keys without waiting: the playground. */
@@ -257,6 +272,7 @@ export class ShardRecords implements RecordWriter {
     this.#host.flusher.overlayBytes += state.overlay.set(space, id, value);
     state.cache.remove(space, id);
     state.cache.spaces.onWrite(space, id, value);
+    if (this.#taps !== null) for (const tap of this.#taps) tap(space, id, value);
   }
 
   #read(key: Uint8Array): Uint8Array | undefined {

@@ -1,0 +1,97 @@
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import files from "node:fs/promises";
+import { syncBuiltinESMExports } from "node:module";
+import { join } from "node:path";
+import { afterEach, expect, test, vi } from "vitest";
+import { ChangeLog } from "./change-log.ts";
+import { type Manifest, sha256, stampOf } from "./manifest.ts";
+import { Repository } from "./repository.ts";
+
+afterEach(() => {
+  vi.restoreAllMocks();
+  syncBuiltinESMExports();
+});
+
+const { signal } = new AbortController();
+const FULL = Object.assign(new Error("no space left"), { code: "ENOSPC" });
+
+async function stored(repository: Repository, time: number): Promise<Manifest> {
+  const chunk = Buffer.from(`of ${time}`);
+  await repository.put(sha256(chunk), chunk);
+  const moment = { id: `${stampOf(time)}-0`, time, cluster: "c", version: "1", whole: true };
+  return { ...moment, pauseMilliseconds: 0, notes: [], users: [], keyspaces: [], code: [sha256(chunk)] };
+}
+
+test("a second writer is refused; one that lost its lock neither commits, prunes nor unlocks", () =>
+  Repository.temporary(async (repository) => {
+    const lock = join(repository.directory, "lock");
+    await repository.exclusively(async () => {
+      await expect(new Repository(repository.directory).exclusively(async () => 0)).rejects.toThrow("holds");
+      const manifest = await stored(repository, 1);
+      rmSync(lock);
+      writeFileSync(lock, "1 on elsewhere");
+      await expect(repository.commit(manifest)).rejects.toThrow("taken over");
+      await expect(repository.prune(1)).rejects.toThrow("taken over");
+      await repository.verify(manifest.code, signal);
+    });
+    expect(readFileSync(lock, "utf8")).toBe("1 on elsewhere");
+  }));
+
+test("a full disk leaves no half file, and can be pruned", () =>
+  Repository.temporary(async (repository) => {
+    for (const time of [1, 2]) await repository.commit(await stored(repository, time));
+    const third = await stored(repository, 3);
+    const [open, writeFile] = [vi.spyOn(files, "open"), vi.spyOn(files, "writeFile")];
+    syncBuiltinESMExports();
+    writeFile.mockImplementationOnce(async (path) => {
+      writeFileSync(path as string, "{");
+      throw FULL;
+    });
+    await expect(repository.commit(third)).rejects.toThrow(FULL);
+    expect(readdirSync(join(repository.directory, "manifests"))).toHaveLength(2);
+    open.mockImplementationOnce(async (...args) =>
+      Object.assign(await files.open(...args), { writeFile: () => Promise.reject(FULL) }),
+    );
+    expect(await repository.exclusively(() => repository.prune(1))).toHaveLength(1);
+    await expect(repository.commit(third)).rejects.toThrow("is missing");
+  }));
+
+test("pruning spares the backup from which a time that is kept would be restored", () =>
+  Repository.temporary(async (repository) => {
+    for (const time of [10, 20, 30, 40]) await repository.commit(await stored(repository, time));
+    expect(await repository.prune(1, undefined, 25)).toEqual([`${stampOf(10)}-0`]);
+  }));
+
+test("a log that is cut anywhere ends at a whole moment, and a change of any byte is found", () =>
+  Repository.temporary(async (repository) => {
+    const path = join(repository.directory, "changes/id.log");
+    const writer = await repository.beginChanges("id");
+    const ends: number[] = [];
+    for (const time of [10, 20]) {
+      await writer.add(Uint8Array.of(time));
+      await writer.moment(time);
+      ends.push(readFileSync(path).length);
+    }
+    await writer.close();
+    const whole = readFileSync(path);
+    const log = new ChangeLog(path, 1);
+    const upTo = async (limit: number): Promise<number[]> => {
+      const found: number[] = [];
+      for await (const chunk of log.chunksUpTo(await log.momentUpTo(limit))) found.push(...chunk);
+      return found;
+    };
+    expect(await Promise.all([9, 10, 19, 20].map(upTo))).toEqual([[], [10], [10], [10, 20]]);
+    for (const [at, byte] of whole.entries()) {
+      writeFileSync(path, whole.subarray(0, at));
+      expect(await upTo(Infinity)).toEqual(at < ends[0]! ? [] : [10]);
+      writeFileSync(path, whole.with(at, byte ^ 1));
+      await expect(log.verify(signal)).rejects.toThrow("checksum");
+      expect(at < ends[0]! ? [10] : await upTo(10)).toEqual([10]);
+    }
+    writeFileSync(path, Buffer.concat([whole, Buffer.alloc(100)]));
+    expect(await upTo(Infinity)).toEqual([10, 20]);
+    writeFileSync(path, whole.fill(0, 0, 30));
+    await expect(log.verify(signal)).rejects.toThrow("has a hole");
+    rmSync(path);
+    await expect(log.verify(signal)).rejects.toThrow("is missing");
+  }));

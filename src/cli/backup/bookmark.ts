@@ -1,0 +1,51 @@
+/**
+ * Remembers an unfinished restore, so that the same command continues it: with the same moment, although "10m ago" has moved on and
+ * there may be newer backups. It is not kept with the backups, which may be read-only or a stream.
+ */
+import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
+import { homedir } from "node:os";
+import { dirname, join } from "node:path";
+import { hasCode } from "../../backup/errors.ts";
+import { sha256 } from "../../backup/manifest.ts";
+import type { Repository } from "../../backup/repository.ts";
+import type { CliContext } from "../context.ts";
+import type { Point } from "./choose.ts";
+
+/** Later, the same command is more likely to mean another restore. */
+const VALID_MS = 86_400_000;
+
+export class Bookmark {
+  readonly #file: string;
+
+  /** `command`: all that tells one restore from another. */
+  constructor(env: CliContext["env"], command: readonly unknown[]) {
+    const home = env["XDG_STATE_HOME"] || join(homedir(), ".local/state");
+    this.#file = join(home, "kvorum/restores", sha256(JSON.stringify(command)));
+  }
+
+  async read(repository: Repository): Promise<Point | null> {
+    const text = await readFile(this.#file, "utf8").catch((error: unknown) => {
+      if (["ENOENT", "ENOTDIR", "EACCES"].some((code) => hasCode(error, code))) return "";
+      throw error;
+    });
+    const [id = "", time, written = 0] = text.split(" ");
+    if (Date.now() - Number(written) > VALID_MS || !(await repository.ids()).includes(id)) return null;
+    return { manifest: await repository.manifest(id), time: Number(time), shortfall: 0 };
+  }
+
+  /** False: it cannot be written, as in a read-only container. That must not prevent a restore. */
+  async write({ manifest, time }: Point): Promise<boolean> {
+    try {
+      await mkdir(dirname(this.#file), { recursive: true, mode: 0o700 });
+      await writeFile(this.#file, `${manifest.id} ${time} ${Date.now()}`, { flush: true });
+      return true;
+    } catch (error) {
+      if (error instanceof Error && "syscall" in error) return false;
+      throw error;
+    }
+  }
+
+  remove(): Promise<void> {
+    return rm(this.#file, { force: true });
+  }
+}

@@ -1,0 +1,121 @@
+/** Backups until a signal comes. If the first one fails, so does the command: it is probably set up wrongly, and must not look healthy. */
+import { rest } from "../../backup/attempts.ts";
+import type { BackupEndpoint, Cut } from "../../backup/endpoint.ts";
+import { Follower } from "../../backup/follower.ts";
+import type { Manifest } from "../../backup/manifest.ts";
+import type { Repository } from "../../backup/repository.ts";
+import { failureOf, type Session } from "./session.ts";
+import { timeText } from "./times.ts";
+
+/** Following that ends sooner is begun again ever more slowly, since each beginning reads all data. */
+const STEADY_MS = 60_000;
+const RESTART_MS = 250;
+
+const reportFailure = (session: Session, error: unknown): void =>
+  session.warn(`error: the backup of ${timeText(Date.now())} failed: ${failureOf(error).message}`);
+
+export async function repeat(period: number, session: Session, once: () => Promise<void>): Promise<void> {
+  const { signal } = session;
+  const start = performance.now();
+  let isFirst = true;
+  do {
+    try {
+      await once();
+    } catch (error) {
+      if (signal.aborted) return;
+      if (isFirst) throw error;
+      reportFailure(session, error);
+    }
+    isFirst = false;
+  } while (await rest(period - ((performance.now() - start) % period), signal));
+}
+
+interface Following {
+  readonly endpoint: BackupEndpoint;
+  readonly repository: Repository;
+  readonly period: number;
+  readonly resolution: number;
+  take(onCut: (cut: Cut) => Promise<void>): Promise<Manifest>;
+  /** Tests and prunes. */
+  finish(manifest: Manifest): Promise<void>;
+}
+
+/** Changes are fetched from the cut on, while the backup is still being copied. */
+async function begin(following: Following): Promise<{ manifest: Manifest; follower: Follower }> {
+  const { endpoint, repository, resolution } = following;
+  const begun: { id: string; follower: Follower }[] = [];
+  const discard = async (): Promise<void> => {
+    for (const { id, follower } of begun.splice(0)) {
+      await follower.stop();
+      await repository.removeChanges(id);
+    }
+  };
+  try {
+    const manifest = await following.take(async (cut) => {
+      await discard();
+      const log = await repository.beginChanges(cut.id);
+      begun.push({ id: cut.id, follower: new Follower(endpoint, cut, log, resolution) });
+    });
+    return { manifest, follower: begun.pop()!.follower };
+  } finally {
+    await discard();
+  }
+}
+
+/** Each backup is followed until the next one is complete. */
+export async function follow(following: Following, session: Session): Promise<void> {
+  const { signal } = session;
+  let current: Follower | undefined;
+  let setbacks = 0;
+  const delay = (): number => Math.min(RESTART_MS * (2 ** setbacks - 1), STEADY_MS);
+  try {
+    while (await rest(delay(), signal)) {
+      const start = performance.now();
+      const earlier = current;
+      try {
+        const { manifest, follower } = await begin(following);
+        current = follower;
+        await earlier?.stop();
+        await following.finish(manifest);
+      } catch (error) {
+        if (signal.aborted) return;
+        if (earlier === undefined) throw error;
+        // Without the lock, no later attempt can succeed.
+        await following.repository.confirmLock();
+        reportFailure(session, error);
+      }
+      if (current === undefined || current === earlier) {
+        setbacks++;
+        continue;
+      }
+      const problem = await endWithin(current, start + following.period - performance.now(), signal);
+      if (problem !== null)
+        session.warn(
+          `changes are kept up to ${timeText(current.reached)}, and again from the next backup: ${failureOf(problem).message}`,
+        );
+      setbacks = problem !== null && performance.now() - start < STEADY_MS ? setbacks + 1 : 0;
+    }
+  } finally {
+    await current?.stop();
+  }
+}
+
+/** Null: it is still running. */
+async function endWithin(
+  follower: Follower,
+  milliseconds: number,
+  signal: AbortSignal,
+): Promise<Error | null> {
+  const over = new AbortController();
+  const end = (): void => over.abort();
+  signal.addEventListener("abort", end);
+  try {
+    return await Promise.race([
+      follower.ended,
+      rest(signal.aborted ? 0 : milliseconds, over.signal).then(() => null),
+    ]);
+  } finally {
+    signal.removeEventListener("abort", end);
+    end();
+  }
+}
