@@ -20,9 +20,12 @@ export const stored = <T>(read: (done: Done<T>) => void): Promise<T> =>
     read((error, value) => (error === null ? resolve(value!) : reject(new Interruption(error.message)))),
   );
 
+/** The keys have moved, or their keyspace was dropped or migrated: the next attempt reads the catalog again. */
+const OUTDATED: readonly ErrorCode[] = ["wrong-shard", "unknown-keyspace"];
+
 export function errorOf(code: ErrorCode | null, message: string): Error {
   if (code === null) return new BackupError(message, "See docs/BACKUP.md.");
-  const passes = mayPass(code) || !ERRORS[code].definite || code === "wrong-shard" || code === "contended";
+  const passes = mayPass(code) || !ERRORS[code].definite || OUTDATED.includes(code);
   return passes ? new Interruption(message) : new BackupError(message, ERRORS[code].hint);
 }
 
