@@ -303,7 +303,9 @@ test("every moment of --follow equals a backup taken then, and outlives a droppe
     for (const _ of [1, 2]) await expect.poll(newest).toBeGreaterThan(Date.now());
     return new Date(await newest()).toISOString();
   };
-  const sendAll = (...writes: string[]) => Promise.all(writes.map(send));
+  const sendAll = async (...writes: string[]): Promise<void> => {
+    for (const write of writes) await send(write);
+  };
   const moments: { at: string; id: string }[] = [];
   expect(await stage(other)).toMatchObject({ restored: 1 });
   for (const step of [
