@@ -1,9 +1,9 @@
 /**
  * The pause of a migration beside that of a leader's move, on three nodes with one shard. A Redis connection at each node increments a key, one
  * write at a time; the pause is the longest that any write took. Medians over the rounds, each of which goes through all ordered pairs.
- * Last, the keyspace migrates to gossip.
+ * Last, the keyspace migrates to gossip: there the longest write may be one during the copy.
  *
- *   npm run build && node bench/migration.mjs [--rounds 3] [--keys 100000] [--port 24900]
+ *   npm run build && node bench/migration.mjs [--rounds 3] [--keys 50000] [--port 24900]
  */
 import { parseArgs } from "node:util";
 import { Redis } from "ioredis";
@@ -13,7 +13,7 @@ import { table } from "./lib/table.mjs";
 const { values: options } = parseArgs({
   options: {
     rounds: { type: "string", default: "3" },
-    keys: { type: "string", default: "100000" },
+    keys: { type: "string", default: "50000" },
     port: { type: "string", default: "24900" },
   },
 });

@@ -22,6 +22,8 @@ type Page = readonly [next: Uint8Array | null, items: Args];
 type Entry = readonly [type: Uint8Array, version: number, ttl: number, value: Uint8Array | null] | null;
 
 export const PAGE = 512;
+/** Fewer, as a pass is in no hurry, and clients wait while a replica applies them. */
+const SCANNED_KEYS = 96;
 /** What is written at one time should fit into a rumor. */
 const BATCH_BYTES = 96 * 1024;
 const BYTES_OF_WORD = 24;
@@ -77,7 +79,7 @@ function* together<T>(jobs: readonly Job<T>[]): Job<T[]> {
 }
 
 export function* scanKeys(side: Side, from: Uint8Array): Job<Page> {
-  return yield* ask<Page>(side, ".scan", from, PAGE, "", "");
+  return yield* ask<Page>(side, ".scan", from, SCANNED_KEYS, "", "");
 }
 
 /** Answers a sentence for each key that cannot be copied. */

@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { extent } from "../../../test/extent.ts";
 import { isUnderWay } from "../../core/migration.ts";
 import { SYSTEM_GROUP } from "../../core/ids.ts";
+import { internalCall } from "../../data/internal-call.ts";
 import type { Asked } from "../../sim/stories.testkit.ts";
 import { MigrationStory, refusal, words } from "./migration.testkit.ts";
 
@@ -125,6 +126,49 @@ test("many shards are copied a few at a time, and switch together", () => {
   expect(begun()).toBe(2);
   story.untilPhase("done");
   expect(story.do("n1", `exists ${words(100, (at) => `c:${at}`)}`)).toBe(100);
+});
+
+test("whatever command changes a key after its copy, it is copied again", () => {
+  const story = new MigrationStory({ shards: 2 }, 1);
+  const types = [
+    [
+      "set K 1 ex 900",
+      "get K; pexpiretime K",
+      "append K x; setrange K 3 x; setbit K 1 1; bitfield K set u8 0 65; incrbyfloat K 0.5; getex K persist; getex K ex 50; getdel K; copy c:a K replace; mset K 2 other 2; rename K elsewhere",
+    ],
+    ["hset K a 1", "hmget K a b", "hset K a 2; hincrby K a 1; hincrbyfloat K a 0.5; hsetnx K b 1; hdel K a"],
+    ["sadd K a b", "smismember K a b", "spop K; smove K c:set a; sinterstore K K c:set"],
+    [
+      "zadd K 1 a 2 b",
+      "zrange K 0 -1 withscores",
+      "zadd K 1e-7 a; zadd K -inf b; zpopmin K; zremrangebyrank K 0 0; zunionstore K 2 K K; geoadd K 13 52 a",
+    ],
+  ] as const;
+  const cases = types.flatMap(([create, read, changes]) =>
+    changes.split("; ").map((change) => ({ create, read, change })),
+  );
+  const all = (part: "create" | "read" | "change"): unknown[][] =>
+    cases.map((each, at) =>
+      each[part].split("; ").map((line) => story.do("n1", line.replaceAll("K", `c:${at}`))),
+    );
+  all("create");
+  const release = story.holdIn("catching-up", "gossip");
+  const before = all("read");
+  all("change");
+  const after = all("read");
+  for (const [at, { change }] of cases.entries())
+    expect(after[at], `after ${change}`).not.toEqual(before[at]);
+  release();
+  story.untilPhase("done");
+  expect(all("read")).toEqual(after);
+});
+
+test("a flush after the copy empties the shadow", () => {
+  const story = new MigrationStory({}, 1);
+  const release = story.holdIn("catching-up", "gossip");
+  story.host("n1").node!.executeOn(story.group, internalCall(".flush"), {}, release);
+  story.untilPhase("done");
+  expect(story.do("n1", "get c:a")).toBeNull();
 });
 
 test("a key that cannot merge is found when it comes just before the seal", () => {
