@@ -1,7 +1,7 @@
 /**
  * How long backup and restore take, what a second run stores, what following costs, and how long a writer waits meanwhile.
  *
- *   npm run build && node bench/backup.mjs [--keys 300000] [--nodes 3] [--shards 8] [--hashes]
+ *   npm run build && node bench/backup.mjs [--keys 100000] [--nodes 3] [--shards 8] [--hashes]
  */
 import { execFile, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
@@ -14,7 +14,7 @@ import { Cluster, sleep } from "./lib/cluster.mjs";
 
 const { values } = parseArgs({
   options: {
-    keys: { type: "string", default: "300000" },
+    keys: { type: "string", default: "100000" },
     nodes: { type: "string", default: "3" },
     shards: { type: "string", default: "8" },
     hashes: { type: "boolean", default: false },
@@ -38,6 +38,7 @@ try {
   await fill("later", Number(values.keys) / 100);
   await measure("after 1% more keys", "backup", directory);
   await measure("restore", "restore", directory, "--as", "copy");
+  await write("warming up");
   await write("writes");
   const follower = spawn(
     process.execPath,
