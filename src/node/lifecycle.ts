@@ -23,6 +23,7 @@ import { RoutingTable } from "./requests/routing-table.ts";
 import { Running, type RunningHost } from "./running.ts";
 import { type OpenStorage, openStorage } from "./storage/open-storage.ts";
 import { Trouble } from "./storage/trouble.ts";
+import { KnownUsers } from "./catalog/known-users.ts";
 
 const SWEEP_REPLICAS_MS = 1000;
 const CURRENT_RETRY_MS = 100;
@@ -39,6 +40,7 @@ interface LastingParts extends Pick<
 export class Lifecycle {
   readonly formation: Formation;
   readonly trouble: Trouble;
+  readonly users: KnownUsers;
   readonly #state: NodeState;
   readonly #parts: LastingParts;
   readonly #world: World;
@@ -55,6 +57,7 @@ export class Lifecycle {
     this.#state = state;
     this.#parts = parts;
     this.#world = world;
+    this.users = new KnownUsers(state);
     this.#announcer = new Announcer(state, {
       isDamaged: () => this.trouble.isDamaged,
       note: (news, done) => this.#note(news, done),
@@ -223,14 +226,15 @@ export class Lifecycle {
         this.#announcer.commitToVersion(running);
         this.#checkReady();
       };
+      const hasUsers = this.#state.table.catalog.users.length > 0;
       // Were everything else gone from the directory later, this tells.
       if (this.#state.identity.served === true) serve();
-      else this.#note({ served: true }, serve);
+      else this.#note({ served: true, ...(hasUsers && { hasUsers }) }, serve);
     });
   }
 
   /** Adds to the identity. On a full disk it is left to the next time. */
-  #note(news: Pick<Identity, "served" | "peerVersion">, done: () => void): void {
+  #note(news: Pick<Identity, "served" | "peerVersion" | "hasUsers">, done: () => void): void {
     const noted: Identity = { ...this.#state.identity, ...news };
     saveIdentity(this.#world.disk, noted, (error) => {
       if (error === null) this.#state.identity = noted;
@@ -275,6 +279,7 @@ export class Lifecycle {
 
   #onCatalog(catalog: Catalog): void {
     this.#state.table = new RoutingTable(catalog);
+    this.users.follow(catalog);
     const running = this.#state.running;
     if (running === null) return;
     const { peers, replicas, router, controller, views } = running;
@@ -289,6 +294,7 @@ export class Lifecycle {
     this.#world.clock.defer(() => {
       if (this.#state.closing || running !== this.#state.running) return;
       const { catalog } = this.#state.table;
+      this.#announcer.noteUsers();
       replicas.follow(catalog);
       // After them: with a new lease they answer, and have to know in which view.
       views.follow(catalog);
@@ -381,6 +387,7 @@ export class Lifecycle {
     this.#fencing.sweep();
     this.#finishHealing(running);
     this.#announcer.commitToVersion(running);
+    this.#announcer.noteUsers();
     const { compareEvery, compareLoad } = this.#parts.options.integrity;
     running.comparisons.tend(replicas.all(), compareEvery, compareLoad / 100);
     this.#leaderlessSweeps = replicas.ordered(SYSTEM_GROUP)?.leader === null ? this.#leaderlessSweeps + 1 : 0;

@@ -47,6 +47,7 @@ import type { Running } from "./running.ts";
 import { LostFiles } from "./storage/lost-files.ts";
 import { settle } from "./transactions/settle.ts";
 import { requestsHost, createWatches } from "./wiring/requests.ts";
+import type { UsersKnowledge } from "./catalog/known-users.ts";
 
 export class Node implements KvorumNode {
   readonly #state: Readonly<NodeState>;
@@ -257,7 +258,11 @@ export class Node implements KvorumNode {
   }
 
   users(): readonly CatalogUser[] {
-    return this.#state.table.catalog.users;
+    return this.#lifecycle.users.list;
+  }
+
+  get usersKnowledge(): UsersKnowledge {
+    return this.#lifecycle.users.knowledge;
   }
 
   shards(): readonly ShardInfo[] {

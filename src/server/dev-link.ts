@@ -2,10 +2,9 @@
 import type { KvorumNode } from "../node/api.ts";
 import type { CatalogUser } from "../node/catalog/users.ts";
 import { Cable } from "../transport/cable.ts";
+import { type Ticket, Tickets } from "./http/console/tickets.ts";
 
-export interface ToDevNode {
-  readonly isCut: boolean;
-}
+export type ToDevNode = { readonly isCut: boolean } | { readonly tickets: readonly Ticket[] };
 
 /** Once the node is ready, and whenever they change: `kvorum dev` has to check logins while no node runs, too. */
 export interface FromDevNode {
@@ -18,17 +17,21 @@ const USERS_POLL_MS = 250;
 export class DevLink {
   /** Where `kvorum dev` serves the console. */
   readonly port: number;
+  readonly tickets = new Tickets();
   readonly cable = new Cable();
 
   constructor(port: number) {
     this.port = port;
-    process.on("message", ({ isCut }: ToDevNode) => this.cable.setCut(isCut));
+    process.on("message", (message: ToDevNode) => {
+      if ("isCut" in message) this.cable.setCut(message.isCut);
+      else this.tickets.merge(message.tickets);
+    });
   }
 
   follow(node: KvorumNode): void {
     let told: readonly CatalogUser[] | null = null;
     const tell = (): void => {
-      // A node that is healing has no catalog, which does not mean that there are no users.
+      // The users of a node that is healing may be out of date.
       if (node.users() === told || !node.status().ready) return;
       told = node.users();
       // It fails only when `kvorum dev` is gone, and that ends this process.

@@ -149,6 +149,7 @@ export async function startServer(
     const security = new Security({
       node,
       log,
+      knowledge: () => node.usersKnowledge,
       trustNetwork: options.insecure,
       alwaysLogIn: adminPassword !== null,
     });
@@ -310,7 +311,7 @@ function openHttp(
   const allowedHosts = [...options.allowedHosts, options.advertiseHost ?? host];
   const console = { ...options.console, ...(dev && { dev: { port: dev.port, here: false } }) };
   const http = { host, port, allowedHosts, corsOrigins, openMetrics, console, clientLimits, ...behind };
-  return startHttpServer(node, http, log);
+  return startHttpServer(node, { ...http, ...(dev && { tickets: dev.tickets }) }, log);
 }
 
 const respOptions = ({ limits }: ServerOptions): Partial<RespOptions> => ({

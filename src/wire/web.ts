@@ -14,6 +14,7 @@ export const CLOSE_CODES = {
   unauthenticated: 4401,
   forbidden: 4403,
   throttled: 4429,
+  unreachable: 4503,
 } as const;
 
 const LOGIN = /^login\.([\w-]*)\.([\w-]*)$/;

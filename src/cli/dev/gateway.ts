@@ -11,6 +11,7 @@ import { authenticate } from "../../server/http/authentication.ts";
 import { serveConsoleFiles } from "../../server/http/console/files.ts";
 import { serveSessions } from "../../server/http/console/session-routes.ts";
 import { ConsoleSessions, consoleToken } from "../../server/http/console/sessions.ts";
+import { type Ticket, Tickets } from "../../server/http/console/tickets.ts";
 import { check } from "../../server/http/data/route.ts";
 import { serveDocuments } from "../../server/http/documents.ts";
 import { bareApp } from "../../server/http/http-server.ts";
@@ -29,6 +30,7 @@ export class Gateway {
   readonly #app: FastifyInstance;
   readonly #forwarder = new Forwarder(() => this.#cluster().select(["all"]));
   readonly #probes = new Probes();
+  readonly #tickets = new Tickets();
   readonly #place = { port: 0, here: true };
   /** Null until a node is ready; nobody is let in before. */
   #told: FromDevNode | null = null;
@@ -52,7 +54,11 @@ export class Gateway {
       nodes: () => [],
     };
     const security = new Security({ node, log });
-    const sessions = new ConsoleSessions(node, console.mode);
+    this.#tickets.exchange = (message) => {
+      if (typeof message !== "string") this.#tellNodes([message]);
+      return [];
+    };
+    const sessions = new ConsoleSessions(this.#tickets, console.mode);
     if (console.mode !== "off") serveConsoleFiles(app);
     const authentication = authenticate(app, security, sessions, false);
     if (console.mode !== "off")
@@ -67,10 +73,13 @@ export class Gateway {
     app.post("/v1/dev/probes", async ({ body, headers }) => {
       const { keyspace } = check(probeRequestSchema, body, "the body");
       // As the caller, but not as a console: a locked one may probe too, since that changes nothing.
-      const user = sessions.credentials(consoleToken({ headers }) ?? "");
-      const basic =
-        user && `Basic ${Buffer.concat([Buffer.from(`${user.name}:`), user.password]).toString("base64")}`;
-      return this.#probes.report(keyspace, cluster().nodes, basic ?? headers.authorization);
+      const token = consoleToken({ headers });
+      const { authorization } = headers;
+      const login =
+        token !== undefined && security.loginRequired
+          ? { "kvorum-console": sessions.forProgram(token) }
+          : { ...(authorization && { authorization }) };
+      return this.#probes.report(keyspace, cluster().nodes, login);
     });
   }
 
@@ -97,6 +106,12 @@ export class Gateway {
   /** Something has happened to a process. */
   onChange(): void {
     this.#forwarder.reconsider();
+    // A new process knows no sessions, and may have no peer to ask.
+    this.#tellNodes(this.#tickets.unexpired());
+  }
+
+  #tellNodes(tickets: readonly Ticket[]): void {
+    if (tickets.length > 0) for (const process of this.#cluster().select(["all"])) process.tell({ tickets });
   }
 
   async close(): Promise<void> {

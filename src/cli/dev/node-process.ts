@@ -134,8 +134,12 @@ export class NodeProcess {
   /** From the other nodes, not from clients. Ends with the process. */
   setCut(isCut: boolean): void {
     this.#isCut = isCut;
+    this.tell({ isCut });
+  }
+
+  tell(message: ToDevNode): void {
     // It fails only when the process has ended, which `onExit` reports.
-    this.#child?.send({ isCut } satisfies ToDevNode, () => undefined);
+    this.#child?.send(message, () => undefined);
   }
 
   #signal(signal: NodeJS.Signals): void {

@@ -23,23 +23,25 @@ const PREFIX = `kvorum-probe-${randomUUID()}-`;
 
 const now = (): number => performance.timeOrigin + performance.now();
 
+type LoginHeaders = Readonly<Record<string, string>>;
+
 interface Watched {
   until: number;
-  authorization: string | undefined;
+  login: LoginHeaders;
   readonly records: Map<string, ProbeRecord>;
 }
 
 export class Probes {
   readonly #watched = new Map<string, Watched>();
 
-  report(keyspace: string, nodes: readonly DevNode[], authorization: string | undefined): ProbeReport {
+  report(keyspace: string, nodes: readonly DevNode[], login: LoginHeaders): ProbeReport {
     for (const [name, { records }] of this.#watched) if (records.size === 0) this.#watched.delete(name);
     if (!this.#watched.has(keyspace) && this.#watched.size >= MAX_KEYSPACES)
       throw problem("overloaded", `At most ${MAX_KEYSPACES} keyspaces are probed at a time.`);
-    const watched: Watched = this.#watched.get(keyspace) ?? { until: 0, authorization, records: new Map() };
+    const watched: Watched = this.#watched.get(keyspace) ?? { until: 0, login, records: new Map() };
     this.#watched.set(keyspace, watched);
     watched.until = now() + UNWATCHED_MS;
-    watched.authorization = authorization;
+    watched.login = login;
     const lanes = nodes.flatMap(({ name, http }) =>
       (["write", "read"] as const).map((operation) => {
         const lane = `${name} ${operation}`;
@@ -68,7 +70,7 @@ async function keepProbing(
   let key = 0;
   do {
     const from = now();
-    const error = await probe(operation, `${keys}${PREFIX}${key}`, watched.authorization);
+    const error = await probe(operation, `${keys}${PREFIX}${key}`, watched.login);
     record.add(from, now(), error);
     // Like a client, it repeats what has failed.
     if (error === null) key = (key + 1) % KEYS;
@@ -78,15 +80,11 @@ async function keepProbing(
 }
 
 /** Null: it succeeded. */
-async function probe(
-  operation: Lane["operation"],
-  url: string,
-  authorization: string | undefined,
-): Promise<string | null> {
+async function probe(operation: Lane["operation"], url: string, login: LoginHeaders): Promise<string | null> {
   try {
     const response = await fetch(`${url}?timeout=${NODE_TIMEOUT_MS}ms`, {
       method: operation === "write" ? "DELETE" : "GET",
-      headers: authorization === undefined ? {} : { authorization },
+      headers: login,
       signal: AbortSignal.timeout(CLIENT_TIMEOUT_MS),
     });
     const body = await response.text();

@@ -108,7 +108,8 @@ class AttachedSocket implements Channel {
     const [prefix] = line.slice(1).split(" ");
     if (prefix === "WRONGPASS" || prefix === "NOAUTH" || prefix === "NOPERM") {
       this.#lose("unauthenticated", line.slice(1));
-    } else if (command === "AUTH") this.#lose("throttled", line.slice(1));
+    } else if (prefix === "LOADING") this.#lose("unreachable", "the node is starting");
+    else if (command === "AUTH") this.#lose("throttled", line.slice(1));
     else this.#lose("bad-request", `it refused the connection: ${line.slice(1)}`);
   }
 

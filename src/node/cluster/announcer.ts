@@ -1,4 +1,4 @@
-/** Keeps the catalog's entry for this node true: its addresses, and the version it has committed to. */
+/** Keeps a node's identity and the catalog in step: its addresses, the version it has committed to, and whether there are users. */
 import { committedVersion } from "../catalog/state.ts";
 import type { NodeState } from "../node-state.ts";
 import type { Running } from "../running.ts";
@@ -9,35 +9,43 @@ import { laggards } from "./upgrade.ts";
 interface AnnouncerHost {
   isDamaged(): boolean;
   /** Adds to the stored identity, unless the disk is full. */
-  note(news: Pick<Identity, "peerVersion">, done: () => void): void;
+  note(news: Pick<Identity, "peerVersion" | "hasUsers">, done: () => void): void;
 }
 
 export class Announcer {
   readonly #state: Readonly<NodeState>;
   readonly #host: AnnouncerHost;
-  #isCommitting = false;
+  #isNoting = false;
 
   constructor(state: Readonly<NodeState>, host: AnnouncerHost) {
     this.#state = state;
     this.#host = host;
   }
 
+  get #mayNote(): boolean {
+    const { catalogCurrent, closing, identity } = this.#state;
+    // Healing writes the identity too.
+    const isHealing = this.#host.isDamaged() || identity.damaged !== undefined;
+    return catalogCurrent && !closing && !isHealing && !this.#isNoting;
+  }
+
+  /** Once and for good: the last administrator cannot be deleted. */
+  noteUsers(): void {
+    const { identity, table } = this.#state;
+    if (identity.hasUsers === true || table.catalog.users.length === 0 || !this.#mayNote) return;
+    this.#isNoting = true;
+    this.#host.note({ hasUsers: true }, () => (this.#isNoting = false));
+  }
+
   /** Steps 1 and 2 of `upgrade.ts`. */
   commitToVersion(running: Running): void {
     const peerVersion = committedVersion(running.host.options.addresses);
-    if (
-      committedVersion(this.#state.identity) >= peerVersion ||
-      this.#isCommitting ||
-      !this.#state.catalogCurrent
-    )
-      return;
-    // Healing writes the identity too.
-    if (this.#state.closing || this.#host.isDamaged() || this.#state.identity.damaged !== undefined) return;
+    if (committedVersion(this.#state.identity) >= peerVersion || !this.#mayNote) return;
     if (laggards(this.#state.table.catalog, peerVersion, (node) => running.versionOf(node)).length > 0)
       return;
-    this.#isCommitting = true;
+    this.#isNoting = true;
     this.#host.note({ peerVersion }, () => {
-      this.#isCommitting = false;
+      this.#isNoting = false;
       if (this.#state.identity.peerVersion !== peerVersion) return;
       running.host.world.log.info(
         { peerVersion },

@@ -42,6 +42,8 @@ export interface Identity {
   readonly founding: boolean;
   /** The node has served from this directory: since then there is something in the log, or in the state store. Absent in those of Kvorum 0.1.0. */
   readonly served?: true;
+  /** The cluster has users: a login is required even before the catalog is read. */
+  readonly hasUsers?: true;
   /** The version to which the directory is committed (`upgrade.ts`). */
   readonly peerVersion?: number;
   /** What was here before was damaged, and is kept until everything is back from the others; `moved`: to `folder`. */

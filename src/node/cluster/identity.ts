@@ -30,7 +30,7 @@ export function loadIdentity(disk: Disk, name: string, random: Random, done: Don
       });
       return;
     }
-    const { members, founding, served, damaged, healings, peerVersion } = stored;
+    const { members, founding, served, hasUsers, damaged, healings, peerVersion } = stored;
     const refusal = checkIdentity(stored, { name });
     if (refusal !== null) done(refusal);
     else if (!Array.isArray(members) || typeof founding !== "boolean") {
@@ -47,6 +47,7 @@ export function loadIdentity(disk: Disk, name: string, random: Random, done: Don
         members: members as readonly CatalogNode[],
         ...(peerVersion === undefined ? {} : { peerVersion }),
         ...(served === true ? { served } : {}),
+        ...(hasUsers === true ? { hasUsers } : {}),
         ...(healings === undefined ? {} : { healings: healings as NonNullable<Identity["healings"]> }),
         ...(damaged === undefined ? {} : { damaged: damaged as NonNullable<Identity["damaged"]> }),
       };

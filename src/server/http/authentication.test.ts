@@ -361,8 +361,8 @@ test("a login at a node that knows no users yet is told so, not that the passwor
   server = await startHttpServer(node, options, log);
   port = server.address.port;
   expect(await ask("GET", "/v1/status", ROOT)).toMatchObject({
-    status: 401,
-    text: expect.stringContaining("knows no users"),
+    status: 503,
+    text: expect.stringContaining("has not loaded the current users"),
   });
   await addUser("ada", "ada's password", []);
   expect((await ask("GET", "/v1/status", ROOT)).text).toContain("Wrong user name, password or token");

@@ -9,7 +9,8 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { invariant } from "../../core/assert.ts";
 import type { Role } from "../../node/catalog/users.ts";
 import type { Access, Need } from "../security/access.ts";
-import type { LoginOutcome, Principal, Security } from "../security/security.ts";
+import { LOADING, type LoginOutcome, type Principal, type Security } from "../security/security.ts";
+import { UNDECIDED_ACCESS, USERS_LOADING } from "../security/starting.ts";
 import { parseToken } from "../security/token.ts";
 import { type ConsoleSessions, consoleToken } from "./console/sessions.ts";
 import { errorAnswer } from "./errors.ts";
@@ -116,7 +117,7 @@ export function authenticate(
   };
   const sessionEnded = (request: FastifyRequest): boolean => {
     const token = consoleToken(request);
-    return token !== undefined && sessions.credentials(token) === null;
+    return token !== undefined && sessions.principal(token) === null;
   };
 
   app.addHook("onRequest", async (request, reply) => {
@@ -124,11 +125,14 @@ export function authenticate(
     if (need === null) return undefined;
     const address = request.socket.remoteAddress ?? "?";
     const outcome = await logIn(security, sessions, request, address);
-    if (outcome !== null && !outcome.ok) return refuseLogin(reply, outcome, security.hasUsers);
+    if (outcome !== null && !outcome.ok) return refuseLogin(reply, outcome);
     const principal = (): Principal | null =>
       outcome === null || sessionEnded(request) ? null : outcome.principal;
     const access = security.access(principal(), address);
+    if (access === null && outcome !== null && security.isLoading) return refuseLogin(reply, LOADING);
     if (access === null) return refuse(reply, "unauthenticated", "Not logged in.");
+    if (access === UNDECIDED_ACCESS && !(need.type === "login" && reads(request)))
+      return refuseLogin(reply, LOADING);
     if (!access.allows(need)) {
       audit(request, access, address);
       return refuse(reply, "forbidden", `The user ${access.user ?? ""} lacks the role for this.`);
@@ -238,11 +242,29 @@ async function logIn(
 ): Promise<LoginOutcome | null> {
   // A console's `Authorization` does not count: the browser adds what it remembers from other pages, even after a logout.
   const token = consoleToken(request);
-  const header = token ?? request.headers.authorization;
-  if (header === undefined || !security.loginRequired) return null;
-  const credentials = token === undefined ? credentialsOf(header) : sessions.credentials(token);
-  if (credentials === null) return NO_LOGIN;
-  return security.authenticate(credentials.name, credentials.password, address, "http");
+  if (token !== undefined) return resumeSession(security, sessions, token);
+  const header = request.headers.authorization;
+  if (header === undefined || security.isOpen) return null;
+  const credentials = credentialsOf(header);
+  const outcome =
+    credentials === null
+      ? NO_LOGIN
+      : await security.authenticate(credentials.name, credentials.password, address, "http");
+  return security.isOpen ? null : outcome;
+}
+
+async function resumeSession(
+  security: Security,
+  sessions: ConsoleSessions,
+  token: string,
+): Promise<LoginOutcome | null> {
+  // A node that has just started reaches nobody who could tell it of the session.
+  if (security.loginRequired && sessions.principal(token) === null) await security.awaitUsers();
+  await sessions.fetch(token);
+  if (!security.loginRequired) return null;
+  const principal = sessions.principal(token);
+  if (principal !== null) return { ok: true, principal };
+  return security.isLoading ? LOADING : NO_LOGIN;
 }
 
 function credentialsOf(header: string): Credentials | null {
@@ -266,17 +288,13 @@ function basic(decoded: Buffer): Credentials | null {
 export function refuseLogin(
   reply: FastifyReply,
   { reason, retryAfterMs }: LoginOutcome & { ok: false },
-  hasUsers: boolean,
 ): FastifyReply {
   switch (reason) {
     case "wrong":
-      return refuse(
-        reply,
-        "unauthenticated",
-        hasUsers
-          ? "Wrong user name, password or token."
-          : "This node knows no users. If it has just been started, try again in a few seconds.",
-      );
+      return refuse(reply, "unauthenticated", "Wrong user name, password or token.");
+    case "loading":
+      void reply.header("retry-after", Math.ceil(retryAfterMs / 1000));
+      return refuse(reply, "no-leader", USERS_LOADING);
     case "wait":
       void reply.header("retry-after", Math.ceil(retryAfterMs / 1000));
       return refuse(reply, "throttled", "Too many failed logins.");
@@ -288,7 +306,7 @@ export function refuseLogin(
 
 function refuse(
   reply: FastifyReply,
-  code: "unauthenticated" | "forbidden" | "throttled" | "overloaded",
+  code: "unauthenticated" | "forbidden" | "throttled" | "overloaded" | "no-leader",
   message: string,
 ): FastifyReply {
   // The challenge would open the browser's own login dialog over the console's.

@@ -42,6 +42,7 @@ import { serveConsoleFiles } from "./console/files.ts";
 import { serveSessions } from "./console/session-routes.ts";
 import { ConsoleSessions } from "./console/sessions.ts";
 import { type ConsoleSettings, DEFAULT_CONSOLE } from "./console/settings.ts";
+import { shareTickets, Tickets } from "./console/tickets.ts";
 import { serveChannels } from "./channels/serve.ts";
 import { serveData } from "./data/serve.ts";
 import { serveDocuments } from "./documents.ts";
@@ -55,6 +56,8 @@ import { answerClientError, answerExpectation, answerProblems, answerUnreadable 
 
 export interface HttpOptions extends AccessOptions, AdministrationOptions, CommandOptions {
   readonly console?: ConsoleSettings;
+  /** Under `kvorum dev`, which issues some of them. */
+  readonly tickets?: Tickets;
   /** 0: any free port. */
   readonly port: number;
   /** Default: one of its own, which knows the node's users. */
@@ -104,8 +107,9 @@ export function buildApp(
   });
   guardAccess(app, options);
   const security = options.security ?? new Security({ node, log });
-  const { console = DEFAULT_CONSOLE } = options;
-  const sessions = new ConsoleSessions(node, console.mode);
+  const { console = DEFAULT_CONSOLE, tickets = new Tickets() } = options;
+  app.addHook("onReady", async () => shareTickets(tickets, node));
+  const sessions = new ConsoleSessions(tickets, console.mode);
   if (console.mode !== "off") serveConsoleFiles(app);
   const authentication = authenticate(app, security, sessions, options.openMetrics ?? false);
   if (console.mode !== "off") serveSessions(app, { node, security, authentication, sessions }, console);

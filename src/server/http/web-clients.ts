@@ -12,7 +12,7 @@ import { MAX_FRAME_BYTES } from "../../core/sizes.ts";
 import type { FrameStreamOwner } from "../../wire/stream.ts";
 import { CLOSE_CODES, loginOf, WEB_PATH, WEB_PROTOCOL } from "../../wire/web.ts";
 import { DEFAULT_OPTIONS } from "../resp/options.ts";
-import type { Principal, Security } from "../security/security.ts";
+import type { LoginOutcome, Principal, Security } from "../security/security.ts";
 import { AttachedClient, type AttachedHost, type ClientStream } from "../wire/attached-client.ts";
 import { type AccessOptions, guardOf } from "./access.ts";
 
@@ -73,12 +73,10 @@ export function serveWebClients(
     }
     const login = loginOf(protocols);
     let principal: Principal | null = null;
-    if (login !== null && security.loginRequired) {
+    if (login !== null && (security.loginRequired || security.isLoading)) {
       const outcome = await security.authenticate(login.user, login.password, address, "http");
-      if (!outcome.ok && outcome.reason === "wrong")
-        throw new Refusal("unauthenticated", "User and password do not fit.");
-      if (!outcome.ok) throw new Refusal("throttled", "Too many logins have failed, or are under way.");
-      principal = outcome.principal;
+      if (outcome.ok) principal = outcome.principal;
+      else if (!security.isOpen) throw refusalOfLogin(outcome);
     }
     if (security.access(principal, address) === null)
       throw new Refusal("unauthenticated", "Nobody is logged in.");
@@ -195,4 +193,10 @@ class FrameSocket implements ClientStream {
   destroy(): void {
     this.#socket.terminate();
   }
+}
+
+function refusalOfLogin({ reason }: LoginOutcome & { ok: false }): Refusal {
+  if (reason === "wrong") return new Refusal("unauthenticated", "User and password do not fit.");
+  if (reason === "loading") return new Refusal("unreachable", "the node is starting");
+  return new Refusal("throttled", "Too many logins have failed, or are under way.");
 }

@@ -3,12 +3,14 @@ import type { GroupId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";
 import type { Operation } from "../../data/batch.ts";
 import type { Args } from "../../data/contract.ts";
+import { failureReply } from "../../data/failures.ts";
 import { HOME_KEY } from "../../data/scripts/scope.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import type { Role } from "../../node/catalog/users.ts";
 import type { Access } from "../security/access.ts";
 import { word } from "./values.ts";
 import type { Command } from "./session.ts";
+import { UNDECIDED_ACCESS, whyUndecided } from "../security/starting.ts";
 
 const NOAUTH = new Failure("NOAUTH Authentication required.", "unauthenticated");
 
@@ -29,6 +31,16 @@ export function refusalOf(
 ): Failure | null {
   if (access === null) return isForStrangers(command) ? null : NOAUTH;
   if (access.everywhere("admin")) return null;
+  const refusal = roleRefusal(command, args, access, node);
+  const mustWait =
+    access === UNDECIDED_ACCESS &&
+    (refusal !== null || !["login", "immediate", "transaction"].includes(command.kind));
+  return mustWait ? starting(node) : refusal;
+}
+
+const starting = (node: KvorumNode): Failure => failureReply("no-leader", whyUndecided(node));
+
+function roleRefusal(command: Command, args: Args, access: Access, node: KvorumNode): Failure | null {
   switch (command.kind) {
     case "data":
       if (command.spec.script !== undefined && command.spec.keys(args).length === 0)
@@ -68,6 +80,7 @@ export function operationRefusal(
 ): Failure | null {
   if (access === null) return NOAUTH;
   if (access.everywhere("admin")) return null;
+  if (access === UNDECIDED_ACCESS) return starting(node);
   const calls = operation.kind === "transaction" ? operation.calls : [operation];
   for (const { spec, args } of calls) {
     const positions = [...spec.keys(args)];

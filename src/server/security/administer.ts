@@ -5,6 +5,7 @@ import type { Access, Need } from "./access.ts";
 import type { Door } from "./audit.ts";
 import { TooBusyError } from "./password.ts";
 import type { Security } from "./security.ts";
+import { UNDECIDED_ACCESS, whyUndecided } from "./starting.ts";
 
 /** A new user needs the password; an existing one keeps what is not given. Never to be handed to a node: it has the password. */
 export interface UserPut {
@@ -31,6 +32,7 @@ export async function administer(
   input: AdminInput,
 ): Promise<AdminResult> {
   if (access === null) return { ok: false, code: "unauthenticated", message: "Nobody is logged in." };
+  if (access === UNDECIDED_ACCESS) return { ok: false, code: "no-leader", message: whyUndecided(node) };
   if (!access.allows(needOf(input))) {
     if (access.user !== null) security.audit.refused(access.user, address, door, input.type);
     return { ok: false, code: "forbidden", message: `This needs the role admin: ${input.type}.` };

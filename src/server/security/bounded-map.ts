@@ -19,6 +19,10 @@ export class BoundedMap<V> {
     return value;
   }
 
+  values(): Iterable<V> {
+    return this.#entries.values();
+  }
+
   delete(key: string): void {
     this.#entries.delete(key);
   }

@@ -108,7 +108,7 @@ describe("who may come in", () => {
       alwaysLogIn: true,
     });
     expect([waiting.loginRequired, waiting.access(null, HERE)]).toEqual([true, null]);
-    expect(reasonOf(await waiting.authenticate("admin", Buffer.from(SECRET), HERE, "resp"))).toBe("wrong");
+    expect(reasonOf(await waiting.authenticate("admin", Buffer.from(SECRET), HERE, "resp"))).toBe("loading");
   });
 
   test("the first user ends that, on this machine and on a trusted network, too", () => {

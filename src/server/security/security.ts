@@ -2,10 +2,13 @@
  * Who somebody is, and what they may do: the one place that decides, for every door.
  *
  * While the catalog has no users, nobody has to log in: whoever connects from this machine may do everything, and others
- * only if `trustNetwork` says so. The first user ends that, for open connections too.
+ * only if `trustNetwork` says so. The first user ends that, for open connections too. A starting node trusts nobody
+ * before it knows that there are no users, and calls no login wrong before its users are current.
  */
 import { createHmac, randomBytes } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "../../core/world.ts";
+import type { UsersKnowledge } from "../../node/catalog/known-users.ts";
 import type { CatalogUser } from "../../node/catalog/users.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import { Access, FULL_ACCESS } from "./access.ts";
@@ -13,6 +16,7 @@ import { Attempts } from "./attempts.ts";
 import { Audit, type Door } from "./audit.ts";
 import { BoundedMap } from "./bounded-map.ts";
 import { MAX_PASSWORD_BYTES, Passwords, TooBusyError } from "./password.ts";
+import { UNDECIDED_ACCESS } from "./starting.ts";
 
 /** Somebody who has proven to be a user. Says nothing about what that user may do now: ask `access`. */
 export interface Principal {
@@ -23,8 +27,12 @@ export interface Principal {
 
 export type LoginOutcome =
   | { readonly ok: true; readonly principal: Principal }
-  /** `wrong`: user or password. `wait`: too many failures. `busy`: too many logins at this moment. */
-  | { readonly ok: false; readonly reason: "wrong" | "wait" | "busy"; readonly retryAfterMs: number };
+  /** `wrong`: user or password. `wait`: too many failures. `busy`: too many logins at this moment. `loading`: the node cannot tell yet. */
+  | {
+      readonly ok: false;
+      readonly reason: "wrong" | "wait" | "busy" | "loading";
+      readonly retryAfterMs: number;
+    };
 
 export interface SecuritySettings {
   readonly node: Pick<KvorumNode, "users">;
@@ -33,6 +41,8 @@ export interface SecuritySettings {
   readonly trustNetwork?: boolean;
   /** Also while there are no users: then nobody may do anything. Default false. */
   readonly alwaysLogIn?: boolean;
+  /** Default: always `current`. */
+  readonly knowledge?: () => UsersKnowledge;
   readonly passwords?: Passwords;
   /** Milliseconds that never go back. */
   readonly now?: () => number;
@@ -40,6 +50,11 @@ export interface SecuritySettings {
 
 const REMEMBERED_LOGINS = 1_000;
 const BUSY_RETRY_MS = 1_000;
+/** Some clients fail their queued commands on any error of AUTH, so waiting beats refusing; but not beyond their timeouts. */
+const LOADING_WAIT_MS = 2_000;
+const LOADING_POLL_MS = 50;
+
+export const LOADING: LoginOutcome & { ok: false } = { ok: false, reason: "loading", retryAfterMs: 1_000 };
 
 interface Login {
   readonly name: string;
@@ -60,6 +75,7 @@ export class Security {
   readonly #node: Pick<KvorumNode, "users">;
   readonly #trustNetwork: boolean;
   readonly #alwaysLogIn: boolean;
+  readonly #knowledge: () => UsersKnowledge;
   readonly #attempts: Attempts;
   /** What the remembered logins are hashed with; lives as long as this process. */
   readonly #key = randomBytes(32);
@@ -75,19 +91,31 @@ export class Security {
     this.#node = settings.node;
     this.#trustNetwork = settings.trustNetwork ?? false;
     this.#alwaysLogIn = settings.alwaysLogIn ?? false;
+    this.#knowledge = settings.knowledge ?? (() => "current");
     this.passwords = settings.passwords ?? new Passwords();
     this.audit = new Audit(settings.log, now);
     this.#attempts = new Attempts(now);
   }
 
-  /** Without users nobody can log in: the node is starting, or its cluster is being founded. */
-  get hasUsers(): boolean {
-    return this.#directory().size > 0;
+  /** The node may lack users or passwords: it is starting, or its first administrator is being made. */
+  get isLoading(): boolean {
+    return this.#knowledge() !== "current" || (this.#alwaysLogIn && this.#directory().size === 0);
   }
 
   /** Whether one has to be one of the users. */
   get loginRequired(): boolean {
-    return this.#alwaysLogIn || this.#directory().size > 0;
+    return this.#alwaysLogIn || this.#directory().size > 0 || this.#knowledge() === "expected";
+  }
+
+  /** It is known that nobody has to log in. */
+  get isOpen(): boolean {
+    return !this.loginRequired && this.#knowledge() !== "unknown";
+  }
+
+  /** Waits for the end of `isLoading`, but not long. */
+  async awaitUsers(): Promise<void> {
+    for (let waited = 0; this.isLoading && waited < LOADING_WAIT_MS; waited += LOADING_POLL_MS)
+      await sleep(LOADING_POLL_MS);
   }
 
   /**
@@ -96,8 +124,11 @@ export class Security {
    */
   access(principal: Principal | null, address: string): Access | null {
     const known = this.#directory();
-    if (known.size === 0 && !this.#alwaysLogIn)
-      return this.#trustNetwork || isLocal(address) ? FULL_ACCESS : null;
+    if (known.size === 0 && !this.#alwaysLogIn) {
+      const knowledge = this.#knowledge();
+      if (knowledge === "expected" || !(this.#trustNetwork || isLocal(address))) return null;
+      return knowledge === "unknown" ? UNDECIDED_ACCESS : FULL_ACCESS;
+    }
     if (principal === null) return null;
     const entry = known.get(principal.user);
     return entry?.user.credential === principal.credential ? entry.access : null;
@@ -105,13 +136,25 @@ export class Security {
 
   /** Takes equally long for users who exist and those who do not. */
   async authenticate(name: string, password: Uint8Array, address: string, door: Door): Promise<LoginOutcome> {
+    const hadUsers = this.#directory().size > 0;
+    if (!hadUsers) await this.awaitUsers();
+    if (!this.isLoading) return this.#check(name, password, address, door);
+    if (this.#directory().size === 0) return LOADING;
+    // The stored users count, or nobody could log in without a majority.
+    const outcome = await this.#check(name, password, address, door);
+    if (outcome.ok || outcome.reason !== "wrong") return outcome;
+    if (hadUsers) await this.awaitUsers();
+    return this.isLoading ? LOADING : this.#check(name, password, address, door);
+  }
+
+  async #check(name: string, password: Uint8Array, address: string, door: Door): Promise<LoginOutcome> {
     const user = this.#directory().get(name)?.user ?? null;
     const fingerprint = this.#fingerprint(name, password, user);
     const same = this.#underWay.get(fingerprint);
     if (same !== undefined) {
       // The connections of one program log in at once: that is one password to check, and no guessing.
       await same;
-      return this.authenticate(name, password, address, door);
+      return this.#check(name, password, address, door);
     }
     const login = this.#logIn(user, { name, password, fingerprint, address, door });
     this.#underWay.set(

@@ -26,6 +26,7 @@ import type { Security } from "../security/security.ts";
 import { runCall } from "./call.ts";
 import { topologyOf } from "./topology.ts";
 import { AttachedWatches } from "./watching.ts";
+import { UNDECIDED_ACCESS } from "../security/starting.ts";
 
 export interface AttachedHost {
   readonly node: KvorumNode;
@@ -89,6 +90,7 @@ export class AttachedClient implements FrameStreamOwner {
       refusal: (keyspace) => {
         const access = who.access();
         if (access === null) return "unauthenticated";
+        if (access === UNDECIDED_ACCESS) return "no-leader";
         return access.in(keyspace, "read") ? null : "forbidden";
       },
     });

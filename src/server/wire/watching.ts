@@ -16,7 +16,7 @@ export interface AttachedWatchesHost {
   readonly node: KvorumNode;
   send(message: NodeMessage): void;
   /** Why the client may not read this keyspace now; null: it may. */
-  refusal(keyspace: string): "unauthenticated" | "forbidden" | null;
+  refusal(keyspace: string): "unauthenticated" | "forbidden" | "no-leader" | null;
 }
 
 interface Open {

@@ -69,7 +69,7 @@ export const SESSION_ROUTES: readonly RouteInfo[] = [
     method: "POST",
     path: "/v1/console/logout",
     id: "consoleLogout",
-    summary: "End the session",
+    summary: "End the session at all nodes that can be reached",
     answers: { 204: { description: "Done.", schema: null } },
   },
 ];
@@ -116,8 +116,8 @@ export function serveSessions(
     const { name, password } = parse(login, request.body);
     const address = request.socket.remoteAddress ?? "?";
     const outcome = await security.authenticate(name, Buffer.from(password), address, "http");
-    if (!outcome.ok) return refuseLogin(reply, outcome, security.hasUsers);
-    return { token: sessions.open(name, password) };
+    if (!outcome.ok) return refuseLogin(reply, outcome);
+    return { token: sessions.open(outcome.principal) };
   });
   app.put("/v1/console/writes", async (request) => {
     const { allow } = parse(writes, request.body);
@@ -125,10 +125,10 @@ export function serveSessions(
     const { user } = authentication.accessOf(request);
     const change = { type: allow ? "console-unlock" : "console-lock" };
     security.audit.changed(user, request.socket.remoteAddress ?? "?", "http", change, "ok");
-    return { token: sessions.allowWrites(consoleToken(request), allow) };
+    return { token: await sessions.allowWrites(consoleToken(request), allow) };
   });
   app.post("/v1/console/logout", async (request, reply) => {
-    sessions.close(consoleToken(request));
+    await sessions.close(consoleToken(request));
     return reply.code(204).send();
   });
 }

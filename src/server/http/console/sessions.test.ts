@@ -1,39 +1,89 @@
 import { expect, test } from "vitest";
 import { ConsoleSessions, SESSION_MS, UNLOCK_MS } from "./sessions.ts";
+import type { ConsoleSettings } from "./settings.ts";
+import { RECHECK_MS, Tickets } from "./tickets.ts";
 
-const nodeWith = (verifier: string) => ({
-  users: () => [{ name: "ada", verifier, grants: [], credential: 1 }],
+const ADA = { user: "ada", credential: 1 };
+
+class Cluster {
+  now = 0;
+  readonly cutOff = new Set<ConsoleSessions>();
+  readonly sent: unknown[] = [];
+  readonly #nodes = new Map<ConsoleSessions, Tickets>();
+
+  start(mode: ConsoleSettings["mode"] = "on"): ConsoleSessions {
+    const tickets = new Tickets(() => this.now);
+    const node = new ConsoleSessions(tickets, mode);
+    this.#nodes.set(node, tickets);
+    tickets.exchange = (message) => {
+      this.sent.push(message);
+      return [...this.#nodes].map(async ([other, theirs]) =>
+        this.cutOff.has(node) || this.cutOff.has(other) ? null : theirs.answer(message),
+      );
+    };
+    return node;
+  }
+}
+
+async function shown(node: ConsoleSessions, token: string): Promise<string> {
+  await node.fetch(token);
+  return `${node.principal(token)?.user ?? "nobody"} ${node.writes(token)}`;
+}
+
+test("an unlock ends by itself, and later the session", async () => {
+  const cluster = new Cluster();
+  const node = cluster.start();
+  const token = await node.allowWrites(node.open(ADA), true);
+  cluster.now = UNLOCK_MS - 1;
+  expect(await shown(node, token)).toBe("ada allowed");
+  cluster.now = UNLOCK_MS;
+  expect(await shown(node, token)).toBe("ada locked");
+  cluster.now = SESSION_MS;
+  expect(await shown(node, token)).toBe("nobody locked");
 });
 
-test("an unlock ends by itself, and later the session", () => {
-  let now = 0;
-  const sessions = new ConsoleSessions(nodeWith("v"), "on", () => now);
-  const token = sessions.allowWrites(sessions.open("ada", "pässword"), true);
-  const at = (time: number): unknown => {
-    now = time;
-    return [sessions.writes(token), sessions.credentials(token)?.name];
-  };
-  expect(at(UNLOCK_MS - 1)).toEqual(["allowed", "ada"]);
-  expect(at(UNLOCK_MS)).toEqual(["locked", "ada"]);
-  expect(at(SESSION_MS)).toEqual(["locked", undefined]);
+test("a token outlives its issuer and holds at nodes that start later, under their mode, but in no other cluster", async () => {
+  const cluster = new Cluster();
+  const [first] = [cluster.start(), cluster.start()];
+  const token = await first.allowWrites(first.open(ADA), true);
+  cluster.cutOff.add(first);
+  expect(await shown(cluster.start(), token)).toBe("ada allowed");
+  expect(await shown(cluster.start("read-only"), token)).toBe("ada never");
+  expect(await shown(cluster.start("off"), token)).toBe("nobody never");
+  expect(await shown(new Cluster().start(), token)).toBe("nobody locked");
+  for (const part of token.split(".")) expect(JSON.stringify(cluster.sent)).not.toContain(part);
 });
 
-test("a token holds at other nodes, under their mode, until the password changes", () => {
-  const first = new ConsoleSessions(nodeWith("v"), "on");
-  const token = first.allowWrites(first.open("ada", "pässword"), true);
-  const second = new ConsoleSessions(nodeWith("v"), "on");
-  expect(second.credentials(token)).toEqual({ name: "ada", password: Buffer.from("pässword") });
-  expect(second.writes(token)).toBe("allowed");
-  expect(new ConsoleSessions(nodeWith("v"), "read-only").writes(token)).toBe("never");
-  expect(new ConsoleSessions(nodeWith("v"), "off").credentials(token)).toBeNull();
-  expect(new ConsoleSessions(nodeWith("new"), "on").credentials(token)).toBeNull();
+test("locking and logging out reach all nodes, and later one that was cut off", async () => {
+  const cluster = new Cluster();
+  const [absent, first, second] = [cluster.start(), cluster.start(), cluster.start()];
+  const token = await first.allowWrites(first.open(ADA), true);
+  cluster.cutOff.add(absent);
+  await second.allowWrites(token, false);
+  expect(await shown(first, token)).toBe("ada locked");
+  await second.close(token);
+  expect(await shown(first, token)).toBe("nobody locked");
+  expect(await shown(absent, token)).toBe("ada allowed");
+  cluster.cutOff.clear();
+  expect(await shown(cluster.start(), token)).toBe("nobody locked");
+  cluster.now += RECHECK_MS;
+  await expect.poll(() => shown(absent, token)).toBe("nobody locked");
 });
 
-test("a token hides the password, and is worthless when a part of it is missing", () => {
-  const sessions = new ConsoleSessions(nodeWith("v"), "on");
-  const token = sessions.open("ada", "pässword");
-  for (const part of token.split("."))
-    expect(Buffer.from(part, "base64url").toString()).not.toContain("pässword");
-  for (let at = 0; at < token.length; at++)
-    expect(sessions.credentials(token.slice(0, at) + token.slice(at + 1))).toBeNull();
+test("an unlock and a program's token belong to their session", async () => {
+  const cluster = new Cluster();
+  const [node, readOnly] = [cluster.start(), cluster.start("read-only")];
+  const [one, other] = [node.open(ADA), node.open(ADA)];
+  expect(await shown(node, (await node.allowWrites(one, true)).replace(one, other))).toBe("ada locked");
+  const program = node.forProgram(one);
+  expect(await shown(readOnly, program)).toBe("ada allowed");
+  await node.close(one);
+  expect(readOnly.principal(program)).toBeNull();
+});
+
+test("unknown tokens cause a bounded number of lookups at a time", async () => {
+  const cluster = new Cluster();
+  const node = cluster.start();
+  await Promise.all(Array.from({ length: 1000 }, (_, i) => node.close(`unknown-${i}`)));
+  expect(cluster.sent).toHaveLength(64);
 });

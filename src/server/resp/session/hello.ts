@@ -1,6 +1,7 @@
 /** HELLO and AUTH: protocol version and identity. While there are no users, `default` is everybody, with any password. */
 import { Failure, MapReply, OK, type Reply } from "../../../core/reply.ts";
 import type { LoginOutcome } from "../../security/security.ts";
+import { USERS_LOADING } from "../../security/starting.ts";
 import { SYNTAX_ERROR, textOf } from "../failures.ts";
 import type { LoginCommand, Session } from "../session.ts";
 import { bulk, integer, unrecognized, word } from "../values.ts";
@@ -44,8 +45,10 @@ export const HELLO_COMMANDS: readonly LoginCommand[] = [
       if (args.length > 2) done(SYNTAX_ERROR);
       else if (args.length === 2)
         logIn(session, textOf(args[0]!), args[1]!, (failure) => done(failure ?? OK));
-      else if (!session.server.security.loginRequired) done(NO_PASSWORD);
-      else logIn(session, DEFAULT_USER, args[0]!, (failure) => done(failure ?? OK));
+      else
+        logIn(session, DEFAULT_USER, args[0]!, (failure) =>
+          done(session.server.security.isOpen ? NO_PASSWORD : (failure ?? OK)),
+        );
     },
   },
 ];
@@ -54,9 +57,14 @@ type LogIn = (failure: Failure | null) => void;
 
 /** Calls back with null once the session is that user's. A failure leaves it as it was. */
 function logIn(session: Session, name: string, password: Uint8Array, done: LogIn): void {
-  if (session.server.security.loginRequired) void logInLater(session, name, password, done);
-  else done(name === DEFAULT_USER && session.access !== null ? null : WRONG_PASSWORD);
+  const { isOpen, isLoading } = session.server.security;
+  if (isEverybody(session, name)) done(null);
+  else if (isOpen && !isLoading) done(WRONG_PASSWORD);
+  else void logInLater(session, name, password, done);
 }
+
+const isEverybody = (session: Session, name: string): boolean =>
+  name === DEFAULT_USER && session.server.security.isOpen && session.access !== null;
 
 async function logInLater(session: Session, name: string, password: Uint8Array, done: LogIn): Promise<void> {
   done(await authenticate(session, name, password));
@@ -66,7 +74,7 @@ async function authenticate(session: Session, name: string, password: Uint8Array
   const { security, log } = session.server;
   try {
     const outcome = await security.authenticate(name, password, session.address, "resp");
-    if (!outcome.ok) return refusal(outcome);
+    if (!outcome.ok) return isEverybody(session, name) ? null : refusal(outcome);
     session.principal = outcome.principal;
     return null;
   } catch (error) {
@@ -80,6 +88,8 @@ function refusal(outcome: LoginOutcome & { ok: false }): Failure {
   switch (outcome.reason) {
     case "wrong":
       return WRONG_PASSWORD;
+    case "loading":
+      return new Failure(`LOADING ${USERS_LOADING}`, "no-leader");
     case "wait":
       return new Failure(`THROTTLED too many failed logins; try again in ${seconds} s`, "throttled");
     case "busy":

@@ -1,0 +1,115 @@
+/**
+ * What the consoles' tokens stand for, in the memory of every node. A node tells the others of each ticket that it issues or
+ * ends, and asks them about those it is shown, so one that was down or cut off catches up. None of this needs a majority.
+ *
+ * A ticket changes once, when it is ended. So copies merge in any order.
+ */
+import type { KvorumNode } from "../../../node/api.ts";
+import { BoundedMap } from "../../security/bounded-map.ts";
+import type { Principal } from "../../security/security.ts";
+
+export type Entitlement =
+  | { readonly kind: "session"; readonly principal: Principal }
+  /** `program`: an unlock that `console.mode` does not concern. */
+  | { readonly kind: "unlock" | "program" };
+
+export type Ticket = Entitlement & {
+  /** A hash of the token, which only the tab has. */
+  readonly id: string;
+  /** Wall-clock milliseconds. */
+  readonly until: number;
+  readonly isEnded: boolean;
+};
+
+/** Calls `answer` of all other holders that can be reached. A string asks for the ticket with that id. */
+type Exchange = (message: Ticket | string) => readonly Promise<Ticket | null>[];
+
+export const RECHECK_MS = 5_000;
+const MAX_TICKETS = 10_000;
+/** Strangers can make up tokens. */
+const MAX_LOOKUPS = 64;
+const TOPIC = "console-ticket";
+
+export class Tickets {
+  /** Until it is set, there are no other holders. */
+  exchange: Exchange = () => [];
+  readonly now: () => number;
+  readonly #held = new BoundedMap<Ticket>(MAX_TICKETS);
+  readonly #asked = new BoundedMap<{ readonly at: number; readonly first: Promise<unknown> }>(MAX_TICKETS);
+  #lookups = 0;
+
+  constructor(now: () => number = Date.now) {
+    this.now = now;
+  }
+
+  /** Null: unknown here, expired or ended. */
+  valid(id: string): Ticket | null {
+    const ticket = this.#held.get(id);
+    if (ticket === undefined || ticket.isEnded || ticket.until <= this.now()) return null;
+    void this.#ask(id);
+    return ticket;
+  }
+
+  /** Gets it from the others if it is unknown here. */
+  async fetch(id: string): Promise<void> {
+    if (this.#held.get(id) === undefined) await this.#ask(id);
+  }
+
+  /** Waits for nobody: a node that is shown the token before it is told, asks. */
+  issue(id: string, entitlement: Entitlement, lifetimeMs: number): void {
+    void this.#publish({ ...entitlement, id, until: this.now() + lifetimeMs, isEnded: false });
+  }
+
+  /** Resolves once all that can be reached know. */
+  async end(id: string): Promise<void> {
+    const ticket = this.#held.get(id);
+    if (ticket?.isEnded === false) await this.#publish({ ...ticket, isEnded: true });
+  }
+
+  answer(message: Ticket | string): Ticket | null {
+    if (typeof message === "string") return this.#held.get(message) ?? null;
+    this.merge([message]);
+    return null;
+  }
+
+  merge(tickets: readonly Ticket[]): void {
+    for (const ticket of tickets)
+      if (this.#held.get(ticket.id)?.isEnded !== true) this.#held.set(ticket.id, ticket);
+  }
+
+  unexpired(): Ticket[] {
+    return [...this.#held.values()].filter(({ until }) => until > this.now());
+  }
+
+  async #publish(ticket: Ticket): Promise<void> {
+    this.merge([ticket]);
+    await Promise.all(this.exchange(ticket));
+  }
+
+  /** Only the first lookup is waited for, or a paused node would hold up a tab with a stale token again and again. */
+  async #ask(id: string): Promise<void> {
+    let asked = this.#asked.get(id);
+    const isDue = asked === undefined || Math.abs(this.now() - asked.at) >= RECHECK_MS;
+    const hasRoom = this.#lookups < MAX_LOOKUPS || this.#held.get(id) !== undefined;
+    if (isDue && hasRoom) {
+      const lookup = this.#lookUp(id);
+      asked = { at: this.now(), first: asked?.first ?? lookup };
+      this.#asked.set(id, asked);
+    }
+    await asked?.first;
+  }
+
+  async #lookUp(id: string): Promise<void> {
+    this.#lookups++;
+    // All answers count: the first may be from a node that missed the logout.
+    const answers = await Promise.all(this.exchange(id));
+    this.#lookups--;
+    this.merge(answers.filter((ticket) => ticket !== null));
+  }
+}
+
+export function shareTickets(tickets: Tickets, node: Pick<KvorumNode, "nodes" | "inquiries">): void {
+  node.inquiries.serve<Ticket | string>(TOPIC, (message) => tickets.answer(message));
+  tickets.exchange = (message) =>
+    node.nodes().map(({ id }) => new Promise((done) => node.inquiries.ask<Ticket>(id, TOPIC, message, done)));
+}
