@@ -4,7 +4,7 @@
  */
 const SOAKS = process.env["KVORUM_SOAK"] !== undefined;
 
-/** What `npm test` takes, and what `npm run soak` takes. */
+/** What `npm test` takes, and what `npm run soak` takes. CI runs only the latter, so it has to cover the former. */
 export function extent<T>({ gate, soak }: { readonly gate: T; readonly soak: T }): T {
   return SOAKS ? soak : gate;
 }

@@ -127,22 +127,19 @@ afterEach(async () => {
 });
 
 describe.runIf(process.platform === "linux")("the recipe for", () => {
-  test.runIf(extent({ gate: true, soak: false }))(
-    "Compose founds a cluster that becomes healthy and stops cleanly",
-    async () => {
-      prepare("docker compose up");
-      const [first, ...others] = composeContainers();
-      const n1 = new Instance(first!, "127.0.0.1");
-      const health = (): Promise<string> =>
-        n1.exec(IMAGE.healthCheck[1]!.replace("/opt/kvorum", join(ROOT, "deploy/docker")));
-      await expect.poll(health, { interval: 1000 }).toMatch(/^1 .*"ready":false/);
-      const all = [n1, ...others.map((container, i) => new Instance(container, `127.0.0.${i + 2}`))];
-      await untilReady(all);
-      await expect.poll(health, { interval: 1000 }).toMatch(/^0 /);
-      await n1.expect("status", /^0 .*3 of 3 nodes ready/);
-      expect(await stopAll(all)).toEqual([0, 0, 0]);
-    },
-  );
+  test("Compose founds a cluster that becomes healthy and stops cleanly", async () => {
+    prepare("docker compose up");
+    const [first, ...others] = composeContainers();
+    const n1 = new Instance(first!, "127.0.0.1");
+    const health = (): Promise<string> =>
+      n1.exec(IMAGE.healthCheck[1]!.replace("/opt/kvorum", join(ROOT, "deploy/docker")));
+    await expect.poll(health, { interval: 1000 }).toMatch(/^1 .*"ready":false/);
+    const all = [n1, ...others.map((container, i) => new Instance(container, `127.0.0.${i + 2}`))];
+    await untilReady(all);
+    await expect.poll(health, { interval: 1000 }).toMatch(/^0 /);
+    await n1.expect("status", /^0 .*3 of 3 nodes ready/);
+    expect(await stopAll(all)).toEqual([0, 0, 0]);
+  });
 
   test.runIf(extent({ gate: false, soak: true }))(
     "Kubernetes spares a waiting pod, and survives new addresses and a rolling restart",
