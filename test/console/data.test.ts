@@ -197,6 +197,10 @@ test.runIf(SOAKS)("a count is stopped and goes on where it was; a ledger leads t
   isHeld = false;
   await press(page, "Continue counting");
   await page.getByRole("link", { name: "user: 40,120" }).waitFor();
+  await page.route(/prefixes/, (route) => route.fulfill({ json: { keys: 40_000, groups: [], cursor: "e" } }));
+  await search(page, "endless");
+  await page.getByRole("button", { name: "Continue counting" }).waitFor();
+  await sees(page, "80,000 keys so far");
 });
 
 test("the command line completes, recalls, asks first and stops", async () => {

@@ -1,5 +1,5 @@
 import { type ReactNode, useState } from "react";
-import { call, type Output } from "../api/index.ts";
+import { call, type Output, useApi, useSession } from "../api/index.ts";
 import {
   base64url,
   DetailPage,
@@ -44,7 +44,7 @@ const CHANNELS: Subject = {
     title: "Nobody is listening",
     sentence:
       "A channel brings a message to whoever listens at that moment, at any node, and stores nothing. Use Listen above, or run these in two terminals:",
-    snippet: "redis-cli -p 7410 SUBSCRIBE news\nredis-cli -p 7410 PUBLISH news hello",
+    snippet: "redis-cli SUBSCRIBE news\nredis-cli PUBLISH news hello",
   },
 };
 
@@ -98,6 +98,17 @@ export function ChannelsPage(): ReactNode {
   );
 }
 
+/** With an example that reaches this cluster. */
+function NobodyListens(): ReactNode {
+  const { node, user } = useSession();
+  const nodes = useApi("GET /v1/cluster").data?.nodes.filter(({ resp }) => resp !== "") ?? [];
+  const address = (nodes.find(({ name }) => name === node) ?? nodes[0])?.resp ?? "";
+  const [, host = "HOST", port = "PORT"] = /^\[?(.+?)\]?:(\d+)$/.exec(address) ?? [];
+  const command = `redis-cli -h ${host} -p ${port}${user === null ? "" : ` --user ${user} --askpass`}`;
+  const snippet = CHANNELS.primer.snippet.replaceAll("redis-cli", () => command);
+  return <Primer subject={{ ...CHANNELS, primer: { ...CHANNELS.primer, snippet } }} />;
+}
+
 function Subscriptions(): ReactNode {
   const [prefix] = useParameter("prefix");
   const listen = (name: string): void => navigate(linkTo(name, /[*?]/.test(name)));
@@ -114,7 +125,7 @@ function Subscriptions(): ReactNode {
         of={[prefix]}
         columns={COLUMNS}
         rowKey={({ name }) => base64url(name)}
-        empty={<Primer subject={CHANNELS} />}
+        empty={<NobodyListens />}
         load={async (from, signal) => {
           const query = { prefix, cursor: from, limit: String(PAGE_ROWS) };
           const { subscriptions, cursor } = await call("GET /v1/channels/subscriptions", { query }, signal);

@@ -1,7 +1,7 @@
 /** The last minute of a writing and a reading client at each node. */
 import { type ReactNode, useState } from "react";
 import { type Output, useApi } from "../api/index.ts";
-import { Badge, Card, formatDuration, formatTime, Loaded, Select, Table } from "../ui/index.ts";
+import { Badge, Card, formatDuration, formatTime, KeyspacePicker, Loaded, Table } from "../ui/index.ts";
 
 type Report = Output<"POST /v1/dev/probes">;
 type Lane = Report["lanes"][number];
@@ -20,15 +20,7 @@ export function WhatClientsSee({ keyspaces }: { readonly keyspaces: readonly str
     <Card
       title="What clients see"
       description="Real requests through each node, which leave no keys behind."
-      actions={
-        <Select
-          label="Keyspace"
-          hideLabel
-          value={keyspace}
-          onChange={setKeyspace}
-          options={[...new Set([...keyspaces, keyspace])]}
-        />
-      }
+      actions={<KeyspacePicker names={keyspaces} value={keyspace} onChange={setKeyspace} />}
     >
       <Loaded query={probes}>
         {(report) => (

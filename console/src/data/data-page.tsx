@@ -1,7 +1,7 @@
 /** The keys of one keyspace, and beside them the one that is open. */
 import { type ReactNode, useEffect, useState } from "react";
 import { useApi } from "../api/index.ts";
-import { Card, Empty, Loaded, navigate, OpenButton, Page, Select } from "../ui/index.ts";
+import { Card, Empty, KeyspacePicker, Loaded, navigate, OpenButton, Page } from "../ui/index.ts";
 import { Changes } from "./changes.tsx";
 import { KeyList } from "./key-list.tsx";
 import { KeyView } from "./key/key-view.tsx";
@@ -22,11 +22,9 @@ export function DataPage(): ReactNode {
   }, [instead]);
   const actions = (
     <>
-      <Select
-        label="Keyspace"
-        hideLabel
+      <KeyspacePicker
+        names={names}
         value={keyspace}
-        options={[...new Set([...names, keyspace])].map((value) => ({ value, label: `Keyspace ${value}` }))}
         onChange={(chosen) => navigate(dataHref({ keyspace: chosen }))}
       />
       {info && (

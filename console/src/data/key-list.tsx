@@ -23,6 +23,8 @@ const PAGE_KEYS = 100;
 /** Beyond these the node's counts are not exact. */
 const LARGEST_GROUPS = 100;
 const FIRST_GROUPS = 6;
+/** Counting reads every key, and opening a page should cost the node little. */
+const FIRST_COUNTING_STEPS = 2;
 
 export function KeyList({ keyspaces }: { readonly keyspaces: readonly string[] }): ReactNode {
   const place = useDataPlace();
@@ -82,6 +84,7 @@ function Prefixes(): ReactNode {
   const [showsAll, setShowsAll] = useState(false);
   const scan = useScan({
     key: ["prefixes", input()],
+    firstSteps: FIRST_COUNTING_STEPS,
     step: (cursor, signal) => call("GET /v1/keyspaces/{keyspace}/prefixes", input(cursor), signal),
   });
   const counts = new Map<string, number>();

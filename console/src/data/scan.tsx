@@ -19,6 +19,8 @@ interface Scanning<T> {
   readonly step: (cursor: string | undefined, signal: AbortSignal) => Promise<T>;
   readonly isEnough?: (steps: readonly T[]) => boolean;
   readonly everyMs?: number;
+  /** Steps before its first pause, for a scan that nobody has asked for. */
+  readonly firstSteps?: number;
 }
 
 export interface Scan<T> {
@@ -34,11 +36,18 @@ export interface Scan<T> {
 const isLong = ({ state }: { state: { data: { pages: unknown[] } | undefined } }): boolean =>
   (state.data?.pages.length ?? 0) > STEPS_REFRESHED;
 
-export function useScan<T extends Step>({ key, from, step, isEnough, everyMs }: Scanning<T>): Scan<T> {
+export function useScan<T extends Step>({
+  key,
+  from,
+  step,
+  isEnough,
+  everyMs,
+  firstSteps = STEPS_UNASKED,
+}: Scanning<T>): Scan<T> {
   const queryKey = ["scan", ...key, from];
   const id = JSON.stringify(queryKey);
-  const [budget, setBudget] = useState({ id, steps: STEPS_UNASKED });
-  const allowed = budget.id === id ? budget.steps : STEPS_UNASKED;
+  const [budget, setBudget] = useState({ id, steps: firstSteps });
+  const allowed = budget.id === id ? budget.steps : firstSteps;
   const { data, error, isFetching, hasNextPage, fetchNextPage, refetch } = useInfiniteQuery({
     queryKey,
     queryFn: ({ pageParam, signal }) => step(pageParam || undefined, signal),

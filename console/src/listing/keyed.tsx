@@ -2,7 +2,7 @@
 import type { ComponentType, ReactNode } from "react";
 import { promisesOf, type Replication } from "../../../src/core/replications.ts";
 import { ApiError, hasCode, hasRole, type Need, useApi, useSession } from "../api/index.ts";
-import { type Column, href, Loaded, Select, usePlace } from "../ui/index.ts";
+import { type Column, href, KeyspacePicker, Loaded, usePlace } from "../ui/index.ts";
 import { Frame, ListPage, PrefixField, Primer, REFRESH, type Subject, useParameter } from "./frame.tsx";
 import { PAGE_ROWS, Paged, type Rows } from "./paged.tsx";
 import { base64url, fromQuery, inQuery, type JsonBytes, Line, lineOf } from "./values.tsx";
@@ -74,16 +74,15 @@ export function KeyspaceList<Row>({
     .filter((keyspace) => hasRole(session, { role: "read", keyspace }));
   const keyspaces = chosen === "" ? names : [chosen];
   return (
-    <ListPage subject={subject}>
-      <div className="row">
-        <Select
-          label="Keyspace"
-          value={chosen}
-          onChange={choose}
-          options={[{ value: "", label: "All keyspaces" }, ...new Set([...names, ...keyspaces])]}
-        />
-        {prefix !== undefined && <PrefixField />}
-      </div>
+    <ListPage
+      subject={subject}
+      actions={<KeyspacePicker names={names} value={chosen} onChange={choose} offersAll />}
+    >
+      {prefix !== undefined && (
+        <div className="row">
+          <PrefixField />
+        </div>
+      )}
       <Loaded query={query}>
         {() => (
           <Paged<Placed<Row>, Position>

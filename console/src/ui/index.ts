@@ -2,6 +2,7 @@ export * from "./actions.tsx";
 export * from "./controls.tsx";
 export * from "./format.ts";
 export * from "./forms.tsx";
+export * from "./keyspace-picker.tsx";
 export * from "./layout.tsx";
 export * from "./location.ts";
 export * from "./overlays.tsx";
