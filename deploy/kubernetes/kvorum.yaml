@@ -36,10 +36,10 @@ metadata: { name: kvorum }
 spec:
   serviceName: kvorum-nodes
   replicas: 3
-  # No pod becomes ready alone. Updates still replace one pod at a time.
+  # No pod becomes ready alone.
   podManagementPolicy: Parallel
-  # Time to catch up before an update takes the next pod.
-  minReadySeconds: 30
+  # A rolling update ignores the disruption budget, and takes a pod while another is down. docs/DEPLOY.md has the safe way.
+  updateStrategy: { type: OnDelete }
   selector:
     matchLabels: { app.kubernetes.io/name: kvorum }
   template:
