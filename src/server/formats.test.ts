@@ -3,6 +3,10 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { replicaId } from "../core/ids.ts";
+import { decodeBatch } from "../data/batch.ts";
+import { Meta } from "../data/merging/meta.ts";
+import { decodeShardState } from "../data/shard-state.ts";
 import { decodeCatalog } from "../node/catalog/state.ts";
 import { defaultOptions } from "./options.ts";
 import { ProcessBox } from "./process-box.ts";
@@ -14,6 +18,14 @@ const REASON = "written by a newer Kvorum (format 2; this version knows 1)";
 
 test("a newer catalog", () => {
   expect(() => decodeCatalog(Buffer.from(NEWER))).toThrow(REASON);
+});
+
+test.each<[string, (bytes: Uint8Array) => unknown]>([
+  ["batch", (bytes) => decodeBatch(bytes)],
+  ["ordered shard", (bytes) => decodeShardState(bytes, { get: () => undefined, firstByte: () => -1 })],
+  ["merging shard", (bytes) => Meta.decode(bytes, replicaId(1))],
+])("a newer %s", (_what, decode) => {
+  expect(() => decode(Uint8Array.of(99))).toThrow("has format 99, this version knows");
 });
 
 test("a newer list of quarantined requests, which is not taken for damage", async () => {

@@ -93,7 +93,8 @@ export class Meta {
   static decode(bytes: Uint8Array, replica: ReplicaId): Meta {
     const reader = new ByteReader(bytes);
     const format = reader.u8();
-    if (format !== FORMAT) throw new CodecError(`a merging shard's meta has format ${format}`);
+    if (format !== FORMAT)
+      throw new CodecError(`a merging shard's meta has format ${format}, this version knows ${FORMAT}`);
     const meta = new Meta(replica);
     meta.clock = stamps.decode(reader);
     if (meta.clock.node !== replica)

@@ -1,6 +1,6 @@
 /** A queue as one command sees it: its records (RECORDS.md), decoded on demand. The rules are in `lifecycle.ts`. */
 import { invariant } from "../../core/assert.ts";
-import { ByteReader } from "../../core/bytes.ts";
+import { ByteReader, CodecError } from "../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
 import { elementCount, type Header, QUEUE, withCount } from "../header.ts";
 import { elementSpaceToWrite, findKeyToWrite, storeCollection, storeKeyQuietly } from "../keys.ts";
@@ -58,7 +58,8 @@ export class Queue {
     this.now = now;
     this.#header = header;
     const reader = header === undefined ? undefined : new ByteReader(draft.get(SUMMARY));
-    invariant(reader === undefined || reader.u8() === FORMAT, "a queue has a format that this version knows");
+    const format = reader?.u8() ?? FORMAT;
+    if (format !== FORMAT) throw new CodecError(`a queue has format ${format}, this version knows ${FORMAT}`);
     this.trees = {
       waiting: new Tree(draft, "W", reader),
       delayed: new Tree(draft, "D", reader),
