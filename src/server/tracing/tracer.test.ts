@@ -107,6 +107,7 @@ test("a traceparent is read strictly, and later versions as far as they are know
     traceparent.replace(CALLER, "0".repeat(16)),
   ])
     expect(parseTraceparent(text)).toBe(null);
+  expect(parseTraceparent(`01-${TRACE}-${CALLER}-01-${"x".repeat(1000)}`)).toBe(null);
   expect(parseTraceparent(`01-${TRACE}-${CALLER}-03-x`)).toEqual({
     traceId: TRACE,
     spanId: CALLER,
