@@ -12,6 +12,7 @@ import { salvageMerging } from "./merging.ts";
 import { bestCopy } from "./ordered-logs.ts";
 import { OrderedShard } from "./ordered.ts";
 import { salvagePerKey } from "./per-key.ts";
+import { Sieve, withTestimonyOf } from "./quarantined.ts";
 import { settleRanges } from "./ranges.ts";
 import type { Remains, Salvaged } from "./salvaged.ts";
 import { blankBench, type Survivor, takeCopies } from "./survivor.ts";
@@ -24,6 +25,8 @@ export interface ShardReport extends Pick<Salvaged, "sources" | "keys" | "lastWr
   /** How many full members it had, and how many of them are among the survivors. */
   readonly replicas: number;
   readonly left: number;
+  /** Quarantined writes that were left out of its log. */
+  readonly skipped: readonly string[];
 }
 
 export interface Examination {
@@ -47,7 +50,7 @@ export async function newestCatalog(survivors: readonly Survivor[]): Promise<Cat
       () => applier.apply(index, command),
       () => applier.meta(),
     );
-  return applier.catalog;
+  return withTestimonyOf(survivors, applier.catalog);
 }
 
 export async function examine(survivors: readonly Survivor[], newest: Catalog): Promise<Examination> {
@@ -92,13 +95,13 @@ export async function examine(survivors: readonly Survivor[], newest: Catalog): 
 function* remainsOf(survivors: readonly Survivor[], catalog: Catalog): Iterable<Remains> {
   const groups = new Map(catalog.groups.map((group) => [group.id, group]));
   for (const keyspace of catalog.keyspaces) {
-    if (promisesOf(keyspace.replication).external === true) continue;
+    const { external, ordered } = promisesOf(keyspace.replication);
+    if (external === true) continue;
     for (const id of keyspace.groups) {
-      const holds = catalog.quarantine?.holds.filter(({ group }) => group === id) ?? [];
       yield {
         keyspace,
         group: groups.get(id)!,
-        holds,
+        sieve: new Sieve(catalog, id, ordered),
         copies: takeCopies(survivors, id),
         blank: blankBench(survivors[0]!, id),
       };
@@ -120,7 +123,7 @@ async function salvage(remains: Remains): Promise<Salvaged> {
 }
 
 const reportOf = (
-  { keyspace, group, copies }: Remains,
+  { keyspace, group, copies, sieve }: Remains,
   { sources, keys, lastWrite, tail }: Salvaged,
 ): ShardReport => ({
   keyspace: keyspace.name,
@@ -132,4 +135,5 @@ const reportOf = (
   keys,
   lastWrite,
   tail,
+  skipped: sieve.skipped,
 });

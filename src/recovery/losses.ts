@@ -1,5 +1,9 @@
 /** What a recovery would lose, in sentences. */
 import { isUnderWay } from "../core/migration.ts";
+import { promisesOf } from "../core/replications.ts";
+import { PEER_VERSION } from "../core/world.ts";
+import { isShadow } from "../node/catalog/shadow.ts";
+import { clusterVersion } from "../node/catalog/state.ts";
 import { critical, type Problem, warning } from "../node/report/diagnosis.ts";
 import { alike, listOf, shardsOf } from "../node/report/phrases.ts";
 import type { Examination, ShardReport } from "./examine.ts";
@@ -36,6 +40,15 @@ function* ofShards({ shards }: Findings): Iterable<Problem> {
       "recent-writes",
       "Acknowledged writes that had reached only the lost nodes are gone, and so are such changes of keyspaces and users",
       "Nothing here can list them. Compare the last writes with the time of the failure.",
+    );
+  const held = shards.flatMap(({ keyspace, shard, skipped }) =>
+    [...new Set(skipped)].map((write) => `${write} in ${keyspace}/${shard}`),
+  );
+  if (held.length > 0)
+    yield warning(
+      "held-write",
+      `Quarantined writes are skipped: ${listOf(held)}`,
+      "A lost node may have acknowledged them. See `kvorum quarantine list` afterwards.",
     );
   const tail = shards.reduce((sum, shard) => sum + shard.tail, 0);
   if (tail > 0)
@@ -76,8 +89,13 @@ function ofTransactions(same: readonly [TransactionReport, ...TransactionReport[
   }
 }
 
-function* ofCluster({ survivors, catalog }: Findings): Iterable<Problem> {
+/** A view shrinks to the replicas that are left. */
+const canGoOn = ({ replication, left, replicas }: ShardReport): boolean =>
+  promisesOf(replication).views ? left > 0 : 2 * left > replicas;
+
+function* ofCluster({ survivors, catalog, shards }: Findings): Iterable<Problem> {
   for (const { name, replication, migration, quorum } of catalog.keyspaces) {
+    if (isShadow(name)) continue;
     if (isUnderWay(migration))
       yield warning(
         "migration",
@@ -92,12 +110,11 @@ function* ofCluster({ survivors, catalog }: Findings): Iterable<Problem> {
         "It serves once so many are there.",
       );
   }
-  const held = catalog.quarantine?.holds.filter(({ ruling }) => ruling === null) ?? [];
-  if (held.length > 0)
+  if (clusterVersion(catalog) < PEER_VERSION)
     yield warning(
-      "held-write",
-      `Quarantined writes are skipped: ${listOf(held.map(({ fingerprint }) => fingerprint))}`,
-      "See `kvorum quarantine list` afterwards.",
+      "upgrade",
+      "The old cluster was not upgraded to this version, and the new one will be",
+      "Install this version on all machines. Older ones ignore the fence: never start them on the old directories.",
     );
   const fenced = survivors.filter(({ fence }) => fence !== null).map(({ identity }) => identity.name);
   const voters = survivors.filter(({ identity }) => catalog.systemVoters.includes(identity.node));
@@ -107,10 +124,10 @@ function* ofCluster({ survivors, catalog }: Findings): Iterable<Problem> {
       `An earlier recovery has fenced ${listOf(fenced)}`,
       "If its cluster has served, what was written there is not in these directories. Stop it yourself: it is not fenced.",
     );
-  else if (2 * voters.length > catalog.systemVoters.length)
+  else if (2 * voters.length > catalog.systemVoters.length && shards.every(canGoOn))
     yield warning(
       "majority-left",
-      "These directories are a majority of the system group, so the cluster may need no recovery",
+      "These directories are a majority of the system group, and enough for every shard, so the cluster may need no recovery",
       "Start their nodes and ask `kvorum doctor`: replacing lost nodes by empty ones loses nothing.",
     );
 }

@@ -7,7 +7,7 @@ import { MergingShard } from "../data/merging/index.ts";
 import { Meta } from "../data/merging/meta.ts";
 import { gossipCodec } from "../protocols/gossip/index.ts";
 import { born, recover } from "../protocols/merging/index.ts";
-import { namesOf, type Remains, type Salvaged, startLogged } from "./salvaged.ts";
+import { namesOf, type Remains, type Salvaged } from "./salvaged.ts";
 import type { Copy } from "./survivor.ts";
 import type { Workbench } from "./workbench.ts";
 
@@ -68,7 +68,7 @@ async function replay(remains: Remains, { log, bench }: Copy): Promise<Opened> {
     await change(opened, () => {
       if (kind === "adopt") return shard.adopt(bytes);
       if (kind === "merge") return bench.finish(shard.merge(bytes));
-      return bench.finish(startLogged(shard, remains.holds, index, decodeBatch(bytes)));
+      return bench.finish(remains.sieve.start(shard, index, decodeBatch(bytes)));
     });
   }
   return opened;

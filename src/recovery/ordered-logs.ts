@@ -103,7 +103,9 @@ export function bestCopy(copies: readonly Copy[]): OrderedCopy | undefined {
     return { ...copy, start, last, commands, committed, term: entries.at(-1)?.term ?? startTerm };
   });
   const committed = Math.max(...read.map((copy) => copy.committed));
+  // A newcomer may know the latest era, and have nothing yet.
+  const least = Math.max(committed, Number(read.some(({ last }) => last > 0)));
   return read
-    .filter(({ last }) => last >= committed)
+    .filter(({ last }) => last >= least)
     .sort((a, b) => b.era - a.era || b.term - a.term || b.last - a.last)[0];
 }

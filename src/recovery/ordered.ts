@@ -10,7 +10,7 @@ import { claimOf } from "../data/transactions/holds.ts";
 import type { Step } from "../data/transactions/steps.ts";
 import type { Stepped } from "../replication/hosting/sentry.ts";
 import { bestCopy, firstLog, type OrderedCopy } from "./ordered-logs.ts";
-import { namesOf, type Rebirth, type Remains, type Salvaged, startLogged } from "./salvaged.ts";
+import { namesOf, type Rebirth, type Remains, type Salvaged } from "./salvaged.ts";
 import type { Workbench } from "./workbench.ts";
 
 export class OrderedShard implements Salvaged {
@@ -103,13 +103,14 @@ export class OrderedShard implements Salvaged {
     if (start > 0) this.horizon = this.#machine.logTime;
     for (const { index, command } of commands) {
       const batch = decodeBatch(command);
-      this.horizon = Math.min(this.horizon, batch.time);
+      // The seal of a migration has no time.
+      if (batch.time > 0) this.horizon = Math.min(this.horizon, batch.time);
       for (const operation of batch.operations)
         if (operation.kind === "transaction" && operation.step !== undefined)
           this.steps.push({ step: operation.step, time: batch.time, writes: claimOf(operation).writes });
       if (index <= applied) continue;
       this.tail++;
-      await this.#apply(() => startLogged(this.#machine, this.remains.holds, index, batch));
+      await this.#apply(() => this.remains.sieve.start(this.#machine, index, batch));
     }
   }
 

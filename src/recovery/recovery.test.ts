@@ -91,6 +91,14 @@ describe("a recovered cluster", () => {
     for (const i of numbers(8)) expect(everywhere(story, "r1", `incr @:${i}`)).toEqual(all(1));
   });
 
+  it("is not called needless when most nodes are left, and a shard has lost its majority", async () => {
+    const story = new Disaster({ nodes: 5, defaultShards: 5 });
+    story.pass(1000);
+    const found = await story.recover(["n1", "n2", "n3"]);
+    expect(found.shards.map(({ left }) => left)).toContain(1);
+    expect(codes(found)).not.toContain("majority-left");
+  });
+
   it("hands out no version again that only the lost nodes knew, also after a second recovery", async () => {
     const story = new Disaster();
     story.create({ name: "p", replication: "paxos", shards: 1 });

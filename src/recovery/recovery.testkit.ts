@@ -56,7 +56,7 @@ export class Disaster extends Story {
     let isOver = false;
     const work = (async () => {
       const survivors = await Promise.all(
-        names.map(async (name) => (await openSurvivor(place(this.host(name))))!),
+        names.map(async (name) => (await openSurvivor(place(this.host(name)), this.host(name).box))!),
       );
       const examination = await examine(survivors, await newestCatalog(survivors));
       await rebuild(examination, place(target), target.name, async () => undefined);

@@ -1,12 +1,7 @@
 /** What becomes of one shard, whatever its protocol. */
 import type { NodeId } from "../core/ids.ts";
-import type { LogIndex } from "../core/machine.ts";
-import type { Batch } from "../data/batch.ts";
-import type { Hold } from "../node/catalog/quarantine.ts";
 import type { CatalogGroup, CatalogKeyspace } from "../node/catalog/state.ts";
-import { stampOf } from "../node/quarantine/shard-sentry.ts";
-import { skipping } from "../node/quarantine/watched-runs.ts";
-import type { AnyStep, BatchState, Stepped } from "../replication/hosting/sentry.ts";
+import type { Sieve } from "./quarantined.ts";
 import type { Copy } from "./survivor.ts";
 import type { Workbench } from "./workbench.ts";
 
@@ -14,8 +9,7 @@ export interface Remains {
   readonly keyspace: CatalogKeyspace;
   readonly group: CatalogGroup;
   readonly copies: readonly Copy[];
-  /** Quarantined writes in its logs. */
-  readonly holds: readonly Hold[];
+  readonly sieve: Sieve;
   readonly blank: Workbench;
 }
 
@@ -43,16 +37,3 @@ export interface Salvaged {
 
 export const namesOf = (copies: readonly Copy[]): string[] =>
   copies.map(({ survivor }) => survivor.identity.name);
-
-/** Without quarantined writes, unless they were released: they would end this process too. */
-export function startLogged<Step extends AnyStep>(
-  state: BatchState<Step>,
-  holds: readonly Hold[],
-  index: LogIndex,
-  batch: Batch,
-): Stepped<Step> {
-  const skipped = holds
-    .filter((hold) => hold.index === index && hold.stamp === stampOf(batch) && hold.ruling !== "run")
-    .map(({ fingerprint }) => fingerprint);
-  return skipped.length === 0 ? state.start(batch) : skipping(skipped, batch, (rest) => state.start(rest));
-}

@@ -3,6 +3,8 @@ import { type GroupId, groupId } from "../core/ids.ts";
 import { DiskError, type World } from "../core/world.ts";
 import type { EstablishedIdentity } from "../node/cluster/formation.ts";
 import { DEFAULT_NODE_LIMITS } from "../node/options.ts";
+import type { BlackBox } from "../node/quarantine/black-box.ts";
+import { type Kept, readKept } from "../node/quarantine/clerk.ts";
 import { type OpenStorage, openStorage } from "../node/storage/open-storage.ts";
 import { type Fence, readFence } from "../storage/fence.ts";
 import { readIdentity, type StoredIdentity } from "../storage/identity.ts";
@@ -14,6 +16,7 @@ export type Place = Pick<World, "clock" | "disk" | "random">;
 export interface Survivor {
   readonly identity: Pick<EstablishedIdentity, "name" | "cluster" | "node" | "peerVersion">;
   readonly fence: Fence | null;
+  readonly quarantine: Kept | null;
   readonly wasTorn: boolean;
   readonly storage: OpenStorage;
 }
@@ -28,18 +31,19 @@ export interface Copy {
 }
 
 /** Null: it has never belonged to a cluster. Rejects with `DiskError`, after the very checks of a node that starts. */
-export async function openSurvivor(place: Place): Promise<Survivor | null> {
+export async function openSurvivor(place: Place, box: Pick<BlackBox, "kept">): Promise<Survivor | null> {
   const { disk } = place;
   const stored = await promised<StoredIdentity | null>((done) => readIdentity(disk, done));
   if (stored === null) throw new DiskError("corrupt", "identity.json", "the file is missing");
   const { instance, cluster, node } = stored;
   if (cluster === null || node === null) return null;
+  const quarantine = readKept(box, instance);
   const { tail, wasTorn = false } = await promised<RecoveredLog>((done) =>
     recoverLog(disk, "log", instance, () => undefined, done),
   );
   if (tail !== null) await promised((done) => tail.file.close(done));
   const storage = await openOffline(place, instance, stored["served"] === true);
-  return { identity: { ...stored, cluster, node }, fence: readFence(disk), wasTorn, storage };
+  return { identity: { ...stored, cluster, node }, fence: readFence(disk), quarantine, wasTorn, storage };
 }
 
 /** Later failures reach whoever waits for the store. */

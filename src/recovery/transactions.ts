@@ -4,7 +4,7 @@
  */
 import type { GroupId } from "../core/ids.ts";
 import { textOfKey } from "../data/failures.ts";
-import type { AttemptId } from "../data/transactions/steps.ts";
+import { type AttemptId, stampOf } from "../data/transactions/steps.ts";
 import type { OrderedShard } from "./ordered.ts";
 
 export interface TransactionReport {
@@ -18,7 +18,7 @@ export interface TransactionReport {
 
 interface Evidence {
   isCommitted: boolean;
-  /** Of its first known step. */
+  /** When it began: by its stamp, unless a shard's clock says earlier. Its first steps may be in no log any more. */
   time: number;
   readonly keys: Set<string>;
   readonly involved: Set<GroupId>;
@@ -64,7 +64,7 @@ function gather(shards: ReadonlyMap<GroupId, OrderedShard>): ReadonlyMap<Attempt
     ): Evidence => {
       const evidence: Evidence = all.get(id) ?? {
         isCommitted: false,
-        time,
+        time: Math.floor(stampOf(id) / 1000),
         keys: new Set(),
         involved: new Set(),
         present: new Set(),

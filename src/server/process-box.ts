@@ -29,6 +29,22 @@ function unseal(content: string): string | null {
   return content.startsWith(seal(text)) ? text : null;
 }
 
+const keptPath = (directory: string, instance: string): string => join(directory, `quarantine-${instance}`);
+
+/** Throws `DiskError`. */
+export function keptIn(directory: string, instance: string): string | null {
+  const path = keptPath(directory, instance);
+  if (!existsSync(path)) return null;
+  let text: string | null;
+  try {
+    text = unseal(readFileSync(path, "utf8"));
+  } catch (error) {
+    throw diskError(path, error as NodeJS.ErrnoException);
+  }
+  if (text === null) throw new DiskError("corrupt", path, "does not match its checksum");
+  return text;
+}
+
 export class ProcessBox implements BlackBox {
   readonly #directory: string;
   readonly #notePath: string;
@@ -77,7 +93,7 @@ export class ProcessBox implements BlackBox {
   }
 
   keep(instance: string, text: string): boolean {
-    const path = this.#keptPath(instance);
+    const path = keptPath(this.#directory, instance);
     try {
       writeFileSync(`${path}.new`, seal(text), { mode: PRIVATE_FILE, flush: true });
       renameSync(`${path}.new`, path);
@@ -90,16 +106,7 @@ export class ProcessBox implements BlackBox {
   }
 
   kept(instance: string): string | null {
-    const path = this.#keptPath(instance);
-    if (!existsSync(path)) return null;
-    let text: string | null;
-    try {
-      text = unseal(readFileSync(path, "utf8"));
-    } catch (error) {
-      throw diskError(path, error as NodeJS.ErrnoException);
-    }
-    if (text === null) throw new DiskError("corrupt", path, "does not match its checksum");
-    return text;
+    return keptIn(this.#directory, instance);
   }
 
   end(reason: string): void {
@@ -122,10 +129,6 @@ export class ProcessBox implements BlackBox {
     } catch (error) {
       this.#log.error({ problem: String(error) }, "the note of the running request cannot be removed");
     }
-  }
-
-  #keptPath(instance: string): string {
-    return join(this.#directory, `quarantine-${instance}`);
   }
 }
 

@@ -92,7 +92,7 @@ export class SimulatedHost {
   readonly #network: SimulatedNetwork;
   readonly #options: HostOptions;
   readonly #log: Logger;
-  readonly #box = new SimulatedBox();
+  readonly box = new SimulatedBox();
   #disk: SimulatedDisk;
   #store: SimulatedStoreDisk;
   #clock: SimulatedClock | null = null;
@@ -183,7 +183,7 @@ export class SimulatedHost {
     const die = (): void => {
       if (this.#clock === clock) this.crash("process");
     };
-    const box = this.#box.forProcess(
+    const box = this.box.forProcess(
       clock,
       (operation, stage) => this.#options.killer(operation, this.name, stage),
       die,
@@ -211,7 +211,7 @@ export class SimulatedHost {
     const node = this.#node!;
     clock.deliver(() =>
       node.close(() => {
-        this.#box.note = null;
+        this.box.note = null;
         this.crash("process");
         done();
       }),
@@ -224,7 +224,7 @@ export class SimulatedHost {
     this.#network.crashHost(this.name);
     this.#disk.crash(kind);
     this.#store.crash();
-    if (kind === "power") this.#box.note = null;
+    if (kind === "power") this.box.note = null;
     this.#clock = null;
     this.#node = null;
   }

@@ -1,8 +1,10 @@
 /** `kvorum recover`: a new cluster from what is left of one that has lost its majority. */
-import { existsSync, readdirSync } from "node:fs";
+import { createHash } from "node:crypto";
+import { existsSync, readdirSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import type { Command } from "commander";
+import { DiskError } from "../../core/world.ts";
 import { listOf } from "../../node/report/phrases.ts";
 import { type Examination, examine, newestCatalog } from "../../recovery/examine.ts";
 import { rebuild, type Rebuilt } from "../../recovery/rebuild.ts";
@@ -75,6 +77,12 @@ export function defineRecover(recover: Command, context: CliContext): void {
 const nodeName = (text: string): string =>
   loadOptions({ flags: new Map([["name", text]]), env: {}, configFile: undefined }).options.name;
 
+/** It accepts the losses of one report, so it does not hold once a directory is forgotten or skipped. */
+function wordOf(survivors: readonly Survivor[]): string {
+  const nodes = survivors.map(({ identity: { cluster, node } }) => `${cluster}/${node}`).sort();
+  return `replace-${createHash("sha256").update(nodes.join()).digest("hex").slice(0, 8)}`;
+}
+
 async function run(
   directories: readonly string[],
   open: OpenCopy,
@@ -91,10 +99,10 @@ async function run(
       "Name those of other nodes, or restore a backup.",
     );
   const { cluster } = survivors[0]!.identity;
-  const word = `replace-${cluster.slice(0, 8)}`;
+  const word = wordOf(survivors);
   if (flags.confirm !== undefined && flags.confirm.trim().toLowerCase() !== word)
     throw usage(
-      `--confirm: "${flags.confirm}" is not the word for this cluster`,
+      `--confirm: "${flags.confirm}" is not the word for these directories`,
       "Run it without --confirm: the report ends with the word.",
     );
   await refuseWhileRunning(catalog, flags.assumeDown ?? []);
@@ -107,7 +115,7 @@ async function run(
     .map(({ name }) => name);
   const users = catalog.users.map(({ name }) => name);
   if (flags.json !== true) {
-    const kept = `${plural(catalog.keyspaces.length, "keyspace")} and ${plural(users.length, "user")}`;
+    const kept = `${plural(examination.catalog.keyspaces.length, "keyspace")} and ${plural(users.length, "user")}`;
     stdout.write(
       printable(
         `Cluster ${cluster}, with ${kept}. Left: ${listOf(left)}. Lost: ${listOf(lost) || "no node"}.\n\n`,
@@ -147,7 +155,7 @@ async function openAll(
       (error: unknown) => {
         const { code, text, advice } = whyUnusable(error);
         const isDamaged = code.endsWith("-damaged");
-        if (isDamaged && flags.skipDamaged === true) return null;
+        if (isDamaged && flags.skipDamaged === true) return `${text} It is not fenced: move it away.`;
         throw new CliError(
           `${directory}: ${text}`,
           isDamaged ? "Go on without it by --skip-damaged, or restore a backup." : advice,
@@ -156,8 +164,9 @@ async function openAll(
         );
       },
     );
-    if (survivor === null) {
-      context.stderr.write(printable(`warning: ${directory} is left out: it has no usable data\n`));
+    if (survivor === null || typeof survivor === "string") {
+      const why = survivor ?? "Its node belongs to no cluster.";
+      context.stderr.write(printable(`warning: ${directory} is left out. ${why}\n`));
       continue;
     }
     for (const [other, { identity }] of opened) {
@@ -177,7 +186,10 @@ async function openAll(
 /** What an interrupted attempt has left is overwritten, and nothing else. */
 function refuseUsed(into: string): void {
   if (into === "") throw usage("--into is empty", "Name a new or empty directory.");
-  if (!existsSync(into) || readFence(placeAt(into).disk)?.why === "unfinished") return;
+  if (!existsSync(into)) return;
+  if (!statSync(into).isDirectory())
+    throw usage(`--into: ${into} is a file`, "Name a new or empty directory.");
+  if (readFence(placeAt(into).disk)?.why === "unfinished") return;
   if (readdirSync(into).some((name) => !["lost+found", "lock", `${FENCE_FILE}.tmp`].includes(name)))
     throw usage(`--into: ${into} is not empty`, "Name a new or empty directory.");
 }
@@ -208,6 +220,14 @@ async function replace(
       placeAt(into),
       flags.name ?? examination.survivors[0]!.identity.name,
       fenceSurvivors,
+    );
+  } catch (error) {
+    if (!(error instanceof DiskError) || error.kind !== "full") throw error;
+    throw new CliError(
+      `there is not enough room to write ${into}`,
+      "Make room on its volume and on that of --scratch, and run this again.",
+      EXIT.failed,
+      error,
     );
   } finally {
     await lock.release();

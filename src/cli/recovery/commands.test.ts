@@ -1,3 +1,4 @@
+import { execSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import {
@@ -73,6 +74,9 @@ const fingerprint = (directory: string): string[] =>
       return `${name} ${stats.ctimeMs} ${createHash("sha1").update(content).digest("hex")}`;
     });
 
+const identityOf = (directory: string) =>
+  JSON.parse(readFileSync(join(directory, "identity.json"), "utf8")) as { instance: string; cluster: string };
+
 /** In the first file of the folder. */
 function flip(folder: string, where: (bytes: Buffer) => number): void {
   const file = readdirSync(folder, { recursive: true, encoding: "utf8" })
@@ -141,6 +145,7 @@ test.each<[string, number, (directory: string) => void]>([
   ["log-damaged", 4, (at) => flip(join(at, "log"), (bytes) => bytes.indexOf("hello"))],
   ["log-torn", 1, (at) => flip(join(at, "log"), (bytes) => bytes.findLastIndex((byte) => byte !== 0))],
   ["state-damaged", 4, (at) => writeFileSync(join(at, "state", "CURRENT"), "nonsense")],
+  ["state-damaged", 4, (at) => writeFileSync(join(at, `quarantine-${identityOf(at).instance}`), "1 {}\n")],
   ["identity-damaged", 4, (at) => rmSync(join(at, "identity.json"))],
   ["format", 4, (at) => writeFileSync(join(at, "identity.json"), encodeChecked({ format: 99 }))],
   ["permissions", 1, (at) => chmodSync(join(at, "identity.json"), 0o400)],
@@ -171,10 +176,33 @@ test.each([
   ["cannot read", [join(root, "absent")]],
   ["needs --into", [original, "--confirm=yes"]],
   ["is not empty", [original, "--into", original]],
+  ["is a file", [original, "--into", join(root, "password")]],
   ["is not the word", [original, "--into", join(root, "never"), "--confirm=yes"]],
   ["there is no node", [original, "--assume-down=n9"]],
 ])("recover refuses: %s", async (message, args) => {
   expect(await kvorum("recover", ...args)).toMatchObject({ code: 2, err: expect.stringContaining(message) });
+});
+
+test("recover skips a damaged directory only when told to, and not under the word of a report that had it", async () => {
+  const second = copy();
+  const { instance, cluster } = identityOf(second);
+  writeFileSync(
+    join(second, "identity.json"),
+    encodeChecked({ format: 4, name: "n2", node: 2, instance, cluster }),
+  );
+  const recover = (...args: string[]) => kvorum("recover", second, original, "--assume-down=n1", ...args);
+  const [word] = /replace-\w+/.exec((await recover()).out)!;
+  flip(join(second, "log"), (bytes) => bytes.indexOf("hello"));
+  expect(await recover()).toMatchObject({ code: 1, err: expect.stringContaining("--skip-damaged") });
+  expect(await recover("--skip-damaged")).toMatchObject({
+    code: 0,
+    out: expect.stringContaining("Left: n1."),
+    err: expect.stringContaining("is left out. Its log is damaged"),
+  });
+  expect(await recover("--skip-damaged", "--into", join(root, "never"), "--confirm", word)).toMatchObject({
+    code: 2,
+    err: expect.stringContaining("is not the word"),
+  });
 });
 
 test("recover refuses while something listens where an old node did", async () => {
@@ -220,6 +248,11 @@ test("recover overwrites an unfinished attempt, keeps data and users, and only f
     ).toContain(LARGE);
   });
 
-  const second = await recover("--into", join(root, "again"), "--confirm", word);
+  const second = await recover("--into", join(old, "new"), "--scratch", old, "--confirm", word);
   expect(second.recovered.floor).toBeGreaterThan(first.recovered.floor + 1e9);
+  const manual = readFileSync(new URL("../../../docs/RECOVERY.md", import.meta.url), "utf8");
+  execSync(/^cd \/var\/lib\/kvorum && (.*)$/m.exec(manual)![1]!, { cwd: old });
+  expect(JSON.parse((await doctor(old, join(old, "old"), "--json")).out)).toMatchObject({
+    directories: [{ problems: [], holds: { shards: [{ keys: 2 }] } }, { problems: [{ code: "fenced" }] }],
+  });
 });

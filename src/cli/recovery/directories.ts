@@ -4,6 +4,7 @@ import { chmod, copyFile, mkdir, mkdtemp, statfs } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { DiskError } from "../../core/world.ts";
 import { closeOffline, openSurvivor, type Place, type Survivor } from "../../recovery/survivor.ts";
+import { keptIn } from "../../server/process-box.ts";
 import { furtherProcesses } from "../../server/processes/left-out.ts";
 import { processDirectory } from "../../server/processes/plan.ts";
 import { holdDirectory } from "../../storage/directory.ts";
@@ -117,7 +118,8 @@ export async function withCopies<T>(
       const fence = readFence(placeAt(directory).disk);
       if (fence?.why === "unfinished") throw new FencedError(fence);
       const copy = await copyOf(directory, root);
-      const survivor = await openSurvivor(placeAt(copy)).catch((error: unknown) => {
+      const box = { kept: (instance: string) => keptIn(directory, instance) };
+      const survivor = await openSurvivor(placeAt(copy), box).catch((error: unknown) => {
         if (error instanceof DiskError) error.message = error.message.replaceAll(`${copy}/`, "");
         throw error;
       });

@@ -23,9 +23,15 @@ export interface ClerkHost {
 
 const FORMAT = 1;
 
-interface Kept {
+export interface Kept {
   readonly docket: Docket;
   readonly unfiled: readonly Testimony[];
+}
+
+/** Throws `DiskError`. */
+export function readKept(box: Pick<BlackBox, "kept">, instance: string): Kept | null {
+  const text = box.kept(instance);
+  return text === null ? null : parseStored<Kept>(text, `quarantine-${instance}`, FORMAT);
 }
 
 export class Clerk {
@@ -50,9 +56,8 @@ export class Clerk {
   }
 
   start(): void {
-    const text = this.#host.box.kept(this.#host.instance);
-    if (text === null) return;
-    const kept = parseStored<Kept>(text, `quarantine-${this.#host.instance}`, FORMAT);
+    const kept = readKept(this.#host.box, this.#host.instance);
+    if (kept === null) return;
     this.docket = kept.docket;
     this.unfiled = kept.unfiled;
     this.#derive();

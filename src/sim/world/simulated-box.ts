@@ -20,6 +20,10 @@ export class SimulatedBox {
   note: string | null = null;
   readonly #kept = new Map<string, string>();
 
+  kept(instance: string): string | null {
+    return this.#kept.get(instance) ?? null;
+  }
+
   forProcess(
     clock: SimulatedClock,
     killOf: (operation: Operation, stage: Stage) => Kill | null,
@@ -51,7 +55,7 @@ export class SimulatedBox {
         if (!clock.killed) this.#kept.set(instance, text);
         return !clock.killed;
       },
-      kept: (instance) => this.#kept.get(instance) ?? null,
+      kept: (instance) => this.kept(instance),
       end: die,
     };
   }
