@@ -42,7 +42,7 @@ export const ELECTION_BUGS: readonly PlantedBug[] = [
     file: "src/protocols/ordered/log.ts",
     find: `return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.lastIndex);`,
     replace: `return lastTerm >= 0 && lastIndex >= this.lastIndex;`,
-    scenarios: ["elections", "raft"],
+    scenarios: ["raft", "elections"],
   },
   {
     name: "term-not-persisted",
