@@ -49,6 +49,10 @@ export class Cluster {
 
   /** All nodes, until each is ready. */
   async start() {
+    // Or another cluster would be taken for this one, and be written to.
+    for (const node of this.nodes)
+      if (node.process === null && (await this.status(node)) !== null)
+        throw new Error(`another node already answers at port ${node.port + 1}`);
     for (const node of this.nodes) this.startNode(node);
     await Promise.all(this.nodes.map((node) => this.untilReady(node)));
   }
