@@ -130,6 +130,8 @@ export class MergingReplica implements Hosted {
   readonly #state: MergingShard;
   readonly #records: ShardRecords;
   readonly #quorums: Quorums;
+  /** It has founded the group, or caught up in an earlier process. */
+  readonly #opensComplete: boolean;
   readonly #stepper: Stepper<Input, Effect>;
   readonly #timers: MachineTimers<string>;
   readonly #outlet: Outlet;
@@ -175,6 +177,7 @@ export class MergingReplica implements Hosted {
     records: ShardRecords,
     members: GroupMembers,
     quorums: Quorums,
+    opensComplete: boolean,
   ) {
     this.group = group;
     this.#host = host;
@@ -184,6 +187,7 @@ export class MergingReplica implements Hosted {
     this.#records = records;
     this.#members = members;
     this.#quorums = quorums;
+    this.#opensComplete = opensComplete;
     this.#appliedIndex = records.appliedIndex;
     this.#outlet = new Outlet(group, host, protocol.codec, (upTo) => this.#onPersisted(upTo));
     this.#stepper = new Stepper<Input, Effect>(protocol.machine, {
@@ -204,7 +208,7 @@ export class MergingReplica implements Hosted {
     return this.#failure === null && this.#opened && this.machine.isReady;
   }
 
-  /** Will be ready, or not, in a moment: what is asked of it waits. */
+  /** Will be ready, or not, in a moment. */
   get isOpening(): boolean {
     return this.#failure === null && !this.#opened;
   }
@@ -216,7 +220,8 @@ export class MergingReplica implements Hosted {
 
   /** Any replica that is ready can do it; the one at hand first, unless it lacked what the request has to see. */
   placeOf(request: Request): Place {
-    return (this.isReady || this.isOpening) && !request.elsewhere ? "here" : "holder";
+    const willBeReady = this.isOpening && this.#opensComplete && this.isWaiting;
+    return (this.isReady || willBeReady) && !request.elsewhere ? "here" : "holder";
   }
 
   take(request: Request): void {

@@ -22,7 +22,16 @@ export function openMerging(host: OpeningHost, opening: Opening): MergingReplica
   });
   const protocol = protocolOf(host, keyspace, recovered, state.summary);
   const quorums = keyspace.quorum ?? { r: 1, w: 1 };
-  const replica: MergingReplica = new MergingReplica(group, host, protocol, state, records, members, quorums);
+  const replica: MergingReplica = new MergingReplica(
+    group,
+    host,
+    protocol,
+    state,
+    records,
+    members,
+    quorums,
+    recovered.ready || recovered.founder,
+  );
   return replica;
 }
 
