@@ -2,7 +2,7 @@
  * `kvorum import` and `export` between a local Redis and a cluster, check and comparison included. Nine keys in ten are strings of 100
  * bytes, the rest hashes of five fields; one in five expires.
  *
- *   npm run build && node bench/import.mjs [--keys 50000] [--nodes 3] [--only live] [--port 24900]
+ *   npm run build && node bench/import.mjs [--keys 50000] [--nodes 3] [--only live] [--no-compare] [--port 24900]
  */
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -22,7 +22,13 @@ end`;
 
 const option = (fallback) => ({ type: "string", default: fallback });
 const { values } = parseArgs({
-  options: { keys: option("50000"), nodes: option("3"), only: option(""), port: option("24900") },
+  options: {
+    keys: option("50000"),
+    nodes: option("3"),
+    only: option(""),
+    port: option("24900"),
+    "no-compare": { type: "boolean" },
+  },
 });
 const port = Number(values.port);
 const redisPort = String(port - 1);
@@ -66,8 +72,9 @@ await cluster.start();
 if (redis.exitCode !== null) throw new Error(`redis-server did not start on port ${redisPort}`);
 tell(redisPort, "EVAL", FILL, "0", values.keys);
 
+const comparison = values["no-compare"] === true ? ["--no-compare"] : [];
 let switching;
-await measure("live, with switch", ["import", url, "--live"], (text) => {
+await measure("live, with switch", ["import", url, "--live", ...comparison], (text) => {
   if (text.includes("following changes")) switching ??= measure("the switch alone", ["import", "--switch"]);
 });
 await switching;

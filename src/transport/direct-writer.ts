@@ -1,6 +1,6 @@
 /**
  * Writes to a socket's descriptor while its stream has nothing queued. The stream makes a request object and a tick for each write, also
- * when the kernel takes it at once: a quarter of the cost of a small reply.
+ * when the kernel takes it at once.
  */
 import { writeSync } from "node:fs";
 import type { Socket } from "node:net";

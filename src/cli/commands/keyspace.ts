@@ -84,7 +84,9 @@ const addChoices = (to: Command): Command =>
 
 function addCreate(keyspace: Command, context: CliContext): void {
   const create = command(keyspace, "create <name>")
-    .description("Create a keyspace. It contains all keys that start with NAME: from then on.")
+    .description(
+      "Create a keyspace. It contains all keys that start with NAME: from then on, and hides those that default has.",
+    )
     .option(
       "--replication <protocol>",
       `how its shards are replicated: ${ALL_REPLICATIONS.join(", ")}`,
