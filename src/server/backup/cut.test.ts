@@ -1,9 +1,11 @@
 import { expect, test } from "vitest";
 import { persist } from "../../backup/attempts.ts";
 import { Chunker, decodeChunk } from "../../backup/chunks.ts";
+import { Interruption } from "../../backup/errors.ts";
 import { binaryString } from "../../core/bytes.ts";
 import { groupId, nodeId } from "../../core/ids.ts";
 import type { Reply } from "../../core/reply.ts";
+import { failureReply } from "../../data/failures.ts";
 import { ITEMS } from "../../data/merging/items.ts";
 import { type Replica, threeReplicas } from "../../data/merging/merging.testkit.ts";
 import { contextOfMeta } from "../../data/merging/meta.ts";
@@ -42,6 +44,17 @@ test("wherever a transaction overtakes the cut, and although nobody pauses, it i
     }
   }
 });
+
+test.each(["contradiction", "unknown-keyspace", "wrong-shard"] as const)(
+  "a keyspace that migrates or is dropped during the cut costs an attempt: %s",
+  async (code) => {
+    const shard = { group: groupId(1), keyspace: "k", shard: 0, replicas: [nodeId(1)], leader: null };
+    const ask = (_group: number, _call: unknown, done: (reply: Reply) => void): void =>
+      done(failureReply(code));
+    const cutter = new Cutter({ node: { backup: { ask } } } as unknown as Holder, "cut", nodeId(1));
+    await expect(cutter.ordered([shard], 1)).rejects.toBeInstanceOf(Interruption);
+  },
+);
 
 test("a slice counts at its target from its release on", () => {
   const slice = { from: "a", to: "b" };

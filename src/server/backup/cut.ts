@@ -4,11 +4,12 @@ import { inParallel } from "../../backup/attempts.ts";
 import { Interruption } from "../../backup/errors.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { RecordReader } from "../../core/records.ts";
+import { Failure } from "../../core/reply.ts";
 import { decodeShardState, ShardState } from "../../data/shard-state.ts";
 import type { ShardInfo } from "../../node/api.ts";
 import { joined, type Span } from "../../placement/spans.ts";
 import type { Holder, Wanted } from "./holder.ts";
-import { ask, titleOf } from "./shards.ts";
+import { replyOf, succeeded, titleOf } from "./shards.ts";
 import type { Chunks } from "./snapshot-chunks.ts";
 
 /** Well below the time after which a request fails. */
@@ -111,11 +112,9 @@ export class Cutter {
     take: (index: number, commandNumber: number, earlier?: Snapshot) => Promise<OrderedSnapshot>,
   ): Promise<Moment> {
     const positions = () =>
-      inParallel(shards, Infinity, (shard) => ask<Position>(this.#holder.node, shard, ".position")).catch(
-        (error: unknown) => {
-          throw error instanceof Interruption ? new NoMoment(error.message) : error;
-        },
-      );
+      inParallel(shards, Infinity, (shard) => this.#positionOf(shard)).catch((error: unknown) => {
+        throw error instanceof Interruption ? new NoMoment(error.message) : error;
+      });
     const takeAll = (wanted: readonly Position[], earlier: readonly Snapshot[]) =>
       inParallel([...shards.keys()], Infinity, (i) => take(i, wanted[i]![0], earlier[i]));
     // Before anybody has to wait: this wakes the shards, finds replicas that keep up, and flushes their overlays.
@@ -150,6 +149,13 @@ export class Cutter {
     } finally {
       this.#holder.tellAll({ type: "resume", cut: this.#cut });
     }
+  }
+
+  async #positionOf(shard: ShardInfo): Promise<Position> {
+    const reply = await replyOf(this.#holder.node, shard, ".position", []);
+    if (reply instanceof Failure && reply.code === "contradiction")
+      throw new Interruption(`${shard.keyspace} has migrated to a protocol that merges`);
+    return succeeded<Position>(shard, reply);
   }
 
   /** From any replica that has reached the command number. */
