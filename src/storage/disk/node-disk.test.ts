@@ -1,9 +1,11 @@
-import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import fs, { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type { DiskFile } from "../../core/world.ts";
 import { diskError, syncError, syncOrFullError } from "./disk-errors.ts";
 import { describeDisk } from "./disk.testkit.ts";
+import { writeDurably } from "./durable-file.ts";
 import { NodeDisk } from "./node-disk.ts";
 import { nodeWorld } from "./test-world.testkit.ts";
 import type { NodeWorld } from "./test-world.testkit.ts";
@@ -52,6 +54,69 @@ describe("the real disk, on a device of its own", () => {
     const full = expect.objectContaining({ kind: "full", path: "/dev/full" });
     await expect(world.call((done) => file.write(bytes, 0, done))).rejects.toEqual(full);
     await world.call((done) => file.close(done));
+  });
+
+  describe.runIf(process.platform === "linux")("durable appends to a new file", () => {
+    const FILE_BYTES = 1024 * 1024;
+    const DIRECT_BYTES = 4096;
+
+    /** Past the page cache and through it, in place and by the pool. Returns what the file should hold. */
+    async function append(file: DiskFile): Promise<Buffer> {
+      const expected = Buffer.alloc(FILE_BYTES);
+      let position = 0;
+      for (const [i, length] of [512, 100, 5000, 20_000, 300_000, 64, 64, 64, 3000].entries()) {
+        const bytes = new Uint8Array(length).fill(i + 1);
+        await world.call((done) => writeDurably(file, [bytes], position, done));
+        expected.set(bytes, position);
+        position += length;
+        if (i % 3 === 2)
+          await world.call((done) => file.write([new Uint8Array(40).fill(255)], position, done));
+        if (i % 3 === 2) expected.fill(255, position, position + 40);
+      }
+      return expected;
+    }
+
+    /** The first write of a whole block ends as `outcome` says. */
+    function disturb(outcome: () => number): void {
+      const { writevSync } = fs;
+      let isDone = false;
+      vi.spyOn(fs, "writevSync").mockImplementation((descriptor, buffers, position) => {
+        if (isDone || buffers[0]!.byteLength !== DIRECT_BYTES)
+          return writevSync(descriptor, buffers, position);
+        isDone = true;
+        return outcome();
+      });
+      syncBuiltinESMExports();
+    }
+
+    const failing = (code: string) => (): number => {
+      throw Object.assign(new Error(code), { code });
+    };
+    const create = (): Promise<DiskFile> => world.call((done) => world.disk.create("file", FILE_BYTES, done));
+
+    afterEach(() => {
+      vi.restoreAllMocks();
+      syncBuiltinESMExports();
+    });
+
+    test.each([
+      ["takes direct writes", null],
+      ["refuses them", failing("EINVAL")],
+      ["takes a part of one", () => 0],
+    ])("are all there where the file system %s", async (_, outcome) => {
+      const file = await create();
+      if (outcome !== null) disturb(outcome);
+      const expected = await append(file);
+      await world.call((done) => file.close(done));
+      expect(readFileSync(join(world.root, "file")).equals(expected)).toBe(true);
+    });
+
+    test("are not tried again after an error of the disk", async () => {
+      const file = await create();
+      disturb(failing("EIO"));
+      await expect(append(file)).rejects.toEqual(expect.objectContaining({ kind: "sync" }));
+      await world.call((done) => file.close(done));
+    });
   });
 
   test("given the leftover of an interrupted replace, then it is not listed, and the next replace takes its place", async () => {

@@ -65,7 +65,7 @@ export class NodeDisk implements Disk {
             if (error !== null) done(error);
             else {
               syncFolder(dirname(full), (syncFailure) => {
-                if (syncFailure === null) done(null, new NodeFile(full, descriptor!));
+                if (syncFailure === null) done(null, new NodeFile(full, descriptor!, preallocate));
                 else closeAndRemove(full, descriptor!, syncFailure, done);
               });
             }

@@ -1,22 +1,29 @@
 /** An open file of the real disk. */
 import * as fs from "node:fs";
+import { performance } from "node:perf_hooks";
+import { nextTick } from "node:process";
 import { DiskError } from "../../core/world.ts";
 import type { Done } from "../../core/world.ts";
 import { diskError, syncError, syncOrFullError } from "./disk-errors.ts";
 import type { DurableFile } from "./durable-file.ts";
 import { OperationQueue } from "./operation-queue.ts";
+import { lengthOf, WholeBlocks } from "./whole-blocks.ts";
 import { WritePace } from "./write-pace.ts";
 
 /**
  * With O_DSYNC the kernel syncs within the write: one trip through libuv's thread pool and the event loop instead of two
  * (measured by bench/micro/log.mjs). Only on Linux: on macOS the flag does not flush the drive's cache, fdatasync does.
  */
-const SYNC_WITHIN_WRITE = process.platform === "linux" ? fs.constants.O_DSYNC : undefined;
+const SYNCS_WITHIN_WRITE = process.platform === "linux";
+
+/** Past the page cache as well, which spares the kernel a quarter of its work. */
+const DIRECT = fs.constants.O_DSYNC | fs.constants.O_DIRECT;
 
 /** Above this many buffers libuv splits a write, and would go on at a wrong position after a short part. */
 const MAX_BUFFERS = 512;
 
 type Classify = (path: string, cause: NodeJS.ErrnoException) => DiskError;
+type Written = (cause: NodeJS.ErrnoException | null, count: number) => void;
 
 export class NodeFile implements DurableFile {
   readonly #path: string;
@@ -25,34 +32,38 @@ export class NodeFile implements DurableFile {
   /** Of writes that go to the disk, and of those that go to the system's memory. */
   readonly #syncedPace = new WritePace();
   readonly #pace = new WritePace();
-  #durableDescriptor: number | null = null;
+  /** Descriptors for durable writes, by their flags. */
+  readonly #others = new Map<number, number>();
+  /** Null: all writes go through the page cache. */
+  #blocks: WholeBlocks | null;
+  #isCacheClean = true;
   #closed = false;
 
-  /** Takes over `descriptor`, which is open for reading and writing. */
-  constructor(path: string, descriptor: number) {
+  /** Takes over `descriptor`, which is open for reading and writing. `zeros`: the file is new, and has so many. */
+  constructor(path: string, descriptor: number, zeros = 0) {
+    this.#blocks = SYNCS_WITHIN_WRITE && zeros > 0 ? new WholeBlocks(zeros) : null;
     this.#path = path;
     this.#descriptor = descriptor;
   }
 
   /** A few bytes are written in place, as they go to the system's memory only: the log's next batch would wait for the pool. */
   write(bytes: readonly Uint8Array[], position: number, done: Done): void {
-    this.#run(done, (finish) =>
-      this.#write(this.#pace, this.#descriptor, bytes, position, diskError, finish),
-    );
+    this.#run(done, (finish) => {
+      this.#blocks?.note(bytes, position);
+      this.#isCacheClean = false;
+      this.#write(this.#pace, this.#descriptor, bytes, position, diskError, finish);
+    });
   }
 
   writeDurable(bytes: readonly Uint8Array[], position: number, done: Done): void {
     this.#run(done, (finish) => {
-      if (SYNC_WITHIN_WRITE === undefined) {
-        this.#write(this.#pace, this.#descriptor, bytes, position, diskError, (error) => {
-          if (error !== null) finish(error);
-          else this.#sync(finish);
-        });
+      if (SYNCS_WITHIN_WRITE) {
+        this.#writeDurable(bytes, position, finish);
         return;
       }
-      this.#withDurableDescriptor(SYNC_WITHIN_WRITE, (error, descriptor) => {
+      this.#write(this.#pace, this.#descriptor, bytes, position, diskError, (error) => {
         if (error !== null) finish(error);
-        else this.#write(this.#syncedPace, descriptor!, bytes, position, syncOrFullError, finish);
+        else this.#sync(finish);
       });
     });
   }
@@ -86,6 +97,7 @@ export class NodeFile implements DurableFile {
 
   truncate(length: number, done: Done): void {
     this.#run(done, (finish) => {
+      this.#blocks = null;
       fs.ftruncate(this.#descriptor, length, (cause) => {
         finish(cause === null ? null : diskError(this.#path, cause));
       });
@@ -95,22 +107,21 @@ export class NodeFile implements DurableFile {
   close(done: Done): void {
     this.#run(done, (finish) => {
       this.#closed = true;
-      const closeMain = (): void => {
-        fs.close(this.#descriptor, (cause) => finish(cause ? diskError(this.#path, cause) : null));
+      const open = [this.#descriptor, ...this.#others.values()];
+      const closeNext = (first: Error | null): void => {
+        const descriptor = open.pop();
+        if (descriptor === undefined) finish(first && diskError(this.#path, first));
+        else fs.close(descriptor, (cause) => closeNext(first ?? cause));
       };
-      if (this.#durableDescriptor === null) closeMain();
-      else {
-        fs.close(this.#durableDescriptor, (cause) => {
-          if (cause) finish(diskError(this.#path, cause));
-          else closeMain();
-        });
-      }
+      closeNext(null);
     });
   }
 
   #run<T>(done: Done<T>, operation: (finish: Done<T>) => void): void {
     this.#queue.run((next) => {
       const finish: Done<T> = (error, value) => {
+        // It is not known what a failed write has left.
+        if (error !== null) this.#blocks = null;
         next();
         if (error === null) done(null, value as T);
         else done(error);
@@ -129,10 +140,39 @@ export class NodeFile implements DurableFile {
     });
   }
 
-  /**
-   * One pwritev, in place or by the pool (see write-pace.ts); what is done in place is answered in the next tick, in the same turn. The kernel
-   * may take less than all, for instance the last bytes that a disk has room for.
-   */
+  #writeDurable(bytes: readonly Uint8Array[], position: number, finish: Done): void {
+    // After a write into the page cache, a direct one would have to wait for that page first.
+    const blocks = this.#isCacheClean ? this.#blocks?.around(bytes, position) : null;
+    this.#blocks?.note(bytes, position);
+    this.#isCacheClean = true;
+    if (!blocks) {
+      this.#writeThroughCache(bytes, position, finish);
+      return;
+    }
+    this.#withDescriptor(DIRECT, (openCause, descriptor) => {
+      const written: Written = (cause, count) => {
+        if (cause === null && count === blocks.bytes.length) finish(null);
+        else if (openCause === null && cause !== null && cause.code !== "EINVAL")
+          finish(syncOrFullError(this.#path, cause));
+        else {
+          // The file system has no direct writes, wants larger blocks, or took only a part.
+          this.#blocks = null;
+          this.#writeThroughCache(bytes, position, finish);
+        }
+      };
+      if (openCause !== null) written(openCause, 0);
+      else writeOnce(this.#syncedPace, descriptor, [blocks.bytes], blocks.position, lengthOf(bytes), written);
+    });
+  }
+
+  #writeThroughCache(bytes: readonly Uint8Array[], position: number, finish: Done): void {
+    this.#withDescriptor(fs.constants.O_DSYNC, (cause, descriptor) => {
+      if (cause !== null) finish(diskError(this.#path, cause));
+      else this.#write(this.#syncedPace, descriptor, bytes, position, syncOrFullError, finish);
+    });
+  }
+
+  /** The kernel may take less than all, for instance the last bytes that a disk has room for. */
   #write(
     pace: WritePace,
     descriptor: number,
@@ -142,7 +182,7 @@ export class NodeFile implements DurableFile {
     finish: Done,
   ): void {
     const buffers = bytes.length > MAX_BUFFERS ? [Buffer.concat(bytes)] : bytes;
-    const written = (cause: NodeJS.ErrnoException | null, count: number): void => {
+    writeOnce(pace, descriptor, buffers, position, lengthOf(buffers), (cause, count) => {
       if (cause !== null) {
         finish(classify(this.#path, cause));
         return;
@@ -151,39 +191,49 @@ export class NodeFile implements DurableFile {
       if (rest.length === 0) finish(null);
       else if (count === 0) finish(new DiskError("io", this.#path, `wrote 0 bytes at ${position}`));
       else this.#write(pace, descriptor, rest, position + count, classify, finish);
-    };
-    const total = buffers.reduce((sum, { length }) => sum + length, 0);
-    const started = performance.now();
-    if (!pace.inPlace(total, started)) {
-      fs.writev(descriptor, buffers, position, written);
-      return;
-    }
-    let cause: NodeJS.ErrnoException | null = null;
-    let count = 0;
-    try {
-      count = fs.writevSync(descriptor, buffers, position);
-    } catch (error) {
-      cause = error as NodeJS.ErrnoException;
-    }
-    const now = performance.now();
-    pace.note(now - started, now);
-    process.nextTick(written, cause, count);
-  }
-
-  #withDurableDescriptor(flag: number, done: Done<number>): void {
-    if (this.#durableDescriptor !== null) {
-      done(null, this.#durableDescriptor);
-      return;
-    }
-    fs.open(this.#path, fs.constants.O_RDWR | flag, (cause, descriptor) => {
-      if (cause !== null) {
-        done(diskError(this.#path, cause));
-        return;
-      }
-      this.#durableDescriptor = descriptor;
-      done(null, descriptor);
     });
   }
+
+  #withDescriptor(
+    flags: number,
+    done: (cause: NodeJS.ErrnoException | null, descriptor: number) => void,
+  ): void {
+    const known = this.#others.get(flags);
+    if (known !== undefined) {
+      done(null, known);
+      return;
+    }
+    fs.open(this.#path, fs.constants.O_RDWR | flags, (cause, descriptor) => {
+      if (cause === null) this.#others.set(flags, descriptor);
+      done(cause, descriptor);
+    });
+  }
+}
+
+/** One pwritev of so many new bytes, in place or by the pool (see write-pace.ts); what is done in place is answered in the next tick, in the same turn. */
+function writeOnce(
+  pace: WritePace,
+  descriptor: number,
+  buffers: readonly Uint8Array[],
+  position: number,
+  newBytes: number,
+  written: Written,
+): void {
+  const started = performance.now();
+  if (!pace.inPlace(newBytes, started)) {
+    fs.writev(descriptor, buffers, position, written);
+    return;
+  }
+  let cause: NodeJS.ErrnoException | null = null;
+  let count = 0;
+  try {
+    count = fs.writevSync(descriptor, buffers, position);
+  } catch (error) {
+    cause = error as NodeJS.ErrnoException;
+  }
+  const now = performance.now();
+  pace.note(now - started, now);
+  nextTick(written, cause, count);
 }
 
 /** What is left of `buffers` after their first `count` bytes. */

@@ -10,6 +10,7 @@
 import { DiskError } from "../../core/world.ts";
 import type { Clock, Disk, Done, TimerHandle } from "../../core/world.ts";
 import type { GroupId } from "../../core/ids.ts";
+import type { Millis } from "../../core/machine.ts";
 import { writeDurably } from "../disk/durable-file.ts";
 import {
   BATCH_HEADER_BYTES,
@@ -65,8 +66,8 @@ const MAX_COALESCED_BYTES = 4 * 1024 * 1024;
 /** The next segment is prepared when this share of the current one is used: early enough to be ready, and never by an idle node. */
 const PREPARE_AT = 0.25;
 const ERASE_RETRY_MS = 1000;
-/** Clients that wait for an answer before they write again have done so by then. */
-const MARK_AFTER_MS = 2;
+/** Under load the next batch has come by then, also to a follower that is spared. */
+const MARK_AFTER_MS = 15;
 
 interface Append {
   readonly records: readonly LogRecord[];
@@ -139,6 +140,7 @@ export class WriteAheadLog {
   /** Behind the last batch there is no end mark yet. */
   #unmarked: boolean;
   #markTimer: TimerHandle | null = null;
+  #lastBatchAt: Millis = -Infinity;
   /** The newest segment in which a batch was acknowledged, and the one that `newest.json` names, or will. */
   #newest: number;
   #reached: number;
@@ -259,11 +261,20 @@ export class WriteAheadLog {
       this.#markEnd();
       this.#closeFiles(this.#closing);
     } else if (this.#unmarked && this.#markTimer === null) {
-      this.#markTimer = this.#options.clock.setTimer(MARK_AFTER_MS, () => {
-        this.#markTimer = null;
-        if (!this.#busy) this.#markEnd();
-      });
+      this.#markWhenQuiet(MARK_AFTER_MS);
     }
+  }
+
+  /** One timer for many batches. */
+  #markWhenQuiet(delay: Millis): void {
+    const { clock } = this.#options;
+    this.#markTimer = clock.setTimer(delay, () => {
+      this.#markTimer = null;
+      if (this.#busy) return;
+      const left = this.#lastBatchAt + MARK_AFTER_MS - clock.now();
+      if (left >= 1) this.#markWhenQuiet(left);
+      else this.#markEnd();
+    });
   }
 
   /**
@@ -331,6 +342,7 @@ export class WriteAheadLog {
       this.#sequence++;
       this.#syncs++;
       this.#unmarked = true;
+      this.#lastBatchAt = this.#options.clock.now();
       this.#noteRecords(records, segment.number);
       this.#newest = segment.number;
       this.#noteReached();

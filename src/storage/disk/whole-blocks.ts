@@ -1,0 +1,80 @@
+/**
+ * Turns appends to a file of zeros into writes of whole blocks from aligned memory, as `O_DIRECT` wants them. It remembers the block in
+ * which the file's content ends, so nothing is read first.
+ *
+ *   │ block │ block │ block │
+ *   │ content ░░▓▓▓▓▓▓▓0000│     ░ remembered   ▓ appended   0 zeros, as before
+ *           └── written ───┘
+ */
+
+/** A multiple of the sector of nearly all disks. */
+export const BLOCK_BYTES = 4096;
+/** Beyond this, the copy costs what the page cache does. */
+export const MOST_BYTES = 256 * 1024;
+
+const blockOf = (position: number): number => position - (position % BLOCK_BYTES);
+
+/** V8 takes resizable buffers from the system page by page; others have no alignment. */
+function alignedBytes(length: number): Uint8Array {
+  const Resizable = ArrayBuffer as new (length: number, options: { maxByteLength: number }) => ArrayBuffer;
+  return new Uint8Array(new Resizable(length, { maxByteLength: length }), 0, length);
+}
+
+export class WholeBlocks {
+  readonly #fileBytes: number;
+  #memory: Uint8Array | null = null;
+  /** The file has only zeros from here on. */
+  #end = 0;
+  readonly #last = new Uint8Array(BLOCK_BYTES);
+  /** Where `#last` stands in the file; null: what is there is not known. */
+  #lastAt: number | null = 0;
+
+  /** Of a file of so many zeros. */
+  constructor(fileBytes: number) {
+    this.#fileBytes = fileBytes;
+  }
+
+  /** Blocks that change the file as this write would, valid until the next call. Null: it has to be written as it is. */
+  around(
+    pieces: readonly Uint8Array[],
+    position: number,
+  ): { readonly bytes: Uint8Array; readonly position: number } | null {
+    const from = blockOf(position);
+    const end = position + lengthOf(pieces);
+    const to = blockOf(end + BLOCK_BYTES - 1);
+    const isKnown = end >= this.#end && (from === this.#lastAt || from === position);
+    if (!isKnown || to > this.#fileBytes || to - from > MOST_BYTES) return null;
+    const memory = (this.#memory ??= alignedBytes(MOST_BYTES));
+    let at = position - from;
+    memory.set(this.#last.subarray(0, at));
+    for (const piece of pieces) {
+      memory.set(piece, at);
+      at += piece.length;
+    }
+    memory.fill(0, at, to - from);
+    return { bytes: memory.subarray(0, to - from), position: from };
+  }
+
+  /** Has to be told of every write to the file, however it is done, after `around` was asked about it. */
+  note(pieces: readonly Uint8Array[], position: number): void {
+    const end = position + lengthOf(pieces);
+    const lastAt = blockOf(Math.max(end, this.#end));
+    if (lastAt !== this.#lastAt) {
+      const isKnown = lastAt >= this.#end || (position <= lastAt && end >= this.#end);
+      this.#lastAt = isKnown ? lastAt : null;
+      this.#last.fill(0);
+    }
+    this.#end = Math.max(end, this.#end);
+    let at = position - lastAt;
+    for (const piece of pieces) {
+      if (at + piece.length > 0) this.#last.set(at < 0 ? piece.subarray(-at) : piece, Math.max(0, at));
+      at += piece.length;
+    }
+  }
+}
+
+export function lengthOf(pieces: readonly Uint8Array[]): number {
+  let length = 0;
+  for (const piece of pieces) length += piece.length;
+  return length;
+}
