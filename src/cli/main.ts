@@ -52,7 +52,9 @@ const context: CliContext = {
   startServer: async (...args) => {
     // Also for what libraries write into the data directory.
     process.umask(0o077);
-    return (await import("../server/start-server.ts")).startServer(...args);
+    const { startServer } = await import("../server/start-server.ts");
+    (await import("../world/early-optimising.ts")).optimiseEarly();
+    return startServer(...args);
   },
   createLogger: async (level, node) => (await import("../server/logger.ts")).createLogger({ level, node }),
   self: [process.execPath, ...process.execArgv, fileURLToPath(import.meta.url)],
