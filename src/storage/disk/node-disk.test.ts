@@ -69,9 +69,10 @@ describe("the real disk, on a device of its own", () => {
         await world.call((done) => writeDurably(file, [bytes], position, done));
         expected.set(bytes, position);
         position += length;
-        if (i % 3 === 2)
-          await world.call((done) => file.write([new Uint8Array(40).fill(255)], position, done));
-        if (i % 3 === 2) expected.fill(255, position, position + 40);
+        if (i % 3 !== 2) continue;
+        await world.call((done) => file.write([new Uint8Array(40).fill(255)], position, done));
+        expected.fill(255, position, position + 40);
+        position += 20;
       }
       return expected;
     }

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { tries } from "../../../test/extent.ts";
 import { BLOCK_BYTES, lengthOf, MOST_BYTES, WholeBlocks } from "./whole-blocks.ts";

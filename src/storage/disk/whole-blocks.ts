@@ -25,9 +25,8 @@ export class WholeBlocks {
   #memory: Uint8Array | null = null;
   /** The file has only zeros from here on. */
   #end = 0;
+  /** The block in which that is. */
   readonly #last = new Uint8Array(BLOCK_BYTES);
-  /** Where `#last` stands in the file; null: what is there is not known. */
-  #lastAt: number | null = 0;
 
   /** Of a file of so many zeros. */
   constructor(fileBytes: number) {
@@ -42,7 +41,7 @@ export class WholeBlocks {
     const from = blockOf(position);
     const end = position + lengthOf(pieces);
     const to = blockOf(end + BLOCK_BYTES - 1);
-    const isKnown = end >= this.#end && (from === this.#lastAt || from === position);
+    const isKnown = end >= this.#end && (from === blockOf(this.#end) || from === position);
     if (!isKnown || to > this.#fileBytes || to - from > MOST_BYTES) return null;
     const memory = (this.#memory ??= alignedBytes(MOST_BYTES));
     let at = position - from;
@@ -59,11 +58,7 @@ export class WholeBlocks {
   note(pieces: readonly Uint8Array[], position: number): void {
     const end = position + lengthOf(pieces);
     const lastAt = blockOf(Math.max(end, this.#end));
-    if (lastAt !== this.#lastAt) {
-      const isKnown = lastAt >= this.#end || (position <= lastAt && end >= this.#end);
-      this.#lastAt = isKnown ? lastAt : null;
-      this.#last.fill(0);
-    }
+    if (lastAt > this.#end) this.#last.fill(0);
     this.#end = Math.max(end, this.#end);
     let at = position - lastAt;
     for (const piece of pieces) {

@@ -703,3 +703,19 @@ test("many small records and large ones in one batch keep their order", async ()
     batch.map(({ group, bytes }) => String(group).length + 1 + bytes.length),
   );
 });
+
+test("the end mark waits until no batch has come for a while", async () => {
+  const world = simulatedWorld();
+  const { log } = await open(world, { segmentBytes: 100_000 });
+  const wait = (delay: number): Promise<void> =>
+    world.call((done) => world.clock.setTimer(delay, () => done(null)));
+  const isMarked = async (): Promise<boolean> =>
+    Buffer.from(await content(world, "000001.log")).includes("KVND");
+  for (let i = 0; i < 10; i++) {
+    await append(world, log, "1:a");
+    await wait(8);
+    expect(await isMarked()).toBe(false);
+  }
+  await wait(10);
+  expect(await isMarked()).toBe(true);
+});
