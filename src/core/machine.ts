@@ -88,8 +88,11 @@ export type Input<V extends Vocabulary> =
       readonly clean?: LogIndex;
     }
   | { readonly type: "admin"; readonly id: RequestId; readonly request: V["admin"] }
-  /** `late`: milliseconds by which nodes answer later than usual, as they have too much to do. Default 0. */
-  | { readonly type: "timer"; readonly timer: V["timer"]; readonly late?: Millis }
+  /**
+   * `late`: milliseconds by which nodes answer later than usual, as they have too much to do. Default 0. `crowd`: of so many groups of this
+   * node the same timer fires now. Default 1.
+   */
+  | { readonly type: "timer"; readonly timer: V["timer"]; readonly late?: Millis; readonly crowd?: number }
   /** Everything up to this write is durable on this node. */
   | { readonly type: "persisted"; readonly upTo: WriteId }
   /** The transport lost its connection to the peer. A hint, not a proof. */

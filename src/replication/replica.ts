@@ -97,4 +97,6 @@ export interface RaftTimings {
   readonly lease: boolean;
   /** A group that nobody asks for so long falls asleep. Not to be chosen by users; default: two seconds. */
   readonly sleepAfter?: number;
+  /** Beyond so many that a node leads and that are awake, they fall asleep in every pause. Not to be chosen by users; default: 32. */
+  readonly mostAwake?: number;
 }

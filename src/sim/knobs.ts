@@ -73,6 +73,10 @@ export const KNOBS = {
     meaning: "groups fall asleep in every short pause",
     turn: (random) => ({ raft: { sleepAfter: random.integer(20, 200) } }),
   },
+  "crowded-nodes": {
+    meaning: "groups offer sleep in place of heartbeats, as where a node leads hundreds",
+    turn: () => ({ raft: { mostAwake: 0 } }),
+  },
   "no-lease": {
     meaning: "every linearizable read is confirmed by a round of heartbeats",
     turn: () => ({ raft: { lease: false } }),

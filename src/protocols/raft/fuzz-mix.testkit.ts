@@ -53,6 +53,7 @@ function churn(random: () => number): FuzzMix {
       sleepAfter: 50,
       maxMessageBytes: 1,
       maxInflightMessages: 1 + Math.floor(random() * 3),
+      mostAwake: random() < 0.3 ? 0 : 1,
     },
   };
 }
@@ -90,6 +91,7 @@ export function mixOf(seed: number): FuzzMix {
       sleepAfter: 30 + random() * 150,
       maxMessageBytes: random() < 0.5 ? 100 : 10_000,
       maxInflightMessages: 1 + Math.floor(random() * 6),
+      mostAwake: random() < 0.4 ? 0 : 1,
     },
   };
 }

@@ -37,6 +37,7 @@ export function testOptions(id: NodeId, changes: Partial<RaftOptions> = {}): Raf
     commitDelay: 0,
     spareDelay: 0,
     sleepAfter: Infinity,
+    mostAwake: 1,
     maxClockDrift: 0.1,
     lease: true,
     preVote: true,

@@ -24,7 +24,7 @@ import {
 } from "./replication.ts";
 import type { Replica } from "./replica.ts";
 import { becomeFollower, setLeader } from "./roles.ts";
-import { offerSleep, onAsleep, sleepWithAll } from "./sleep.ts";
+import { dozeOff, offerSleep, onAsleep, sleepWithAll } from "./sleep.ts";
 import { driveSnapshot, giveUpOnSilentPeer } from "./snapshot-sender.ts";
 import { driveTransfer, handsOver, repeatTimeoutNow, retire } from "./transfer.ts";
 
@@ -116,7 +116,7 @@ export function onMemberAsleep(r: Replica, lead: Leadership, from: NodeId, m: Me
 }
 
 /** The heartbeat timer: checks that a quorum is in contact, gives up what nobody waits for, and beats. */
-export function onHeartbeatTimer(r: Replica, late: Millis): void {
+export function onHeartbeatTimer(r: Replica, late: Millis, crowd: number): void {
   const { lead } = r;
   if (lead === null) return;
   const { checkQuorum, electionTimeoutMin, electionTimeoutMax } = r.options;
@@ -135,6 +135,7 @@ export function onHeartbeatTimer(r: Replica, late: Millis): void {
   }
   for (const [peer, progress] of lead.progress) giveUpOnSilentPeer(r, peer, progress);
   dropLeavers(r, lead, true);
+  if (crowd > r.options.mostAwake && dozeOff(r, lead)) return;
   broadcastHeartbeat(r, lead);
   repeatTimeoutNow(r, lead);
   r.setTimer("heartbeat", r.options.heartbeatInterval, r.options.heartbeatInterval);

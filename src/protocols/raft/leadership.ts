@@ -46,6 +46,9 @@ export class Leadership {
   /** When something was last wanted of the group; while members are asked to sleep, those that do (sleep.ts). */
   busyAt: Millis;
   sleepers: Map<NodeId, boolean> | null = null;
+  /** The round of the last offer to sleep, and whether the group fell asleep by it. */
+  offeredIn = -1;
+  wasOfferTaken = true;
 
   /** Until when leases were promised to readers. */
   leasePromisedUntil: Millis = Number.NEGATIVE_INFINITY;

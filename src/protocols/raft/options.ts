@@ -18,6 +18,8 @@ export interface RaftOptions {
   readonly spareDelay: Millis;
   /** A group that is asked for nothing falls asleep after this time; Infinity: never. */
   readonly sleepAfter: Millis;
+  /** While more groups than this beat at a node, they fall asleep in every pause. */
+  readonly mostAwake: number;
   /** By how much the rates of two replicas' clocks may differ, as a fraction. Shortens the lease. */
   readonly maxClockDrift: number;
   /** Serve reads by lease when asked to. Off, every linearizable read costs a round of heartbeats (shared by a batch). */
@@ -44,6 +46,7 @@ export const DEFAULT_RAFT_OPTIONS: Omit<RaftOptions, "id"> = {
   commitDelay: 0,
   spareDelay: 0,
   sleepAfter: 2000,
+  mostAwake: 32,
   maxClockDrift: 0.1,
   lease: true,
   preVote: true,

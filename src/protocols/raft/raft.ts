@@ -181,7 +181,7 @@ function take(r: Replica, input: RaftInput): void {
       return;
     case "timer":
       if (input.timer === "election") onElectionTimer(r);
-      else if (input.timer === "heartbeat") onHeartbeatTimer(r, input.late ?? 0);
+      else if (input.timer === "heartbeat") onHeartbeatTimer(r, input.late ?? 0, input.crowd ?? 1);
       else if (input.timer === "transfer") onTransferTimer(r);
       else if (input.timer === "spare") onSpareTimer(r);
       else onCommitTimer(r);

@@ -97,7 +97,9 @@ function sendAppend(
   prevTerm: number,
 ): MessageOf<"append"> {
   const lastRoundAt = lead.roundTimes[lead.roundTimes.length - 1] ?? lead.confirmedAt;
-  if (r.now - lastRoundAt >= r.options.heartbeatInterval / ROUNDS_PER_HEARTBEAT) openRound(r, lead);
+  const isDue = r.now - lastRoundAt >= r.options.heartbeatInterval / ROUNDS_PER_HEARTBEAT;
+  // Who sleeps takes what comes in the round of the offer for something from before it.
+  if (isDue || lead.round === lead.offeredIn) openRound(r, lead);
   progress.sentCommit = r.commitIndex;
   const message = appendFrom(r, lead, prevIndex, prevTerm);
   r.out.send(peer, message);

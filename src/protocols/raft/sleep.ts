@@ -13,7 +13,11 @@ import type { Leadership } from "./leadership.ts";
 import type { MessageOf, RaftMessage } from "./messages.ts";
 import { voteOutcome } from "./quorum.ts";
 import type { Replica } from "./replica.ts";
+import { openRound } from "./replication.ts";
 import { followLeader, waitForElection } from "./roles.ts";
+
+/** A group that is asked more often stays awake also in a crowd: its followers notice sooner that the leader is cut off. */
+const PAUSE_OF_HEARTBEAT = 1 / 4;
 
 /** Something is wanted of the group. */
 export function stir(r: Replica): void {
@@ -55,10 +59,35 @@ export function offerSleep(r: Replica, lead: Leadership): void {
   const peers = [...lead.progress.keys()];
   // Who lacks something because it is gone need not be waited for.
   if (peers.length > 0) r.out.emit({ type: "watch", peers });
-  if (!isIdle(r, lead)) return;
+  if (isIdle(r, lead)) offer(r, lead);
+}
+
+/**
+ * In place of a round of heartbeats, where many groups beat: the offer costs no more, and spares all rounds until the next request. False:
+ * it has to be heartbeats.
+ */
+export function dozeOff(r: Replica, lead: Leadership): boolean {
+  const { heartbeatInterval, sleepAfter } = r.options;
+  if (!lead.wasOfferTaken) {
+    // Who does not want to sleep answers only heartbeats, and repeats its questions when it gets one.
+    lead.wasOfferTaken = true;
+    return false;
+  }
+  const isPause = r.now - lead.busyAt >= heartbeatInterval * PAUSE_OF_HEARTBEAT;
+  if (sleepAfter === Number.POSITIVE_INFINITY || !isPause || !isIdle(r, lead)) return false;
+  lead.lastAppend = null;
+  openRound(r, lead);
+  r.setTimer("heartbeat", heartbeatInterval, heartbeatInterval);
+  offer(r, lead);
+  return true;
+}
+
+function offer(r: Replica, lead: Leadership): void {
   lead.busyAt = r.now;
   lead.sleepers = new Map([[r.id, true]]);
-  for (const peer of peers) {
+  lead.offeredIn = lead.round;
+  lead.wasOfferTaken = false;
+  for (const peer of lead.progress.keys()) {
     r.out.send(peer, { type: "sleep", term: r.term, round: lead.round, commit: r.commitIndex });
   }
   sleepWithAll(r, lead);
@@ -93,6 +122,7 @@ export function sleepWithAll(r: Replica, lead: Leadership): void {
   for (const [peer, { absent }] of lead.progress) if (!absent && !sleepers.has(peer)) return;
   if (!isIdle(r, lead)) return;
   lead.sleepers = null;
+  lead.wasOfferTaken = true;
   r.asleep = true;
   r.cancelTimer("heartbeat");
 }

@@ -12,6 +12,8 @@ export class Pulse {
   readonly #clock: Clock;
   #due: Beat[] = [];
   #running = false;
+  /** How many had joined for the beat that is under way, or was last. */
+  crowd = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -33,6 +35,7 @@ export class Pulse {
     this.#running = false;
     const due = this.#due;
     this.#due = [];
+    this.crowd = due.length;
     for (const beat of due) beat.run();
   }
 }

@@ -31,6 +31,8 @@ export function openOrdered(host: OpeningHost, opening: Opening): OrderedReplica
       commitDelay: group === SYSTEM_GROUP ? 0 : COMMIT_DELAY_MS,
       spareDelay: group === SYSTEM_GROUP ? 0 : SPARE_DELAY_MS,
       ...host.timings,
+      // The leases of all nodes rest on that of its leader.
+      ...(group === SYSTEM_GROUP && { mostAwake: Infinity }),
       id: host.self,
     },
     { ...recover(log), applied: records.appliedIndex },

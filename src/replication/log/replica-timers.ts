@@ -23,7 +23,11 @@ export class ReplicaTimers extends MachineTimers<string> {
   constructor(replica: OrderedReplica, host: ReplicaHost) {
     super(host.clock, host.random, host.pulses, (timer) => {
       if (timer === "election" && replica.isImpatient) host.elections.enter(replica);
-      else replica.step({ type: "timer", timer, late: host.lateness() });
+      else {
+        // A node that knows no sleep would hear nothing in place of a heartbeat.
+        const crowd = host.isUpgraded() ? (host.pulses.get(timer)?.crowd ?? 1) : 0;
+        replica.step({ type: "timer", timer, late: host.lateness(), crowd });
+      }
     });
     this.#replica = replica;
     this.#host = host;
