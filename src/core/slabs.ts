@@ -4,22 +4,22 @@
  * any of its views: for what is forgotten at about the same time.
  */
 
-/** One that takes more than this part of a block would waste the rest of it, and gets memory of its own. */
-const LARGEST_PART = 1 / 16;
-
 export class Slabs {
   readonly #blockBytes: number;
+  readonly #largest: number;
   #block = new ArrayBuffer(0);
   #used = 0;
   #left = 0;
 
-  constructor(blockBytes: number) {
+  /** An array longer than `largest` gets memory of its own: it may waste as much of a block. */
+  constructor(blockBytes: number, largest = blockBytes / 16) {
+    this.#largest = largest;
     this.#blockBytes = blockBytes;
   }
 
   /** `length` zeros. */
   take(length: number): Uint8Array {
-    if (length > this.#blockBytes * LARGEST_PART) return new Uint8Array(length);
+    if (length > this.#largest) return new Uint8Array(length);
     if (length > this.#left) {
       this.#block = new ArrayBuffer(this.#blockBytes);
       this.#used = 0;

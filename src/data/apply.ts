@@ -13,12 +13,12 @@
  * Most batches go from `start` to done in one call of `next`. While a run is under way the state may be in the middle of a
  * transaction: the host serves no read and takes no meta (both are refused), and starts no other batch.
  */
-import { invariant } from "../core/assert.ts";
+import { invariant, InvariantError } from "../core/assert.ts";
 import { binaryString } from "../core/bytes.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../core/records.ts";
 import { NULL_ARRAY, type Reply } from "../core/reply.ts";
 import type { Batch, BatchObserver, Operation, Transaction } from "./batch.ts";
-import type { CommandCall, WatchedKey } from "./contract.ts";
+import type { Args, CommandCall, WatchedKey } from "./contract.ts";
 import { digestOf } from "./digest.ts";
 import { NOTHING_TO_LOAD } from "./elements.ts";
 import type { History, HistoryLimits } from "./history.ts";
@@ -34,7 +34,7 @@ import type { OpenTransactions } from "./transactions/open.ts";
 import { isAllOrNothing } from "./transactions/perform.ts";
 import type { AttemptId } from "./transactions/steps.ts";
 import { transact } from "./transactions/transact.ts";
-import { NOT_HERE } from "./ranges/ownership.ts";
+import { NOT_HERE, type Ownership } from "./ranges/ownership.ts";
 
 export type RunStep =
   | LoadStep
@@ -142,10 +142,10 @@ export class ShardMachine {
    * is written, and no key is answered that has expired by then: see `EarlyStep`. Zero: the log time alone decides.
    */
   read({ spec, args }: CommandCall, loaded?: readonly LoadedRange[], now = 0): ReadStep {
-    invariant(spec.access === "read", `${spec.name} is no read`);
+    if (spec.access !== "read") throw new InvariantError(`${spec.name} is no read`);
     invariant(!this.busy, "a read was served in the middle of a batch");
     const { ownership } = this.#state;
-    if (ownership !== null && !spec.keys(args).every((at) => ownership.owns(binaryString(args[at]!))))
+    if (ownership !== null && !ownsAll(ownership, spec.keys(args), args))
       return { type: "done", reply: NOT_HERE };
     const context = this.#reading;
     context.beginRead(now);
@@ -168,6 +168,9 @@ export class ShardMachine {
     return { type: "pause", next: () => this.#goOn(work, context) };
   }
 }
+
+const ownsAll = (ownership: Ownership, keys: readonly number[], args: Args): boolean =>
+  keys.every((at) => ownership.owns(binaryString(args[at]!)));
 
 const answered = (reply: Reply, context: OperationContext): ReadStep =>
   context.early > 0 ? { type: "early", time: context.early } : { type: "done", reply };

@@ -252,7 +252,7 @@ export function readU32(bytes: Uint8Array, at: number): number {
 
 export function writeU64(bytes: Uint8Array, at: number, value: number): void {
   writeU32(bytes, at, Math.floor(value / TWO_32));
-  writeU32(bytes, at + 4, value % TWO_32);
+  writeU32(bytes, at + 4, value >>> 0);
 }
 
 export function writeU32(bytes: Uint8Array, at: number, value: number): void {

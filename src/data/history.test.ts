@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { Failure } from "../core/reply.ts";
 import { changesOf, type ChangesPage } from "./changes.ts";
 import { call, type MapRecords, Shard, type Word } from "./data.testkit.ts";
@@ -183,6 +183,43 @@ test("the history stays within its limits, values counted, and its start moves w
   expect(events.map(({ revision }) => revision)).toEqual([2997, 2998, 2999, 3000]);
   expect(history.start).toBe(2996);
 });
+
+test.each([
+  ["changes", { bytes: 64 * 1024, changes: 100 }],
+  ["bytes", { bytes: 8 * 1024, changes: 1000 }],
+])(
+  "unwatched, it forgets the same and uses its blocks again, by %s; values that were read stay",
+  (_, limits) => {
+    const [watched, unwatched] = [new History(limits), new History(limits)];
+    const write = (history: History, from: number, to: number): void => {
+      for (let revision = from; revision <= to; revision++) {
+        history.noteSet(`k${revision}`, newHeader(STRING, revision, 0, 50).fill(revision, 9));
+        history.commit(revision);
+        if (history === watched) history.after(revision, "", 1);
+      }
+    };
+    write(watched, 1, 5000);
+    write(unwatched, 1, 1000);
+    const read = unwatched.after(999, "", 1e6).events;
+    const copy = structuredClone(read);
+    let allocations = 0;
+    vi.stubGlobal(
+      "Uint8Array",
+      new Proxy(Uint8Array, {
+        construct: (target, args: [number]) => (
+          (allocations += Number(args[0] >= 1024)),
+          new target(...args)
+        ),
+      }),
+    );
+    onTestFinished(() => void vi.unstubAllGlobals());
+    write(unwatched, 1001, 5000);
+    expect(allocations).toBeLessThan(5);
+    expect(unwatched.start).toBe(watched.start);
+    expect(unwatched.after(unwatched.start, "", 1e6)).toEqual(watched.after(watched.start, "", 1e6));
+    expect(read).toEqual(copy);
+  },
+);
 
 test("an operation that changes more keys than are remembered leaves an empty history, and later ones are remembered", () => {
   const history = new History({ bytes: 10_000, changes: 50 });

@@ -16,7 +16,7 @@
  * read. As objects that live for some thousand writes they cost the garbage collector more than everything else in a write.
  */
 import { binaryString } from "../core/bytes.ts";
-import { bodyOffset, type Header, isCollection, readU32, stringValue, writeU32 } from "./header.ts";
+import { bodyOffset, copyOf, type Header, isCollection, readU32, stringValue, writeU32 } from "./header.ts";
 import type { Crossing } from "../core/crossings.ts";
 
 /** How a key came to be changed, for those who ask for it. */
@@ -32,7 +32,7 @@ export type KeyChange =
   | {
       readonly kind: "set";
       readonly key: string;
-      /** A view, never changed; null: a collection, or more than an event carries. */
+      /** Null: a collection, or more than an event carries. */
       readonly value: Uint8Array | null;
       readonly cause?: ChangeCause;
     }
@@ -88,6 +88,8 @@ interface Block {
   length: number;
   /** The revision of its last event. */
   last: number;
+  /** In those of its events that are remembered. */
+  changes: number;
 }
 
 export class History {
@@ -122,6 +124,7 @@ export class History {
 
   /** Every event after this revision is here. */
   get start(): number {
+    this.#trim();
     return this.#start;
   }
 
@@ -131,6 +134,7 @@ export class History {
   }
 
   get bytes(): number {
+    this.#trim();
     return this.#bytes;
   }
 
@@ -284,28 +288,53 @@ export class History {
     block.last = revision;
     this.#bytes += at - begin;
     this.#changes += changes;
-    this.#trim();
+    block.changes += changes;
   }
 
   #blockWithRoom(most: number): Block {
     const last = this.#blocks.at(-1);
     if (last !== undefined && last.bytes.length - last.length >= most) return last;
+    const free = this.#forgetBlocks();
     // A history that has just begun does not take the memory of a full one.
     const usual = Math.max(SMALLEST_BLOCK, Math.min(LARGEST_BLOCK, this.#limits.bytes / BLOCKS));
     const grown = last === undefined ? SMALLEST_BLOCK : Math.min(usual, last.bytes.length * 2);
-    const block = { bytes: new Uint8Array(Math.max(Math.ceil(grown), most)), length: 0, last: 0 };
+    const size = Math.max(Math.ceil(grown), most);
+    const block = {
+      bytes: free?.length === size ? free : new Uint8Array(size),
+      length: 0,
+      last: 0,
+      changes: 0,
+    };
     this.#blocks.push(block);
     return block;
   }
 
+  /** All that writes do about the limits. Returns the memory of a block that is gone. */
+  #forgetBlocks(): Uint8Array | undefined {
+    let free: Uint8Array | undefined;
+    for (let oldest = this.#blocks[0]; oldest !== undefined; oldest = this.#blocks[0]) {
+      const bytes = this.#bytes - (oldest.length - this.#head);
+      const changes = this.#changes - oldest.changes;
+      if (bytes < this.#limits.bytes && changes < this.#limits.changes) break;
+      this.#bytes = bytes;
+      this.#changes = changes;
+      this.#start = Math.max(this.#start, oldest.last);
+      this.#head = 0;
+      free = this.#blocks.shift()!.bytes;
+    }
+    return free;
+  }
+
+  /** Before anybody looks: exactly what the limits allow stays. */
   #trim(): void {
     while (this.#bytes > this.#limits.bytes || this.#changes > this.#limits.changes) {
       const oldest = this.#blocks[0]!;
       const { bytes } = oldest;
       const end = this.#head + 4 + readU32(bytes, this.#head);
-      // Read in place: for every operation that is remembered another one is forgotten.
       this.#start = Math.max(this.#start, varintAt(bytes, this.#head + 4));
-      this.#changes -= varintAt(bytes, behindVarint);
+      const changes = varintAt(bytes, behindVarint);
+      this.#changes -= changes;
+      oldest.changes -= changes;
       this.#bytes -= end - this.#head;
       this.#head = end;
       if (this.#head < oldest.length) continue;
@@ -324,6 +353,7 @@ export class History {
     bytes: number,
     causes = false,
   ): { readonly events: ChangeEvent[]; readonly upTo: number } {
+    this.#trim();
     const events: ChangeEvent[] = [];
     let taken = 0;
     for (let i = this.#blockAfter(revision); i < this.#blocks.length; i++) {
@@ -405,7 +435,8 @@ function changesUnder(
     const cause = causes ? { cause: { command: Math.floor(number / 2), expires: number % 2 === 1 } } : {};
     if (kind === KIND.delete) changes.push({ kind: "delete", key, ...cause });
     else if (kind === KIND.expire) changes.push({ kind: "expire", key, ...cause });
-    else changes.push({ kind: "set", key, value, ...cause });
+    // A copy, as the block is used again.
+    else changes.push({ kind: "set", key, value: value && copyOf(value), ...cause });
   }
   return changes;
 }
@@ -414,7 +445,7 @@ function putVarint(bytes: Uint8Array, at: number, value: number): number {
   let next = at;
   let rest = value;
   while (rest >= 0x80) {
-    bytes[next++] = (rest % 0x80) | 0x80;
+    bytes[next++] = (rest & 0x7f) | 0x80;
     rest = Math.floor(rest / 0x80);
   }
   bytes[next++] = rest;

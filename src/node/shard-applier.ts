@@ -9,7 +9,7 @@ import { type Operation, decodeBatch } from "../data/batch.ts";
 import type { CommandCall } from "../data/contract.ts";
 import type { History, HistoryLimits } from "../data/history.ts";
 import type { ShardRecords } from "../storage/state/records.ts";
-import type { Applier, ReadRun, Run, RunStep } from "../replication/hosting/applier.ts";
+import type { Applier, EarlyStep, ReadRun, Run, RunStep } from "../replication/hosting/applier.ts";
 import { internalCall } from "../data/internal-call.ts";
 import type { Obstacle } from "../data/transactions/holds.ts";
 import type { OpenTransactions, Prepared } from "../data/transactions/open.ts";
@@ -38,10 +38,39 @@ const RETRY_MS = 100;
 
 const refusedRead = (reply: Reply): RunStep => ({ type: "done", replies: [reply] });
 
+interface ReadHost {
+  read(call: CommandCall, loaded: readonly LoadedRange[] | undefined, now: Millis): ReadStep;
+  expire(time: Millis): void;
+}
+
+class ShardRead implements ReadRun {
+  readonly #host: ReadHost;
+  readonly #call: CommandCall;
+  readonly #now: Millis;
+  #paused: (() => ReadStep) | null = null;
+
+  constructor(host: ReadHost, call: CommandCall, now: Millis) {
+    this.#host = host;
+    this.#call = call;
+    this.#now = now;
+  }
+
+  next(loaded?: readonly LoadedRange[]): RunStep | EarlyStep {
+    const step = this.#paused === null ? this.#host.read(this.#call, loaded, this.#now) : this.#paused();
+    this.#paused = step.type === "pause" ? step.next : null;
+    if (step.type === "early") this.#host.expire(step.time);
+    return step.type === "done" ? { type: "done", replies: [step.reply] } : step;
+  }
+}
+
 export class ShardApplier implements Applier {
   readonly #records: ShardRecords;
   readonly #host: ShardApplierHost;
   #machine: ShardMachine;
+  readonly #reading: ReadHost = {
+    read: (call, loaded, now) => this.#machine.read(call, loaded, Math.floor(now)),
+    expire: (time) => this.#expire(time),
+  };
   /** When the next `.expire` is due, in wall-clock milliseconds. */
   #due = Number.POSITIVE_INFINITY;
   #timer: TimerHandle | null = null;
@@ -103,15 +132,7 @@ export class ShardApplier implements Applier {
 
   #read(operation: Operation, now: Millis): ReadRun {
     if (operation.kind !== "command") throw new InvariantError("a transaction is not a read");
-    let paused: (() => ReadStep) | null = null;
-    return {
-      next: (loaded?: readonly LoadedRange[]) => {
-        const step = paused === null ? this.#machine.read(operation, loaded, Math.floor(now)) : paused();
-        paused = step.type === "pause" ? step.next : null;
-        if (step.type === "early") this.#expire(step.time);
-        return step.type === "done" ? { type: "done", replies: [step.reply] } : step;
-      },
-    };
+    return new ShardRead(this.#reading, operation, now);
   }
 
   meta(): Uint8Array {

@@ -15,7 +15,7 @@ const SLAB_BYTES = 16 * 1024;
 const FEW_BYTES = 192;
 
 const shared = new Uint8Array(READ_BYTES);
-const slabs = new Slabs(SLAB_BYTES);
+const slabs = new Slabs(SLAB_BYTES, SLAB_BYTES / 2);
 
 /** The part of a TCP handle that this file looks at. Node documents none of it, but has passed handles from socket to socket for ten years. */
 interface TcpHandle {

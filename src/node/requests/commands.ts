@@ -85,41 +85,52 @@ export function refuseContradiction(
   parts: readonly Pick<Part, "group" | "call">[],
   options: CallOptions,
 ): Failure | null {
-  const { envelope, consistency, quorum } = options;
+  const { quorum } = options;
   for (const { group, call } of parts) {
     const keyspace = table.keyspaceOfGroup(group);
     if (keyspace === undefined) continue;
-    const { name, replicas, replication } = keyspace;
-    const contradicts = (what: string): Failure =>
-      failureReply("contradiction", `'${name}' is a ${replication} keyspace: ${what}`);
+    const { replicas, replication } = keyspace;
     if (quorum !== undefined) {
-      if (keyspace.quorum === null) return contradicts("only quorum keyspaces know R and W.");
+      if (keyspace.quorum === null) return contradicts(keyspace, "only quorum keyspaces know R and W.");
       if (!Number.isInteger(quorum) || quorum < 1 || quorum > replicas)
-        return contradicts(`R and W are whole numbers from 1 to its ${replicas} replicas, not ${quorum}.`);
+        return contradicts(
+          keyspace,
+          `R and W are whole numbers from 1 to its ${replicas} replicas, not ${quorum}.`,
+        );
     }
     const unacknowledged = refuseAck(keyspace, call.spec.access, options);
     if (unacknowledged !== null) return unacknowledged;
     // What else such a keyspace refuses, its replica says.
     if (parts.length > 1 && table.isPerKey(group)) return SEVERAL_KEYS;
-    if (!isMerging(replication)) continue;
-    if (envelope !== undefined)
-      return contradicts("its replicas agree on no order, so nothing can be done exactly once there.");
-    if (consistency === "linearizable")
-      return contradicts("its reads are not linearizable; ask without a consistency, or use raft.");
-    const refusal = refusalOf(call);
+    const refusal = isMerging(replication) ? refuseMerging(keyspace, call, options) : null;
     if (refusal !== null) return refusal;
   }
   return null;
 }
 
-/** The group of a command that names one key, which is what most do; null: `splitByShard` has to look. */
-export function groupOfOneKey(table: RoutingTable, call: CommandCall): GroupId | null {
+const contradicts = ({ name, replication }: CatalogKeyspace, what: string): Failure =>
+  failureReply("contradiction", `'${name}' is a ${replication} keyspace: ${what}`);
+
+function refuseMerging(keyspace: CatalogKeyspace, call: CommandCall, options: CallOptions): Failure | null {
+  if (options.envelope !== undefined)
+    return contradicts(
+      keyspace,
+      "its replicas agree on no order, so nothing can be done exactly once there.",
+    );
+  if (options.consistency === "linearizable")
+    return contradicts(keyspace, "its reads are not linearizable; ask without a consistency, or use raft.");
+  return refusalOf(call);
+}
+
+/** The group of a command that names one key, which is what most do, and cannot be refused; null: it needs a closer look. */
+export function groupOfOneKey(table: RoutingTable, call: CommandCall, options: CallOptions): GroupId | null {
+  if (options.quorum !== undefined || options.ack !== undefined) return null;
   const keys = call.spec.keys(call.args);
   if (keys.length !== 1) return null;
   const key = call.args[keys[0]!]!;
   const keyspace = table.keyspaceOfKey(key);
-  // Those that merge may have more to refuse.
-  if (keyspace === undefined || isMerging(keyspace.replication)) return null;
+  if (keyspace === undefined) return null;
+  if (isMerging(keyspace.replication) && refuseMerging(keyspace, call, options) !== null) return null;
   return refuseTooLarge(keyspace, call, keys) === null ? table.groupOfKey(keyspace, key) : null;
 }
 

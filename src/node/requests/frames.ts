@@ -14,6 +14,7 @@
  * Requests and their outcomes carry the asking process' epoch, a number drawn at its start: a restarted node counts its
  * requests anew, and must not take a late outcome of its former life for that of a new request.
  */
+import { Slabs } from "../../core/slabs.ts";
 import { ACKS, type Consistency } from "../../core/replications.ts";
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import { ERRORS, type ErrorCode } from "../../core/errors.ts";
@@ -110,11 +111,13 @@ export type PeerFrame =
   | { readonly kind: "load"; readonly lag: Millis }
   | { readonly kind: "comparison" | "lease" | "quarantine"; readonly message: unknown };
 
+/** They are sent in the same turn. */
+const protocolFrames = new Slabs(64 * 1024, 16 * 1024);
+
 /** By hand, as most frames of an idle cluster are these: they carry heartbeats. */
 export function encodeProtocolFrame(group: GroupId, message: Uint8Array, era = 0): Uint8Array {
-  const frame = new Uint8Array(
-    1 + varintLength(group) + (era === 0 ? 0 : varintLength(era)) + message.length,
-  );
+  const length = 1 + varintLength(group) + (era === 0 ? 0 : varintLength(era)) + message.length;
+  const frame = length <= ON_HEAP_BYTES ? new Uint8Array(length) : protocolFrames.take(length);
   frame[0] = era === 0 ? KIND.protocol : KIND.protocolOfEra;
   const at = putVarint(frame, 1, group);
   frame.set(message, era === 0 ? at : putVarint(frame, at, era));

@@ -144,14 +144,16 @@ export class Requests {
   }
 
   #route(call: CommandCall, options: CallOptions, done: ReplyCallback): void {
-    if (this.#host.catalogCurrent() && options.quorum === undefined && options.ack === undefined) {
-      const group = groupOfOneKey(this.#host.table(), call);
-      if (group !== null) {
-        const { spec, args } = call;
-        this.#submit(group, { kind: "command", spec, args }, spec.access === "write", options, done);
-        return;
-      }
+    const group = this.#host.catalogCurrent() ? groupOfOneKey(this.#host.table(), call, options) : null;
+    if (group === null) this.#routeParts(call, options, done);
+    else {
+      const { spec, args } = call;
+      this.#submit(group, { kind: "command", spec, args }, spec.access === "write", options, done);
     }
+  }
+
+  /** Apart, as its closures would cost every command a context. */
+  #routeParts(call: CommandCall, options: CallOptions, done: ReplyCallback): void {
     const parts = splitByShard(this.#host.table(), call);
     if (parts instanceof Failure) {
       this.#answer(this.#refuseUnlessCurrent([]) ?? parts, done);

@@ -23,6 +23,7 @@ export class RoutingTable {
   readonly hasRanges: boolean;
   readonly #keyspaces: ReadonlyMap<string, CatalogKeyspace>;
   readonly #groups: ReadonlyMap<GroupId, CatalogGroup>;
+  readonly #merging: ReadonlySet<GroupId>;
   readonly #zones: ReadonlyMap<NodeId, string | undefined>;
   readonly #default: CatalogKeyspace | undefined;
 
@@ -32,6 +33,11 @@ export class RoutingTable {
     this.clusterVersion = clusterVersion(catalog);
     this.#keyspaces = new Map(catalog.keyspaces.map((keyspace) => [keyspace.name, keyspace]));
     this.#groups = new Map(catalog.groups.map((group) => [group.id, group]));
+    const merges = ({ keyspace }: CatalogGroup): boolean => {
+      const replication = this.#keyspaces.get(keyspace)?.replication;
+      return replication !== undefined && isMerging(replication);
+    };
+    this.#merging = new Set(catalog.groups.filter(merges).map(({ id }) => id));
     this.#zones = new Map(catalog.nodes.map(({ id, zone }) => [id, zone]));
     this.#default = this.#keyspaces.get(DEFAULT_KEYSPACE);
   }
@@ -56,8 +62,7 @@ export class RoutingTable {
 
   /** The group's keyspace merges: it has no leader, and every replica takes writes. */
   merges(id: GroupId): boolean {
-    const keyspace = this.keyspaceOfGroup(id);
-    return keyspace !== undefined && isMerging(keyspace.replication);
+    return this.#merging.size > 0 && this.#merging.has(id);
   }
 
   /** The same, of a keyspace that its keys name: no other one can take them over. */

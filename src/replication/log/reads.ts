@@ -4,6 +4,7 @@
  */
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
+import type { Reply } from "../../core/reply.ts";
 import { indexOf } from "../../core/seen.ts";
 import type { Clock } from "../../core/world.ts";
 import type { ShardRecords } from "../../storage/state/records.ts";
@@ -243,7 +244,9 @@ export class Reads {
       const isCutOff = asked === null && this.#host.leader() === null;
       const now = waiting.now ?? (isCutOff ? 0 : this.#now(clean));
       const served: Request[] = [];
-      const finish: (() => void)[] = [];
+      /** Of each that is served: its reply, or what lets a long one answer. */
+      const outcomes: (Reply | (() => void))[] = [];
+      const index = this.#queue.appliedIndex;
       for (const request of reads) {
         if (request.settled) continue;
         request.heldKey = null;
@@ -270,15 +273,12 @@ export class Reads {
           continue;
         }
         served.push(request);
-        if (step.type === "done") {
-          const reply = step.replies[0]!;
-          const index = this.#queue.appliedIndex;
-          finish.push(() => request.succeed(reply, index));
-        } else {
-          // The state stands still from now on, before the clock is checked; what follows only takes time.
-          const again = (logTime: Millis): WaitingReads => ({ ...waiting, now, logTime, reads: [request] });
-          this.#readOn(run, step, request, finish, again);
-        }
+        // For a long one the state stands still from now on, before the clock is checked; what follows only takes time.
+        outcomes.push(
+          step.type === "done"
+            ? step.replies[0]!
+            : this.#readOn(run, step, { ...waiting, now, reads: [request] }),
+        );
       }
       if (asked !== null && !this.#gate.isOpen) {
         this.#gate.holdReads(served.filter((read) => !read.settled));
@@ -287,7 +287,11 @@ export class Reads {
         this.#host.schedule();
       } else {
         if (asked !== null && !clean) this.#freshAt = Math.max(this.#freshAt, asked);
-        for (const settle of finish) settle();
+        for (let at = 0; at < served.length; at++) {
+          const outcome = outcomes[at]!;
+          if (typeof outcome === "function") outcome();
+          else served[at]!.succeed(outcome, index);
+        }
       }
     }
   }
@@ -298,21 +302,15 @@ export class Reads {
     return clean ? Math.max(now, this.#unfinished!.time) : now;
   }
 
-  /** The state stands still until the read is done, so that it sees all of one moment. */
+  /** The state stands still until the read is done, so that it sees all of one moment. It is not answered before the result is called. */
   #readOn(
     run: ReadRun,
     first: Exclude<RunStep, { readonly type: "done" }>,
-    request: Request,
-    finish: (() => void)[],
-    again: (logTime: Millis) => WaitingReads,
-  ): void {
+    waiting: WaitingReads,
+  ): () => void {
     const index = this.#queue.appliedIndex;
     let permitted = false;
     let settle: (() => void) | null = null;
-    finish.push(() => {
-      permitted = true;
-      settle?.();
-    });
     const goOn = (step: RunStep | EarlyStep): void => {
       if (step.type === "load" || step.type === "pause") {
         this.#runs.prepareNext(step, (loaded) =>
@@ -323,8 +321,8 @@ export class Reads {
       this.#loading--;
       this.#waiting.push(...this.#toLoad.splice(0, 1));
       settle = () => {
-        if (step.type === "done") request.succeed(step.replies[0]!, index);
-        else this.#waiting.push(again(step.time));
+        if (step.type === "done") waiting.reads[0]!.succeed(step.replies[0]!, index);
+        else this.#waiting.push({ ...waiting, logTime: step.time });
       };
       if (permitted) settle();
       if (this.#loading === 0) this.#host.onIdle();
@@ -332,6 +330,10 @@ export class Reads {
     };
     this.#loading++;
     goOn(first);
+    return () => {
+      permitted = true;
+      settle?.();
+    };
   }
 
   /** Forgets those that nobody waits for any more. */

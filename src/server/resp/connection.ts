@@ -10,6 +10,7 @@
  * Reading pauses while too much is unanswered or unsent, and goes on when half of that is gone. A client over a hard limit
  * is disconnected.
  */
+import { performance } from "node:perf_hooks";
 import type { Ack } from "../../core/machine.ts";
 import type { Consistency } from "../../core/replications.ts";
 import type { Socket } from "node:net";

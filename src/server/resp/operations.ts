@@ -1,4 +1,5 @@
 /** Commands under way: what each does when its turn in the order of its connection has come. */
+import { performance } from "node:perf_hooks";
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { Failure, flattened, OK, type Reply } from "../../core/reply.ts";
 import type { Args, CommandCall, CommandSpec } from "../../data/contract.ts";
