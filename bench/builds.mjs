@@ -3,11 +3,12 @@
  * a second or two that take turns: what else the machine does strikes all of them alike, so that differences of a few percent show.
  *
  *   npm run build && node bench/builds.mjs DIST DIST … [--rounds 15] [--seconds 1.5] [--port 8300] [--only pipeline,reads]
- *                                          [--replication quorum] [--spread] [--stall 50]
+ *                                          [--replication quorum] [--shards 1000] [--spread] [--stall 50]
  *
  * DIST is the `dist` folder of a checkout. Figures are medians; ratios, to the first build in the same round, as well.
  *
- *   --replication   of a keyspace made for it, with one shard, instead of `default`
+ *   --replication   of a keyspace made for it, instead of `default`
+ *   --shards        of that keyspace (1); each has 20 keys at least
  *   --spread        connections go to all three nodes instead of one
  *   --stall         about once a second one of the nodes that are not asked stands still for so many milliseconds
  */
@@ -26,6 +27,7 @@ const { values: flags, positionals } = parseArgs({
     port: { type: "string", default: "8300" },
     only: { type: "string" },
     replication: { type: "string" },
+    shards: { type: "string" },
     spread: { type: "boolean", default: false },
     stall: { type: "string" },
   },
@@ -50,7 +52,8 @@ if (Object.keys(LOADS).length === 0) {
   console.error(`--only takes parts of these names: ${Object.keys(ALL_LOADS).join("; ")}`);
   process.exit(2);
 }
-const SHAPE = { protocol: "resp", keys: 1000, value: "x".repeat(100) };
+const shards = Number(flags.shards ?? 1);
+const SHAPE = { protocol: "resp", keys: Math.max(1000, 20 * shards), value: "x".repeat(100) };
 const KEYSPACE = "measured";
 const MEASURES = { "writes/s": "perSecond", "p50 µs": "p50", "p99 µs": "p99", "CPU µs/op": "cpu" };
 
@@ -62,10 +65,10 @@ for (const [i, dist] of positionals.entries()) {
   const cluster = new Cluster({ nodes: 3, port: Number(flags.port) + 50 * i });
   await cluster.start();
   const shape = { ...SHAPE, ports: flags.spread ? cluster.ports : cluster.ports.slice(0, 1) };
-  if (flags.replication !== undefined) {
-    const spec = { name: KEYSPACE, replication: flags.replication, shards: 1 };
+  if (flags.replication !== undefined || shards > 1) {
+    const spec = { name: KEYSPACE, replication: flags.replication ?? "raft", shards };
     await cluster.admin({ type: "keyspace-create", spec });
-    await sleep(1000);
+    await sleep(1000 + 5 * shards);
     shape.prefix = `${KEYSPACE}:`;
   }
   await generate({ ...shape, kind: "fill", clients: 8, pipeline: 16, setUp: true });
