@@ -42,7 +42,7 @@ export class Log {
   }
 
   get lastTerm(): number {
-    const last = this.#entries[this.#entries.length - 1];
+    const last = this.#entries.at(-1);
     return last === undefined ? this.#startTerm : last.term;
   }
 

@@ -33,7 +33,7 @@ export class PendingEntries {
   }
 
   add(term: number, index: LogIndex, id: RequestId): void {
-    let queue = this.#terms[this.#terms.length - 1];
+    let queue = this.#terms.at(-1);
     if (queue === undefined || queue.term !== term) {
       invariant(queue === undefined || queue.term < term, `pending term ${term} after ${queue?.term}`);
       queue = { term, entries: [], head: 0 };

@@ -8,7 +8,7 @@ export class Asked {
   readonly #runs: { readonly ack: Ack; last: LogIndex }[] = [];
 
   add(index: LogIndex, ack: Ack): void {
-    const last = this.#runs[this.#runs.length - 1];
+    const last = this.#runs.at(-1);
     if (last?.ack === ack) last.last = index;
     else this.#runs.push({ ack, last: index });
   }

@@ -96,7 +96,7 @@ function sendAppend(
   prevIndex: LogIndex,
   prevTerm: number,
 ): MessageOf<"append"> {
-  const lastRoundAt = lead.roundTimes[lead.roundTimes.length - 1] ?? lead.confirmedAt;
+  const lastRoundAt = lead.roundTimes.at(-1) ?? lead.confirmedAt;
   const isDue = r.now - lastRoundAt >= r.options.heartbeatInterval / ROUNDS_PER_HEARTBEAT;
   // Who sleeps takes what comes in the round of the offer for something from before it.
   if (isDue || lead.round === lead.offeredIn) openRound(r, lead);

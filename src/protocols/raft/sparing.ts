@@ -10,6 +10,7 @@
  * What is committed, and who proves what, stays as it is: only the time at which an append leaves is decided here.
  */
 import type { NodeId } from "../../core/ids.ts";
+import type { Millis } from "../../core/machine.ts";
 import type { Leadership } from "./leadership.ts";
 import type { Progress } from "./progress.ts";
 import { voteOutcome } from "./quorum.ts";
@@ -42,16 +43,11 @@ function lookSoon(r: Replica, lead: Leadership): void {
 /** Decides anew who is spared. Returns those who are to get what they lack now. */
 export function chooseSpared(r: Replica, lead: Leadership): readonly (readonly [NodeId, Progress])[] {
   const { now, configuration } = r;
-  const ranked = [...lead.progress].map(([id, progress]) => {
-    const isThere = progress.state === "replicate" && !progress.absent;
-    return { id, progress, isThere, rank: progress.answerTime.rank(now, progress.spared) };
-  });
-  ranked.sort(
-    (a, b) => a.rank - b.rank || Number(a.progress.spared) - Number(b.progress.spared) || a.id - b.id,
-  );
-  const prompt = new Map([[r.id, true]]);
+  const ranked = rankPeers(lead, now);
+  const prompt = new Map<NodeId, boolean>().set(r.id, true);
   const due: (readonly [NodeId, Progress])[] = [];
-  for (const { id, progress, isThere } of ranked) {
+  for (const { id, progress } of ranked) {
+    const isThere = progress.state === "replicate" && !progress.absent;
     const isWanted = lead.transfer !== null || progress.leavingUntil !== null || now < progress.readsUntil;
     progress.spared = isThere && !isWanted && voteOutcome(configuration, prompt) === "won";
     if (isThere && !progress.spared) prompt.set(id, true);
@@ -68,6 +64,27 @@ export function chooseSpared(r: Replica, lead: Leadership): readonly (readonly [
   if (r.log.lastIndex > r.commitIndex && ranked.some(({ progress }) => progress.spared)) lookSoon(r, lead);
   return due;
 }
+
+interface Ranked {
+  readonly id: NodeId;
+  readonly progress: Progress;
+  readonly rank: number;
+}
+
+/** The quickest first. By insertion: a call of `sort` costs more than ordering so few. */
+function rankPeers(lead: Leadership, now: Millis): readonly Ranked[] {
+  const ranked: Ranked[] = [];
+  for (const [id, progress] of lead.progress) {
+    const peer = { id, progress, rank: progress.answerTime.rank(now, progress.spared) };
+    let at = ranked.length;
+    for (; at > 0 && compare(peer, ranked[at - 1]!) < 0; at--) ranked[at] = ranked[at - 1]!;
+    ranked[at] = peer;
+  }
+  return ranked;
+}
+
+const compare = (a: Ranked, b: Ranked): number =>
+  a.rank - b.rank || Number(a.progress.spared) - Number(b.progress.spared) || a.id - b.id;
 
 /** The peer serves reads: it needs to be up to date. */
 export function noteReads(r: Replica, progress: Progress): void {
