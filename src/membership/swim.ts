@@ -585,7 +585,7 @@ export class Swim {
       const room = this.#room(id, address);
       updates.push(...this.#news.take(room, this.#retransmissions(), id, recordBytes));
     }
-    this.#effects.push({ type: "send", to, id, message: { ...body, from: this.#self, updates } });
+    this.#effects.push({ type: "send", to, id, message: { from: this.#self, updates, ...body } });
   }
 
   #doubted(id: NodeId | null): MemberRecord | null {

@@ -198,8 +198,8 @@ export class Lifecycle {
 
   #runningHost({ instance }: EstablishedIdentity): RunningHost {
     return {
-      ...this.#parts,
       formation: this.formation,
+      ...this.#parts,
       counters: this.#parts.report.counters,
       table: () => this.#state.table,
       onCatalog: (catalog) => this.#onCatalog(catalog),

@@ -25,7 +25,7 @@ import type { MeasuredLegs } from "./explain.ts";
 import { legsOf } from "./measured-legs.ts";
 import { describeMetrics, LeaderlessTotals } from "./metrics.ts";
 import { missingLeaders, Readiness } from "./readiness.ts";
-import { describeKeyspaces, describeNodes, describeStatus } from "./status.ts";
+import { describeKeyspaces, describeNodes, describeShards, describeStatus } from "./status.ts";
 import type { MeterReading } from "./meter.ts";
 
 /** How the node is at the moment. */
@@ -146,11 +146,12 @@ export class Report {
 
   keyspaces(): readonly KeyspaceInfo[] {
     const { running, table } = this.#host.condition();
-    return describeKeyspaces(table.catalog, (group) => running?.router.leaderOf(group) ?? null);
+    return describeKeyspaces(table, (group) => running?.router.leaderOf(group) ?? null);
   }
 
   shards(): readonly ShardInfo[] {
-    return this.keyspaces().flatMap((keyspace) => keyspace.shardList);
+    const { running, table } = this.#host.condition();
+    return describeShards(table, (group) => running?.router.leaderOf(group) ?? null);
   }
 
   measuredLegs(name: string): MeasuredLegs | null {
@@ -251,7 +252,6 @@ export class Report {
     const diskFree = running?.space.free ?? null;
     const diskUsed = this.#host.options.diskUsed?.() ?? null;
     return {
-      ...channels.metrics().gauges,
       ready: this.obstacle() === null ? 1 : 0,
       requests_in_flight: requests.inFlight,
       requests_waiting_for_leader: running?.router.parkedCount ?? 0,
@@ -264,6 +264,7 @@ export class Report {
       quarantine_held_writes: held.length,
       storage_healthy: storageProblem === null ? 1 : 0,
       storage_healing: identity.damaged === undefined ? 0 : 1,
+      ...channels.metrics().gauges,
       ...(diskUsed === null ? {} : { disk_used_bytes: diskUsed }),
       ...(diskSize === null ? {} : { disk_size_bytes: diskSize }),
       ...(diskFree === null ? {} : { disk_free_bytes: diskFree }),

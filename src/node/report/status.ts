@@ -2,29 +2,52 @@
 import { promisesOf } from "../../core/replications.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import { siteOf } from "../../core/mesh.ts";
-import type { KeyspaceInfo, MemberState, NodeInfo, NodeStatus, Obstacle, ReplicaStatus } from "../api.ts";
-import type { Catalog, CatalogGroup, CatalogNode } from "../catalog/state.ts";
+import type {
+  KeyspaceInfo,
+  MemberState,
+  NodeInfo,
+  NodeStatus,
+  Obstacle,
+  ReplicaStatus,
+  ShardInfo,
+} from "../api.ts";
+import type { CatalogGroup, CatalogKeyspace, CatalogNode } from "../catalog/state.ts";
 import type { Identity } from "../cluster/formation.ts";
 import type { Replica } from "../../replication/replica.ts";
 import { isShadow } from "../catalog/shadow.ts";
+import type { RoutingTable } from "../requests/routing-table.ts";
 
-export function describeKeyspaces(
-  catalog: Catalog,
-  leaderOf: (group: GroupId) => NodeId | null,
-): readonly KeyspaceInfo[] {
-  const replicas = new Map(catalog.groups.map((group) => [group.id, group.replicas]));
-  return catalog.keyspaces
-    .filter(({ name }) => !isShadow(name))
-    .map(({ groups, ...spec }) => ({
-      ...spec,
-      shardList: groups.map((id, shard) => ({
-        group: id,
-        keyspace: spec.name,
-        shard,
-        replicas: replicas.get(id) ?? [],
-        leader: promisesOf(spec.replication).leader ? leaderOf(id) : null,
-      })),
-    }));
+type LeaderOf = (group: GroupId) => NodeId | null;
+
+export function describeKeyspaces(table: RoutingTable, leaderOf: LeaderOf): readonly KeyspaceInfo[] {
+  return visibleKeyspaces(table).map((keyspace) => {
+    const { groups: _, ...spec } = keyspace;
+    return Object.assign(spec, { shardList: shardsOf(keyspace, table, leaderOf) });
+  });
+}
+
+export function describeShards(table: RoutingTable, leaderOf: LeaderOf): readonly ShardInfo[] {
+  const shards: ShardInfo[] = [];
+  for (const keyspace of visibleKeyspaces(table)) shards.push(...shardsOf(keyspace, table, leaderOf));
+  return shards;
+}
+
+const visibleKeyspaces = ({ catalog }: RoutingTable): readonly CatalogKeyspace[] =>
+  catalog.keyspaces.filter(({ name }) => !isShadow(name));
+
+function shardsOf(
+  { name, groups, replication }: CatalogKeyspace,
+  table: RoutingTable,
+  leaderOf: LeaderOf,
+): readonly ShardInfo[] {
+  const hasLeaders = promisesOf(replication).leader;
+  return groups.map((group, shard) => ({
+    group,
+    keyspace: name,
+    shard,
+    replicas: table.group(group)?.replicas ?? [],
+    leader: hasLeaders ? leaderOf(group) : null,
+  }));
 }
 
 interface MemberParts {
