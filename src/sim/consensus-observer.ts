@@ -4,6 +4,7 @@ import type { LogEntry as Entry } from "../core/ordered.ts";
 import { electionSafety } from "./checkers/election-safety.ts";
 import { leaderCompleteness } from "./checkers/leader-completeness.ts";
 import { logMatching } from "./checkers/log-matching.ts";
+import { mapAt } from "./checkers/map-at.ts";
 import type { GroupEvent, LogEntry } from "./checkers/observer.ts";
 import { stateMachineSafety } from "./checkers/state-machine-safety.ts";
 import type { Refused } from "./checkers/verdict.ts";
@@ -20,11 +21,17 @@ interface Seen {
 
 export class ConsensusObserver {
   readonly #logMatching = logMatching();
-  readonly #observers = [electionSafety(), this.#logMatching, leaderCompleteness(), stateMachineSafety()];
-  /** By node and group. */
-  readonly #seen = new Map<string, Seen>();
+  readonly #leaderCompleteness = leaderCompleteness();
+  readonly #stateMachineSafety = stateMachineSafety();
+  readonly #observers = [
+    electionSafety(),
+    this.#logMatching,
+    this.#leaderCompleteness,
+    this.#stateMachineSafety,
+  ];
+  /** By node, then by group. */
+  readonly #seen = new Map<number, Map<number, Seen>>();
   readonly #elected = new Set<string>();
-  readonly #hashes = new WeakMap<Entry, string>();
   /** Each era has logs and terms of its own. */
   readonly #laterEras = new Map<number, ConsensusObserver>();
 
@@ -38,7 +45,7 @@ export class ConsensusObserver {
     const { node, group } = event;
     switch (event.type) {
       case "applied":
-        this.#tell({
+        this.#stateMachineSafety.observe({
           type: "applied",
           node,
           group,
@@ -55,9 +62,9 @@ export class ConsensusObserver {
         const id = `${node} ${group} ${event.term}`;
         if (this.#elected.has(id)) break;
         this.#elected.add(id);
-        const log = this.#seen.get(`${node} ${group}`)?.log;
+        const log = mapAt(this.#seen, node).get(group)?.log;
         if (log !== undefined) {
-          const entries = this.#entriesOf(log, log.startIndex + 1);
+          const entries = entriesOf(log, log.startIndex + 1);
           this.#tell({ type: "log", node, group, entries, snapshotIndex: log.startIndex, time });
         }
         this.#tell({ type: "leader", node, group, term: event.term, time });
@@ -80,50 +87,62 @@ export class ConsensusObserver {
 
   #onStep(event: Stepped, time: number): void {
     const { node, group, log, commitIndex, term } = event;
-    const id = `${node} ${group}`;
     const { lastIndex, lastTerm } = log;
-    const before = this.#seen.get(id) ?? { lastIndex: -1, lastTerm: -1, commitIndex: 0, log };
+    const seen = mapAt(this.#seen, node);
+    const before = seen.get(group) ?? { lastIndex: -1, lastTerm: -1, commitIndex: 0, log };
     const isQuiet = before.lastIndex === lastIndex && before.lastTerm === lastTerm;
     if (isQuiet && commitIndex <= before.commitIndex && before.log === log) return;
     if (!isQuiet) {
       // What grew is looked at with the entry before it; a log that was cut is looked at as a whole.
       const grew = before.lastIndex >= 0 && lastIndex > before.lastIndex && before.log === log;
       const isSame = grew && termAt(log, before.lastIndex) === before.lastTerm;
-      const entries = this.#entriesOf(log, isSame ? before.lastIndex : log.startIndex + 1);
+      const entries = entriesOf(log, isSame ? before.lastIndex : log.startIndex + 1);
       if (entries.length > 0) this.#logMatching.observe({ type: "log", node, group, entries, time });
     }
     for (let index = Math.max(before.commitIndex, log.startIndex) + 1; index <= commitIndex; index++) {
-      const [, entryTerm, hash] = this.#entriesOf(log, index, index)[0]!;
-      this.#tell({ type: "committed", node, group, index, term: entryTerm, hash, committedIn: term, time });
+      const entry = log.entries[index - log.startIndex - 1]!;
+      this.#leaderCompleteness.observe({
+        type: "committed",
+        node,
+        group,
+        index,
+        term: entry.term,
+        hash: hashOf(entry),
+        committedIn: term,
+        time,
+      });
     }
-    this.#seen.set(id, { lastIndex, lastTerm, commitIndex: Math.max(before.commitIndex, commitIndex), log });
-  }
-
-  #entriesOf(log: Stepped["log"], from: number, to = log.lastIndex): readonly LogEntry[] {
-    const first = Math.max(from, log.startIndex + 1);
-    return log.entries.slice(first - log.startIndex - 1, to - log.startIndex).map((entry, i) => {
-      return [first + i, entry.term, this.#hashOf(entry)];
-    });
-  }
-
-  #hashOf(entry: Entry): string {
-    let hash = this.#hashes.get(entry);
-    if (hash === undefined) {
-      const content = entry.kind === "command" ? contentHash(entry.command) : JSON.stringify(entry);
-      hash = `${entry.kind} ${content}`;
-      this.#hashes.set(entry, hash);
-    }
-    return hash;
+    seen.set(group, { lastIndex, lastTerm, commitIndex: Math.max(before.commitIndex, commitIndex), log });
   }
 }
+
+function entriesOf(log: Stepped["log"], from: number): readonly LogEntry[] {
+  const first = Math.max(from, log.startIndex + 1);
+  return log.entries
+    .slice(first - log.startIndex - 1)
+    .map((entry, i) => [first + i, entry.term, hashOf(entry)]);
+}
+
+const hashOf = (entry: Entry): string | number =>
+  entry.kind === "command" ? contentHash(entry.command) : JSON.stringify(entry);
 
 function termAt(log: Stepped["log"], index: number): number | undefined {
-  return log.entries[index - log.startIndex - 1]?.term;
+  return index > log.startIndex ? log.entries[index - log.startIndex - 1]?.term : undefined;
 }
 
-/** FNV-1a: enough to tell commands apart that should be the same. */
+/** Enough to tell commands apart that should be the same. Four bytes at a time: every replica's commands come here. */
 function contentHash(bytes: Uint8Array): number {
-  let hash = 0x811c9dc5;
-  for (const byte of bytes) hash = Math.imul(hash ^ byte, 0x01000193) >>> 0;
+  const { length } = bytes;
+  let hash = length;
+  let at = 0;
+  for (; at + 4 <= length; at += 4)
+    hash = mix(hash ^ bytes[at]! ^ (bytes[at + 1]! << 8) ^ (bytes[at + 2]! << 16) ^ (bytes[at + 3]! << 24));
+  for (; at < length; at++) hash = mix(hash ^ bytes[at]!);
   return hash;
+}
+
+/** One to one, so a difference in one word is never lost. */
+function mix(word: number): number {
+  const product = Math.imul(word, 0x9e3779b1);
+  return product ^ (product >>> 15);
 }

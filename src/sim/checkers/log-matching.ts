@@ -5,6 +5,7 @@
  * all logs that ever existed; so one look at each entry suffices, and logs need not be compared pairwise.
  */
 import { observer } from "./base-observer.ts";
+import { mapAt } from "./map-at.ts";
 import { describeWhere, type GroupEventOf, type LogEntry, type Observer } from "./observer.ts";
 import { refused, type Refused } from "./verdict.ts";
 
@@ -12,15 +13,20 @@ interface Known {
   readonly hash: string | number;
   /** Null while only seen as the first entry after a snapshot. */
   termBefore: number | null;
-  readonly seenAt: string;
+  readonly seenIn: GroupEventOf<"log">;
 }
+
+/** By term, then by index. */
+type KnownOfGroup = Map<number, Map<number, Known>>;
 
 export function logMatching(): Observer {
-  const known = new Map<string, Known>();
-  return observer("no log was seen", (event) => (event.type === "log" ? check(event, known) : undefined));
+  const groups = new Map<number, KnownOfGroup>();
+  return observer("no log was seen", (event) =>
+    event.type === "log" ? check(event, mapAt(groups, event.group)) : undefined,
+  );
 }
 
-function check(event: GroupEventOf<"log">, known: Map<string, Known>): Refused | null {
+function check(event: GroupEventOf<"log">, terms: KnownOfGroup): Refused | null {
   let before: LogEntry | null = null;
   for (const entry of event.entries) {
     const [index, term, hash] = entry;
@@ -32,15 +38,15 @@ function check(event: GroupEventOf<"log">, known: Map<string, Known>): Refused |
     }
     const termBefore = before?.[1] ?? (index === 1 ? 0 : null);
     before = entry;
-    const id = `${event.group} ${index} ${term}`;
-    const same = known.get(id);
+    const known = mapAt(terms, term);
+    const same = known.get(index);
     if (same === undefined) {
-      known.set(id, { hash, termBefore, seenAt: describeWhere(event) });
+      known.set(index, { hash, termBefore, seenIn: event });
       continue;
     }
     if (same.hash !== hash) {
       return broken(event, `index ${index} of term ${term} has two contents`, [
-        `${same.seenAt}: ${same.hash}`,
+        `${describeWhere(same.seenIn)}: ${same.hash}`,
         `${describeWhere(event)}: ${hash}`,
       ]);
     }
@@ -48,7 +54,7 @@ function check(event: GroupEventOf<"log">, known: Map<string, Known>): Refused |
     if (same.termBefore === null) same.termBefore = termBefore;
     else if (same.termBefore !== termBefore) {
       return broken(event, `index ${index} of term ${term} follows two different entries`, [
-        `${same.seenAt}: an entry of term ${same.termBefore}`,
+        `${describeWhere(same.seenIn)}: an entry of term ${same.termBefore}`,
         `${describeWhere(event)}: an entry of term ${termBefore}`,
       ]);
     }

@@ -1,5 +1,6 @@
 /** State-machine safety: no two replicas apply different entries at one index (Raft, figure 3). */
 import { observer } from "./base-observer.ts";
+import { mapAt } from "./map-at.ts";
 import { describeWhere, type GroupEventOf, type Observer } from "./observer.ts";
 import { refused } from "./verdict.ts";
 
@@ -8,8 +9,7 @@ export function stateMachineSafety(): Observer {
   const groups = new Map<number, Map<number, GroupEventOf<"applied">>>();
   return observer("nothing was applied", (event) => {
     if (event.type !== "applied") return undefined;
-    let applied = groups.get(event.group);
-    if (applied === undefined) groups.set(event.group, (applied = new Map()));
+    const applied = mapAt(groups, event.group);
     const first = applied.get(event.index);
     if (first === undefined) applied.set(event.index, event);
     if (first === undefined || first.hash === event.hash) return null;

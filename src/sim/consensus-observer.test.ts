@@ -1,0 +1,64 @@
+import { describe, expect, test } from "vitest";
+import { groupId, nodeId } from "../core/ids.ts";
+import { Log } from "../protocols/ordered/log.ts";
+import { ConsensusObserver } from "./consensus-observer.ts";
+import { formatVerdict } from "./checkers/verdict.ts";
+
+interface Held {
+  readonly node: number;
+  readonly group?: number;
+  readonly term?: number;
+  readonly command: Uint8Array;
+}
+
+/** What is refused when each replica has its command at index 1 of its log. */
+function refusals(replicas: readonly Held[], { applied }: { readonly applied: boolean }): readonly string[] {
+  const observer = new ConsensusObserver();
+  for (const { node, group = 1, term = 1, command } of replicas) {
+    const where = { node: nodeId(node), group: groupId(group) };
+    const log = new Log(0, 0, [{ kind: "command", term, command }]);
+    observer.observe({ type: "stepped", ...where, term, commitIndex: 0, log }, 0);
+    if (applied) observer.observe({ type: "applied", ...where, index: 1, command }, 0);
+  }
+  return observer.refusals().map(formatVerdict);
+}
+
+describe("the observer of consensus", () => {
+  const command = Uint8Array.from({ length: 11 }, (_, i) => i);
+  const beside = (other: Uint8Array): readonly string[] =>
+    refusals(
+      [
+        { node: 1, command },
+        { node: 2, command: other },
+      ],
+      { applied: true },
+    );
+
+  test("accepts equal commands", () => {
+    expect(beside(command.slice())).toEqual([]);
+  });
+
+  test("notices every single bit that differs, and a zero more", () => {
+    const flipped = Array.from({ length: 8 * command.length }, (_, bit) =>
+      command.map((byte, at) => (at === bit >> 3 ? byte ^ (1 << (bit & 7)) : byte)),
+    );
+    for (const other of [...flipped, Uint8Array.of(...command, 0)])
+      expect(beside(other)).toEqual([
+        expect.stringContaining("has two contents"),
+        expect.stringContaining("applied different entries"),
+      ]);
+  });
+
+  test("keeps groups and terms apart", () => {
+    const replicas = [
+      { node: 1, command },
+      { node: 1, group: 2, command: Uint8Array.of(1) },
+      { node: 2, term: 2, command: Uint8Array.of(2) },
+    ];
+    expect(refusals(replicas, { applied: false })).toEqual([]);
+    const contradicting = { node: 2, group: 2, command };
+    expect(refusals([...replicas, contradicting], { applied: false })).toEqual([
+      expect.stringContaining("logs of group 2 do not match"),
+    ]);
+  });
+});
