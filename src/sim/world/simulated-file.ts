@@ -1,11 +1,15 @@
 /** An open file of the simulated disk. */
 import { DiskError } from "../../core/world.ts";
+import { Slabs } from "../../core/slabs.ts";
 import type { Done } from "../../core/world.ts";
 import type { DurableFile } from "../../storage/disk/durable-file.ts";
 import { OperationQueue } from "../../storage/disk/operation-queue.ts";
 import { tear } from "./simulated-content.ts";
 import type { Change, SimulatedContent } from "./simulated-content.ts";
 import type { CrashKind, SimulatedDevice, Underway } from "./simulated-device.ts";
+
+/** For the copies of what is written, which are forgotten at the next sync. */
+const COPIES = new Slabs(64 * 1024);
 
 export class SimulatedFile implements DurableFile {
   readonly #device: SimulatedDevice;
@@ -174,7 +178,7 @@ export class SimulatedFile implements DurableFile {
 }
 
 function concat(parts: readonly Uint8Array[]): Uint8Array {
-  const out = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
+  const out = COPIES.take(parts.reduce((sum, part) => sum + part.length, 0));
   let offset = 0;
   for (const part of parts) {
     out.set(part, offset);

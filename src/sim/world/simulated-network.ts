@@ -40,24 +40,26 @@ export interface SimulatedNetworkSetup {
 
 const ALWAYS_RUNNING: ProcessGate = { paused: false, deliver: (task) => task() };
 
-class HostProcess implements SimulatedProcess {
+class HostProcess implements SimulatedProcess, ProcessGate {
   readonly host: string;
-  readonly gate: ProcessGate;
+  readonly gate: ProcessGate = this;
   alive = true;
+  readonly #ownGate: ProcessGate;
 
   constructor(host: string, gate: ProcessGate) {
     this.host = host;
-    // A process that was crashed here gets nothing more, whatever its own gate would say.
-    this.gate = {
-      get paused() {
-        return gate.paused;
-      },
-      deliver: (task) => {
-        gate.deliver(() => {
-          if (this.alive) task();
-        });
-      },
-    };
+    this.#ownGate = gate;
+  }
+
+  get paused(): boolean {
+    return this.#ownGate.paused;
+  }
+
+  /** A process that was crashed here gets nothing more, whatever its own gate would say. */
+  deliver(task: () => void): void {
+    this.#ownGate.deliver(() => {
+      if (this.alive) task();
+    });
   }
 }
 

@@ -3,6 +3,8 @@
  * refused, that a pair fails together, when a link is dialled anew), the comments are there. They have their table of peers in common.
  */
 import { invariant } from "../../core/assert.ts";
+import { ON_HEAP_BYTES } from "../../core/bytes.ts";
+import { Slabs } from "../../core/slabs.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Address, Peer, Random, Transport, TransportHandlers } from "../../core/world.ts";
@@ -215,7 +217,7 @@ export class SimulatedTransport
     }
     const views = frames.map(({ bytes, fingerprint }) => {
       invariant(fingerprintOf(bytes) === fingerprint, "a frame was changed after it had been sent");
-      return bytes;
+      return asReceived(bytes);
     });
     const { sentAt, host: from } = sender;
     wire.observe({ type: "delivered", at, sentAt, from, to: process.host, frames: views });
@@ -496,6 +498,16 @@ class SimulatedLink {
     this.#backoff = Math.min(this.#backoff * 2, options.backoffMax);
     if (wasUp) this.#owner.linkDown(this.peer, reason);
   }
+}
+
+const RECEIVED = new Slabs(16 * 1024);
+
+/** Decoders make views of frames. For the first view of a short array V8 allocates a buffer, which costs more than this copy. */
+function asReceived(frame: Uint8Array): Uint8Array {
+  if (frame.length > ON_HEAP_BYTES) return frame;
+  const copy = RECEIVED.take(frame.length);
+  copy.set(frame);
+  return copy;
 }
 
 /** Of a frame's length and up to 64 of its bytes: enough to notice sooner or later that somebody writes to it. */

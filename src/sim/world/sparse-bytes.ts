@@ -1,4 +1,7 @@
+import { Slabs } from "../../core/slabs.ts";
+
 const PAGE_BYTES = 4096;
+const PAGES = new Slabs(16 * PAGE_BYTES);
 
 /** A growable run of bytes that stores only the pages something was written to: preallocated zeros cost nothing. */
 export class SparseBytes {
@@ -16,7 +19,8 @@ export class SparseBytes {
       const at = position + from;
       const offset = at % PAGE_BYTES;
       const count = Math.min(PAGE_BYTES - offset, bytes.length - from);
-      this.#page(Math.floor(at / PAGE_BYTES)).set(bytes.subarray(from, from + count), offset);
+      const part = count === bytes.length ? bytes : bytes.subarray(from, from + count);
+      this.#page(Math.floor(at / PAGE_BYTES)).set(part, offset);
       from += count;
     }
     this.#size = Math.max(this.#size, position + bytes.length);
@@ -57,7 +61,7 @@ export class SparseBytes {
   #page(index: number): Uint8Array {
     let page = this.#pages.get(index);
     if (page === undefined) {
-      page = new Uint8Array(PAGE_BYTES);
+      page = PAGES.take(PAGE_BYTES);
       this.#pages.set(index, page);
     }
     return page;
