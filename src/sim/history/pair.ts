@@ -1,6 +1,9 @@
 /** Joins every invocation with its completion. */
 import { HistoryError, type HistoryEvent, type HistoryKey, type Operation, type ProcessId } from "./event.ts";
 
+/** Is completed in place: copies by `{ ...operation, more }` would each have a hidden class of their own, and slow every checker. */
+type OpenOperation = { -readonly [Field in keyof Operation]: Operation[Field] };
+
 /**
  * The operations of a history in the order of their invocations. An invocation that the history never completes is an
  * `info`: nobody knows what became of it.
@@ -13,7 +16,7 @@ export function pairOperations(
   lines?: readonly number[],
 ): readonly Operation[] {
   if (events.length === 0) throw new HistoryError(0, "the history is empty: there is nothing to check");
-  const operations: Operation[] = [];
+  const operations: OpenOperation[] = [];
   const open = new Map<ProcessId, number>();
   let time = -Infinity;
   events.forEach((event, index) => {
@@ -53,7 +56,7 @@ export function pairOperations(
       );
     }
     open.delete(event.process);
-    operations[at] = completion(invoked, event, line);
+    complete(invoked, event, line);
   });
   return operations;
 }
@@ -61,8 +64,8 @@ export function pairOperations(
 const looksAlike = (a: HistoryKey, b: HistoryKey): boolean =>
   a !== b && typeof a === "string" && typeof b === "string" && a.normalize() === b.normalize();
 
-function invocation(event: HistoryEvent, line: number): Operation {
-  return {
+function invocation(event: HistoryEvent, line: number): OpenOperation {
+  const operation: OpenOperation = {
     process: event.process,
     f: event.f,
     key: event.key,
@@ -74,27 +77,20 @@ function invocation(event: HistoryEvent, line: number): Operation {
     call: line,
     return: Infinity,
     session: event.session ?? event.process,
-    ...(event.node === undefined ? {} : { node: event.node }),
   };
+  if (event.node !== undefined) operation.node = event.node;
+  return operation;
 }
 
-function completion(invoked: Operation, event: HistoryEvent, line: number): Operation {
-  const error = event.error === undefined ? {} : { error: event.error };
-  const node = event.node === undefined ? {} : { node: event.node };
-  switch (event.type) {
-    case "ok":
-      return {
-        ...invoked,
-        ...node,
-        ...(event.version === undefined ? {} : { version: event.version }),
-        output: event.value,
-        completed: event.time,
-        outcome: "ok",
-        return: line,
-      };
-    case "fail":
-      return { ...invoked, ...node, ...error, completed: event.time, outcome: "fail" };
-    default:
-      return { ...invoked, ...node, ...error };
+function complete(operation: OpenOperation, event: HistoryEvent, line: number): void {
+  if (event.node !== undefined) operation.node = event.node;
+  if (event.type === "ok") {
+    if (event.version !== undefined) operation.version = event.version;
+    operation.output = event.value;
+    operation.return = line;
+  } else if (event.error !== undefined) operation.error = event.error;
+  if (event.type === "ok" || event.type === "fail") {
+    operation.completed = event.time;
+    operation.outcome = event.type;
   }
 }

@@ -170,7 +170,7 @@ export class TypedClient {
     const timeout = isHasty
       ? random.between(SHORTEST_TIMEOUT_MS, LONGEST_TIMEOUT_MS / 10)
       : LONGEST_TIMEOUT_MS / 3;
-    const id = driver.submit({ ...call, deadline: scheduler.now() + timeout }, done);
+    const id = driver.submit({ deadline: scheduler.now() + timeout, ...call }, done);
     if (!this.#healed && random.chance(ABORTED))
       scheduler.after(random.between(0, 100), () => driver.abort(id, "the user left"));
   }

@@ -28,15 +28,18 @@ export function deleteRegister(key: string): PlannedOperation {
 
 /** By SETNX when it expects nothing there, else by WATCH, GET, MULTI, SET, EXEC. */
 export function compareAndSet(key: string, expected: string | null, value: string): PlannedOperation {
-  const operation = { f: "cas", key, value: [expected, value] };
   return expected === null
     ? {
-        ...operation,
+        f: "cas",
+        key,
+        value: [expected, value],
         calls: [commandCall("setnx", key, value)],
         output: (replies) => replies?.[0] === 1,
       }
     : {
-        ...operation,
+        f: "cas",
+        key,
+        value: [expected, value],
         calls: [commandCall("set", key, value)],
         guard: { key, expected },
         output: (replies) => replies !== null,

@@ -2,6 +2,7 @@
 import type { Millis } from "../../core/machine.ts";
 import type { Conflicts, Consistency } from "../../core/replications.ts";
 import { invariant } from "../../core/assert.ts";
+import { binaryBytes, ON_HEAP_BYTES } from "../../core/bytes.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { Repetition } from "../../client/machine/outcome.ts";
 import { findCommand } from "../../data/commands.ts";
@@ -104,14 +105,19 @@ export interface Workload {
 /** `prefix` comes before every key: `name:` puts them into the keyspace `name`. */
 export type MakeWorkload = (prefix: string) => Workload;
 
+const ASCII = /^[ -~]*$/;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
 export function commandCall(name: string, ...args: readonly string[]): CommandCall {
   const spec = findCommand(name);
   invariant(spec !== undefined, `there is a command ${name}`);
-  return { spec, args: args.map((arg) => encoder.encode(arg)) };
+  return { spec, args: args.map(bytesOf) };
 }
+
+/** The encoder allocates outside of V8's heap, which costs a short text ten times as much as copying it. */
+const bytesOf = (text: string): Uint8Array =>
+  text.length <= ON_HEAP_BYTES && ASCII.test(text) ? binaryBytes(text) : encoder.encode(text);
 
 /** A bulk string; null when there is none. */
 export const textOf = (reply: Reply | undefined): string | null =>

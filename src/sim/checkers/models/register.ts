@@ -51,8 +51,19 @@ function writeOp(value: string): RegisterOp {
 
 function casOp(expected: string, next: string): RegisterOp {
   const effect = `cas ${expected} ${next}`;
-  const base = { kind: "cas", value: expected, next, effect, signature: effect, needs: [expected] } as const;
-  return expected === next ? { ...base, readOnly: true } : { ...base, readOnly: false, gives: [next] };
+  const needs = [expected];
+  return expected === next
+    ? { kind: "cas", value: expected, next, effect, signature: effect, needs, readOnly: true }
+    : {
+        kind: "cas",
+        value: expected,
+        next,
+        effect,
+        signature: effect,
+        needs,
+        readOnly: false,
+        gives: [next],
+      };
 }
 
 function differsOp(expected: string): RegisterOp {
@@ -61,24 +72,24 @@ function differsOp(expected: string): RegisterOp {
 }
 
 function deleteOp(found: HistoryValue, operation: Operation): RegisterOp {
-  const base = { value: ABSENT, effect: `write ${ABSENT}` } as const;
-  if (found === null) {
-    return { ...base, kind: "delete", signature: base.effect, readOnly: false, gives: [ABSENT], blind: true };
-  }
-  if (found === true) {
-    const avoids = ABSENT;
+  const value = ABSENT;
+  const effect = `write ${ABSENT}`;
+  if (found === null)
     return {
-      ...base,
-      kind: "delete-some",
-      signature: "delete-some",
+      kind: "delete",
+      value,
+      effect,
+      signature: effect,
       readOnly: false,
       gives: [ABSENT],
-      avoids,
+      blind: true,
     };
+  if (found === true) {
+    const kind = "delete-some";
+    return { kind, value, effect, signature: kind, readOnly: false, gives: [ABSENT], avoids: ABSENT };
   }
-  if (found === false) {
-    return { ...base, kind: "delete-none", signature: "delete-none", readOnly: true, needs: [ABSENT] };
-  }
+  if (found === false)
+    return { kind: "delete-none", value, effect, signature: "delete-none", readOnly: true, needs: [ABSENT] };
   return badOutput(operation, "true, false or null");
 }
 
