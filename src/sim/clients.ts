@@ -9,6 +9,7 @@ import type { CallOptions } from "../node/api.ts";
 import type { Actor, Stage } from "./actor.ts";
 import { carryOut, type Outcome } from "./carry-out.ts";
 import type { HistoryEvent, HistoryValue } from "./history/event.ts";
+import type { ScheduledEvent } from "./scheduler.ts";
 import type { SimulatedCluster } from "./simulated-cluster.ts";
 import type { SimulatedRandom } from "./simulated-random.ts";
 import { TypedClient } from "./typed/typed-client.ts";
@@ -115,13 +116,18 @@ export class Clients {
       invoke: (f, key, input) => {
         const process = this.#processes++;
         const note = (type: HistoryEvent["type"], value: HistoryValue = null): void => {
-          this.events.push({ process, type, f, key, value, time: scheduler.now() });
-          scheduler.trace(`${type} ${process} ${f} ${JSON.stringify(value)}`);
+          this.#record({ process, type, f, key, value, time: scheduler.now() });
         };
         note("invoke", input);
         return note;
       },
     };
+  }
+
+  #record(event: HistoryEvent): void {
+    const { scheduler } = this.#cluster;
+    this.events.push(event);
+    scheduler.trace([event.type, event.process, event.f, event.key, event.value]);
   }
 
   /** `place`: which of the clients it is, whatever its process is called by now. */
@@ -170,25 +176,32 @@ export class Clients {
     const { node, clock } = this.#cluster.host(hostName);
     if (client === null && (node === null || clock === null)) return;
     const { f, key, value, aftermath } = operation;
-    const origin = client === null ? { node: hostName } : { session: client.session };
+    const { scheduler } = this.#cluster;
+    // A client may begin another session while the operation is under way.
+    const session = client?.session;
     const note = (
       type: HistoryEvent["type"],
       result: HistoryValue,
-      more: Pick<HistoryEvent, "error" | "version"> = {},
+      more?: Pick<HistoryEvent, "error" | "version">,
     ): void => {
-      const time = this.#cluster.scheduler.now();
-      this.events.push({ process, type, f, key, value: result, time, ...origin, ...more });
-      this.#cluster.scheduler.trace(`${type} ${process} ${f} ${String(key)} ${JSON.stringify(result)}`);
+      const time = scheduler.now();
+      const event: HistoryEvent =
+        session === undefined
+          ? { process, type, f, key, value: result, time, node: hostName }
+          : { process, type, f, key, value: result, time, session };
+      this.#record(more === undefined ? event : Object.assign(event, more));
     };
     note("invoke", value);
     if (aftermath !== undefined) {
-      const time = this.#cluster.scheduler.now();
+      const time = scheduler.now();
       this.events.push({ process: this.#processes++, type: "invoke", ...aftermath, time });
     }
     this.#open++;
     let over = false;
+    let abandon: ScheduledEvent | null = null;
     const finish = (alive: boolean): void => {
       over = true;
+      abandon?.cancel();
       this.#open--;
       done(alive);
     };
@@ -197,7 +210,7 @@ export class Clients {
       const failure = replies?.find((reply) => reply instanceof Failure);
       if (failure === undefined) {
         const version = replies === null ? undefined : operation.version?.(replies);
-        note("ok", operation.output(replies), version === undefined ? {} : { version });
+        note("ok", operation.output(replies), version === undefined ? undefined : { version });
         finish(true);
         return;
       }
@@ -207,7 +220,6 @@ export class Clients {
     };
     if (client !== null) client.execute(operation, answered);
     else if (node !== null && clock !== null) {
-      const { scheduler } = this.#cluster;
       const patientUntil = scheduler.now() + (options.timeout ?? 0);
       // The request reaches the node's process, and the answer its client, like everything: not while it is stopped.
       const send = (): void =>
@@ -222,8 +234,8 @@ export class Clients {
         });
       send();
     }
-    this.#cluster.scheduler.after(ABANDON_AFTER_MS, () => {
-      if (over) return;
+    if (over) return;
+    abandon = scheduler.after(ABANDON_AFTER_MS, () => {
       note("info", value, { error: "no-answer" });
       finish(false);
     });

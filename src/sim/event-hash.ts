@@ -1,3 +1,5 @@
+import type { HistoryValue } from "./history/event.ts";
+
 const float = new Float64Array(1);
 const words = new Uint32Array(float.buffer);
 
@@ -9,15 +11,23 @@ export class EventHash {
   #low = 0x9747b28c | 0;
   #high = 0x1b873593 | 0;
 
-  add(value: string | number): void {
-    if (typeof value === "number") {
-      float[0] = value;
-      this.#word(words[0]!);
-      this.#word(words[1]!);
-      return;
+  add(value: HistoryValue): void {
+    if (typeof value === "number") this.addNumber(value);
+    else if (typeof value === "string") {
+      this.#word(value.length);
+      for (let i = 0; i < value.length; i++) this.#word(value.charCodeAt(i));
+    } else if (value === null || typeof value === "boolean")
+      this.#word(value === null ? -1 : value ? -2 : -3);
+    else {
+      this.#word(-4 - value.length);
+      for (const item of value) this.add(item);
     }
-    this.#word(value.length);
-    for (let i = 0; i < value.length; i++) this.#word(value.charCodeAt(i));
+  }
+
+  addNumber(value: number): void {
+    float[0] = value;
+    this.#word(words[0]!);
+    this.#word(words[1]!);
   }
 
   /** 16 hexadecimal digits. */

@@ -1,5 +1,6 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import type { HistoryValue } from "./history/event.ts";
 import { Scheduler } from "./scheduler.ts";
 import { tries } from "../../test/extent.ts";
 
@@ -100,7 +101,7 @@ describe("virtual time", () => {
 });
 
 describe("the fingerprint of a history", () => {
-  const history = (delays: readonly number[], traces: readonly (string | number)[]): string => {
+  const history = (delays: readonly number[], traces: readonly HistoryValue[]): string => {
     const scheduler = new Scheduler();
     for (const delay of delays) scheduler.after(delay, () => undefined);
     scheduler.run(1000);
@@ -121,6 +122,9 @@ describe("the fingerprint of a history", () => {
       history([1, 2, 3], [1.5]),
       history([1, 2, 3], ["ab", "c"]),
       history([1, 2, 3], ["a", "bc"]),
+      ...[null, true, false, [], [[]], ["a"], ["b"], [["a"], 1], [["a", 1]]].map((value) =>
+        history([1, 2, 3], [value]),
+      ),
     ];
     expect(new Set(variants).size).toBe(variants.length);
     expect(variants[0]).toMatch(/^[0-9a-f]{16}$/);

@@ -1,16 +1,22 @@
 import type { Millis } from "../core/machine.ts";
 import { invariant } from "../core/assert.ts";
 import { EventHash } from "./event-hash.ts";
+import type { HistoryValue } from "./history/event.ts";
 
 /** Something that will happen. Cancelling what has happened already is no error. */
 export interface ScheduledEvent {
   cancel(): void;
 }
 
+/** The heap is rebuilt without its cancelled entries once they are half of it, and at least so many. */
+const CANCELLED_WORTH_A_SWEEP = 64;
+
 class Entry implements ScheduledEvent {
   readonly time: Millis;
   readonly sequence: number;
   task: (() => void) | null;
+  /** In the queue of the present instant. */
+  next: Entry | null = null;
   readonly #scheduler: Scheduler;
 
   constructor(time: Millis, sequence: number, task: () => void, scheduler: Scheduler) {
@@ -38,10 +44,11 @@ export class Scheduler {
   #now: Millis;
   #sequence = 0;
   #events = 0;
+  #pending = 0;
   #cancelled = 0;
   #heap: Entry[] = [];
-  #instant: Entry[] = [];
-  #instantAt = 0;
+  #first: Entry | null = null;
+  #last: Entry | null = null;
   readonly #hash = new EventHash();
 
   constructor(start: Millis = 0) {
@@ -59,7 +66,7 @@ export class Scheduler {
 
   /** How many events are waiting. */
   get pending(): number {
-    return this.#heap.length + this.#instant.length - this.#instantAt - this.#cancelled;
+    return this.#pending;
   }
 
   /**
@@ -70,7 +77,7 @@ export class Scheduler {
     return this.#hash.hex;
   }
 
-  trace(value: string | number): void {
+  trace(value: HistoryValue): void {
     this.#hash.add(value);
   }
 
@@ -82,7 +89,8 @@ export class Scheduler {
   at(time: Millis, task: () => void): ScheduledEvent {
     invariant(!Number.isNaN(time), "an event needs a time");
     const entry = new Entry(Math.max(time, this.#now), ++this.#sequence, task, this);
-    if (entry.time === this.#now) this.#instant.push(entry);
+    this.#pending++;
+    if (entry.time === this.#now) this.#enqueue(entry);
     else this.#insert(entry);
     return entry;
   }
@@ -118,8 +126,9 @@ export class Scheduler {
 
   /** Called by an entry that was cancelled before it ran. Entries stay where they are until too many are dead. */
   noteCancelled(): void {
+    this.#pending--;
     this.#cancelled++;
-    if (this.#cancelled < 1024 || this.#cancelled * 2 < this.#heap.length) return;
+    if (this.#cancelled < CANCELLED_WORTH_A_SWEEP || this.#cancelled * 2 < this.#heap.length) return;
     const alive = this.#heap.filter((entry) => entry.task !== null);
     this.#cancelled -= this.#heap.length - alive.length;
     this.#heap = [];
@@ -130,9 +139,10 @@ export class Scheduler {
     const task = entry.task!;
     entry.task = null;
     this.#now = entry.time;
+    this.#pending--;
     this.#events++;
-    this.#hash.add(entry.time);
-    this.#hash.add(entry.sequence);
+    this.#hash.addNumber(entry.time);
+    this.#hash.addNumber(entry.sequence);
     task();
   }
 
@@ -140,24 +150,26 @@ export class Scheduler {
   #next(until: Millis): Entry | undefined {
     for (;;) {
       const top = this.#heap[0];
-      const fromHeap =
-        top !== undefined && (top.time <= this.#now || this.#instantAt === this.#instant.length);
-      let entry: Entry;
-      if (fromHeap) {
+      let entry = this.#first;
+      if (top !== undefined && (entry === null || top.time <= this.#now)) {
         if (top.task !== null && top.time > until) return undefined;
         this.#removeTop();
         entry = top;
       } else {
-        if (this.#instantAt === this.#instant.length || this.#now > until) return undefined;
-        entry = this.#instant[this.#instantAt++]!;
-        if (this.#instantAt === this.#instant.length) {
-          this.#instant.length = 0;
-          this.#instantAt = 0;
-        }
+        if (entry === null || this.#now > until) return undefined;
+        this.#first = entry.next;
+        // Whoever keeps the entry, to cancel it, must not keep all that came after it.
+        entry.next = null;
       }
       if (entry.task !== null) return entry;
       this.#cancelled--;
     }
+  }
+
+  #enqueue(entry: Entry): void {
+    if (this.#first === null) this.#first = entry;
+    else this.#last!.next = entry;
+    this.#last = entry;
   }
 
   #insert(entry: Entry): void {
@@ -182,8 +194,7 @@ export class Scheduler {
     for (;;) {
       let child = 2 * at + 1;
       if (child >= heap.length) break;
-      const right = heap[child + 1];
-      if (right !== undefined && isBefore(right, heap[child]!)) child++;
+      if (child + 1 < heap.length && isBefore(heap[child + 1]!, heap[child]!)) child++;
       if (isBefore(last, heap[child]!)) break;
       heap[at] = heap[child]!;
       at = child;

@@ -88,9 +88,13 @@ export class SimulatedClock implements Clock {
   /** Runs `task` as this process: now when it is running, at `resume` when it is paused, never when it was killed. */
   deliver(task: () => void): void {
     if (this.#state === "killed") return;
-    // What is held comes first: nothing that is delivered later may overtake it.
-    if (this.#state === "paused" || this.#held.length > 0) this.#held.push(task);
+    if (this.holdsBack) this.#held.push(task);
     else this.#run(task);
+  }
+
+  /** What is delivered now has to wait: for `resume`, or for what is held already, which nothing may overtake. */
+  get holdsBack(): boolean {
+    return this.#state === "paused" || this.#held.length > 0;
   }
 
   #run(task: () => void): void {
@@ -183,6 +187,7 @@ class SimulatedTimer implements TimerHandle {
 
   constructor(clock: SimulatedClock, scheduler: Scheduler, delay: Millis, fire: () => void) {
     this.#event = scheduler.after(delay, () => {
+      if (!clock.holdsBack) return clock.deliver(fire);
       // A timer that came due in a pause can still be cancelled by what is delivered before it.
       clock.deliver(() => {
         if (!this.#cancelled) fire();
