@@ -110,7 +110,7 @@ export class Swim {
   }
 
   step(now: Millis, input: SwimInput): readonly SwimEffect[] {
-    invariant(now >= this.#now || !this.#started, `time goes back from ${this.#now} to ${now}`);
+    invariant(now >= this.#now || !this.#started, () => `time goes back from ${this.#now} to ${now}`);
     this.#now = now;
     if (!this.#started) this.#start();
     this.#take(input);

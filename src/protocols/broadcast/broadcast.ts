@@ -36,7 +36,7 @@ export class Broadcast {
   /** Synchronous, total, deterministic. Throws only `InvariantError`. */
   step(now: Millis, input: BroadcastInput): readonly BroadcastEffect[] {
     const p = this.#participant;
-    invariant(now >= p.now || !p.started, `time goes back from ${p.now} to ${now}`);
+    invariant(now >= p.now || !p.started, () => `time goes back from ${p.now} to ${now}`);
     p.now = now;
     p.started = true;
     take(p, input);

@@ -35,7 +35,8 @@ export class PendingEntries {
   add(term: number, index: LogIndex, id: RequestId): void {
     let queue = this.#terms.at(-1);
     if (queue === undefined || queue.term !== term) {
-      invariant(queue === undefined || queue.term < term, `pending term ${term} after ${queue?.term}`);
+      const before = queue?.term;
+      invariant(before === undefined || before < term, () => `pending term ${term} after ${before}`);
       queue = { term, entries: [], head: 0 };
       this.#terms.push(queue);
     }

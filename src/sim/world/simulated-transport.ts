@@ -329,7 +329,7 @@ class SimulatedLink {
     const { maxFrameBytes, maxQueueBytes } = this.#owner.wire.options;
     invariant(
       frame.length <= maxFrameBytes,
-      `a frame of ${frame.length} bytes is over the limit of ${maxFrameBytes}`,
+      () => `a frame of ${frame.length} bytes is over the limit of ${maxFrameBytes}`,
     );
     const waiting = this.#queuedBytes + this.#connection!.forward.stalledBytes;
     if (waiting > 0 && waiting + frame.length > maxQueueBytes) return false;
