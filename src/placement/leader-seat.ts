@@ -84,7 +84,7 @@ export class LeaderSeat {
     const reign = (this.#reign ??= new Reign(now, view.self, this.#rules.halfLife));
     reign.rates.add(now, counts);
     const rates = reign.rates.rates();
-    const choice = this.#linger(now, reign, chooseLeader({ ...view, rates }, this.#rules));
+    const choice = this.#linger(now, reign, chooseLeader({ rates, ...view }, this.#rules));
     if (!isSame(choice, reign.choice)) reign.since = now;
     reign.choice = choice;
     const restsUntil =
@@ -92,12 +92,12 @@ export class LeaderSeat {
         ? reign.heldAt! + this.#rules.lingering
         : reign.ledSince + this.#coolDown(now);
     return {
-      ...choice,
       since: reign.since,
       ledSince: reign.ledSince,
       restsUntil,
       movesAt: choice.node === view.self ? null : this.#movesAt(reign, choice, restsUntil),
       rates,
+      ...choice,
     };
   }
 

@@ -26,6 +26,7 @@ export function openOrdered(host: OpeningHost, opening: Opening): OrderedReplica
   const log = recovered?.map((bytes) => raftCodec.decodeRecord(bytes)) ?? founding;
   const machine = new Raft(
     {
+      id: host.self,
       ...DEFAULT_RAFT_OPTIONS,
       // What the catalog says is wanted everywhere, and rarely changes.
       commitDelay: group === SYSTEM_GROUP ? 0 : COMMIT_DELAY_MS,
@@ -33,7 +34,6 @@ export function openOrdered(host: OpeningHost, opening: Opening): OrderedReplica
       ...host.timings,
       // The leases of all nodes rest on that of its leader.
       ...(group === SYSTEM_GROUP && { mostAwake: Infinity }),
-      id: host.self,
     },
     { ...recover(log), applied: records.appliedIndex },
   );

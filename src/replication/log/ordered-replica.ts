@@ -139,7 +139,6 @@ export class OrderedReplica implements Hosted {
     });
     this.#reads = new Reads(
       {
-        ...parts,
         leader: () => machine.leader,
         leads: () => machine.role === "leader",
         newRequest: () => this.#newRequest(),
@@ -149,6 +148,7 @@ export class OrderedReplica implements Hosted {
         },
         lastIndex: () => machine.lastIndex,
         onIdle: () => this.#snapshots.storeWhatWaited(),
+        ...parts,
       },
       this.#queue,
       applier,
@@ -160,7 +160,6 @@ export class OrderedReplica implements Hosted {
     this.#snapshots = new SnapshotTransfers(
       group,
       {
-        ...parts,
         isStateInUse: () => this.#queue.isSuspended || this.#reads.areLoading,
         onInstalled: () => {
           this.#proposals.onInstalled();
@@ -170,6 +169,7 @@ export class OrderedReplica implements Hosted {
           this.step(input);
           host.schedule(this);
         },
+        ...parts,
       },
       snapshots,
     );
