@@ -72,7 +72,7 @@ export class MerkleTree {
 
   /** Gives a leaf the hash that it had in another tree of this shape: a tree is read back from its leaves alone. */
   restore(leaf: number, hash: Hash64): void {
-    invariant(leaf >= 0 && leaf < this.leaves, `no leaf ${leaf}`);
+    invariant(leaf >= 0 && leaf < this.leaves, () => `no leaf ${leaf}`);
     const before = this.hashOf(this.firstLeaf + leaf);
     this.#change(leaf, hash.high ^ before.high, hash.low ^ before.low);
   }
@@ -107,12 +107,12 @@ export class MerkleTree {
 
   /** Its other children follow, `fanout` in all. */
   firstChildOf(node: number): number {
-    invariant(!this.isLeaf(node), `node ${node} is a leaf`);
+    invariant(!this.isLeaf(node), () => `node ${node} is a leaf`);
     return node * this.shape.fanout + 1;
   }
 
   hashOf(node: number): Hash64 {
-    invariant(node >= 0 && node < this.nodes, `no node ${node}`);
+    invariant(node >= 0 && node < this.nodes, () => `no node ${node}`);
     return { high: this.#hashes[2 * node]!, low: this.#hashes[2 * node + 1]! };
   }
 

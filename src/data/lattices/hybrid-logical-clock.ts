@@ -62,7 +62,7 @@ export function stampProblem(received: Stamp, now: number, maxAheadMs: number): 
 
 function later(wall: number, logical: number, now: number, node: ReplicaId): Stamp {
   const physical = Math.floor(now);
-  invariant(physical >= 0 && physical < MAX_WALL, `no clock shows ${now} ms`);
+  invariant(physical >= 0 && physical < MAX_WALL, () => `no clock shows ${now} ms`);
   if (physical > wall) return { wall: physical, logical: 0, node };
   // A full counter borrows from the next millisecond: the order holds, and time catches up.
   return logical < MAX_LOGICAL ? { wall, logical: logical + 1, node } : { wall: wall + 1, logical: 0, node };

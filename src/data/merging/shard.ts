@@ -118,7 +118,7 @@ export class MergingShard implements MergingShardState {
   read(call: CommandCall, now: number, trace: boolean): ReadRun {
     this.#beIdle();
     const command = mergingCommand(call.spec.name);
-    invariant(command !== undefined && command.access === "read", `${call.spec.name} is no read here`);
+    invariant(command !== undefined && command.access === "read", () => `${call.spec.name} is no read here`);
     const look = new Look(this.#records, this.#items, this.#meta, this.#work.conflicts);
     look.now = now;
     look.seed(now >>> 0, this.#reads++);

@@ -95,7 +95,7 @@ export class Gossip implements MergingMachine<GossipMessage, MergingRecord, Goss
 
   step(now: Millis, input: GossipInput): readonly GossipEffect[] {
     const r = this.#replica;
-    invariant(now >= r.now || !r.started, `time goes back from ${r.now} to ${now}`);
+    invariant(now >= r.now || !r.started, () => `time goes back from ${r.now} to ${now}`);
     r.now = now;
     if (this.#isRetired) this.#takeRetired(input);
     else this.#take(input);

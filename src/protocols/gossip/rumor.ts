@@ -63,7 +63,7 @@ export class RumorMonger {
 
   /** Synchronous, total, deterministic: the same inputs and draws give the same effects. */
   step(now: Millis, input: RumorInput, chance: Chance): readonly RumorEffect[] {
-    invariant(now >= this.#now || !this.#started, `time goes back from ${this.#now} to ${now}`);
+    invariant(now >= this.#now || !this.#started, () => `time goes back from ${this.#now} to ${now}`);
     this.#now = now;
     this.#started = true;
     this.#take(input, chance);

@@ -7,7 +7,7 @@ export function sampleBelow(size: number, count: number, chance: Chance): readon
   const chosen: number[] = [];
   for (let end = size - wanted; end < size; end++) {
     const drawn = chance();
-    invariant(drawn >= 0 && drawn < 1, `chance gave ${drawn}`);
+    invariant(drawn >= 0 && drawn < 1, () => `chance gave ${drawn}`);
     const candidate = Math.floor(drawn * (end + 1));
     chosen.push(chosen.includes(candidate) ? end : candidate);
   }

@@ -200,7 +200,7 @@ export class MergingReplica<M, T extends string> implements Host<M, T> {
     this.#logBytes += weight(record);
     this.#pendingBytes += weight(record);
     this.#records.push(record);
-    this.#handedOut.push({ index, ...change });
+    this.#handedOut.push(handedOut(record, change.type === "command" ? change.request : null));
     this.#waiting.set(index, then);
     return index;
   }
@@ -217,7 +217,7 @@ export class MergingReplica<M, T extends string> implements Host<M, T> {
   start(): void {
     this.started = true;
     if (this.#entries.length > 0)
-      this.#effects.push({ type: "apply", entries: this.#entries.map(handedOutAgain) });
+      this.#effects.push({ type: "apply", entries: this.#entries.map((entry) => handedOut(entry, null)) });
   }
 
   onReachable(peer: NodeId, reachable: boolean): void {
@@ -226,9 +226,9 @@ export class MergingReplica<M, T extends string> implements Host<M, T> {
   }
 
   onApplied(index: LogIndex, delta: Uint8Array | null, taken: boolean): void {
-    invariant(index === this.#appliedIndex + 1, `M1: applied ${index} after ${this.#appliedIndex}`);
+    invariant(index === this.#appliedIndex + 1, () => `M1: applied ${index} after ${this.#appliedIndex}`);
     const entry = this.#entries[index - (this.#entries[0]?.index ?? 0)];
-    invariant(entry !== undefined, `applied ${index}, which was never handed out`);
+    invariant(entry !== undefined, () => `applied ${index}, which was never handed out`);
     this.#appliedIndex = index;
     this.#pendingBytes -= weight(entry);
     if (!taken) this.refusedDeltas++;
@@ -239,7 +239,7 @@ export class MergingReplica<M, T extends string> implements Host<M, T> {
 
   onAnswer(id: QueryId, answer: StateAnswer): void {
     const then = this.#queries.get(id);
-    invariant(then !== undefined, `M3: an answer to query ${id}, which was not asked`);
+    invariant(then !== undefined, () => `M3: an answer to query ${id}, which was not asked`);
     this.#queries.delete(id);
     then(answer);
   }
@@ -307,11 +307,10 @@ function bytesOf(change: Change): Uint8Array {
   }
 }
 
-/** Nobody waits for it any more. */
-function handedOutAgain({ index, kind, bytes }: EntryRecord): MergingEntry {
+function handedOut({ index, kind, bytes }: EntryRecord, request: RequestId | null): MergingEntry {
   switch (kind) {
     case "command":
-      return { type: "command", index, command: bytes, request: null };
+      return { type: "command", index, command: bytes, request };
     case "merge":
       return { type: "merge", index, delta: bytes };
     case "adopt":

@@ -93,7 +93,7 @@ export class Quorum implements MergingMachine<QuorumMessage, MergingRecord, Quor
 
   step(now: Millis, input: QuorumInput): readonly QuorumEffect[] {
     const r = this.#replica;
-    invariant(now >= r.now || !r.started, `time goes back from ${r.now} to ${now}`);
+    invariant(now >= r.now || !r.started, () => `time goes back from ${r.now} to ${now}`);
     r.now = now;
     if (this.#isRetired) this.#takeRetired(input);
     else this.#take(input);
