@@ -105,7 +105,10 @@ function measureState(next) {
     const commands = Array.from({ length: BATCHES }, (_, i) => batchOf(next, 1e12 + round * BATCHES + i));
     const deltas = [];
     let from = cpu();
-    for (const command of commands) deltas.push(one.start(decodeBatch(command)).next().delta);
+    for (const command of commands) {
+      const { delta } = one.start(decodeBatch(command)).next();
+      deltas.push(delta instanceof Uint8Array ? delta : one.summary.joined([delta]));
+    }
     const start = cpu() - from;
     from = cpu();
     for (const delta of deltas) other.merge(delta).next();

@@ -28,6 +28,18 @@ import type { View } from "./views.ts";
 /** Numbers the queries of one machine. Local to the process. */
 export type QueryId = number;
 
+/** What a batch of commands changed, not yet encoded: only the state that made it knows what is in it. */
+export interface ShortDelta {
+  /** About as many bytes as it takes encoded; at most `LONGEST_SHORT_DELTA`. */
+  readonly size: number;
+}
+
+/** So many bytes are encoded without a pause, in about a millisecond. */
+export const LONGEST_SHORT_DELTA = 32 << 10;
+
+/** What a batch of commands changed. A long one is encoded already. */
+export type OwnDelta = ShortDelta | Uint8Array;
+
 /** What a machine may look at of the state that it replicates: in memory, and small. */
 export interface Summary {
   /** Over all items of the shard, of one shape on all replicas. */
@@ -36,8 +48,8 @@ export interface Summary {
   context(): Uint8Array;
   /** Everything that the other context knows, this replica knows. */
   covers(context: Uint8Array): boolean;
-  /** A few deltas of commands of this replica as one, without what one of them wrote and another one replaced. */
-  joined(deltas: readonly Uint8Array[]): Uint8Array;
+  /** Deltas of this replica, in their order and together not too long, encoded as one: without what one wrote and another one replaced. */
+  joined(deltas: readonly ShortDelta[]): Uint8Array;
 }
 
 /** A question about the items of the state, which may lie on the disk. */
@@ -111,7 +123,7 @@ export type MergingInput<Message, Timer extends string> =
   | {
       readonly type: "applied";
       readonly index: LogIndex;
-      readonly delta: Uint8Array | null;
+      readonly delta: OwnDelta | null;
       readonly taken: boolean;
     }
   | { readonly type: "answer"; readonly id: QueryId; readonly answer: StateAnswer }

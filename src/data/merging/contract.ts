@@ -7,7 +7,7 @@
  * behind**: a dot that the context knows and the item does not hold was removed. No tombstone is kept and none has to be collected; a
  * replica that comes back after a year brings dots that everybody knows, and they do not return.
  */
-import type { StateAnswer, StateQuery, Summary } from "../../core/merging.ts";
+import type { OwnDelta, StateAnswer, StateQuery, Summary } from "../../core/merging.ts";
 import type { Hash64 } from "../../core/hash64.ts";
 import type { LoadedRange, RangeRequest } from "../../core/records.ts";
 import type { Reply } from "../../core/reply.ts";
@@ -26,7 +26,7 @@ export interface BatchDone {
   /** One per operation, in order. */
   readonly replies: readonly Reply[];
   /** Of all operations together; null when nothing changed. */
-  readonly delta: Uint8Array | null;
+  readonly delta: OwnDelta | null;
 }
 
 export interface BatchRun {

@@ -14,7 +14,7 @@ import {
 import { call, plain } from "../data.testkit.ts";
 import { atOnce } from "../work.ts";
 import { splitAddress } from "./address.ts";
-import { decodeDelta, joinedDeltas, type Store, storesOf } from "./delta.ts";
+import { decodeDelta, type Store, storesOf } from "./delta.ts";
 import { type Replica, threeReplicas } from "./merging.testkit.ts";
 import { checkRecords } from "./records.testkit.ts";
 import { tries } from "../../../test/extent.ts";
@@ -249,10 +249,10 @@ test("deltas of one replica that are sent as one are their join", () => {
     fc.property(fc.array(fc.oneof(write, delivery), { maxLength: 40 }), fc.nat(10), (script, from) => {
       const story = new Story();
       for (const step of script) story.take(step);
-      for (const { deltas } of story.replicas) {
+      for (const { deltas, shortDeltas, shard } of story.replicas) {
         const some = deltas.slice(from);
         const join = some.reduce((state, delta) => states.join(state, stateOf(delta)), states.bottom);
-        expect(stateOf(joinedDeltas(some))).toEqual(join);
+        expect(stateOf(shard.summary.joined(shortDeltas.slice(from)))).toEqual(join);
       }
     }),
     tries(60),

@@ -16,17 +16,15 @@ import type { ReplicaId } from "../../core/ids.ts";
 import {
   type CausalContext,
   causalContexts,
-  contextOf,
   counts,
   type Dot,
   dotSets,
-  dotsIn,
   type DotFun,
   type DotStore,
   knows,
   texts,
 } from "../lattices/index.ts";
-import { atOnce, PIECE } from "../work.ts";
+import { PIECE } from "../work.ts";
 import { type Kind, MEMBER, type Span, splitAddress } from "./address.ts";
 import { type Cell, cells } from "./cells.ts";
 
@@ -59,58 +57,31 @@ const EVENT = 1;
 const SCOPED = 2;
 const SPACES = ["items", "index"] as const;
 
-const writer = new ByteWriter();
+/** Deltas are forgotten once they are sent. */
+const writer = new ByteWriter(1024, { slabs: true });
 
-/** Items in any order. */
+export const byAddress = (a: Item, b: Item): number =>
+  a.address < b.address ? -1 : a.address === b.address ? 0 : 1;
+
+/** Items ascending. */
 export function* encodeDelta({ context, scopes, items }: Delta): Generator<void, Uint8Array, unknown> {
   writer.u8(scopes === null ? EVENT : SCOPED);
   causalContexts.encode(writer, context);
   if (scopes !== null) encodeScopes(writer, scopes);
   writer.varint(items.length);
-  const sorted = items.toSorted((a, b) => (a.address < b.address ? -1 : 1));
   const pieces: Uint8Array[] = [];
-  for (let at = 0; at < sorted.length; at++) {
+  for (let at = 0; at < items.length; at++) {
     if (at > 0 && at % PIECE === 0) {
       // Others use the writer meanwhile.
       pieces.push(writer.finish());
       yield;
     }
-    const { address, kind, store } = sorted[at]!;
+    const { address, kind, store } = items[at]!;
     writer.binary(address);
     storesOf(kind).encode(writer, store);
   }
   const last = writer.finish();
   return pieces.length === 0 ? last : joined([...pieces, last]);
-}
-
-/** Event deltas as one, which brings what all of them bring. Short ones: it takes no pause. */
-export function joinedDeltas(deltas: readonly Uint8Array[]): Uint8Array {
-  const parts = deltas.map((delta) => atOnce(decodeDelta(delta)));
-  const { known, replaced } = eventsOf(parts);
-  const items = new Map<string, Item>();
-  for (const item of parts.flatMap((part) => part.items)) {
-    const stores = storesOf(item.kind);
-    const before = items.get(item.address)?.store ?? stores.empty;
-    const store = stores.join(before, replaced, item.store, replaced);
-    if (!stores.isEmpty(store)) items.set(item.address, { ...item, store });
-  }
-  return atOnce(encodeDelta({ context: known, scopes: null, items: [...items.values()] }));
-}
-
-/** An event that one delta wrote and another one replaced is in the contexts of both. */
-function eventsOf(deltas: readonly Delta[]): {
-  readonly known: CausalContext;
-  readonly replaced: CausalContext;
-} {
-  const seen = new Map<ReplicaId, Set<number>>();
-  const known: Dot[] = [];
-  const replaced: Dot[] = [];
-  for (const dot of deltas.flatMap(({ context }) => dotsIn(context))) {
-    const counters = seen.get(dot.replica) ?? new Set();
-    (counters.has(dot.counter) ? replaced : known).push(dot);
-    seen.set(dot.replica, counters.add(dot.counter));
-  }
-  return { known: contextOf(known), replaced: contextOf(replaced) };
 }
 
 function joined(pieces: readonly Uint8Array[]): Uint8Array {

@@ -1,27 +1,25 @@
 /** What a command sees of the shard, and what one that writes does to it. */
 import { invariant } from "../../core/assert.ts";
 import { aliasOf, type ReplicaId } from "../../core/ids.ts";
+import type { OwnDelta } from "../../core/merging.ts";
 import type { LoadedRange, RangeRequest, RecordReader } from "../../core/records.ts";
 import type { Conflicts } from "../../core/replications.ts";
 import { Failure } from "../../core/reply.ts";
 import type { Args } from "../contract.ts";
 import { WRONG_TYPE } from "../failures.ts";
 import {
-  type CausalContext,
   causalContexts,
-  changed,
   contextOf,
   type Dot,
   type DotFun,
   dotSets,
-  knows,
   type Mutation,
   nextDot,
   type Stamp,
   type Written,
 } from "../lattices/index.ts";
 import { SeededRandom } from "../random.ts";
-import { mapped, type Work } from "../work.ts";
+import type { Work } from "../work.ts";
 import {
   type Address,
   addressOf,
@@ -36,8 +34,9 @@ import {
   STAMPED,
   STRING,
 } from "./address.ts";
-import { type Cell, cells, changedCell, isDue, type Write } from "./cells.ts";
-import { encodeDelta, type Item, type Store, storesOf } from "./delta.ts";
+import { type Cell, cells, isDue, type Write } from "./cells.ts";
+import { type Store, storesOf } from "./delta.ts";
+import { deltaOf, type Edit, edited } from "./edits.ts";
 import { type Counts, countOf, totalOf } from "./headers.ts";
 import { type Held, ITEMS, type Items, PRESENT, spaceOf } from "./items.ts";
 import type { Meta } from "./meta.ts";
@@ -204,11 +203,9 @@ export class Writing extends Look {
   maxValueBytes = 0;
   /** See `BatchHeader`. */
   upgraded = false;
-  /** By address. */
-  readonly #changed = new Map<string, Held>();
-  #dots: Dot[] = [];
-  /** The counters of this batch's own dots: from the first up to the next one. */
-  #first = 1;
+  #edits: Edit[] = [];
+  #written: Dot[] = [];
+  /** The counter of this replica's next dot. */
   #next = 1;
   /** The last counter of each alias that this batch wrote under. */
   #aliases: Map<ReplicaId, number> | null = null;
@@ -217,12 +214,11 @@ export class Writing extends Look {
     null;
 
   begin(): void {
-    this.#changed.clear();
-    this.#dots = [];
+    this.#edits = [];
+    this.#written = [];
     this.#aliases = null;
     this.#last = null;
-    this.#first = nextDot(this.meta.context, this.meta.clock.node).counter;
-    this.#next = this.#first;
+    this.#next = nextDot(this.meta.context, this.meta.clock.node).counter;
   }
 
   stamp(): Stamp {
@@ -244,11 +240,11 @@ export class Writing extends Look {
 
   changeCell(key: string, kind: CellKind, part: string, mutation: Mutation<Cell>): void {
     const held = this.#hold(key, kind, part);
-    const cell = this.items.storeOf(held) as Cell;
     const dot = this.#nextDot();
-    const { store, replaced } = mutation(cell, dot);
-    if (this.#note(held, cells.dots(store), replaced, dot))
-      this.items.change(held, changedCell(cell, store, replaced));
+    const { store, replaced } = mutation(this.items.storeOf(held) as Cell, dot);
+    if (!cells.isEmpty(store)) this.#use(dot, store.writes[0] ?? store.counts[0]!);
+    else if (replaced.length === 0) return;
+    this.#edit(held, store, replaced);
   }
 
   /** Beside the write that was just made. A cell holds one write of each replica, so each sibling is written under an alias. */
@@ -260,19 +256,19 @@ export class Writing extends Look {
       const last = aliases.get(replica);
       const dot = last === undefined ? nextDot(this.meta.context, replica) : { replica, counter: last + 1 };
       aliases.set(replica, dot.counter);
-      this.#dots.push(dot);
+      this.#written.push(dot);
       return { dot, value };
     });
-    this.items.change(held, changedCell(this.items.storeOf(held) as Cell, { writes, counts: [] }, NONE));
+    this.#edit(held, { writes, counts: [] }, NONE);
   }
 
   changeMember(key: string, member: string, mutation: Mutation<DotFun<null>>): void {
     const held = this.#hold(key, MEMBER, member);
-    const dots = this.items.storeOf(held) as DotFun<null>;
     const dot = this.#nextDot();
-    const { store, replaced } = mutation(dots, dot);
-    if (this.#note(held, dotSets.dots(store), replaced, dot))
-      this.items.change(held, changed(dots, store, replaced));
+    const { store, replaced } = mutation(this.items.storeOf(held) as DotFun<null>, dot);
+    if (store.length > 0) this.#use(dot, store[0]!);
+    else if (replaced.length === 0) return;
+    this.#edit(held, store, replaced);
   }
 
   /** Removes all that is seen of the item; of a stamped member also what is earlier and not seen yet. */
@@ -283,8 +279,8 @@ export class Writing extends Look {
     }
     const held = this.#hold(key, kind, part);
     const stores = storesOf(kind);
-    if (this.#note(held, NONE, stores.dots(this.items.storeOf(held)), null))
-      this.items.change(held, stores.empty);
+    const replaced = stores.dots(this.items.storeOf(held));
+    if (replaced.length > 0) this.#edit(held, stores.empty, replaced);
   }
 
   /** The same, by the item's address. A tombstone stays as it is. */
@@ -299,28 +295,19 @@ export class Writing extends Look {
   }
 
   /** Writes down what has changed so far: records are about to be loaded. */
-  *commit(): Generator<void, void, unknown> {
+  commit(): Generator<void, void, unknown> {
     this.#last = null;
-    yield* this.items.commit();
+    return this.items.commit();
   }
 
   /** Ends the batch: takes its events into the context, and returns them for the others. */
-  *finish(): Generator<void, Uint8Array | null, unknown> {
-    const context = contextOf(this.#dots);
-    const delta = this.#dots.length === 0 ? null : yield* this.#delta(context);
+  *finish(): Generator<void, OwnDelta | null, unknown> {
+    const delta = this.#edits.length === 0 ? null : yield* deltaOf(this.#edits, this.#written);
+    this.#edits = [];
     yield* this.commit();
     // Not before the records: whoever knows a dot that it does not hold says that it was removed.
-    this.meta.context = causalContexts.join(this.meta.context, context);
-    this.#changed.clear();
+    this.meta.context = causalContexts.join(this.meta.context, contextOf(this.#written));
     return delta;
-  }
-
-  *#delta(context: CausalContext): Generator<void, Uint8Array, unknown> {
-    const items = yield* mapped([...this.#changed.values()], (held): Item => {
-      const { address, kind, key } = held;
-      return { address, kind, key, store: this.#writtenOf(this.items.storeOf(held)) };
-    });
-    return yield* encodeDelta({ context, scopes: null, items });
   }
 
   #hold(key: string, kind: Kind, part: string): Held {
@@ -335,34 +322,16 @@ export class Writing extends Look {
     return { replica: this.meta.clock.node, counter: this.#next };
   }
 
-  /** False: the change neither wrote nor replaced anything. `dot`: what it might write under. */
-  #note(held: Held, written: readonly Dot[], replaced: readonly Dot[], dot: Dot | null): boolean {
-    if (written.length > 0) {
-      invariant(written[0]!.counter === dot?.counter, "a change wrote under another dot than its own");
-      this.#next++;
-    } else if (replaced.length === 0) return false;
-    for (const each of written) this.#dots.push(each);
-    for (const each of replaced) this.#dots.push(each);
-    this.#changed.set(held.address, held);
-    return true;
+  #use(dot: Dot, written: Written<unknown>): void {
+    invariant(written.dot.counter === dot.counter, "a change wrote under another dot than its own");
+    this.#written.push(dot);
+    this.#next++;
   }
 
-  /** Of the store what this batch wrote. */
-  #writtenOf(store: Store): Store {
-    return "writes" in store
-      ? { writes: this.#own(store.writes), counts: this.#own(store.counts) }
-      : this.#own(store);
-  }
-
-  #own<V>(values: DotFun<V>): DotFun<V> {
-    return values.every((value) => this.#isOwn(value))
-      ? values
-      : values.filter((value) => this.#isOwn(value));
-  }
-
-  #isOwn({ dot }: Written<unknown>): boolean {
-    if (dot.replica === this.meta.clock.node) return dot.counter >= this.#first;
-    return this.#aliases?.has(dot.replica) === true && !knows(this.meta.context, dot);
+  #edit(held: Held, store: Store, replaced: readonly Dot[]): void {
+    const edit: Edit = { address: held.address, kind: held.kind, key: held.key, store, replaced };
+    this.#edits.push(edit);
+    this.items.change(held, edited(this.items.storeOf(held), edit));
   }
 }
 

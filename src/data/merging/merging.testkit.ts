@@ -1,5 +1,5 @@
 /** Replicas of one merging shard in memory: commands in words, deltas by hand. */
-import type { StateAnswer, StateQuery } from "../../core/merging.ts";
+import type { ShortDelta, StateAnswer, StateQuery } from "../../core/merging.ts";
 import { replicaId } from "../../core/ids.ts";
 import type { Conflicts } from "../../core/replications.ts";
 import type { Reply } from "../../core/reply.ts";
@@ -24,6 +24,8 @@ export class Replica {
   readonly expiries: number[] = [];
   /** The event deltas of this replica, in their order. */
   readonly deltas: Uint8Array[] = [];
+  /** The short ones of them, as they were made. */
+  readonly shortDeltas: ShortDelta[] = [];
   readonly log: Entry[] = [];
   readonly #maxCloud: number;
   readonly #conflicts: Conflicts;
@@ -95,7 +97,11 @@ export class Replica {
     if (entry.type !== "command") return [];
     this.log.push(entry);
     const { replies, delta } = this.#finish(this.shard.start(decodeBatch(entry.payload)));
-    if (delta !== null) this.deltas.push(delta);
+    if (delta instanceof Uint8Array) this.deltas.push(delta);
+    else if (delta !== null) {
+      this.shortDeltas.push(delta);
+      this.deltas.push(this.shard.summary.joined([delta]));
+    }
     return replies;
   }
 

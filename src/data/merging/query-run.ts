@@ -8,7 +8,7 @@ import { atOnce, inPieces, isWork, mapped } from "../work.ts";
 import { splitAddress } from "./address.ts";
 import type { ReadCommand, Look } from "./look.ts";
 import type { LoadStep, QueryRun, ReadDone } from "./contract.ts";
-import { encodeDelta, type Item, type Scope } from "./delta.ts";
+import { byAddress, encodeDelta, type Item, type Scope } from "./delta.ts";
 import { type Items, spanOfLeaves } from "./items.ts";
 import type { Meta } from "./meta.ts";
 import { decodeReading, encodeReading, type Reading, Trace } from "./reading.ts";
@@ -185,7 +185,8 @@ class ScopeAnswer implements QueryRun {
     const { walked, found } = this.#walk;
     const items = found
       .filter(({ scope }) => scope < walked)
-      .map(({ address }) => itemAt(this.#items, address));
+      .map(({ address }) => itemAt(this.#items, address))
+      .sort(byAddress);
     const delta = atOnce(
       encodeDelta({ context: this.#meta.context, scopes: this.#scopes.slice(0, walked), items }),
     );
@@ -198,7 +199,10 @@ class ScopeAnswer implements QueryRun {
     let end = 0;
     for (; end < found.length && (end === 0 || bytes < this.#maxBytes); end++) bytes += this.#bytesOf(end);
     const rest = found[end]?.at ?? (walked > 0 || found.length === 0 ? null : `${found.at(-1)!.at}\0`);
-    const items = found.slice(0, end).map(({ address }) => itemAt(this.#items, address));
+    const items = found
+      .slice(0, end)
+      .map(({ address }) => itemAt(this.#items, address))
+      .sort(byAddress);
     const scopes = [{ ...this.#scopes[0]!, to: rest }];
     return this.#answer(atOnce(encodeDelta({ context: this.#meta.context, scopes, items })), walked, rest);
   }

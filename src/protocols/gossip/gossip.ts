@@ -10,14 +10,17 @@
 import { invariant, unreachable } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex, Millis, PlainData } from "../../core/machine.ts";
-import type {
-  GroupMembers,
-  LastExchange,
-  MergingCounts,
-  MergingEffect,
-  MergingInput,
-  MergingMachine,
-  Summary,
+import {
+  type GroupMembers,
+  type LastExchange,
+  LONGEST_SHORT_DELTA,
+  type MergingCounts,
+  type MergingEffect,
+  type MergingInput,
+  type MergingMachine,
+  type OwnDelta,
+  type ShortDelta,
+  type Summary,
 } from "../../core/merging.ts";
 import { isSharedMessage } from "../merging/codec.ts";
 import type { SharedMessage, SharedTimer } from "../merging/messages.ts";
@@ -48,10 +51,13 @@ export interface GossipOptions extends AntiEntropyOptions, HandoverOptions {
   readonly maxPendingBytes: number;
 }
 
-/** A longer delta, in bytes, has so much in it that joining it with others costs more than it spares. */
-const LONGEST_JOINED = 1024;
-/** So many at once, or it would hold up the event loop. */
-const MOST_JOINED = 64;
+/** The deltas of the entries from `first` to `last`, and the sum of their sizes. */
+interface News {
+  readonly first: LogIndex;
+  last: LogIndex;
+  readonly deltas: ShortDelta[];
+  size: number;
+}
 
 /** A rumor is with three nodes within a round, and with many after a few. A shard without writes tells nothing. */
 export const DEFAULT_GOSSIP_OPTIONS: Omit<GossipOptions, "id" | "seed"> = {
@@ -81,7 +87,7 @@ export class Gossip implements MergingMachine<GossipMessage, MergingRecord, Goss
   readonly #options: GossipOptions;
   readonly #monger: RumorMonger | null;
   /** Short deltas since the last round: they become one rumor, and one entry where it is heard. */
-  #news: { readonly index: LogIndex; readonly delta: Uint8Array }[] = [];
+  #news: News | null = null;
   #deltasByRumor = 0;
   #isRetired = false;
 
@@ -237,27 +243,31 @@ export class Gossip implements MergingMachine<GossipMessage, MergingRecord, Goss
   }
 
   /** Also what was applied again after a restart: it may have been lost on its way. */
-  #spread(index: LogIndex, delta: Uint8Array): void {
-    if (this.#monger === null || delta.length > this.#options.maxRumorBytes) return;
-    if (delta.length > LONGEST_JOINED) {
+  #spread(index: LogIndex, delta: OwnDelta): void {
+    if (this.#monger === null) return;
+    if (delta instanceof Uint8Array) {
+      this.#spreadNews();
       this.#begin(index, index, delta);
       return;
     }
-    if (this.#news.length === 0) this.#rumor({ type: "expect" });
-    this.#news.push({ index, delta });
-    if (this.#news.length === MOST_JOINED) this.#spreadNews();
+    const longest = Math.min(LONGEST_SHORT_DELTA, this.#options.maxRumorBytes);
+    if (this.#news !== null && this.#news.size + delta.size > longest) this.#spreadNews();
+    if (this.#news === null) this.#rumor({ type: "expect" });
+    const news = (this.#news ??= { first: index, last: index, deltas: [], size: 0 });
+    news.last = index;
+    news.deltas.push(delta);
+    news.size += delta.size;
   }
 
   #spreadNews(): void {
     const news = this.#news;
-    if (news.length === 0) return;
-    this.#news = [];
-    const deltas = news.map(({ delta }) => delta);
-    const joined = deltas.length === 1 ? deltas[0]! : this.#replica.summary.joined(deltas);
-    this.#begin(news[0]!.index, news.at(-1)!.index, joined);
+    if (news === null) return;
+    this.#news = null;
+    this.#begin(news.first, news.last, this.#replica.summary.joined(news.deltas));
   }
 
   #begin(first: LogIndex, last: LogIndex, payload: Uint8Array): void {
+    if (payload.length > this.#options.maxRumorBytes) return;
     const id = `${this.#replica.replica}:${first}-${last}`;
     this.#rumor({ type: "spread", rumor: { id, payload } });
   }

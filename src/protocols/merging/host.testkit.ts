@@ -15,7 +15,7 @@ import type {
 import type { MergingCodec } from "./codec.ts";
 import { born, recover } from "./records.ts";
 import type { MergingRecovered } from "./records.ts";
-import { ToyState } from "./toy.testkit.ts";
+import { ownDelta, ToyState } from "./toy.testkit.ts";
 import type { Dot } from "./toy.testkit.ts";
 import type { MergingRecord } from "./records.ts";
 
@@ -164,7 +164,7 @@ export class MergingHost<M, T extends string> {
     this.state.check();
     for (const dot of this.state.known) this.lasting.add(dot);
     this.#events.applied(this, entry, delta);
-    this.step(now, { type: "applied", index: entry.index, delta, taken });
+    this.step(now, { type: "applied", index: entry.index, delta: delta && ownDelta(delta), taken });
     this.#serveReads();
   }
 

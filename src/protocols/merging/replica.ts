@@ -10,6 +10,7 @@ import type {
   GroupMembers,
   MergingEffect,
   MergingEntry,
+  OwnDelta,
   QueryId,
   StateAnswer,
   StateQuery,
@@ -29,7 +30,7 @@ export type Change =
   | { readonly type: "adopt"; readonly context: Uint8Array };
 
 /** Told when an entry is part of the state: see the input `applied`. */
-export type Applied = (delta: Uint8Array | null, taken: boolean) => void;
+export type Applied = (delta: OwnDelta | null, taken: boolean) => void;
 
 export interface ReplicaSettings {
   readonly id: NodeId;
@@ -225,7 +226,7 @@ export class MergingReplica<M, T extends string> implements Host<M, T> {
     else this.#unreachable.add(peer);
   }
 
-  onApplied(index: LogIndex, delta: Uint8Array | null, taken: boolean): void {
+  onApplied(index: LogIndex, delta: OwnDelta | null, taken: boolean): void {
     invariant(index === this.#appliedIndex + 1, () => `M1: applied ${index} after ${this.#appliedIndex}`);
     const entry = this.#entries[index - (this.#entries[0]?.index ?? 0)];
     invariant(entry !== undefined, () => `applied ${index}, which was never handed out`);

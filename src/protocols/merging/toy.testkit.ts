@@ -6,10 +6,28 @@ import { invariant } from "../../core/assert.ts";
 import { hash64 } from "../../core/hash64.ts";
 import type { Hash64 } from "../../core/hash64.ts";
 import type { ReplicaId } from "../../core/ids.ts";
-import type { MergingEntry, StateAnswer, StateQuery, Summary } from "../../core/merging.ts";
+import type {
+  MergingEntry,
+  OwnDelta,
+  ShortDelta,
+  StateAnswer,
+  StateQuery,
+  Summary,
+} from "../../core/merging.ts";
 import { MerkleTree } from "../../core/merkle-tree.ts";
 
 export type Dot = string;
+
+interface ToyShortDelta extends ShortDelta {
+  readonly encoded: Uint8Array;
+}
+
+/** As a machine is given it. One of an element whose name ends with 7 counts as long. */
+export function ownDelta(encoded: Uint8Array): OwnDelta {
+  const short: ToyShortDelta = { size: encoded.length, encoded };
+  const { elements } = JSON.parse(text(encoded)) as ToyDelta;
+  return elements.some(([element]) => element.endsWith("7")) ? encoded : short;
+}
 
 /** What a delta speaks about: for elements inside, whatever the context knows and the delta has not was removed. */
 type Scope =
@@ -68,8 +86,8 @@ export class ToyState implements Summary {
     return dotsOf(context).every((dot) => this.known.has(dot));
   }
 
-  joined(deltas: readonly Uint8Array[]): Uint8Array {
-    const parts = deltas.map((delta) => JSON.parse(text(delta)) as ToyDelta);
+  joined(deltas: readonly ShortDelta[]): Uint8Array {
+    const parts = deltas.map((delta) => JSON.parse(text((delta as ToyShortDelta).encoded)) as ToyDelta);
     const elements = new Map<string, readonly Dot[]>();
     for (const part of parts) for (const [element, dots] of part.elements) elements.set(element, dots);
     const context = [...new Set(parts.flatMap((part) => part.context))];

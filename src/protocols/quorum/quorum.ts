@@ -274,7 +274,13 @@ export class Quorum implements MergingMachine<QuorumMessage, MergingRecord, Quor
       this.#roundTrips.onDurable(r.now - since);
       // What changes nothing has nothing that others could lack.
       if (delta === null) r.emit({ type: "reply", id, outcome: { ok: true } });
-      else this.#writes.begin(this.#nextCall(), id, w, delta);
+      else
+        this.#writes.begin(
+          this.#nextCall(),
+          id,
+          w,
+          delta instanceof Uint8Array ? delta : r.summary.joined([delta]),
+        );
     });
   }
 

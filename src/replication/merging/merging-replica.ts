@@ -20,6 +20,7 @@ import type {
   MergingEntry,
   MergingInput,
   MergingMachine,
+  OwnDelta,
   QueryId,
   StateQuery,
 } from "../../core/merging.ts";
@@ -592,7 +593,7 @@ export class MergingReplica implements Hosted {
     };
   }
 
-  #applied(index: LogIndex, delta: Uint8Array | null, taken: boolean): void {
+  #applied(index: LogIndex, delta: OwnDelta | null, taken: boolean): void {
     this.#appliedIndex = index;
     this.#records.applied(index, this.#meta);
     this.#step({ type: "applied", index, delta, taken });

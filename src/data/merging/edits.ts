@@ -1,0 +1,93 @@
+/**
+ * From what commands did to items to an event delta. A short delta stays a list of edits until it is sent: gossip sends those of many
+ * batches as one, and would otherwise encode each, decode it and encode it again.
+ */
+import { ByteWriter } from "../../core/bytes.ts";
+import { LONGEST_SHORT_DELTA, type OwnDelta, type ShortDelta } from "../../core/merging.ts";
+import { causalContexts, changed, contextOf, type Dot, type DotFun } from "../lattices/index.ts";
+import { atOnce, PIECE } from "../work.ts";
+import { type Cell, changedCell, SMALL_BYTES } from "./cells.ts";
+import { byAddress, encodeDelta, type Item, type Store } from "./delta.ts";
+
+/** One change of one item. Its `store` has only what the change wrote. */
+export interface Edit extends Item {
+  readonly replaced: readonly Dot[];
+}
+
+/** The edits of a batch in their order, and the dots that they wrote. */
+interface Edits extends ShortDelta {
+  readonly edits: readonly Edit[];
+  readonly written: readonly Dot[];
+}
+
+/** About what an edit takes in a delta besides its address and values. */
+const EDIT_BYTES = 24;
+
+export function* deltaOf(
+  edits: readonly Edit[],
+  written: readonly Dot[],
+): Generator<void, OwnDelta, unknown> {
+  let size = 0;
+  for (const { address, store } of edits) {
+    size += EDIT_BYTES + address.length;
+    if ("writes" in store) for (const { value: write } of store.writes) size += write.value.length;
+  }
+  if (size > LONGEST_SHORT_DELTA) return yield* encodeEdits(edits, written);
+  const short: Edits = { size, edits: edits.map(detached), written };
+  return short;
+}
+
+/** What `deltaOf` gave, in its order, as one event delta that brings what all of them bring. It takes no pause. */
+export function joinedDeltas(deltas: readonly ShortDelta[]): Uint8Array {
+  const edits: Edit[] = [];
+  const written: Dot[] = [];
+  for (const delta of deltas as readonly Edits[]) {
+    for (const edit of delta.edits) edits.push(edit);
+    for (const dot of delta.written) written.push(dot);
+  }
+  return atOnce(encodeEdits(edits, written));
+}
+
+/** An item of which nothing is left is named all the same: its receiver looks only at those that are. */
+function* encodeEdits(edits: readonly Edit[], written: readonly Dot[]): Generator<void, Uint8Array, unknown> {
+  const replaced: Dot[] = [];
+  for (const edit of edits) for (const dot of edit.replaced) replaced.push(dot);
+  const context = causalContexts.join(contextOf(written), contextOf(replaced));
+  // The sort is stable: the edits of one item stay in their order.
+  const sorted = edits.toSorted(byAddress);
+  const items: Edit[] = [];
+  for (let at = 0; at < sorted.length; at++) {
+    if (at > 0 && at % PIECE === 0) yield;
+    const edit = sorted[at]!;
+    const before = items.at(-1);
+    if (before?.address === edit.address)
+      items[items.length - 1] = withStore(edit, edited(before.store, edit));
+    else items.push(edit);
+  }
+  return yield* encodeDelta({ context, scopes: null, items });
+}
+
+/** The store after an edit that was made on it. */
+export function edited(before: Store, { store, replaced }: Edit): Store {
+  return "writes" in store
+    ? changedCell(before as Cell, store, replaced)
+    : changed(before as DotFun<null>, store, replaced);
+}
+
+const copies = new ByteWriter(1024, { slabs: true });
+
+/** A long value is a view of its command's argument, which belongs to the caller again once that has its answer. */
+function detached(edit: Edit): Edit {
+  const { store } = edit;
+  if (!("writes" in store) || store.writes.every(({ value: write }) => write.value.length <= SMALL_BYTES))
+    return edit;
+  const writes = store.writes.map(({ dot, value: { stamp, value, expiry } }) => {
+    copies.raw(value);
+    return { dot, value: { stamp, value: copies.finish(), expiry } };
+  });
+  return withStore(edit, { writes, counts: store.counts });
+}
+
+function withStore({ address, kind, key, replaced }: Edit, store: Store): Edit {
+  return { address, kind, key, store, replaced };
+}
