@@ -5,10 +5,10 @@
  *
  * A replica that forgot its own events would name two events alike: ids are never reused (`ReplicaId`).
  */
-import { CodecError } from "../../core/bytes.ts";
+import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
 import type { ReplicaId } from "../../core/ids.ts";
-import { counts, maps, readPositive, replicas } from "./encoding.ts";
-import { type Codec, lattice, type Lattice } from "./lattice.ts";
+import { counts, readPositive, replicas } from "./encoding.ts";
+import { lattice, type Lattice } from "./lattice.ts";
 
 export interface Dot {
   readonly replica: ReplicaId;
@@ -16,133 +16,189 @@ export interface Dot {
   readonly counter: number;
 }
 
-export interface CausalContext {
-  /** Of each replica, all events up to this one. */
-  readonly vector: ReadonlyMap<ReplicaId, number>;
-  /** Of each replica, the events beyond a gap: ascending, above the vector's and not next to it. */
-  readonly cloud: ReadonlyMap<ReplicaId, readonly number[]>;
+/** What is known of one replica's events: at least one. */
+interface Events {
+  readonly replica: ReplicaId;
+  /** Its place in the vector: all events up to this one. */
+  readonly upTo: number;
+  /** Its part of the cloud: ascending, above `upTo` and not next to it. */
+  readonly beyond: readonly number[];
 }
 
-export const EMPTY_CONTEXT: CausalContext = { vector: new Map(), cloud: new Map() };
+/** Ascending by replica. Not a `Map`: ids are beyond V8's small integers, and it hashes those outside of compiled code. */
+export type CausalContext = readonly Events[];
+
+export const EMPTY_CONTEXT: CausalContext = [];
+
+const NONE: readonly number[] = [];
 
 export function compareDots(left: Dot, right: Dot): number {
   return left.replica - right.replica || left.counter - right.counter;
 }
 
 export function knows(context: CausalContext, dot: Dot): boolean {
-  return (
-    dot.counter <= (context.vector.get(dot.replica) ?? 0) ||
-    includes(context.cloud.get(dot.replica) ?? NONE, dot.counter)
-  );
+  const events = eventsOf(context, dot.replica);
+  return events !== undefined && has(events, dot.counter);
 }
 
-const NONE: readonly number[] = [];
-
-/** In ascending numbers; a replica that is being filled page by page has many. */
-function includes(counters: readonly number[], counter: number): boolean {
+function eventsOf(context: CausalContext, replica: ReplicaId): Events | undefined {
   let from = 0;
-  let to = counters.length;
+  let to = context.length;
   while (from < to) {
     const middle = (from + to) >>> 1;
-    if (counters[middle]! < counter) from = middle + 1;
+    const events = context[middle]!;
+    if (events.replica === replica) return events;
+    if (events.replica < replica) from = middle + 1;
     else to = middle;
   }
-  return counters[from] === counter;
+  return undefined;
 }
 
-/** All of them: for the context of a few events. */
-export function dotsIn({ vector, cloud }: CausalContext): readonly Dot[] {
-  const dots: Dot[] = [];
-  for (const [replica, last] of vector)
-    for (let counter = 1; counter <= last; counter++) dots.push({ replica, counter });
-  for (const [replica, counters] of cloud) for (const counter of counters) dots.push({ replica, counter });
-  return dots;
+/** A replica that is being filled page by page has a long cloud. */
+function has({ upTo, beyond }: Events, counter: number): boolean {
+  if (counter <= upTo) return true;
+  let from = 0;
+  let to = beyond.length;
+  while (from < to) {
+    const middle = (from + to) >>> 1;
+    if (beyond[middle]! < counter) from = middle + 1;
+    else to = middle;
+  }
+  return from < beyond.length && beyond[from] === counter;
 }
 
 /** The name of the replica's next event. */
 export function nextDot(context: CausalContext, replica: ReplicaId): Dot {
-  const last = context.cloud.get(replica)?.at(-1) ?? context.vector.get(replica) ?? 0;
+  const events = eventsOf(context, replica);
+  const last = events === undefined ? 0 : (events.beyond.at(-1) ?? events.upTo);
   return { replica, counter: last + 1 };
 }
 
 /** How many dots wait for their predecessors; 0 says that nothing was missed on the way. */
 export function cloudSize(context: CausalContext): number {
   let dots = 0;
-  for (const counters of context.cloud.values()) dots += counters.length;
+  for (const { beyond } of context) dots += beyond.length;
   return dots;
 }
 
-export function contextOf(dots: Iterable<Dot>): CausalContext {
-  const cloud = new Map<ReplicaId, number[]>();
-  for (const { replica, counter } of dots) {
-    const counters = cloud.get(replica);
-    if (counters === undefined) cloud.set(replica, [counter]);
-    else counters.push(counter);
+export function withoutCloud(context: CausalContext): CausalContext {
+  return context.filter(({ upTo }) => upTo > 0).map(({ replica, upTo }) => ({ replica, upTo, beyond: NONE }));
+}
+
+/** Dots in any order, and any of them several times. */
+export function contextOf(dots: readonly Dot[]): CausalContext {
+  const isSorted = dots.every((dot, at) => at === 0 || compareDots(dots[at - 1]!, dot) <= 0);
+  const sorted = isSorted ? dots : dots.toSorted(compareDots);
+  const context: Events[] = [];
+  for (let at = 0; at < sorted.length;) {
+    const { replica } = sorted[at]!;
+    const counters: number[] = [];
+    for (; at < sorted.length && sorted[at]!.replica === replica; at++) counters.push(sorted[at]!.counter);
+    context.push(compact(replica, 0, counters, NONE));
   }
-  return compact(new Map(), cloud);
+  return context;
 }
 
 function joinContexts(left: CausalContext, right: CausalContext): CausalContext {
-  const vector = new Map(left.vector);
-  for (const [replica, counter] of right.vector)
-    if (counter > (vector.get(replica) ?? 0)) vector.set(replica, counter);
-  if (left.cloud.size === 0 && right.cloud.size === 0) return { vector, cloud: left.cloud };
-  const cloud = new Map<ReplicaId, number[]>();
-  for (const [replica, counters] of left.cloud) cloud.set(replica, [...counters]);
-  for (const [replica, counters] of right.cloud)
-    cloud.set(replica, [...(cloud.get(replica) ?? []), ...counters]);
-  return compact(vector, cloud);
+  const joined: Events[] = [];
+  let l = 0;
+  let r = 0;
+  while (l < left.length && r < right.length) {
+    const mine = left[l]!;
+    const other = right[r]!;
+    const order = mine.replica - other.replica;
+    if (order !== 0) joined.push(order < 0 ? mine : other);
+    else joined.push(compact(mine.replica, Math.max(mine.upTo, other.upTo), mine.beyond, other.beyond));
+    if (order <= 0) l++;
+    if (order >= 0) r++;
+  }
+  while (l < left.length) joined.push(left[l++]!);
+  while (r < right.length) joined.push(right[r++]!);
+  return joined;
 }
 
-/** Takes into the vector what follows it without a gap. */
-function compact(vector: Map<ReplicaId, number>, cloud: Map<ReplicaId, number[]>): CausalContext {
-  const beyond = new Map<ReplicaId, readonly number[]>();
-  for (const [replica, counters] of cloud) {
-    let known = vector.get(replica) ?? 0;
-    const left: number[] = [];
-    for (const counter of counters.sort((a, b) => a - b)) {
-      if (counter === known + 1) known = counter;
-      else if (counter > known && counter !== left.at(-1)) left.push(counter);
-    }
-    if (known > 0) vector.set(replica, known);
-    if (left.length > 0) beyond.set(replica, left);
+/** Merges two ascending lists of counters, and takes into the vector what follows `known` without a gap. */
+function compact(
+  replica: ReplicaId,
+  known: number,
+  left: readonly number[],
+  right: readonly number[],
+): Events {
+  const beyond: number[] = [];
+  let upTo = known;
+  let last = known;
+  for (let l = 0, r = 0; l < left.length || r < right.length;) {
+    const isLeft = r === right.length || (l < left.length && left[l]! <= right[r]!);
+    const counter = isLeft ? left[l++]! : right[r++]!;
+    if (counter <= last) continue;
+    last = counter;
+    if (counter === upTo + 1) upTo = counter;
+    else beyond.push(counter);
   }
-  return { vector, cloud: beyond };
+  return { replica, upTo, beyond };
 }
 
 function contains(larger: CausalContext, smaller: CausalContext): boolean {
-  // The larger context is compact, so that a run of events from the first on lies in its vector or not at all.
-  for (const [replica, counter] of smaller.vector)
-    if (counter > (larger.vector.get(replica) ?? 0)) return false;
-  for (const [replica, counters] of smaller.cloud)
-    for (const counter of counters) if (!knows(larger, { replica, counter })) return false;
-  return true;
+  return smaller.every(({ replica, upTo, beyond }) => {
+    const events = eventsOf(larger, replica);
+    // The larger context is compact, so that a run of events from the first on lies in its vector or not at all.
+    return events !== undefined && upTo <= events.upTo && beyond.every((counter) => has(events, counter));
+  });
 }
 
-const positive: Codec<number> = { encode: counts.encode, decode: readPositive };
-/** As distances: of many dots, most take one byte. */
-const ascending: Codec<readonly number[]> = {
-  encode(writer, counters) {
-    writer.varint(counters.length);
+/** The vector, then the cloud; each a count and its replicas ascending. The cloud's dots as distances: of many, most take one byte. */
+function encodeContext(writer: ByteWriter, context: CausalContext): void {
+  const vector = context.filter(({ upTo }) => upTo > 0);
+  writer.varint(vector.length);
+  for (const { replica, upTo } of vector) {
+    replicas.encode(writer, replica);
+    writer.varint(upTo);
+  }
+  const cloud = context.filter(({ beyond }) => beyond.length > 0);
+  writer.varint(cloud.length);
+  for (const { replica, beyond } of cloud) {
+    replicas.encode(writer, replica);
+    writer.varint(beyond.length);
     let last = 0;
-    for (const counter of counters) {
+    for (const counter of beyond) {
       writer.varint(counter - last);
       last = counter;
     }
-  },
-  decode(reader) {
-    const counters: number[] = [];
-    let last = 0;
-    for (let left = readPositive(reader); left > 0; left--) {
-      last += readPositive(reader);
-      if (!Number.isSafeInteger(last)) throw new CodecError("a dot beyond all counters");
-      counters.push(last);
-    }
-    return counters;
-  },
-};
-const vectors = maps(replicas, positive);
-const clouds = maps(replicas, ascending);
+  }
+}
+
+function decodeContext(reader: ByteReader): CausalContext {
+  const vector: Events[] = [];
+  for (let left = counts.decode(reader); left > 0; left--)
+    vector.push({ replica: readReplica(reader, vector), upTo: readPositive(reader), beyond: NONE });
+  const cloud: Events[] = [];
+  for (let left = counts.decode(reader); left > 0; left--) {
+    const replica = readReplica(reader, cloud);
+    const beyond = readCounters(reader);
+    if (beyond[0]! <= (eventsOf(vector, replica)?.upTo ?? 0) + 1)
+      throw new CodecError(`a dot of replica ${replica} belongs into the vector`);
+    cloud.push({ replica, upTo: 0, beyond });
+  }
+  return joinContexts(vector, cloud);
+}
+
+function readReplica(reader: ByteReader, before: CausalContext): ReplicaId {
+  const replica = replicas.decode(reader);
+  if (replica <= (before.at(-1)?.replica ?? 0))
+    throw new CodecError(`keys out of order at offset ${reader.offset}`);
+  return replica;
+}
+
+function readCounters(reader: ByteReader): readonly number[] {
+  const counters: number[] = [];
+  let last = 0;
+  for (let left = readPositive(reader); left > 0; left--) {
+    last += readPositive(reader);
+    if (!Number.isSafeInteger(last)) throw new CodecError("a dot beyond all counters");
+    counters.push(last);
+  }
+  return counters;
+}
 
 /** Sets of events under union. */
 export const causalContexts: Lattice<CausalContext> = lattice({
@@ -150,16 +206,6 @@ export const causalContexts: Lattice<CausalContext> = lattice({
   bottom: EMPTY_CONTEXT,
   join: joinContexts,
   leq: (left, right) => contains(right, left),
-  encode(writer, context) {
-    vectors.encode(writer, context.vector);
-    clouds.encode(writer, context.cloud);
-  },
-  decode(reader) {
-    const vector = vectors.decode(reader);
-    const cloud = clouds.decode(reader);
-    for (const [replica, counters] of cloud)
-      if (counters[0]! <= (vector.get(replica) ?? 0) + 1)
-        throw new CodecError(`a dot of replica ${replica} belongs into the vector`);
-    return { vector, cloud };
-  },
+  encode: encodeContext,
+  decode: decodeContext,
 });

@@ -10,7 +10,15 @@
  * is part of the meta, because what a merge does depends on it.
  */
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
-import { type CausalContext, causalContexts, cloudSize, counts, type Dot, knows } from "../lattices/index.ts";
+import {
+  type CausalContext,
+  causalContexts,
+  cloudSize,
+  counts,
+  type Dot,
+  knows,
+  withoutCloud,
+} from "../lattices/index.ts";
 import { decodeScopes, encodeScopes, type Scope } from "./delta.ts";
 import { indexId } from "./items.ts";
 
@@ -45,7 +53,7 @@ export class Hearsay {
 
   /** After the join of all that the sender had in `scopes` and at the `points` (addresses). */
   remember(scopes: readonly Scope[], points: Iterable<string>, sender: CausalContext): void {
-    const context = cloudSize(sender) > MAX_CLOUD ? { vector: sender.vector, cloud: new Map() } : sender;
+    const context = cloudSize(sender) > MAX_CLOUD ? withoutCloud(sender) : sender;
     const ranges = united([...scopes]);
     const about = [...ranges];
     for (const address of points)

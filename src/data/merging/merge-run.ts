@@ -86,8 +86,8 @@ export class DeltaMerge {
     return size > this.#maxCloud && size > cloudSize(this.#meta.context);
   }
 
-  *#dots(): Iterable<Dot> {
-    for (const { kind, store } of this.#delta.items) yield* storesOf(kind).dots(store);
+  #dots(): readonly Dot[] {
+    return this.#delta.items.flatMap(({ kind, store }) => storesOf(kind).dots(store));
   }
 
   #joinItem({ address, kind, key, store }: Item, known: CausalContext, context: CausalContext): void {
