@@ -8,6 +8,8 @@ export class Remembered {
   readonly #limit: number;
   /** In the order in which they were last heard of. */
   readonly #ids = new Set<RumorId>();
+  /** Goes on where it was: a new iterator would have to skip the places of all that were forgotten. */
+  #oldest: Iterator<RumorId, undefined> | null = null;
 
   constructor(limit: number) {
     this.#limit = limit;
@@ -25,9 +27,7 @@ export class Remembered {
     this.#ids.delete(id);
     this.#ids.add(id);
     if (this.#ids.size <= this.#limit) return;
-    for (const oldest of this.#ids) {
-      this.#ids.delete(oldest);
-      return;
-    }
+    this.#oldest ??= this.#ids.values();
+    this.#ids.delete(this.#oldest.next().value!);
   }
 }
