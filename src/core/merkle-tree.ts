@@ -57,12 +57,17 @@ export class MerkleTree {
   update(key: Uint8Array, before: Uint8Array | null, after: Uint8Array | null): void {
     const from = before === null ? NO_ENTRY : this.#entry(key, before);
     const to = after === null ? NO_ENTRY : this.#entry(key, after);
-    this.replace(this.leafOf(key), from, to);
+    this.flip(this.leafOf(key), from.high ^ to.high, from.low ^ to.low);
   }
 
-  /** As `update`, for who knows the key's leaf and the hashes of its entries already; `NO_ENTRY`: is not there. */
-  replace(leaf: number, before: Hash64, after: Hash64): void {
-    this.#change(leaf, before.high ^ after.high, before.low ^ after.low);
+  /** As `update`, for who knows the key's leaf: `high` and `low` are the XOR of the hashes of its entries before and after. */
+  flip(leaf: number, high: number, low: number): void {
+    const { fanout } = this.shape;
+    for (let node = this.firstLeaf + leaf; ; node = ((node - 1) / fanout) | 0) {
+      this.#hashes[2 * node]! ^= high;
+      this.#hashes[2 * node + 1]! ^= low;
+      if (node === 0) return;
+    }
   }
 
   /** What is hashed for an entry: the key with its length before it, and the version. */
@@ -74,7 +79,7 @@ export class MerkleTree {
   restore(leaf: number, hash: Hash64): void {
     invariant(leaf >= 0 && leaf < this.leaves, () => `no leaf ${leaf}`);
     const before = this.hashOf(this.firstLeaf + leaf);
-    this.#change(leaf, hash.high ^ before.high, hash.low ^ before.low);
+    this.flip(leaf, hash.high ^ before.high, hash.low ^ before.low);
   }
 
   /** Forgets all entries. */
@@ -116,6 +121,13 @@ export class MerkleTree {
     return { high: this.#hashes[2 * node]!, low: this.#hashes[2 * node + 1]! };
   }
 
+  /** Writes the hash of a leaf into eight bytes, big endian; false if it is zero. */
+  copyLeaf(leaf: number, bytes: Uint8Array): boolean {
+    const at = 2 * (this.firstLeaf + leaf);
+    for (let i = 0; i < 8; i++) bytes[i] = this.#hashes[at + (i >> 2)]! >>> (24 - 8 * (i & 3));
+    return this.#hashes[at] !== 0 || this.#hashes[at + 1] !== 0;
+  }
+
   get root(): Hash64 {
     return this.hashOf(0);
   }
@@ -128,15 +140,6 @@ export class MerkleTree {
   childrenOf(node: number): Uint32Array {
     const first = this.firstChildOf(node);
     return this.#hashes.slice(2 * first, 2 * (first + this.shape.fanout));
-  }
-
-  #change(leaf: number, high: number, low: number): void {
-    const { fanout } = this.shape;
-    for (let node = this.firstLeaf + leaf; ; node = Math.floor((node - 1) / fanout)) {
-      this.#hashes[2 * node]! ^= high;
-      this.#hashes[2 * node + 1]! ^= low;
-      if (node === 0) return;
-    }
   }
 
   /** The key's length is part of it: what is key and what is version cannot be mistaken. */

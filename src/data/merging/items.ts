@@ -13,7 +13,7 @@ import { MerkleTree, NO_ENTRY } from "../../core/merkle-tree.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../core/records.ts";
 import { u64 } from "../header.ts";
 import { fromBytes } from "../lattices/index.ts";
-import { inPieces } from "../work.ts";
+import { inPieces, PIECE } from "../work.ts";
 import { type Kind, MEMBER, type Span, STAMPED, STRING } from "./address.ts";
 import { Ages } from "./ages.ts";
 import { type Cell, expiryOf, SMALL_BYTES } from "./cells.ts";
@@ -60,10 +60,14 @@ export interface Held {
   store: Store | null;
   /** Of the record: whether there is one, what the tree has of it, and the expiry under which it is indexed. */
   stored: boolean;
-  entry: Hash64;
+  /** The halves of that hash, signed: so they take no memory of their own. */
+  high: number;
+  low: number;
   expiry: number;
-  /** Where its address lies in the order of the tree's leaves. */
+  /** Where its address lies in the order of the tree's leaves; signed too. */
   readonly place: number;
+  /** Of its leaf's record. */
+  readonly leafId: string;
   /** The record is to be written. */
   changed: boolean;
 }
@@ -143,15 +147,19 @@ export class Items {
     if (known !== undefined) return known;
     const bytes = this.bytes(address);
     const store = decode(kind, bytes);
+    const entry = bytes === undefined ? NO_ENTRY : this.#entryOf(address, bytes);
+    const place = placeOf(address);
     const held: Held = {
       address,
       kind,
       key,
       store,
       stored: bytes !== undefined,
-      entry: bytes === undefined ? NO_ENTRY : this.#entryOf(address, bytes),
+      high: entry.high | 0,
+      low: entry.low | 0,
       expiry: canExpire(kind) ? expiryOf(store as Cell) : 0,
-      place: placeOf(address),
+      place: place | 0,
+      leafId: u32(this.tree.leafAt(place)),
       changed: false,
     };
     if (kind === MEMBER) this.#members.set(address, held);
@@ -176,10 +184,16 @@ export class Items {
 
   /** Writes the records of what has changed. */
   *commit(): Generator<void, void, unknown> {
-    yield* inPieces(this.#changed, (held) => this.#write(held));
+    const changed = this.#changed;
     this.#changed = [];
-    yield* inPieces(this.#changedHeaders, (header) => this.#writeHeader(header));
-    if (this.#changedHeaders.length > 0) this.#changedHeaders = [];
+    for (let at = 0; at < changed.length; at++) {
+      if (at > 0 && at % PIECE === 0) yield;
+      this.#write(changed[at]!);
+    }
+    if (this.#changedHeaders.length > 0) {
+      yield* inPieces(this.#changedHeaders, (header) => this.#writeHeader(header));
+      this.#changedHeaders = [];
+    }
     if (this.#members.size > 0) this.#members.clear();
     this.#cells.age();
     this.#headers.age();
@@ -211,7 +225,7 @@ export class Items {
     const bytes = length > SMALL_BYTES ? entry.subarray(start) : entry.slice(start);
     const hash = this.tree.hashEntry(entry);
     if (!keepsDecoded(store, length)) held.store = null;
-    if (held.stored && sameHash(hash, held.entry) && equal(bytes, this.bytes(address)!)) return;
+    if (held.stored && hasEntry(held, hash) && equal(bytes, this.bytes(address)!)) return;
     this.#records.put(ITEMS, address, bytes);
     if (!held.stored) this.#records.put(INDEX, u32(place) + address, NOTHING);
     held.stored = true;
@@ -225,20 +239,15 @@ export class Items {
     return this.tree.hashEntry(writer.finish());
   }
 
-  #noteInTree(held: Held, entry: Hash64): void {
+  #noteInTree(held: Held, { high, low }: Hash64): void {
     const { tree } = this;
-    const leaf = tree.leafAt(held.place);
-    tree.replace(leaf, held.entry, entry);
-    held.entry = entry;
-    const { high, low } = tree.hashOf(tree.firstLeaf + leaf);
-    if (high === 0 && low === 0) {
-      this.#records.delete(LEAVES, u32(leaf));
-      return;
-    }
+    const leaf = tree.leafAt(held.place >>> 0);
+    tree.flip(leaf, held.high ^ high, held.low ^ low);
+    held.high = high | 0;
+    held.low = low | 0;
     const bytes = new Uint8Array(8);
-    putU32(bytes, 0, high);
-    putU32(bytes, 4, low);
-    this.#records.put(LEAVES, u32(leaf), bytes);
+    if (tree.copyLeaf(leaf, bytes)) this.#records.put(LEAVES, held.leafId, bytes);
+    else this.#records.delete(LEAVES, held.leafId);
   }
 
   #header(key: string): Header {
@@ -298,14 +307,8 @@ function keepsDecoded(store: Store, length: number): boolean {
   return !("writes" in store) || store.writes.every(({ value: { value } }) => value.length <= SMALL_BYTES);
 }
 
-const sameHash = (a: Hash64, b: Hash64): boolean => a.high === b.high && a.low === b.low;
-
-function putU32(bytes: Uint8Array, at: number, value: number): void {
-  bytes[at] = value >>> 24;
-  bytes[at + 1] = value >>> 16;
-  bytes[at + 2] = value >>> 8;
-  bytes[at + 3] = value;
-}
+const hasEntry = (held: Held, { high, low }: Hash64): boolean =>
+  held.high === (high | 0) && held.low === (low | 0);
 
 const placeOf = (address: string): number => hash64(binaryBytes(address), SHAPE.seed).high;
 

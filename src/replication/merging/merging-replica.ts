@@ -409,7 +409,7 @@ export class MergingReplica implements Hosted {
   #step(input: Input): void {
     if (this.#failure !== null || this.#closed) return;
     this.#stepper.step(input);
-    if (this.isReady && !this.#wasReady) {
+    if (!this.#wasReady && this.isReady) {
       this.#wasReady = true;
       this.#host.onReady(this);
     }
