@@ -4,25 +4,27 @@ import { KvorumError } from "../../core/errors.ts";
 import type { Codec, Lattice } from "./lattice.ts";
 import { chain } from "./pointwise.ts";
 
+/** A whole number of any size: a `number` if that is safe, and only then. V8 converts between the two outside of compiled code. */
+export type Amount = number | bigint;
+
 /** What one replica may add in all: far above Redis' 64 bits, and few enough bytes for a bound on the state. */
 export const MAX_ADDED = 2n ** 126n;
 
-/** LEB128 as in core, without its limit. Up to here it is the same, and numbers are much faster than bigints. */
-const SAFE = BigInt(Number.MAX_SAFE_INTEGER);
 /** Bytes of seven bits each that a safe number fits into, whatever they are. */
 const SAFE_BYTES = 7;
 
-const amounts: Codec<bigint> = {
-  encode(writer: ByteWriter, value: bigint): void {
-    if (value <= SAFE) {
-      writer.varint(Number(value));
+/** LEB128 as in core, without its limit. */
+const amounts: Codec<Amount> = {
+  encode(writer: ByteWriter, value: Amount): void {
+    if (typeof value === "number") {
+      writer.varint(value);
       return;
     }
     let rest = value;
     for (; rest >= 0x80n; rest >>= 7n) writer.u8(Number(rest & 0x7fn) | 0x80);
     writer.u8(Number(rest));
   },
-  decode(reader: ByteReader): bigint {
+  decode(reader: ByteReader): Amount {
     let small = 0;
     let scale = 1;
     for (let bytes = 0; bytes < SAFE_BYTES; bytes++) {
@@ -31,9 +33,9 @@ const amounts: Codec<bigint> = {
       scale *= 0x80;
       if (byte >= 0x80) continue;
       if (byte === 0 && bytes > 0) throw new CodecError("an amount in more bytes than it needs");
-      return BigInt(small);
+      return small;
     }
-    return decodeLarge(reader, BigInt(small));
+    return amountOf(decodeLarge(reader, BigInt(small)));
   },
 };
 
@@ -50,16 +52,32 @@ function decodeLarge(reader: ByteReader, low: bigint): bigint {
 }
 
 /** Amounts under maximum. */
-export const greatestAmount: Lattice<bigint> = chain(
+export const greatestAmount: Lattice<Amount> = chain<Amount>(
   "greatest amount",
-  0n,
+  0,
   (left, right) => (left < right ? -1 : left > right ? 1 : 0),
   amounts,
 );
 
+function amountOf(value: bigint): Amount {
+  const small = Number(value);
+  return Number.isSafeInteger(small) ? small : value;
+}
+
+/** Exact, whatever their signs and sizes. */
+export function sumOf(left: Amount, right: Amount): Amount {
+  if (typeof left === "number" && typeof right === "number" && Number.isSafeInteger(left + right))
+    return left + right;
+  return amountOf(BigInt(left) + BigInt(right));
+}
+
+/** Never minus zero, which V8 keeps in no small integer. */
+export const negated = (amount: Amount): Amount => (typeof amount === "number" ? 0 - amount : -amount);
+
 /** Throws `too-large` over `MAX_ADDED`. */
-export function addAmounts(left: bigint, right: bigint): bigint {
-  const sum = left + right;
-  if (sum > MAX_ADDED) throw new KvorumError("too-large", "The replica's share of the counter is used up.");
+export function addAmounts(left: Amount, right: Amount): Amount {
+  const sum = sumOf(left, right);
+  if (typeof sum === "bigint" && sum > MAX_ADDED)
+    throw new KvorumError("too-large", "The replica's share of the counter is used up.");
   return sum;
 }

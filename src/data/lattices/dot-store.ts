@@ -27,22 +27,32 @@ export interface Written<V> {
 /** Values by the dot that wrote them, ascending: the papers' DotFun. */
 export type DotFun<V> = readonly Written<V>[];
 
+const NONE: readonly never[] = [];
+
+/** `push` for a list that is being made. Most have one element or none, and the first `push` would make room for 17. */
+export function appended<T>(list: readonly T[], element: T): readonly T[] {
+  if (list.length === 0) return [element];
+  (list as T[]).push(element);
+  return list;
+}
+
 export function dotFun<V>(values: Lattice<V>): DotStore<DotFun<V>> {
   return {
-    empty: [],
+    empty: NONE,
     isEmpty: (store) => store.length === 0,
-    dots: (store) => store.map((written) => written.dot),
+    dots: (store) => (store.length === 0 ? NONE : store.map((written) => written.dot)),
     join(left, leftKnows, right, rightKnows) {
-      const joined: Written<V>[] = [];
+      let joined: DotFun<V> = NONE;
       let l = 0;
       let r = 0;
       while (l < left.length || r < right.length) {
-        const mine = left[l];
-        const other = right[r];
+        const mine = l < left.length ? left[l] : undefined;
+        const other = r < right.length ? right[r] : undefined;
         const order = mine === undefined ? 1 : other === undefined ? -1 : compareDots(mine.dot, other.dot);
-        if (order === 0) joined.push({ dot: mine!.dot, value: values.join(mine!.value, other!.value) });
-        else if (order < 0 && !knows(rightKnows, mine!.dot)) joined.push(mine!);
-        else if (order > 0 && !knows(leftKnows, other!.dot)) joined.push(other!);
+        if (order === 0)
+          joined = appended(joined, { dot: mine!.dot, value: values.join(mine!.value, other!.value) });
+        else if (order < 0 && !knows(rightKnows, mine!.dot)) joined = appended(joined, mine!);
+        else if (order > 0 && !knows(leftKnows, other!.dot)) joined = appended(joined, other!);
         if (order <= 0) l++;
         if (order >= 0) r++;
       }
@@ -63,12 +73,12 @@ export function dotFun<V>(values: Lattice<V>): DotStore<DotFun<V>> {
       }
     },
     decode(reader) {
-      const store: Written<V>[] = [];
+      let store: DotFun<V> = NONE;
       for (let left = counts.decode(reader); left > 0; left--) {
         const dot = { replica: replicas.decode(reader), counter: readPositive(reader) };
         const last = store.at(-1);
         if (last !== undefined && compareDots(last.dot, dot) >= 0) throw new CodecError("dots out of order");
-        store.push({ dot, value: values.decode(reader) });
+        store = appended(store, { dot, value: values.decode(reader) });
       }
       return store;
     },
@@ -87,13 +97,16 @@ export function changed<V>(
   written: DotFun<V>,
   replaced: readonly Dot[],
 ): readonly Written<V>[] {
-  const kept =
-    store.length === 0 || replaced.length === 0
-      ? store
-      : store.filter(({ dot }) => !replaced.some((other) => compareDots(dot, other) === 0));
+  let kept: DotFun<V> = NONE;
+  for (const one of store) if (!includesDot(replaced, one.dot)) kept = appended(kept, one);
   if (kept.length === 0) return written;
   if (written.length === 0) return kept;
   return [...kept, ...written].sort((left, right) => compareDots(left.dot, right.dot));
+}
+
+function includesDot(dots: readonly Dot[], dot: Dot): boolean {
+  for (const other of dots) if (compareDots(dot, other) === 0) return true;
+  return false;
 }
 
 /** What an operation writes, under the dot that it was given or under none, and the dots that it replaces. */

@@ -4,18 +4,19 @@
  * away the subtotals that it has seen. An addition concurrent with the removal wins, and brings its replica's own
  * subtotal with it: nothing is ever counted twice, but what that replica had added before comes back too.
  */
-import { addAmounts, greatestAmount } from "./amounts.ts";
-import { type DotFun, dotFun, type Mutation } from "./dot-store.ts";
+import { addAmounts, type Amount, greatestAmount, negated, sumOf } from "./amounts.ts";
+import type { Dot } from "./causal-context.ts";
+import { appended, type DotFun, dotFun, type Mutation } from "./dot-store.ts";
 import { lattice } from "./lattice.ts";
 
 export interface Subtotal {
-  readonly added: bigint;
-  readonly taken: bigint;
+  readonly added: Amount;
+  readonly taken: Amount;
 }
 
 const subtotals = lattice<Subtotal>({
   name: "subtotal",
-  bottom: { added: 0n, taken: 0n },
+  bottom: { added: 0, taken: 0 },
   join: (left, right) => ({
     added: greatestAmount.join(left.added, right.added),
     taken: greatestAmount.join(left.taken, right.taken),
@@ -33,21 +34,25 @@ const subtotals = lattice<Subtotal>({
 
 export const counterStores = dotFun(subtotals);
 
-export function counterValue(store: DotFun<Subtotal>): bigint {
-  return store.reduce((sum, { value }) => sum + value.added - value.taken, 0n);
+export function counterValue(store: DotFun<Subtotal>): Amount {
+  let sum: Amount = 0;
+  for (const { value } of store) sum = sumOf(sum, sumOf(value.added, negated(value.taken)));
+  return sum;
 }
 
 /** Adds `by`, which may be negative. Throws `too-large` as `addAmounts`. */
-export function counting(by: bigint): Mutation<DotFun<Subtotal>> {
+export function counting(by: Amount): Mutation<DotFun<Subtotal>> {
   return (store, dot) => {
-    const own = store.filter((written) => written.dot.replica === dot.replica);
     let { added, taken } = subtotals.bottom;
-    for (const { value } of own) {
+    let replaced: readonly Dot[] = [];
+    for (const { dot: before, value } of store) {
+      if (before.replica !== dot.replica) continue;
       added = addAmounts(added, value.added);
       taken = addAmounts(taken, value.taken);
+      replaced = appended(replaced, before);
     }
     const value =
-      by >= 0n ? { added: addAmounts(added, by), taken } : { added, taken: addAmounts(taken, -by) };
-    return { store: [{ dot, value }], replaced: own.map((written) => written.dot) };
+      by >= 0 ? { added: addAmounts(added, by), taken } : { added, taken: addAmounts(taken, negated(by)) };
+    return { store: [{ dot, value }], replaced };
   };
 }

@@ -14,6 +14,7 @@ import {
   lwwElements,
   lwwElementSets,
   lwwRemove,
+  fromBytes,
   MAX_ADDED,
   maxRegisters,
   minRegisters,
@@ -117,13 +118,22 @@ describe("counters that can be removed", () => {
   const { join, bottom } = counters;
   const count = (state: typeof bottom, replica: typeof A, by: bigint) =>
     change(counterStores, state, replica, "k", counting(by));
-  const value = (state: typeof bottom): bigint => counterValue(state.store.get("k") ?? []);
+  const value = (state: typeof bottom): bigint => BigInt(counterValue(state.store.get("k") ?? []));
 
   test("two sides of a partition count on, and nothing is lost or counted twice", () => {
     const right = count(bottom, B, -3n);
     const healed = join(count(bottom, A, 5n), right);
     expect(value(healed)).toBe(2n);
     expect(value(join(healed, right))).toBe(2n);
+  });
+
+  test("sums are exact on both sides of 2^53, and come back from their bytes as they were", () => {
+    for (const first of [2n ** 49n, 2n ** 53n - 2n, 2n ** 53n - 1n, 2n ** 53n, -(2n ** 53n) + 1n])
+      for (const second of [1, 2, -1, -2]) {
+        const state = change(counterStores, count(bottom, A, first), A, "k", counting(second));
+        expect(value(state)).toBe(first + BigInt(second));
+        expect(fromBytes(counters, toBytes(counters, state))).toEqual(state);
+      }
   });
 
   test("no replica adds more than its limit", () => {

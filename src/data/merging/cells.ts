@@ -7,6 +7,7 @@
  */
 import { binaryBytes } from "../../core/bytes.ts";
 import {
+  type Amount,
   chain,
   changed,
   type Codec,
@@ -23,6 +24,7 @@ import {
   type Stamp,
   stamps,
   type Subtotal,
+  sumOf,
 } from "../lattices/index.ts";
 import { parseInteger } from "../numbers.ts";
 import { replicaId } from "../../core/ids.ts";
@@ -69,7 +71,7 @@ const writes = dotFun(
 );
 
 export const cells: DotStore<Cell> = {
-  empty: { writes: [], counts: [] },
+  empty: { writes: writes.empty, counts: counterStores.empty },
   isEmpty: (cell) => cell.writes.length === 0 && cell.counts.length === 0,
   dots(cell) {
     if (cell.writes.length === 0) return counterStores.dots(cell.counts);
@@ -104,8 +106,10 @@ function withoutReplaced({ writes: register, counts: subtotals }: Cell): Cell {
 
 /** Dots ascend, so that the last one of a replica is its newest. */
 function newestOfEach<V>(store: DotFun<V>): DotFun<V> {
-  if (store.length < 2) return store;
-  return store.filter(({ dot }, at) => store[at + 1]?.dot.replica !== dot.replica);
+  for (let next = 1; next < store.length; next++)
+    if (store[next]!.dot.replica === store[next - 1]!.dot.replica)
+      return store.filter(({ dot }, at) => store[at + 1]?.dot.replica !== dot.replica);
+  return store;
 }
 
 /** The cell after a change that was made on it here: see `changed`. */
@@ -141,17 +145,17 @@ export function textOf(cell: Cell): Uint8Array | undefined {
 }
 
 /** What the cell comes to as a number; undefined when its register is no integer. */
-export function numberOf(cell: Cell): bigint | undefined {
+export function numberOf(cell: Cell): Amount | undefined {
   const write = shown(cell);
   const base = write === undefined ? 0 : parseInteger(write.value);
-  return base === undefined ? undefined : BigInt(base) + counterValue(cell.counts);
+  return base === undefined ? undefined : sumOf(base, counterValue(cell.counts));
 }
 
 /** Replaces all that is seen. */
 export function writing(value: Uint8Array, expiry: number, stamp: Stamp): Mutation<Cell> {
   const kept = own(value);
   return (cell, dot) => ({
-    store: { writes: [{ dot, value: { stamp, value: kept, expiry } }], counts: [] },
+    store: { writes: [{ dot, value: { stamp, value: kept, expiry } }], counts: counterStores.empty },
     replaced: cells.dots(cell),
   });
 }
@@ -162,7 +166,7 @@ const own = (value: Uint8Array): Uint8Array => (value.length > SMALL_BYTES ? val
 export function resolving(value: Uint8Array, stamp: Stamp, seen: (dot: Dot) => boolean): Mutation<Cell> {
   const kept = own(value);
   return (cell, dot) => ({
-    store: { writes: [{ dot, value: { stamp, value: kept, expiry: 0 } }], counts: [] },
+    store: { writes: [{ dot, value: { stamp, value: kept, expiry: 0 } }], counts: counterStores.empty },
     replaced: cells.dots(cell).filter(seen),
   });
 }
@@ -170,16 +174,19 @@ export function resolving(value: Uint8Array, stamp: Stamp, seen: (dot: Dot) => b
 /** Writes the register anew with another expiry. The counter stays as it is: to fold it in would count it twice. */
 export function expiring(expiry: number, stamp: Stamp): Mutation<Cell> {
   return (cell, dot) => ({
-    store: { writes: [{ dot, value: { stamp, value: shown(cell)?.value ?? ZERO, expiry } }], counts: [] },
+    store: {
+      writes: [{ dot, value: { stamp, value: shown(cell)?.value ?? ZERO, expiry } }],
+      counts: counterStores.empty,
+    },
     replaced: writes.dots(cell.writes),
   });
 }
 
 const ZERO = binaryBytes("0");
 
-export function adding(by: bigint): Mutation<Cell> {
+export function adding(by: Amount): Mutation<Cell> {
   return (cell, dot: Dot) => {
     const { store, replaced } = counting(by)(cell.counts, dot);
-    return { store: { writes: [], counts: store }, replaced };
+    return { store: { writes: writes.empty, counts: store }, replaced };
   };
 }

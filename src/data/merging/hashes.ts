@@ -6,7 +6,7 @@ import { integerArg, keyArg } from "../arguments.ts";
 import type { Args } from "../contract.ts";
 import { VALUE_TOO_LARGE, WOULD_OVERFLOW, wrongArity } from "../failures.ts";
 import { fromBytes } from "../lattices/index.ts";
-import { fitting } from "../numbers.ts";
+import { addIntegers } from "../numbers.ts";
 import { inPieces, mapped, type Work } from "../work.ts";
 import { FIELD, type SCORE, splitAddress } from "./address.ts";
 import { adding, cells, numberOf } from "./cells.ts";
@@ -71,11 +71,11 @@ function hincrby(work: Writing, args: Args): Reply {
   const part = keyArg(args, 1);
   if (part.length > work.maxValueBytes) return VALUE_TOO_LARGE;
   const cell = work.cell(key, FIELD, part);
-  const value = cell === undefined ? 0n : numberOf(cell);
+  const value = cell === undefined ? 0 : numberOf(cell);
   if (value === undefined) return NOT_AN_INTEGER_FIELD;
-  const sum = fitting(value + BigInt(by));
+  const sum = addIntegers(value, by);
   if (sum === undefined) return WOULD_OVERFLOW;
-  work.changeCell(key, FIELD, part, adding(BigInt(by)));
+  work.changeCell(key, FIELD, part, adding(by));
   return sum;
 }
 

@@ -8,7 +8,8 @@ import type { Args } from "../contract.ts";
 import { parseDecrement } from "../counters.ts";
 import { EXPIRY_UNITS, type ExpiryUnit, positiveExpireMoment } from "../expiry-time.ts";
 import { NOT_AN_INTEGER, VALUE_TOO_LARGE, WOULD_OVERFLOW, wrongArity } from "../failures.ts";
-import { fitting } from "../numbers.ts";
+import { negated } from "../lattices/index.ts";
+import { addIntegers, type Int } from "../numbers.ts";
 import { parseStringOptions } from "../string-options.ts";
 import { parseSpan, partOf } from "../string-parts.ts";
 import { inPieces, type Work } from "../work.ts";
@@ -104,13 +105,13 @@ function* mset(work: Writing, args: Args): Work {
   return OK;
 }
 
-function add(work: Writing, key: string, by: bigint): Reply {
+function add(work: Writing, key: string, by: Int): Reply {
   if (isMonotonic(work.conflicts)) return NO_INCREMENTS;
   const cell = work.string(key);
   if (cell instanceof Failure) return cell;
-  const value = cell === undefined ? 0n : numberOf(cell);
+  const value = cell === undefined ? 0 : numberOf(cell);
   if (value === undefined) return NOT_AN_INTEGER;
-  const sum = fitting(value + by);
+  const sum = addIntegers(value, by);
   if (sum === undefined) return WOULD_OVERFLOW;
   // What is due is gone for this replica: it may not be added to.
   if (cell === undefined) work.remove(key, STRING);
@@ -120,12 +121,12 @@ function add(work: Writing, key: string, by: bigint): Reply {
 
 function incrby(work: Writing, args: Args): Reply {
   const by = integerArg(args[1]!);
-  return by instanceof Failure ? by : add(work, keyArg(args, 0), BigInt(by));
+  return by instanceof Failure ? by : add(work, keyArg(args, 0), by);
 }
 
 function decrby(work: Writing, args: Args): Reply {
   const by = parseDecrement(args[1]!);
-  return by instanceof Failure ? by : add(work, keyArg(args, 0), -BigInt(by));
+  return by instanceof Failure ? by : add(work, keyArg(args, 0), negated(by));
 }
 
 const getrange: MergingCommand = {
@@ -163,8 +164,8 @@ export const stringCommands: Readonly<Record<string, MergingCommand>> = {
   setex: setExpiring("setex", EXPIRY_UNITS.ex),
   psetex: setExpiring("psetex", EXPIRY_UNITS.px),
   mset: { access: "write", ranges: (look, args) => rangesOfSet(look, everyOther(args)), run: mset },
-  incr: { access: "write", run: (work, args) => add(work, keyArg(args, 0), 1n) },
-  decr: { access: "write", run: (work, args) => add(work, keyArg(args, 0), -1n) },
+  incr: { access: "write", run: (work, args) => add(work, keyArg(args, 0), 1) },
+  decr: { access: "write", run: (work, args) => add(work, keyArg(args, 0), -1) },
   incrby: { access: "write", run: incrby },
   decrby: { access: "write", run: decrby },
 };
