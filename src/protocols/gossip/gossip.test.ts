@@ -54,6 +54,19 @@ describe("rumors", () => {
     for (const id of [2, 3]) expect(group.host(id).machine!.lastIndex).toBe(2);
   });
 
+  test("what is too much for one rumor comes in several, and a long delta after those before it", () => {
+    const group = cluster([1, 2, 3], { maxRumorBytes: 300, interval: 60_000, maxInterval: 60_000 });
+    for (let at = 10; at < 16; at++) group.write(1, "add", `e${at}`);
+    group.run(60);
+    expect(group.difference()).toBe(null);
+    const before = group.host(2).machine!.lastIndex;
+    expect(before).toBe(2);
+    for (const element of ["short", "long7", "last"]) group.write(1, "add", element);
+    group.run(60);
+    expect([...group.host(2).state.elements.keys()].slice(-3)).toEqual(["short", "long7", "last"]);
+    expect(group.host(2).machine!.lastIndex).toBe(before + 3);
+  });
+
   test("a shard without writes sets no rumor timer", () => {
     const group = cluster([1, 2, 3]);
     group.write(1, "add", "x");
