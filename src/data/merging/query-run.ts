@@ -4,7 +4,7 @@ import { hash64, type Hash64 } from "../../core/hash64.ts";
 import type { StateAnswer, StateQuery } from "../../core/merging.ts";
 import type { LoadedRange } from "../../core/records.ts";
 import type { CommandCall } from "../contract.ts";
-import { atOnce, inPieces, isWork, mapped } from "../work.ts";
+import { atOnce, inPieces, isWork, mapped, PIECE } from "../work.ts";
 import { splitAddress } from "./address.ts";
 import type { ReadCommand, Look } from "./look.ts";
 import type { LoadStep, QueryRun, ReadDone } from "./contract.ts";
@@ -27,21 +27,26 @@ class ReadingWalk {
     this.#items = items;
   }
 
-  addresses(): string[] {
+  addresses(): readonly string[] {
+    if (this.walk.found.length === 0) return this.reading.points;
     return [...new Set([...this.reading.points, ...this.walk.found.map(({ address }) => address)])].sort();
   }
 
   /** Equal, but for an accident, if and only if the items are. */
   *digest(): Generator<void, Hash64, unknown> {
-    const writer = new ByteWriter();
-    yield* inPieces(this.addresses(), (address) => {
+    const addresses = this.addresses();
+    // All are read first: a disk that fails must leave nothing in the common writer, which others also use during a pause.
+    const records = yield* mapped(addresses, (address) => this.#items.bytes(address) ?? NOTHING);
+    const writer = addresses.length > PIECE ? new ByteWriter() : common;
+    yield* inPieces(addresses, (address, at) => {
       writer.binary(address);
-      writer.bytes(this.#items.bytes(address) ?? NOTHING);
+      writer.bytes(records[at]!);
     });
     return hash64(writer.finish());
   }
 }
 
+const common = new ByteWriter(1024, { slabs: true });
 const NOTHING = new Uint8Array(0);
 
 /** Runs the command, and then looks again at what it looked at, if that is asked for. */

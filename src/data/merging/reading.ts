@@ -34,8 +34,9 @@ export class Trace {
   }
 }
 
+const writer = new ByteWriter();
+
 export function encodeReading({ points, scopes }: Reading): Uint8Array {
-  const writer = new ByteWriter();
   writer.varint(points.length);
   for (const point of points) writer.binary(point);
   encodeScopes(writer, scopes);
