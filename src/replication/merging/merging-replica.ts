@@ -566,10 +566,9 @@ export class MergingReplica implements Hosted {
         });
         break;
       }
-      case "merge": {
+      case "merge":
         this.#resume(this.#mergeOf(entry.delta), ({ taken }) => this.#applied(entry.index, null, taken));
         break;
-      }
       case "adopt":
         this.#state.adopt(entry.context);
         this.#applied(entry.index, null, true);
