@@ -192,6 +192,21 @@ describe("a store of LevelDB", () => {
     tables.close();
   });
 
+  test("a table that was written under watch is watched from when the manifest changes", async () => {
+    const names = await fresh();
+    const bytes = await readFile(oneOf(names, /\.ldb$/));
+    const tables = new TableWatch(folder, (error) => expect.fail(error.message));
+    const told = new Promise((found) => tables.onDamage(found));
+    const file = join(folder, "999999.ldb");
+    await writeFile(file, bytes.subarray(0, 100));
+    await appendFile(file, bytes.subarray(100));
+    await appendFile(oneOf(names, /^MANIFEST/), "x");
+    await utimes(folder, 1, 1);
+    await appendFile(file, "x");
+    expect(await told).toMatchObject({ file: "999999.ldb", why: "the end of the table is not there" });
+    tables.close();
+  });
+
   test("an open store answers nothing from a table that has changed, nor does the next one", async () => {
     await fresh();
     const store = await new Promise<Store>((done, failed) => {

@@ -28,6 +28,8 @@ interface Seen {
 export class TableWatch {
   readonly #folder: string;
   readonly #finished = new Map<string, Seen>();
+  /** The table that was last found without an end. */
+  #growing: string | null = null;
   readonly #watcher: FSWatcher | null;
   #found: FileDamage | null = null;
   #report: ((damage: FileDamage) => void) | null = null;
@@ -52,13 +54,25 @@ export class TableWatch {
   #watch(unwatched: (error: Error) => void): FSWatcher | null {
     try {
       const watcher = watch(this.#folder, { persistent: false }, (_, name) => {
-        if (name !== null) this.#look(name);
+        if (name !== null) this.#changed(name);
       });
       return watcher.on("error", unwatched);
     } catch (error) {
       unwatched(error as Error);
       return null;
     }
+  }
+
+  /**
+   * Each block of a table that is being written raises an event, faster than the file can be looked at: that would hold up the event loop for as long as
+   * a merge lasts. So it is looked at again when LevelDB turns to another table or to its manifest, which it does before it reads records from the new one.
+   */
+  #changed(name: string): void {
+    const growing = this.#growing;
+    if (name === growing || fileNumber(name, "log") !== null) return;
+    this.#growing = null;
+    if (growing !== null) this.#look(growing);
+    this.#look(name);
   }
 
   #look(name: string): void {
@@ -86,8 +100,10 @@ export class TableWatch {
       const before = this.#finished.get(name);
       // Others may change its rights, or link it for a backup.
       if (before?.size === size && before.mtimeMs === mtimeMs) return null;
-      // One that is being written has no end yet.
-      if (before === undefined && !hasEnd(file, size)) return null;
+      if (before === undefined && !hasEnd(file, size)) {
+        this.#growing = name;
+        return null;
+      }
       this.#finished.set(name, { size, mtimeMs });
       return before === undefined ? null : damageOfTable(readFileSync(file));
     } finally {
