@@ -48,6 +48,8 @@ export interface NodeLimits {
   readonly maxOverlayBytes: number;
   /** Memory that tells of keys in the store what kind they are: 16 to 32 bytes a key. Of others, writing reads the record. */
   readonly recordIndexBytes: number;
+  /** Records of the store that are also kept in memory. */
+  readonly recordCacheBytes: number;
   /** Log that is not durable yet; beyond it, writes are refused as overloaded. */
   readonly maxUnsyncedBytes: number;
   /** Size of a group's log at which entries that every replica has are dropped. */
@@ -152,6 +154,7 @@ export const DEFAULT_NODE_LIMITS: NodeLimits = {
   maxInFlight: 100_000,
   maxOverlayBytes: 256 * MIB,
   recordIndexBytes: 64 * MIB,
+  recordCacheBytes: 256 * MIB,
   maxUnsyncedBytes: 128 * MIB,
   compactAtBytes: 4 * MIB,
   compactForcedAtBytes: 64 * MIB,

@@ -255,6 +255,7 @@ function nodeOptions(
       maxInFlight: options.limits.maxInFlight,
       maxOverlayBytes: options.limits.maxOverlayBytes,
       recordIndexBytes: options.limits.recordIndexBytes,
+      recordCacheBytes: options.limits.recordCacheBytes,
       maxUnsyncedBytes: options.limits.maxUnsyncedBytes,
       maxShards: options.limits.maxShards,
       maxWatches: options.limits.maxWatches,

@@ -59,6 +59,7 @@ export function openStorage(host: StorageHost, done: (storage: OpenStorage) => v
       random,
       limits: {
         overlayBytes: limits.maxOverlayBytes,
+        cacheBytes: limits.recordCacheBytes,
         indexBytes: limits.recordIndexBytes,
         fileBytes: limits.valueFileBytes,
         flushBytes: sizes.flushBytes,

@@ -72,6 +72,11 @@ export const limits = z.strictObject({
     0,
     "Memory for the index of records, which saves overwrites a look-up in the store; 16 to 32 bytes per key.",
   ),
+  recordCacheBytes: byteCount(
+    DEFAULT_NODE_LIMITS.recordCacheBytes,
+    0,
+    "Memory for records that were read or written lately, taken as it is needed. The default holds 1.3 million keys with values of 100 bytes.",
+  ),
   maxShards: count(
     DEFAULT_NODE_LIMITS.maxShards,
     1,

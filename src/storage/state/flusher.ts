@@ -15,6 +15,8 @@ import { EMPTY } from "./group-state.ts";
 import type { GroupState, Sealed } from "./group-state.ts";
 import { appliedKey, droppedSpaceKey, RecordKeys } from "./keys.ts";
 import { Layer } from "./layer.ts";
+import { UNCACHED } from "./record-cache.ts";
+import type { RecordCache } from "./record-cache.ts";
 import { IndexChanges } from "./record-index.ts";
 import type { RecordIndex } from "./record-index.ts";
 
@@ -33,6 +35,7 @@ export interface FlushHost {
   readonly demand: Readonly<Demand>;
   readonly limits: FlushLimits;
   readonly index: RecordIndex;
+  readonly cache: RecordCache;
   groups(): Iterable<GroupState>;
   /** The layer is in the store. */
   flushed(state: GroupState, sealed: Sealed): void;
@@ -311,17 +314,25 @@ export function failWaiters(state: GroupState, error: DiskError): void {
   for (const waiter of waiters) waiter.run(error);
 }
 
-/** Also prepares what the index has to learn, which takes as long as making keys. */
+/**
+ * Also prepares what the index has to learn, and updates the cache. That need not wait for the write: until then the layer hides these
+ * records, and a layer is only given up together with all that is cached of its group.
+ */
 function* operationsOf(
   state: GroupState,
   sealed: Sealed,
   keys: RecordKeys,
-  { index }: FlushHost,
+  { index, cache }: FlushHost,
 ): Generator<StoreOperation> {
   for (const [space, changes] of sealed.layer.spaces) {
+    // The group's records were replaced meanwhile: this layer says nothing about the new ones.
+    if (state.flushing !== sealed) return;
     const indexed = index.covers(space) ? state.indexed(space, index) : 0;
+    // Keys are likely to be read. Many other spaces are only written, or read as ranges.
+    const cached = indexed > 0 ? state.cache.admit(space) : state.cache.numberOf(space);
     for (const [id, value] of changes.records) {
       if (indexed > 0) index.prepare(sealed.indexChanges, indexed, id, value);
+      if (cached !== UNCACHED) cache.update(cached, id, value);
       const key = keys.make(state.prefix, space, id);
       yield value === null ? { type: "delete", key } : { type: "put", key, value };
     }

@@ -95,6 +95,8 @@ export class GroupState {
     this.dropped.delete(space);
     this.listed.delete(space);
     this.#indexed.delete(space);
+    // A flush that was under way at the drop may have given it a number again.
+    this.cache.drop(space);
   }
 
   /** The records are those of another generation from now on; `empty`: there are none yet. */

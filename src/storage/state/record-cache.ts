@@ -1,32 +1,50 @@
 /**
- * Records read from the store and unchanged since: one bound for the whole node. Two halves, young and old: what is found
- * in the old half moves to the young one, and when the young half is full, the old one is thrown away as a whole. That is
- * close to least-recently-used, for two map look-ups a read and no list to keep.
+ * Records as the store has them, under one bound for the whole node. Small ones are packed (`packed-records.ts`), large ones are objects (`halves.ts`).
  *
- * A record that changes leaves the cache, so nothing here ever hides a newer value.
+ * A write does not touch the cache: the layers hide what it has, and the flush brings it up to date before its layer goes.
+ *
+ * Records are kept under a number of their space that is never given out again. So forgetting the number forgets them all, in constant time.
  */
-import { recordCost, SPACE_OVERHEAD } from "./layer.ts";
+import { Halves, HeapBudget } from "./halves.ts";
+import type { Weighed } from "./halves.ts";
+import { recordCost } from "./layer.ts";
+import { PackedRecords } from "./packed-records.ts";
 import { SpaceCache } from "./space-cache.ts";
 
-interface CachedSpace {
-  readonly records: Map<string, Uint8Array>;
-  bytes: number;
+/** Of the memory, this part is for objects: large records, whole spaces, and the numbers of spaces. */
+const HEAP_SHARE = 1 / 4;
+/** A map slot, a short string and an object. */
+const NUMBER_BYTES = 112;
+
+/** No space has this number. */
+export const UNCACHED = 0;
+
+interface LargeRecord extends Weighed {
+  readonly value: Uint8Array;
 }
 
-type Half = Map<string, CachedSpace>;
+interface SpaceNumber extends Weighed {
+  readonly number: number;
+}
 
 export class RecordCache {
-  readonly #limit: number;
+  readonly budget: HeapBudget;
+  readonly #packed: PackedRecords;
+  readonly #large: Halves<LargeRecord>;
   readonly #parts = new Set<CachePart>();
-  youngBytes = 0;
-  oldBytes = 0;
+  #spaces = UNCACHED;
 
   constructor(limitBytes: number) {
-    this.#limit = limitBytes;
+    this.budget = new HeapBudget(limitBytes * HEAP_SHARE, () => {
+      this.#large.age();
+      for (const part of this.#parts) part.age();
+    });
+    this.#packed = new PackedRecords(limitBytes * (1 - HEAP_SHARE));
+    this.#large = new Halves(this.budget);
   }
 
   get bytes(): number {
-    return this.youngBytes + this.oldBytes;
+    return this.budget.bytes + this.#packed.bytes;
   }
 
   /** One group's share. */
@@ -41,96 +59,78 @@ export class RecordCache {
     this.#parts.delete(part);
   }
 
-  /** Too large a record would push out everything else. */
-  admits(cost: number): boolean {
-    return cost * 8 <= this.#limit;
+  newSpace(): number {
+    return ++this.#spaces;
   }
 
-  /** Ages everything if `bytes` more would not fit into the young half. */
-  makeRoom(bytes: number): void {
-    if ((this.youngBytes + bytes) * 2 <= this.#limit) return;
-    for (const part of this.#parts) part.age();
-    this.oldBytes = this.youngBytes;
-    this.youngBytes = 0;
+  get(space: number, id: string): Uint8Array | undefined {
+    const small = this.#packed.get(space, id);
+    if (small !== undefined || this.#large.isEmpty) return small;
+    return this.#large.get(nameOf(space, id))?.value;
+  }
+
+  /** A record that it does not have was read from the store. */
+  add(space: number, id: string, value: Uint8Array): void {
+    if (this.#packed.admits(id, value)) this.#packed.set(space, id, value);
+    else this.#large.add(nameOf(space, id), { value, bytes: recordCost(id, value) });
+  }
+
+  /** The record is being flushed; null: its deletion. A large value is not kept, as it may be a view that holds on to much more. */
+  update(space: number, id: string, value: Uint8Array | null): void {
+    if (!this.#large.isEmpty) this.#large.take(nameOf(space, id));
+    if (value !== null && this.#packed.admits(id, value)) this.#packed.set(space, id, value);
+    else this.#packed.delete(space, id);
   }
 }
 
 export class CachePart {
   readonly spaces: SpaceCache;
   readonly #cache: RecordCache;
-  #young: Half = new Map();
-  #old: Half = new Map();
+  readonly #numbers: Halves<SpaceNumber>;
 
   constructor(cache: RecordCache) {
     this.#cache = cache;
-    this.spaces = new SpaceCache(cache);
+    this.spaces = new SpaceCache(cache.budget);
+    this.#numbers = new Halves(cache.budget);
   }
 
   get(space: string, id: string): Uint8Array | undefined {
-    const young = this.#young.get(space)?.records.get(id);
-    if (young !== undefined) return young;
-    const old = this.#old.get(space)?.records.get(id);
-    if (old === undefined) return undefined;
-    this.#cache.oldBytes -= removeFrom(this.#old, space, id);
-    this.add(space, id, old);
-    return old;
+    const number = this.numberOf(space);
+    return number === UNCACHED ? undefined : this.#cache.get(number, id);
   }
 
+  /** A record that it does not have was read from the store. */
   add(space: string, id: string, value: Uint8Array): void {
-    const cost = recordCost(id, value);
-    if (!this.#cache.admits(cost)) return;
-    this.#cache.makeRoom(cost + SPACE_OVERHEAD);
-    let cached = this.#young.get(space);
-    if (cached === undefined) {
-      cached = { records: new Map(), bytes: SPACE_OVERHEAD };
-      this.#young.set(space, cached);
-      this.#cache.youngBytes += SPACE_OVERHEAD;
-    }
-    cached.records.set(id, value);
-    cached.bytes += cost;
-    this.#cache.youngBytes += cost;
+    this.#cache.add(this.admit(space), id, value);
   }
 
-  remove(space: string, id: string): void {
-    const young = removeFrom(this.#young, space, id);
-    if (young > 0) this.#cache.youngBytes -= young;
-    else this.#cache.oldBytes -= removeFrom(this.#old, space, id);
+  numberOf(space: string): number {
+    return this.#numbers.get(space)?.number ?? UNCACHED;
+  }
+
+  /** The space's number, a new one if it has none. */
+  admit(space: string): number {
+    const known = this.numberOf(space);
+    if (known !== UNCACHED) return known;
+    const number = this.#cache.newSpace();
+    this.#numbers.add(space, { number, bytes: NUMBER_BYTES });
+    return number;
   }
 
   drop(space: string): void {
     this.spaces.drop(space);
-    this.#cache.youngBytes -= dropFrom(this.#young, space);
-    this.#cache.oldBytes -= dropFrom(this.#old, space);
+    this.#numbers.take(space);
   }
 
   clear(): void {
     this.spaces.clear();
-    for (const space of [...this.#young.keys(), ...this.#old.keys()]) this.drop(space);
+    this.#numbers.clear();
   }
 
-  /** For the cache: the old half goes, the young one becomes old. */
   age(): void {
     this.spaces.age();
-    this.#old = this.#young;
-    this.#young = new Map();
+    this.#numbers.age();
   }
 }
 
-function removeFrom(half: Half, space: string, id: string): number {
-  const cached = half.get(space);
-  const value = cached?.records.get(id);
-  if (cached === undefined || value === undefined) return 0;
-  const cost = recordCost(id, value);
-  cached.records.delete(id);
-  cached.bytes -= cost;
-  if (cached.records.size > 0) return cost;
-  half.delete(space);
-  return cost + cached.bytes;
-}
-
-function dropFrom(half: Half, space: string): number {
-  const cached = half.get(space);
-  if (cached === undefined) return 0;
-  half.delete(space);
-  return cached.bytes;
-}
+const nameOf = (space: number, id: string): string => `${space} ${id}`;

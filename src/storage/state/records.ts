@@ -270,7 +270,6 @@ export class ShardRecords implements RecordWriter {
     invariant(state.midEntry, "records change only between begin and applied");
     invariant(state.dropped.size === 0 || !state.dropped.has(space), "a dropped space is not used again");
     this.#host.flusher.overlayBytes += state.overlay.set(space, id, value);
-    state.cache.remove(space, id);
     state.cache.spaces.onWrite(space, id, value);
     if (this.#taps !== null) for (const tap of this.#taps) tap(space, id, value);
   }

@@ -6,12 +6,14 @@ import type { LoadedRange, RangeRequest } from "../../core/records.ts";
 import { TestNode } from "./state.testkit.ts";
 import { bytes, text } from "./world.testkit.ts";
 
-const CACHE_BYTES = 14_000;
+const CACHE_BYTES = 56_000;
+/** What of it is for objects. */
+const HEAP_BYTES = CACHE_BYTES / 4;
 const whole = (space: string, limit = 100): RangeRequest => ({ space, from: "", limit, whole: true });
 const plain = ({ entries }: LoadedRange) => entries.map(({ id, value }) => [id, text(value)]);
 
 function shard() {
-  const node = new TestNode(1, { cacheBytes: CACHE_BYTES });
+  const node = new TestNode(1, { cacheBytes: CACHE_BYTES }, () => false);
   const records = node.state.openGroup(groupId(1));
   const apply = (change: () => void): void => {
     records.begin();
@@ -53,7 +55,7 @@ test("what is in memory is what was written, also when writes overtake loads", (
       if (kind === "delete" && written.delete(id)) apply(() => records.delete(space, id));
       if (kind === "load") records.load([whole(space, 4)], () => undefined);
       if (kind === "wait") node.clock.run(50);
-      expect(node.state.stats().cacheBytes).toBeLessThanOrEqual(CACHE_BYTES);
+      expect(node.state.stats().cacheBytes).toBeLessThanOrEqual(HEAP_BYTES);
       const cached = records.cached([whole(space)])?.[0];
       if (cached === undefined) continue;
       hits++;

@@ -1,9 +1,11 @@
 /**
  * One group's small spaces that were loaded as a whole: the next HGETALL or SMEMBERS needs no iterator of the store, which costs
- * ten times the rest of the command. They follow writes, and share the bound and the two halves of the record cache.
+ * ten times the rest of the command. They follow writes, and share the bound of the record cache.
  */
 import { binaryBytes } from "../../core/bytes.ts";
 import type { LoadedRange, LoadedRecord } from "../../core/records.ts";
+import { Halves } from "./halves.ts";
+import type { HeapBudget } from "./halves.ts";
 import { SPACE_OVERHEAD } from "./layer.ts";
 
 type Entries = LoadedRange["entries"];
@@ -15,14 +17,6 @@ const MOST_BYTES = 1024 * 1024;
 /** Each write copies the list, which pays only while somebody reads it. */
 const MOST_UNREAD_WRITES = 32;
 
-/** The node's bound, as `RecordCache` keeps it. */
-interface Budget {
-  youngBytes: number;
-  oldBytes: number;
-  admits(cost: number): boolean;
-  makeRoom(bytes: number): void;
-}
-
 interface Cached {
   /** Never changed: readers keep it. */
   readonly entries: Entries;
@@ -31,23 +25,17 @@ interface Cached {
 }
 
 export class SpaceCache {
-  readonly #budget: Budget;
-  #young = new Map<string, Cached>();
-  #old = new Map<string, Cached>();
+  readonly #cached: Halves<Cached>;
   /** A load of each space that no write has overtaken. */
   readonly #loads = new Map<string, object>();
 
-  constructor(budget: Budget) {
-    this.#budget = budget;
+  constructor(budget: HeapBudget) {
+    this.#cached = new Halves(budget);
   }
 
   get(space: string): Entries | undefined {
-    let cached = this.#young.get(space);
-    if (cached === undefined) {
-      cached = this.#take(space);
-      if (cached === undefined) return undefined;
-      this.#put(space, cached);
-    }
+    const cached = this.#cached.get(space);
+    if (cached === undefined) return undefined;
     cached.unreadWrites = 0;
     return cached.entries;
   }
@@ -61,16 +49,16 @@ export class SpaceCache {
       const bytes = range.entries.reduce((sum, { id, value }) => sum + costOf(id, value), SPACE_OVERHEAD);
       if (bytes > MOST_BYTES) return;
       const entries = range.entries.map(({ id, value }) => toKeep(id, value));
-      this.#put(space, { entries, bytes, unreadWrites: 0 });
+      this.#cached.add(space, { entries, bytes, unreadWrites: 0 });
     };
     if (!this.#loads.has(space)) this.#loads.set(space, arrive);
     return arrive;
   }
 
   onWrite(space: string, id: string, value: Uint8Array | null): void {
-    if (this.#young.size + this.#old.size + this.#loads.size === 0) return;
+    if (this.#cached.isEmpty && this.#loads.size === 0) return;
     this.#loads.delete(space);
-    const cached = this.#take(space);
+    const cached = this.#cached.take(space);
     if (cached === undefined || cached.unreadWrites === MOST_UNREAD_WRITES) return;
     const at = placeOf(cached.entries, id);
     const old = cached.entries[at]?.id === id ? cached.entries[at] : undefined;
@@ -79,37 +67,21 @@ export class SpaceCache {
     const added = value === null ? [] : [toKeep(id, value)];
     const entries = cached.entries.toSpliced(at, old ? 1 : 0, ...added);
     if (entries.length <= MOST_ENTRIES)
-      this.#put(space, { entries, bytes, unreadWrites: cached.unreadWrites + 1 });
+      this.#cached.add(space, { entries, bytes, unreadWrites: cached.unreadWrites + 1 });
   }
 
   drop(space: string): void {
     this.#loads.delete(space);
-    this.#take(space);
+    this.#cached.take(space);
   }
 
   clear(): void {
     this.#loads.clear();
-    for (const space of [...this.#young.keys(), ...this.#old.keys()]) this.#take(space);
+    this.#cached.clear();
   }
 
   age(): void {
-    this.#old = this.#young;
-    this.#young = new Map();
-  }
-
-  #put(space: string, cached: Cached): void {
-    if (!this.#budget.admits(cached.bytes)) return;
-    this.#budget.makeRoom(cached.bytes);
-    this.#young.set(space, cached);
-    this.#budget.youngBytes += cached.bytes;
-  }
-
-  #take(space: string): Cached | undefined {
-    const cached = this.#young.get(space) ?? this.#old.get(space);
-    if (cached === undefined) return undefined;
-    if (this.#young.delete(space)) this.#budget.youngBytes -= cached.bytes;
-    if (this.#old.delete(space)) this.#budget.oldBytes -= cached.bytes;
-    return cached;
+    this.#cached.age();
   }
 }
 

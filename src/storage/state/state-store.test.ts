@@ -195,9 +195,6 @@ test("records that were read stay in a cache of bounded size; reading them again
   records.get("s", "large");
   records.get("s", "large");
   expect(node.disk.counts.gets).toBe(gets + 2);
-  // A dropped space, and a destroyed group, leave nothing behind.
-  applyDrop(records, ...Array.from({ length: 50 }, (_, i) => `space ${i}`));
-  expect(node.state.stats().cacheBytes).toBe(0);
 });
 
 test("a range is what the space holds at the call, over all layers, whatever happens before the answer", () => {

@@ -36,7 +36,7 @@ export interface StateLimits {
   readonly flushAge: Millis;
   /** Beyond this, `overloaded` is true and the host takes no more writes. */
   readonly overlayBytes: number;
-  /** Records read from the store and kept in memory, for all groups together. */
+  /** Records of the store that are also kept in memory, for all groups together. */
   readonly cacheBytes: number;
   /** The index of records' first bytes: at most so much memory, 12 bytes a record, three to six eighths of it in use. */
   readonly indexBytes: number;
@@ -56,7 +56,7 @@ export const STATE_LIMITS: StateLimits = {
   flushBytes: 8 * MiB,
   flushAge: 2000,
   overlayBytes: 256 * MiB,
-  cacheBytes: 64 * MiB,
+  cacheBytes: 256 * MiB,
   indexBytes: 64 * MiB,
   batchBytes: MiB,
   reserveBytes: 64 * MiB,
@@ -167,6 +167,7 @@ export class StateStore {
       demand: this.#demand,
       limits: this.#limits,
       index: this.#index,
+      cache: this.#cache,
       groups: () => [...this.#groups.values()].map((group) => group.state),
       flushed: (state, sealed) => {
         for (const space of sealed.layer.dropped) this.#purgeSpace(state, space);

@@ -66,8 +66,8 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
   {
     name: "cache-keeps-old-value",
     breaks: "A record that changed stays in the cache with its old value.",
-    file: `${STATE}/records.ts`,
-    find: `state.cache.remove(space, id);`,
+    file: `${STATE}/flusher.ts`,
+    find: `if (cached !== UNCACHED) cache.update(cached, id, value);`,
     replace: ``,
     scenarios: ["restarts", "partitions"],
   },

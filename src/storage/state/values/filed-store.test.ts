@@ -20,7 +20,8 @@ import type { ValueDisk } from "./value-folder.ts";
 
 const RECORDS = 2;
 const LARGE = "large ".repeat(20);
-const LIMITS = { fileBytes: 64 };
+/** Without a cache, so that reads reach the files. */
+const LIMITS = { fileBytes: 64, cacheBytes: 0 };
 
 /** Only records have files: all keys become keys of records. */
 function asRecords(store: Store): Store {

@@ -1,0 +1,88 @@
+import { expect, test } from "vitest";
+import { hashOf, PackedRecords } from "./packed-records.ts";
+import { bytes, SeededRandom, text } from "./world.testkit.ts";
+
+const MiB = 1024 * 1024;
+
+test.each([
+  { limit: 2000, ids: 40, longest: 100 },
+  { limit: 40_000, ids: 2000, longest: 4 },
+  { limit: 400_000, ids: 300, longest: 4000 },
+])("what is found is the last value, in $limit bytes", ({ limit, ids, longest }) => {
+  const random = new SeededRandom(limit);
+  const below = (end: number): number => Math.floor(random.next() * end);
+  const packed = new PackedRecords(limit);
+  const model = new Map<string, string>();
+  const wrong: number[] = [];
+  let hits = 0;
+  for (let step = 0; step < 30_000; step++) {
+    const space = [1, 2, 2 ** 32 + 1][below(3)]!;
+    const id = "\xff".repeat(below(2)) + below(ids);
+    const kind = below(10);
+    if (kind === 0) {
+      packed.delete(space, id);
+      model.delete(`${space} ${id}`);
+    } else if (kind < 5) {
+      const value = `${step}`.repeat(longest).slice(0, below(longest + 1));
+      packed.set(space, id, bytes(value));
+      model.set(`${space} ${id}`, value);
+    } else {
+      const found = text(packed.get(space, id));
+      if (found === undefined) continue;
+      hits++;
+      if (found !== model.get(`${space} ${id}`)) wrong.push(step);
+    }
+  }
+  expect(wrong).toEqual([]);
+  expect(hits).toBeGreaterThan(500);
+  expect(packed.bytes).toBeLessThanOrEqual(limit);
+});
+
+test("what fits stays, and overwriting takes no more memory", () => {
+  const packed = new PackedRecords(16 * MiB);
+  const ids = Array.from({ length: 30_000 }, (_, i) => `key:${i}`);
+  for (const id of ids) packed.set(1, id, bytes(`old ${id}`));
+  const taken = packed.bytes;
+  const before = packed.get(1, "key:7");
+  for (const id of ids) packed.set(1, id, bytes(`new ${id}`));
+  expect(packed.bytes).toBe(taken);
+  expect(ids.filter((id) => text(packed.get(1, id)) !== `new ${id}`)).toEqual([]);
+  expect(text(before)).toBe("old key:7");
+});
+
+test("what is read outlasts what is only written", () => {
+  const packed = new PackedRecords(100_000);
+  const value = new Uint8Array(100);
+  packed.set(1, "unread", value);
+  packed.set(1, "read", bytes("kept"));
+  for (let i = 0; i < 5000; i++) {
+    packed.set(1, `key:${i}`, value);
+    if (i % 100 === 0) packed.get(1, "read");
+  }
+  expect(text(packed.get(1, "read"))).toBe("kept");
+  expect(packed.get(1, "unread")).toBeUndefined();
+});
+
+test("ids with the same hash are not taken for each other", () => {
+  const random = new SeededRandom(1);
+  const seen = new Map<number, string>();
+  let id = "";
+  while (!seen.has(hashOf(1, id))) {
+    seen.set(hashOf(1, id), id);
+    id = String.fromCharCode(...random.bytes(8));
+  }
+  const other = seen.get(hashOf(1, id))!;
+  const packed = new PackedRecords(MiB);
+  packed.set(1, other, bytes("other"));
+  expect(packed.get(1, id)).toBeUndefined();
+  packed.set(1, id, bytes("this"));
+  expect([text(packed.get(1, id)), text(packed.get(1, other))]).toEqual(["this", undefined]);
+});
+
+test("it takes no memory until it is used, and none at all without a limit", () => {
+  expect(new PackedRecords(256 * MiB).bytes).toBe(0);
+  const none = new PackedRecords(0);
+  expect(none.admits("", new Uint8Array(0))).toBe(false);
+  none.delete(1, "a");
+  expect(none.get(1, "a")).toBeUndefined();
+});
