@@ -43,6 +43,12 @@ export const KNOBS = {
     // More than the catalog takes, which waits until there is something else to be written.
     turn: (random) => ({ limits: { maxOverlayBytes: 8000 + random.integer(2000, 20_000) } }),
   },
+  "small-cache": {
+    meaning: "records are pushed out of the cache all the time, or there is none",
+    turn: (random) => ({
+      limits: { recordCacheBytes: random.chance(0.2) ? 0 : random.integer(1000, 20_000) },
+    }),
+  },
   "few-requests": {
     meaning: "a node refuses requests as overloaded while a few are under way",
     turn: (random) => ({ limits: { maxInFlight: random.integer(3, 5) } }),
