@@ -70,6 +70,14 @@ export interface RequestsHost {
   commit(commit: Commit, done: ReplyCallback): void;
 }
 
+interface Manner {
+  readonly leaderOnly?: boolean;
+  /** Of the node's own work: it does not count as a request in flight. */
+  readonly isStep?: boolean;
+}
+
+const AS_USUAL: Manner = {};
+
 export class Requests {
   readonly #host: RequestsHost;
   readonly #tracer: Tracer | undefined;
@@ -383,7 +391,7 @@ export class Requests {
     write: boolean,
     options: CallOptions,
     done: ReplyCallback,
-    { leaderOnly = false, isStep = false } = {},
+    { leaderOnly = false, isStep = false }: Manner = AS_USUAL,
   ): void {
     const tooNew = this.#host.refuseNovelty(operation, 1);
     if (tooNew !== null) {
