@@ -1,4 +1,3 @@
-import { performance } from "node:perf_hooks";
 import type { Millis } from "../core/machine.ts";
 import type { Clock, TimerHandle } from "../core/world.ts";
 
