@@ -151,7 +151,7 @@ export class GivenLeases {
     return nodes;
   }
 
-  /** They have had no reason to ask before `now`. */
+  /** Their silence counts from `now`: they have had no reason to ask before, or have asked in vain. */
   expect(nodes: readonly NodeId[], now: Millis): void {
     for (const node of nodes) this.#heard.set(node, now);
   }

@@ -251,6 +251,8 @@ export class Views {
         const { id, stops } = renewal;
         if (this.#given.onRenewal(node, renewal)) isGivenUp = true;
         if (!renewal.idle) for (const other of this.#given.awaken(now)) this.#tell(other, { type: "wake" });
+        // It asks as often as views are made: if this did not count, it could be left out anew at each of its renewals.
+        if (this.#leftOut.has(node)) this.#given.expect([node], now);
         if (stops || this.#leftOut.has(node)) continue;
         const isUnwanted = ({ id: group, view, replicas }: CatalogGroup): boolean =>
           this.#isReplaced(node, view!.members, replicas) || this.#demoted.get(group) === node;
