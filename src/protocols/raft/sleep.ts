@@ -13,7 +13,7 @@ import type { Leadership } from "./leadership.ts";
 import type { MessageOf, RaftMessage } from "./messages.ts";
 import { voteOutcome } from "./quorum.ts";
 import type { Replica } from "./replica.ts";
-import { openRound } from "./replication.ts";
+import { openRound, sendHeartbeat } from "./replication.ts";
 import { followLeader, waitForElection } from "./roles.ts";
 
 /** A group that is asked more often stays awake also in a crowd: its followers notice sooner that the leader is cut off. */
@@ -77,6 +77,8 @@ export function dozeOff(r: Replica, lead: Leadership): boolean {
   if (sleepAfter === Number.POSITIVE_INFINITY || !isPause || !isIdle(r, lead)) return false;
   lead.lastAppend = null;
   openRound(r, lead);
+  // One that is back lacks entries, so only its answer to a heartbeat tells that it is.
+  for (const [peer, progress] of lead.progress) if (progress.absent) sendHeartbeat(r, lead, peer, progress);
   r.setTimer("heartbeat", heartbeatInterval, heartbeatInterval);
   offer(r, lead);
   return true;
