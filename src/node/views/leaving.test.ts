@@ -66,3 +66,17 @@ test("a member that is being left out gets no lease, however late it asks, until
   renew(QUIET, 3);
   expect(told.at(-1)).toEqual([QUIET, "lease"]);
 });
+
+test("a member that asks while it is being left out is not taken for silent right afterwards", () => {
+  const { scheduler, changes, renew } = leader();
+  for (let id = 1; changes.length === 0; id++) {
+    renew(OTHER, id);
+    scheduler.run(scheduler.now() + 75);
+  }
+  renew(QUIET, 1);
+  // The catalog goes on naming it, as when it has caught up and joined again at once.
+  changes[0]!.done(true);
+  renew(OTHER, 100);
+  scheduler.run(scheduler.now() + 75);
+  expect(changes).toHaveLength(1);
+});

@@ -58,6 +58,8 @@ export class Views {
   #isWaited = false;
   /** Members whom the views that are being made leave out: with a lease they would go on in the old ones. */
   #leftOut: ReadonlySet<NodeId> = new Set();
+  /** Those of them that have asked for a lease meanwhile. */
+  readonly #askedInVain = new Set<NodeId>();
   /** First members who lose their place in them: they get no lease for that group, as their next process would not know of it. */
   #demoted: ReadonlyMap<GroupId, NodeId> = new Map();
   /** Who wants to know what became of the places that this node has given up. */
@@ -251,8 +253,7 @@ export class Views {
         const { id, stops } = renewal;
         if (this.#given.onRenewal(node, renewal)) isGivenUp = true;
         if (!renewal.idle) for (const other of this.#given.awaken(now)) this.#tell(other, { type: "wake" });
-        // It asks as often as views are made: if this did not count, it could be left out anew at each of its renewals.
-        if (this.#leftOut.has(node)) this.#given.expect([node], now);
+        if (this.#leftOut.has(node)) this.#askedInVain.add(node);
         if (stops || this.#leftOut.has(node)) continue;
         const isUnwanted = ({ id: group, view, replicas }: CatalogGroup): boolean =>
           this.#isReplaced(node, view!.members, replicas) || this.#demoted.get(group) === node;
@@ -324,6 +325,8 @@ export class Views {
       this.#proposing = false;
       // Otherwise the change may still be made.
       if (!ok) return;
+      // Nodes ask as often as views are made: one could be left out anew, for silence, during each of its renewals.
+      given.expect([...this.#askedInVain], clock.now());
       this.#forgetChanged();
       const isWaited = this.#isWaited && !this.#closed && this.#given !== null;
       this.#isWaited = false;
@@ -333,6 +336,7 @@ export class Views {
 
   #forgetChanged(): void {
     this.#leftOut = new Set();
+    this.#askedInVain.clear();
     this.#demoted = new Map();
   }
 }
