@@ -64,7 +64,9 @@ test("all protocols are traced", () => {
   for (const name of [...ordered, "paxos", "quorum", "gossip"] as const) {
     story.admin("n1", { type: "keyspace-create", spec: { name, replication: name, shards: 1 } });
     story.pass(2000);
-    const stages = ordered.some((each) => each === name) ? "queue, commit, apply" : "replicate";
+    // In `active` another member may answer before this one applies.
+    const ordering = name === "active" ? "queue, commit" : "queue, commit, apply";
+    const stages = ordered.some((each) => each === name) ? ordering : "replicate";
     expect(tree("n1", `set ${name}:a 1`)).toContain(stages);
   }
 });
