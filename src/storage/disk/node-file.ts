@@ -16,7 +16,7 @@ import { WritePace } from "./write-pace.ts";
  */
 const SYNCS_WITHIN_WRITE = process.platform === "linux";
 
-/** Past the page cache as well, which spares the kernel a quarter of its work. */
+/** Past the page cache as well, which spares the kernel a tenth to a fifth of its work. */
 const DIRECT = fs.constants.O_DSYNC | fs.constants.O_DIRECT;
 
 /** Above this many buffers libuv splits a write, and would go on at a wrong position after a short part. */
