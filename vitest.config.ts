@@ -17,6 +17,8 @@ export default defineConfig({
     testTimeout: 600_000,
     hookTimeout: 600_000,
     expect: { poll: { timeout: PATIENCE_MS } },
+    // The summary of a run shows only an assertion's message: it should hold the values.
+    chaiConfig: { truncateThreshold: 300 },
     pool: "forks",
     // More than there are cores on small machines: many tests wait for processes.
     maxWorkers: 4,

@@ -25,6 +25,7 @@ import type { TrafficReport } from "../ranges/traffic.ts";
 import type { Inquiry } from "../report/inquiries.ts";
 import { MIGRATION_VERSION } from "../catalog/migration.ts";
 import { AnnouncedKeyspaces } from "./announced-keyspaces.ts";
+import { transferAsAsked } from "./asked-transfer.ts";
 
 export interface AdministrationHost {
   readonly clock: Clock;
@@ -321,17 +322,8 @@ export class Administration {
 
   #decide(replica: OrderedReplica, remote: Decided, done: (result: CatalogResult) => void): void {
     if (remote.type === "transfer") {
-      if (remote.to === this.#host.self) {
-        done({ ok: true, detail: "it leads already" });
-        return;
-      }
-      replica.administer({ type: "transfer", to: remote.to }, (outcome) => {
-        done(
-          outcome.ok
-            ? { ok: true, detail: "the leadership has moved" }
-            : failed(outcome.error, describeTransfer(outcome.error)),
-        );
-      });
+      if (remote.to === this.#host.self) done({ ok: true, detail: "it leads already" });
+      else transferAsAsked(replica, remote.to, (node) => this.#host.isUp(node), done);
       return;
     }
     if (remote.type === "range-traffic") {
@@ -430,8 +422,3 @@ const UNANSWERED: Readonly<Record<Silence, CatalogResult>> = {
 /** Definite, and another attempt at the right place may succeed. */
 const isMisplaced = (result: CatalogResult): boolean =>
   !result.ok && (result.code === "not-leader" || result.code === "overwritten");
-
-const describeTransfer = (code: ErrorCode): string =>
-  code === "timeout"
-    ? "The other node did not take over in time; the leadership stayed."
-    : `The transfer failed: ${code}.`;

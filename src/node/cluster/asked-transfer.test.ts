@@ -1,0 +1,46 @@
+/** Transfers of leadership that meet another one, or a node that is slow. */
+import { expect, test } from "vitest";
+import type { GroupId } from "../../core/ids.ts";
+import type { SimulatedHost } from "../../sim/simulated-host.ts";
+import { Story } from "../../sim/stories.testkit.ts";
+import type { AdminResult } from "../api.ts";
+
+function busyShard(): { story: Story; group: GroupId; leader: SimulatedHost; others: SimulatedHost[] } {
+  const story = new Story({ defaultShards: 1 });
+  story.pass(5000);
+  const leader = story.leaderOf("a");
+  expect(story.do(leader.name, "set a 1")).toBe("OK");
+  const group = leader.node!.groupOfKey(new TextEncoder().encode("a"))!;
+  return { story, group, leader, others: story.cluster.hosts.filter((host) => host !== leader) };
+}
+
+test("one that meets another hand-over takes place after it", () => {
+  const { story, group, leader, others } = busyShard();
+  const results: AdminResult[] = [];
+  for (const { name } of others)
+    leader.node!.admin({ type: "transfer-leader", group, to: name }, (result) => results.push(result));
+  story.until("both answers", () => results.length === 2);
+  expect(results).toMatchObject([{ ok: true }, { ok: true }]);
+  expect(story.leaderOf("a")).toBe(others[1]);
+});
+
+test("a node that stands still for longer than an election takes still gets the leadership", () => {
+  const { story, group, leader, others } = busyShard();
+  const heir = others[0]!;
+  heir.clock!.pause();
+  story.cluster.scheduler.after(1100, () => heir.clock!.resume());
+  expect(story.admin(leader.name, { type: "transfer-leader", group, to: heir.name })).toMatchObject({
+    ok: true,
+  });
+  expect(story.leaderOf("a")).toBe(heir);
+});
+
+test("one that does not come back is given up within 2.5 s, and the shard takes writes again", () => {
+  const { story, group, leader, others } = busyShard();
+  others[0]!.clock!.pause();
+  const from = story.cluster.scheduler.now();
+  const result = story.admin(leader.name, { type: "transfer-leader", group, to: others[0]!.name });
+  expect(result).toMatchObject({ ok: false, code: "timeout" });
+  expect(story.cluster.scheduler.now() - from).toBeLessThan(2500);
+  expect(story.do(leader.name, "set a 2")).toBe("OK");
+});

@@ -1,0 +1,32 @@
+/** A transfer of leadership that an operator asks for, at the leader's node. */
+import type { NodeId } from "../../core/ids.ts";
+import { isCaughtUp } from "../../replication/log/heir.ts";
+import type { OrderedReplica } from "../../replication/log/ordered-replica.ts";
+import type { CatalogResult } from "../catalog/commands.ts";
+
+/** The group takes no writes during an attempt, so there are few, and only for a node that may have been slow just then. */
+const MOST_ATTEMPTS = 3;
+
+/** `not-leader`: whoever leads in a moment is to be asked. */
+export function transferAsAsked(
+  replica: OrderedReplica,
+  to: NodeId,
+  isUp: (node: NodeId) => boolean,
+  done: (result: CatalogResult) => void,
+  attempt = 1,
+): void {
+  replica.administer({ type: "transfer", to }, (outcome) => {
+    if (outcome.ok) {
+      done({ ok: true, detail: "the leadership has moved" });
+      return;
+    }
+    const { error } = outcome;
+    // Nodes also move leaderships by themselves: such a hand-over is waited for.
+    if (error === "config-change-pending" || (error === "timeout" && !replica.isLeader))
+      done({ ok: false, code: "not-leader", message: "The leadership is moving." });
+    else if (error !== "timeout") done({ ok: false, code: error, message: `The transfer failed: ${error}.` });
+    else if (attempt < MOST_ATTEMPTS && isUp(to) && isCaughtUp(replica, to))
+      transferAsAsked(replica, to, isUp, done, attempt + 1);
+    else done({ ok: false, code: error, message: "The other node did not take over in time." });
+  });
+}
