@@ -1,14 +1,17 @@
 /**
- * Kvorum and other stores side by side: three processes of each on this machine, one store after the other, under the same
- * closed loop of one load generator.
+ * Kvorum and other stores side by side: three processes of each on this machine, under the same closed loop of one load generator.
  *
- *   npm run build && node bench/peers.mjs [--quick] [--only kvorum,kvorum-all,etcd,redis,nats,zookeeper] [--rounds 3]
- *                                         [--seconds 4] [--generators 1] [--port 8050] [--json]
+ *   npm run build && node bench/peers.mjs [--quick] [--only kvorum,kvorum-all,kvorum-fresh,etcd,redis,nats,zookeeper] [--rounds 7]
+ *                                         [--seconds 1.5] [--keys 1000] [--after MINUTES] [--generators 1] [--port 8050] [--json]
  *
- * Values of 100 bytes over 1,000 keys. Every round starts each store anew, in another order, so that what else the machine does
- * strikes all of them; figures are medians of the rounds, ratios (behind a figure) are to Kvorum's in the same round: above
- * 1.00x is more than Kvorum's, be it operations a second or microseconds. `kvorum` is asked through one node, as a plain Redis client
- * does; `kvorum-all` (only when asked for) through all three. scripts/install-peers.sh installs the others; what is missing is skipped.
+ * Values of 100 bytes. All stores run all the time and are loaded in turns of a second or two, in another order in each round, so
+ * that what else the machine does strikes all of them; figures are medians of the rounds, ratios (behind a figure) are to Kvorum's in
+ * the same round: above 1.00x is more than Kvorum's, be it operations a second or microseconds. `kvorum` is asked through one node, as
+ * a plain Redis client does; `kvorum-all` (only when asked for) through all three. scripts/install-peers.sh installs the others; what
+ * is missing is skipped.
+ *
+ * With `--after`, `kvorum` is first under all the loads for so many minutes, and says on the way what it takes of memory and disk.
+ * `kvorum-fresh` is a second cluster without that past.
  *
  * What a store promises stands in the table at the end. The clients are closed loops: with RESP each has a connection, with the
  * other protocols they share 8, as their libraries do. `CPU` is what the kernel counted for the three server processes
@@ -25,7 +28,7 @@ import { generate } from "./lib/generator.mjs";
 import { median } from "./lib/micro.mjs";
 import { locate, PEERS } from "./lib/peers.mjs";
 import { Processes } from "./lib/processes.mjs";
-import { table, times } from "./lib/table.mjs";
+import { mib, table, times } from "./lib/table.mjs";
 
 const { values: flags } = parseArgs({
   options: {
@@ -33,14 +36,16 @@ const { values: flags } = parseArgs({
     only: { type: "string", default: "kvorum,etcd,redis,nats,zookeeper" },
     rounds: { type: "string" },
     seconds: { type: "string" },
+    keys: { type: "string", default: "1000" },
+    after: { type: "string", default: "0" },
     generators: { type: "string", default: "1" },
     port: { type: "string", default: "8050" },
     json: { type: "boolean", default: false },
   },
 });
-const ROUNDS = Number(flags.rounds ?? (flags.quick ? 1 : 3));
-const SECONDS = Number(flags.seconds ?? (flags.quick ? 1.5 : 4));
-const WARM_SECONDS = flags.quick ? 0.5 : 1;
+const ROUNDS = Number(flags.rounds ?? (flags.quick ? 1 : 7));
+const SECONDS = Number(flags.seconds ?? 1.5);
+const WARM_SECONDS = 0.5;
 /**
  * Of the servers, once after their start: V8 and the JVM compile what they run often, and Kvorum's leaderships move to
  * the node that is asked. Until there were so many writes and everything moved, or too often.
@@ -50,15 +55,26 @@ const WARM_UP = flags.quick
   : { seconds: 5, writes: 50_000, times: 8 };
 const GENERATORS = Number(flags.generators);
 const PORT = Number(flags.port);
-const KEYS = 1000;
+const KEYS = Number(flags.keys);
 const VALUE = "x".repeat(100);
 const READY_SECONDS = 60;
+/** The slowest store fills at least so many keys a second. */
+const FILL_RATE = 2000;
+/** Of each load, again and again, with `--after`. */
+const AGEING_SECONDS = 60;
 
 const LOADS = {
   single: { title: "1 connection, writes", kind: "write", clients: 1, pipeline: 1 },
   many: { title: "64 connections, writes", kind: "write", clients: 64, pipeline: 1 },
   more: { title: "256 connections, writes", kind: "write", clients: 256, pipeline: 1 },
-  pipelined: { title: "64 connections, 16 writes at once on each", kind: "write", clients: 64, pipeline: 16 },
+  // Redis at its best: without WAIT.
+  pipelined: {
+    title: "64 connections, 16 writes at once on each",
+    kind: "write",
+    clients: 64,
+    pipeline: 16,
+    wait: 0,
+  },
   reads: { title: "64 connections, reads", kind: "read", clients: 64, pipeline: 1 },
 };
 const MEASURES = ["perSecond", "p50", "p99", "cpu", "busy", "ownCpu"];
@@ -68,8 +84,8 @@ const say = (line) => {
 };
 
 /** Three nodes of this build, of which so many are asked. */
-function kvorum(asked) {
-  const cluster = new Cluster({ nodes: 3, port: PORT });
+function kvorum(asked, port) {
+  const cluster = new Cluster({ nodes: 3, port });
   return {
     load: { protocol: "resp" },
     ports: cluster.ports.slice(0, asked),
@@ -77,6 +93,7 @@ function kvorum(asked) {
     cpu: () => cluster.cpuOfAll().all,
     stop: () => cluster.stop(),
     why: () => "",
+    footprint: () => ({ memory: cluster.memory(cluster.nodes[0]).own, ...cluster.disk(cluster.nodes[0]) }),
     async ledElsewhere() {
       const states = await Promise.all(cluster.nodes.slice(asked).map((node) => cluster.status(node)));
       const replicas = states.flatMap((state) => state?.replicas ?? []);
@@ -108,12 +125,13 @@ const KVORUM = {
   missing: () => null,
 };
 const CANDIDATES = {
-  kvorum: { ...KVORUM, title: "Kvorum", open: () => kvorum(1) },
-  "kvorum-all": { ...KVORUM, title: "Kvorum, all nodes", open: () => kvorum(3) },
+  kvorum: { ...KVORUM, title: "Kvorum", open: () => kvorum(1, PORT) },
+  "kvorum-all": { ...KVORUM, title: "Kvorum, all nodes", open: () => kvorum(3, PORT + 30) },
+  "kvorum-fresh": { ...KVORUM, title: "Kvorum, fresh", open: () => kvorum(1, PORT + 60) },
   ...Object.fromEntries(
     Object.entries(PEERS).map(([name, peer], i) => [
       name,
-      { ...peer, open: () => other(name, PORT + 30 + 3 * i) },
+      { ...peer, open: () => other(name, PORT + 90 + 3 * i) },
     ]),
   ),
 };
@@ -135,7 +153,14 @@ async function fill(shape, store) {
   const end = performance.now() + READY_SECONDS * 1000;
   for (;;) {
     try {
-      await generate({ ...shape, kind: "fill", clients: 8, pipeline: 16, setUp: true });
+      await generate({
+        ...shape,
+        kind: "fill",
+        clients: 8,
+        pipeline: 16,
+        setUp: true,
+        seconds: KEYS / FILL_RATE,
+      });
       return;
     } catch (error) {
       if (performance.now() > end) throw new Error(`${error.message}\n${store.why()}`, { cause: error });
@@ -156,35 +181,42 @@ async function warmUp(shape, store) {
   if (elsewhere > 0) say(`  ${elsewhere} shards are still led by nodes that are not asked`);
 }
 
-async function measured(shape, store, load) {
+async function measured({ shape, store }, load, seconds = SECONDS) {
   let before = 0;
   const onStart = () => {
     before = store.cpu();
   };
-  const timing = { seconds: SECONDS, warmSeconds: WARM_SECONDS, generators: GENERATORS, onStart };
+  const timing = { seconds, warmSeconds: WARM_SECONDS, generators: GENERATORS, onStart };
   const { ops, perSecond, p50, p99, busy, cpu } = await generate({ ...shape, ...load, ...timing });
   return { ops, perSecond, p50, p99, cpu: (store.cpu() - before) / ops, busy, ownCpu: cpu / ops };
 }
 
-/** One store, from its start to its end. */
-async function visit(name) {
+/** A store that runs, has all keys and is warm. */
+async function prepare(name) {
   const store = CANDIDATES[name].open();
   const shape = { ...store.load, ports: store.ports, keys: KEYS, value: VALUE };
   try {
     await store.start();
     await fill(shape, store);
     await warmUp(shape, store);
-    const results = {};
-    for (const [key, { title, ...load }] of Object.entries(LOADS)) {
-      results[key] = await measured(shape, store, load);
-      const { perSecond, p50, busy } = results[key];
-      say(
-        `  ${CANDIDATES[name].title}, ${title}: ${whole(perSecond)}/s, p50 ${whole(p50)} µs, generator ${percent(busy)}`,
-      );
-    }
-    return results;
-  } finally {
+    return { store, shape };
+  } catch (error) {
     await store.stop();
+    throw error;
+  }
+}
+
+async function age(running, minutes) {
+  const from = performance.now();
+  const loads = Object.values(LOADS);
+  for (let i = 0; i * AGEING_SECONDS < minutes * 60; i++) {
+    const { title, ...load } = loads[i % loads.length];
+    const { perSecond, p50, p99, cpu } = await measured(running, load, AGEING_SECONDS);
+    const { memory, log, all } = running.store.footprint();
+    say(
+      `  minute ${whole((performance.now() - from) / 60_000)}, ${title}: ${whole(perSecond)}/s, p50 ${whole(p50)} µs, p99 ${whole(p99)} µs, ` +
+        `CPU ${whole(cpu)} µs; memory ${mib(memory)} MiB, log ${mib(log)} MiB, state ${mib(all - log)} MiB`,
+    );
   }
 }
 
@@ -201,25 +233,49 @@ const names = flags.only.split(",").filter((name) => {
   return false;
 });
 say(
-  `${availableParallelism()} processors (${cpus()[0].model}), Node ${process.version}; ${ROUNDS} round${ROUNDS === 1 ? "" : "s"}, ${SECONDS} s a load, ${GENERATORS} generator${GENERATORS === 1 ? "" : "s"}`,
+  `${availableParallelism()} processors (${cpus()[0].model}), Node ${process.version}; ${ROUNDS} round${ROUNDS === 1 ? "" : "s"}, ${SECONDS} s a load, ${whole(KEYS)} keys, ${GENERATORS} generator${GENERATORS === 1 ? "" : "s"}`,
 );
+
+/** By name; one that has failed is not among them. */
+const stores = new Map();
+
+/** What the others do still counts. */
+async function unlessItFails(name, work) {
+  try {
+    await work();
+  } catch (error) {
+    process.exitCode = 1;
+    console.error(`!!! ${CANDIDATES[name].title} FAILED: ${error.message}`);
+    await stores.get(name)?.store.stop();
+    stores.delete(name);
+  }
+}
+
+// Kvorum first: the others need not idle beside it while it ages.
+for (const name of names.toSorted((a, b) => Number(b === "kvorum") - Number(a === "kvorum"))) {
+  say(`starting ${CANDIDATES[name].title}`);
+  await unlessItFails(name, async () => {
+    stores.set(name, await prepare(name));
+    if (name === "kvorum") await age(stores.get(name), Number(flags.after));
+  });
+}
 
 const rounds = [];
 for (let round = 0; round < ROUNDS; round++) {
   say(`round ${round + 1}`);
-  const at = round % names.length;
-  const results = {};
-  for (const name of [...names.slice(at), ...names.slice(0, at)]) {
-    try {
-      results[name] = await visit(name);
-    } catch (error) {
-      // What the others did still counts.
-      process.exitCode = 1;
-      console.error(`!!! ${CANDIDATES[name].title} FAILED in round ${round + 1}: ${error.message}`);
+  const results = Object.fromEntries(names.map((name) => [name, {}]));
+  for (const [key, { title: _title, ...load }] of Object.entries(LOADS)) {
+    const running = [...stores];
+    const at = round % running.length;
+    for (const [name, each] of [...running.slice(at), ...running.slice(0, at)]) {
+      await unlessItFails(name, async () => {
+        results[name][key] = await measured(each, load);
+      });
     }
   }
-  rounds.push(results);
+  rounds.push(Object.fromEntries([...stores.keys()].map((name) => [name, results[name]])));
 }
+for (const { store } of stores.values()) await store.stop();
 
 /** Over the rounds: the median of a figure, and of its ratio to Kvorum's, or null. */
 function middle(name, load, measure) {

@@ -77,6 +77,8 @@ export class Connection {
 export const u32 = (n) =>
   String.fromCharCode((n >>> 24) & 0xff, (n >>> 16) & 0xff, (n >>> 8) & 0xff, n & 0xff);
 
+const KEPT_KEYS = 1000;
+
 /** Requests that `make(name)` makes for the key of a number, each of them once. */
 export class PerKey {
   #made = [];
@@ -85,6 +87,10 @@ export class PerKey {
     this.#make = make;
   }
   get(number) {
-    return (this.#made[number] ??= this.#make(`k${String(number).padStart(6, "0")}`));
+    // Among many keys, few come twice in a short run: keeping them costs more than making them.
+    return number < KEPT_KEYS ? (this.#made[number] ??= this.#fresh(number)) : this.#fresh(number);
+  }
+  #fresh(number) {
+    return this.#make(`k${String(number).padStart(6, "0")}`);
   }
 }
