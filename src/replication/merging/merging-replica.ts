@@ -4,16 +4,12 @@
  *   writes --batch--> machine --persist--> persister --(durable)--> apply queue --> state --applied(delta)--> machine --> sends, replies
  *   deltas of others --^
  *   reads --> state, at rest --> reply          asked of several replicas: state --> machine --> others --> merge --> state --> reply
- *
- * The state is at rest unless an entry or a look at it waits for records from the disk. Entries and looks take turns: an entry never
- * changes what a look is reading.
  */
 import { InvariantError } from "../../core/assert.ts";
 import { CodecError } from "../../core/bytes.ts";
 import type { ErrorCode } from "../../core/errors.ts";
-import type { Hash64 } from "../../core/hash64.ts";
 import { type GroupId, type NodeId, type RequestId, type WriteId, requestId } from "../../core/ids.ts";
-import type { LogIndex, Millis } from "../../core/machine.ts";
+import type { LogIndex } from "../../core/machine.ts";
 import type {
   GroupMembers,
   MergingEffect,
@@ -24,13 +20,8 @@ import type {
   QueryId,
   StateQuery,
 } from "../../core/merging.ts";
-import type { LoadedRange } from "../../core/records.ts";
-import type { Reply } from "../../core/reply.ts";
-import { eventsOf, type Seen } from "../../core/seen.ts";
-import type { DiskError, TimerHandle } from "../../core/world.ts";
-import { type Operation, BatchBuilder, decodeBatch } from "../../data/batch.ts";
-import type { LoadStep, MergeRun, ReadRun, MergingShard } from "../../data/merging/index.ts";
-import type { PauseStep } from "../../data/work.ts";
+import { decodeBatch } from "../../data/batch.ts";
+import type { MergeRun, MergingShard } from "../../data/merging/index.ts";
 import type { ShardRecords } from "../../storage/state/records.ts";
 import { MachineTimers } from "../hosting/machine-timers.ts";
 import { Outlet } from "../hosting/outlet.ts";
@@ -38,12 +29,12 @@ import type { ReplicaDescription } from "../../core/replica-description.ts";
 import type { Hosted, Place } from "../hosted.ts";
 import type { ReplicaHost } from "../replica.ts";
 import type { Request } from "../request.ts";
-import { internalCall } from "../../data/internal-call.ts";
-import { forOneTurn } from "../hosting/one-turn.ts";
-import { MAX_BATCH_BYTES } from "../../core/sizes.ts";
 import { Stepper } from "../hosting/stepper.ts";
 import type { Sentry } from "../hosting/sentry.ts";
-import { PendingMap } from "../../core/pending-map.ts";
+import { Expiry } from "./expiry.ts";
+import { Reads } from "./reads.ts";
+import { Turns } from "./turns.ts";
+import { Writes } from "./writes.ts";
 
 /** Kept by a stand-in while it opens its state. */
 const MOST_EARLY_MESSAGES = 32;
@@ -67,56 +58,6 @@ export interface Quorums {
 type Effect = MergingEffect<unknown, unknown, string>;
 type Input = MergingInput<unknown, string>;
 
-/** Work on the state that may need records from the disk on the way. */
-interface Resumable<Done> {
-  next(loaded?: readonly LoadedRange[]): LoadStep | PauseStep | Done;
-}
-
-const isDone = <Done extends { readonly type: "done" }>(step: LoadStep | PauseStep | Done): step is Done =>
-  step.type === "done";
-
-interface Proposal {
-  readonly requests: readonly Request[];
-  /** What the command was made of, until it is applied. */
-  operations: readonly Operation[] | null;
-  replies: readonly Reply[];
-}
-
-interface Gathering {
-  readonly batch: BatchBuilder;
-  requests: Request[];
-  operations: Operation[];
-}
-
-/** A read that asks several replicas. `rounds`: how often it has: what it looks at may grow with what the others answer. */
-interface WideRead {
-  readonly request: Request;
-  readonly rounds: number;
-  readonly seen: Uint8Array;
-}
-
-interface WaitingRead {
-  readonly index: LogIndex;
-  readonly read: WideRead;
-}
-
-/** Something to be done when the state is at rest; for a request, or for the machine (null). */
-interface Look {
-  readonly request: Request | null;
-  readonly run: () => void;
-}
-
-/** What a read that looks at other things after each answer has to be content with. */
-const MAX_ROUNDS = 4;
-/** How long a read waits for what its session has seen elsewhere. */
-const PATIENCE_OF_READS_MS = 500;
-/** Timers are not set further ahead than this (a Node timer holds 2^31 ms). */
-const MAX_DELAY_MS = 3_600_000;
-/** Entries that are applied before the looks that wait have their turn. */
-const ENTRIES_IN_TURN = 32;
-/** Looks that may wait for the state to be at rest; beyond it a request is refused as overloaded. */
-const MAX_LOOKS = 100_000;
-
 export class MergingReplica implements Hosted {
   readonly kind = "merging";
   readonly group: GroupId;
@@ -137,34 +78,17 @@ export class MergingReplica implements Hosted {
   readonly #timers: MachineTimers<string>;
   readonly #outlet: Outlet;
   readonly #sentry: Sentry;
+  readonly #turns: Turns;
+  readonly #writes: Writes;
+  readonly #reads: Reads;
+  readonly #expiry: Expiry;
 
   #opened = false;
   readonly #early: { readonly from: NodeId; readonly bytes: Uint8Array }[] = [];
   #members: GroupMembers;
   #wasReady = false;
   #nextRequest = 1;
-  readonly #gathering = new Map<number, Gathering>();
-  readonly #proposals = new PendingMap<RequestId, Proposal>();
-  readonly #wideReads = new PendingMap<RequestId, WideRead>();
-  #waiting: WaitingRead[] = [];
-  /** Reads of sessions that have seen more than there is here. */
-  #behind: { readonly request: Request; readonly since: Millis }[] = [];
-  #readsBehind = 0;
-  /** Looks at the state, in the order in which they came. */
-  #looks: Look[] = [];
-
-  #entries: MergingEntry[] = [];
-  #head = 0;
   #appliedIndex: LogIndex;
-  /** An entry waits for records from the disk. */
-  #suspended = false;
-  /** Looks that wait for records from the disk. */
-  #looking = 0;
-  #pumping = false;
-  #entriesInTurn = 0;
-  #due = Number.POSITIVE_INFINITY;
-  #expiryTimer: TimerHandle | null = null;
-  #expiring = false;
   /** Asked for only between two entries, when the state is at rest. */
   readonly #meta = (): Uint8Array => this.#state.encodeMeta();
   #failure: Error | null = null;
@@ -200,6 +124,34 @@ export class MergingReplica implements Hosted {
     this.#timers = new MachineTimers(host.clock, host.random, host.pulses, (timer) =>
       this.#step({ type: "timer", timer }),
     );
+    const schedule = (): void => host.schedule(this);
+    const newRequest = (): RequestId => requestId(this.#nextRequest++);
+    this.#turns = new Turns(host.clock, records, {
+      runs: () => this.#opened && this.#failure === null && !this.#closed,
+      admits: (entry) => this.#admits(entry),
+      apply: (entry) => this.#apply(entry),
+      guard: (work) => this.#stepper.guard(work),
+      fail: (error) => this.fail(error),
+      schedule,
+    });
+    this.#reads = new Reads({
+      clock: host.clock,
+      state,
+      turns: this.#turns,
+      sentry: this.#sentry,
+      r: quorums.r,
+      appliedIndex: () => this.#appliedIndex,
+      newRequest,
+      ask: (id, r, reading, digest) => this.#step({ type: "read", id, r, reading, digest }),
+    });
+    this.#writes = new Writes(group, host, {
+      isOpen: () => this.#opened,
+      newRequest,
+      propose: (id, command, w) => this.#step({ type: "propose", id, command, w }),
+      seenBy: (request) => this.#reads.seenBy(request),
+      schedule,
+    });
+    this.#expiry = new Expiry(host.clock, state, this.#turns, (done) => host.expire(this, done));
   }
 
   // What the node asks -------------------------------------------------------------------------------------------
@@ -256,7 +208,7 @@ export class MergingReplica implements Hosted {
 
   /** Reads of sessions that have not found here in time what they had seen elsewhere. */
   get readsBehind(): number {
-    return this.#readsBehind;
+    return this.#reads.tooFarBehind;
   }
 
   describe(): ReplicaDescription {
@@ -298,7 +250,7 @@ export class MergingReplica implements Hosted {
       this.#step({ type: "members", members: this.#members });
       this.#step({ type: "start" });
       for (const { from, bytes } of this.#early.splice(0)) this.onMessage(from, bytes);
-      this.#findExpiry();
+      this.#expiry.find();
       this.#host.schedule(this);
     });
   }
@@ -342,29 +294,24 @@ export class MergingReplica implements Hosted {
     // Nobody needs one: there are no views.
   }
 
-  /** A write: joins what else this turn brings for as many replicas. */
   propose(request: Request): void {
-    this.#gather(request.operation, request, request.quorum ?? this.#quorums.w);
+    this.#writes.add(request, request.quorum ?? this.#quorums.w);
   }
 
   read(request: Request): void {
-    if (this.#looks.length >= MAX_LOOKS) {
-      request.fail("overloaded", "Reads wait for the disk.");
-      return;
-    }
-    const r = request.quorum ?? this.#quorums.r;
-    if (r <= 1) this.#look(request, () => this.#readHere(request));
-    else this.#look(request, () => this.#readWide(request, r, 1));
+    this.#reads.read(request);
+  }
+
+  noteExpiry(at: number): void {
+    this.#expiry.note(at);
   }
 
   /** The end of a turn: what it collected goes to the machine. */
   flushTurn(): void {
     this.#outlet.forget();
     if (this.#failure !== null || this.#closed || !this.#opened) return;
-    for (const [w, gathering] of this.#gathering) {
-      if (gathering.requests.length > 0) this.#proposeBatch(w, gathering);
-    }
-    this.#pump();
+    this.#writes.endTurn();
+    this.#turns.pump();
   }
 
   /** The state is durable up to `index`: the log before it may go. */
@@ -380,14 +327,8 @@ export class MergingReplica implements Hosted {
 
   /** Requests whose deadline passed are settled already; what only serves them is forgotten here. */
   sweep(): void {
-    for (const [id, { requests }] of this.#proposals) {
-      if (requests.every((request) => request.settled)) this.#proposals.delete(id);
-    }
-    for (const [id, { request }] of this.#wideReads) {
-      if (request.settled) this.#wideReads.delete(id);
-    }
-    this.#waiting = this.#waiting.filter(({ read }) => !read.request.settled);
-    this.#catchUp();
+    this.#writes.sweep();
+    this.#reads.sweep();
   }
 
   close(error: ErrorCode): void {
@@ -413,7 +354,7 @@ export class MergingReplica implements Hosted {
       this.#wasReady = true;
       this.#host.onReady(this);
     }
-    this.#pump();
+    this.#turns.pump();
   }
 
   #run(effect: Effect): void {
@@ -426,17 +367,19 @@ export class MergingReplica implements Hosted {
         this.#outlet.send(effect.to, effect.message);
         break;
       case "apply":
-        for (const entry of effect.entries) this.#entries.push(entry);
+        this.#turns.add(effect.entries);
         break;
       case "query":
-        this.#look(null, () => this.#answer(effect.id, effect.query));
+        this.#turns.look(null, () => this.#answer(effect.id, effect.query));
         break;
       case "read-ready":
-        for (const id of effect.ids) this.#readReady(id, effect.index);
+        for (const id of effect.ids) this.#reads.onReady(id, effect.index);
         break;
-      case "reply":
-        this.#settle(effect.id, effect.outcome);
+      case "reply": {
+        const error = effect.outcome.ok ? null : effect.outcome.error;
+        if (!this.#reads.settle(effect.id, error)) this.#writes.settle(effect.id, error);
         break;
+      }
       case "set-timer":
         this.#timers.set(effect.timer, effect.min, effect.max);
         break;
@@ -456,87 +399,7 @@ export class MergingReplica implements Hosted {
     this.#host.schedule(this);
   }
 
-  // Writes -------------------------------------------------------------------------------------------------------
-
-  #gather(operation: Operation, request: Request, w: number): void {
-    let gathering = this.#gathering.get(w);
-    if (gathering === undefined) {
-      gathering = { batch: new BatchBuilder(), requests: [], operations: [] };
-      this.#gathering.set(w, gathering);
-    }
-    if (gathering.requests.length === 0) this.#host.schedule(this);
-    gathering.batch.add(operation);
-    gathering.requests.push(request);
-    gathering.operations.push(operation);
-    if (gathering.batch.byteLength >= MAX_BATCH_BYTES && this.#opened) this.#proposeBatch(w, gathering);
-  }
-
-  #proposeBatch(w: number, gathering: Gathering): void {
-    const { requests, operations } = gathering;
-    gathering.requests = [];
-    gathering.operations = [];
-    for (const request of requests) request.exposed = true;
-    const id = requestId(this.#nextRequest++);
-    this.#proposals.set(id, { requests, operations, replies: [] });
-    const command = gathering.batch.finish({
-      time: this.#host.proposalTime(),
-      seed: Math.floor(this.#host.random.next() * 2 ** 32),
-      maxValueBytes: this.#host.maxValueBytes(this.group),
-      upgraded: this.#host.isUpgraded(),
-    });
-    this.#step({ type: "propose", id, command, w });
-  }
-
-  #settle(id: RequestId, outcome: { ok: true } | { ok: false; error: ErrorCode }): void {
-    const read = this.#wideReads.get(id);
-    if (read !== undefined) {
-      this.#wideReads.delete(id);
-      if (!outcome.ok) read.request.fail(outcome.error);
-      return;
-    }
-    const proposal = this.#proposals.get(id);
-    if (proposal === undefined) return;
-    this.#proposals.delete(id);
-    const { requests, replies } = proposal;
-    requests.forEach((request, i) => {
-      if (outcome.ok) request.succeed(replies[i]!, this.#seenBy(request));
-      else request.fail(outcome.error);
-    });
-  }
-
-  // Applying and looking -----------------------------------------------------------------------------------------
-
-  #pump(): void {
-    if (this.#pumping || this.#failure !== null || this.#closed || !this.#opened) return;
-    this.#pumping = true;
-    this.#stepper.guard(() => {
-      while (!this.#suspended && this.#failure === null) {
-        if (this.#head < this.#entries.length && !this.#isLooksTurn()) {
-          // Looks that wait for the disk are finished first; no new ones begin, or entries might wait for ever.
-          if (this.#looking > 0 || !this.#admits(this.#entries[this.#head]!)) break;
-          this.#entriesInTurn++;
-          const entry = this.#entries[this.#head++]!;
-          if (this.#head >= 1024 || this.#head === this.#entries.length) {
-            this.#entries = this.#entries.slice(this.#head);
-            this.#head = 0;
-          }
-          this.#apply(entry);
-          continue;
-        }
-        const looks = this.#looks;
-        if (looks.length === 0) break;
-        this.#looks = [];
-        this.#entriesInTurn = 0;
-        for (const look of looks) look.run();
-      }
-    });
-    this.#pumping = false;
-  }
-
-  /** A long queue of entries must not hold up reads either. */
-  #isLooksTurn(): boolean {
-    return this.#entriesInTurn >= ENTRIES_IN_TURN && this.#looking === 0 && this.#looks.length > 0;
-  }
+  // The state ----------------------------------------------------------------------------------------------------
 
   #admits(entry: MergingEntry): boolean {
     return (
@@ -551,13 +414,13 @@ export class MergingReplica implements Hosted {
     this.#records.begin();
     switch (entry.type) {
       case "command": {
-        const proposal = entry.request === null ? undefined : this.#proposals.get(entry.request);
+        const proposal = entry.request === null ? undefined : this.#writes.proposal(entry.request);
         const run = this.#sentry.apply(
           entry.index,
           decodeBatch(entry.command, proposal?.operations ?? null),
           this.#state,
         );
-        this.#resume(run, ({ replies, delta }) => {
+        this.#turns.resume(run, ({ replies, delta }) => {
           if (proposal !== undefined) {
             proposal.replies = replies;
             proposal.operations = null;
@@ -567,7 +430,9 @@ export class MergingReplica implements Hosted {
         break;
       }
       case "merge":
-        this.#resume(this.#mergeOf(entry.delta), ({ taken }) => this.#applied(entry.index, null, taken));
+        this.#turns.resume(this.#mergeOf(entry.delta), ({ taken }) =>
+          this.#applied(entry.index, null, taken),
+        );
         break;
       case "adopt":
         this.#state.adopt(entry.context);
@@ -596,221 +461,21 @@ export class MergingReplica implements Hosted {
     this.#appliedIndex = index;
     this.#records.applied(index, this.#meta);
     this.#step({ type: "applied", index, delta, taken });
-    if (this.#behind.length > 0) this.#catchUp();
-    if (this.#waiting.length === 0) return;
-    const due = this.#waiting.filter((waiting) => waiting.index <= index);
-    if (due.length === 0) return;
-    this.#waiting = this.#waiting.filter((waiting) => waiting.index > index);
-    for (const { read } of due) this.#look(read.request, () => this.#readAgain(read));
-  }
-
-  /** Runs an entry to its end: in this turn unless there is much to do, or records have to be loaded on the way. */
-  #resume<Done extends { readonly type: "done" }>(
-    run: Resumable<Done>,
-    done: (step: Done) => void,
-    loaded?: readonly LoadedRange[],
-  ): void {
-    const step = forOneTurn(this.#host.clock, this.#records, run, loaded);
-    if (isDone(step)) {
-      this.#suspended = false;
-      done(step);
-      return;
-    }
-    this.#suspended = true;
-    this.#prepareNext(step, (ranges) => this.#resume(run, done, ranges));
-  }
-
-  /** What has to come before a run goes on: records from the disk, or a later turn. Not called back any more once the replica has stopped. */
-  #prepareNext(step: LoadStep | PauseStep, goOn: (loaded?: readonly LoadedRange[]) => void): void {
-    const next = (error: DiskError | null, loaded?: readonly LoadedRange[]): void => {
-      if (this.#failure !== null || this.#closed) return;
-      if (error !== null) {
-        this.fail(error);
-        return;
-      }
-      this.#stepper.guard(() => goOn(loaded));
-      this.#pump();
-      this.#host.schedule(this);
-    };
-    if (step.type === "load") this.#records.load(step.requests, next);
-    else this.#host.clock.defer(() => next(null));
-  }
-
-  /** As soon as the state is at rest. */
-  #look(request: Request | null, run: () => void): void {
-    this.#looks.push({ request, run });
-    this.#host.schedule(this);
-  }
-
-  /** Runs a look to its end; the state stands still until it is done. */
-  #see<Done extends { readonly type: "done" }>(
-    run: Resumable<Done>,
-    done: (step: Done) => void,
-    loaded?: readonly LoadedRange[],
-  ): void {
-    const step = forOneTurn(this.#host.clock, this.#records, run, loaded);
-    if (isDone(step)) {
-      done(step);
-      return;
-    }
-    this.#looking++;
-    this.#prepareNext(step, (ranges) => {
-      this.#looking--;
-      this.#see(run, done, ranges);
-    });
-  }
-
-  // Reads --------------------------------------------------------------------------------------------------------
-
-  /** One that is quarantined has its answer before its last step. */
-  #startRead(
-    request: Request,
-    read: Extract<Operation, { readonly kind: "command" }>,
-    trace: boolean,
-  ): ReadRun {
-    return this.#sentry.read(read, this.#state.read(read, this.#now(), trace), (reply) => {
-      request.succeed(reply, 0);
-      return { type: "done", reply, reading: null } as const;
-    });
-  }
-
-  #readHere(request: Request): void {
-    if (request.settled || request.operation.kind !== "command" || this.#isBehind(request)) return;
-    const run = this.#startRead(request, request.operation, false);
-    this.#see(run, ({ reply }) => request.succeed(reply, this.#seenBy(request)));
-  }
-
-  /** What the session has seen is not here yet: the read waits for it a little, and then looks for another holder. */
-  #isBehind(request: Request): boolean {
-    const events = eventsOf(request.atLeast);
-    if (events === null || events.length === 0 || this.#state.summary.covers(events)) return false;
-    this.#behind.push({ request, since: this.#host.clock.now() });
-    return true;
-  }
-
-  /** Sessions are told what they have seen now; nobody else carries that along. */
-  #seenBy({ atLeast }: Request): Seen {
-    return eventsOf(atLeast) === null ? 0 : this.#state.summary.context();
-  }
-
-  #catchUp(): void {
-    const waiting = this.#behind;
-    this.#behind = [];
-    for (const { request, since } of waiting) {
-      const events = eventsOf(request.atLeast)!;
-      if (request.settled) continue;
-      if (this.#state.summary.covers(events)) this.read(request);
-      else if (this.#host.clock.now() - since > PATIENCE_OF_READS_MS) {
-        this.#readsBehind++;
-        request.fail("behind");
-      } else this.#behind.push({ request, since });
-    }
-  }
-
-  /** Reads here, and asks others whether they see the same. */
-  #readWide(request: Request, r: number, rounds: number): void {
-    if (request.settled || request.operation.kind !== "command" || this.#isBehind(request)) return;
-    this.#see(this.#startRead(request, request.operation, true), ({ reading }) => {
-      if (reading === null && request.settled) return;
-      if (reading === null) throw new InvariantError("a traced read without a reading");
-      this.#ask(request, r, rounds, reading);
-    });
-  }
-
-  #ask(
-    request: Request,
-    r: number,
-    rounds: number,
-    { what, digest }: { what: Uint8Array; digest: Hash64 },
-  ): void {
-    const id = requestId(this.#nextRequest++);
-    this.#wideReads.set(id, { request, rounds, seen: what });
-    this.#step({ type: "read", id, r, reading: what, digest });
-  }
-
-  #readReady(id: RequestId, index: LogIndex): void {
-    const read = this.#wideReads.get(id);
-    if (read === undefined) return;
-    this.#wideReads.delete(id);
-    if (index <= this.#appliedIndex) this.#look(read.request, () => this.#readAgain(read));
-    else this.#waiting.push({ index, read });
-  }
-
-  /** With what the others had. If that made the read look at more, they are asked about that too. */
-  #readAgain({ request, rounds, seen }: WideRead): void {
-    if (request.settled || request.operation.kind !== "command") return;
-    this.#see(this.#startRead(request, request.operation, true), ({ reply, reading }) => {
-      if (reading === null && request.settled) return;
-      if (reading === null) throw new InvariantError("a traced read without a reading");
-      if (rounds >= MAX_ROUNDS || sameBytes(reading.what, seen))
-        request.succeed(reply, this.#seenBy(request));
-      else this.#ask(request, request.quorum ?? this.#quorums.r, rounds + 1, reading);
-    });
+    this.#reads.onApplied(index);
   }
 
   #answer(id: QueryId, query: StateQuery): void {
-    this.#see(this.#state.query(query), ({ answer }) => this.#step({ type: "answer", id, answer }));
-  }
-
-  #now(): number {
-    return Math.floor(this.#host.clock.wall());
-  }
-
-  // What expires -------------------------------------------------------------------------------------------------
-
-  /** Every replica frees what expires by itself: the expiry is part of what was written. */
-  noteExpiry(at: number): void {
-    if (at >= this.#due || this.#closed || this.#failure !== null) return;
-    this.#due = at;
-    this.#expiryTimer?.cancel();
-    const delay = Math.min(MAX_DELAY_MS, Math.max(1, at - this.#host.clock.wall()));
-    this.#expiryTimer = this.#host.clock.setTimer(delay, () => this.#expire());
-  }
-
-  #findExpiry(): void {
-    this.#look(null, () =>
-      this.#see(this.#state.read(internalCall(".next-expiry"), this.#now(), false), ({ reply }) => {
-        if (typeof reply === "number" && reply >= 0) this.noteExpiry(reply);
-      }),
-    );
-  }
-
-  #expire(): void {
-    this.#due = Number.POSITIVE_INFINITY;
-    if (this.#expiring || this.#closed || this.#failure !== null) return;
-    this.#expiring = true;
-    this.#host.expire(this, () => {
-      this.#expiring = false;
-      this.#findExpiry();
-    });
+    this.#turns.see(this.#state.query(query), ({ answer }) => this.#step({ type: "answer", id, answer }));
   }
 
   #stop(error: ErrorCode): void {
-    this.#expiryTimer?.cancel();
+    this.#expiry.stop();
     this.#timers.cancelAll();
     this.#stepper.stop();
-    const requests = [
-      ...[...this.#gathering.values()].flatMap((gathering) => gathering.requests),
-      ...[...this.#proposals.values()].flatMap((proposal) => proposal.requests),
-      ...[...this.#wideReads.values()].map((read) => read.request),
-      ...this.#waiting.map((waiting) => waiting.read.request),
-      ...this.#behind.map(({ request }) => request),
-      ...this.#looks.flatMap(({ request }) => request ?? []),
-    ];
+    const requests = [...this.#writes.abandon(), ...this.#reads.abandon(), ...this.#turns.abandon()];
     // What was proposed may be durable already, here or elsewhere: that is not definite, whatever stops us.
     for (const request of requests) request.fail(request.exposed ? "unknown" : error);
-    this.#gathering.clear();
-    this.#proposals.clear();
-    this.#wideReads.clear();
-    this.#waiting = [];
-    this.#behind = [];
-    this.#looks = [];
-    this.#entries = [];
-    this.#head = 0;
   }
 }
-
-const sameBytes = (a: Uint8Array, b: Uint8Array): boolean =>
-  a.length === b.length && a.every((byte, at) => byte === b[at]);
 
 const hexadecimal = (word: number): string => (word >>> 0).toString(16).padStart(8, "0");

@@ -84,7 +84,7 @@ export const MERGING_BUGS: readonly PlantedBug[] = [
   {
     name: "session-not-waited-for",
     breaks: "A replica serves a session that has seen more than it has.",
-    file: "src/replication/merging/merging-replica.ts",
+    file: "src/replication/merging/reads.ts",
     find: `events.length === 0 || this.#state.summary.covers(events)) return false;`,
     replace: `events.length >= 0 || this.#state.summary.covers(events)) return false;`,
     scenarios: ["story: session"],
