@@ -153,7 +153,7 @@ const MIB = 1024 * 1024;
 export const DEFAULT_NODE_LIMITS: NodeLimits = {
   maxInFlight: 100_000,
   maxOverlayBytes: 256 * MIB,
-  recordIndexBytes: 64 * MIB,
+  recordIndexBytes: 256 * MIB,
   recordCacheBytes: 256 * MIB,
   maxUnsyncedBytes: 128 * MIB,
   compactAtBytes: 4 * MIB,

@@ -1,5 +1,6 @@
 /** What records say of themselves without being read: from memory, and right after everything that changes the store. */
 import { expect, test } from "vitest";
+import { LOOK_UPS_FOR_A_PAGE, PAGE_RECORDS } from "./indexed-space.ts";
 import type { ExportedChunk, SnapshotHandle } from "./snapshot-export.ts";
 import type { ImportResult } from "./snapshot-import.ts";
 import { apply, applyDrop, G1, TestNode } from "./state.testkit.ts";
@@ -54,6 +55,45 @@ test("after a restart the store is asked once for each record that it has", () =
   expect(lookUps(node, () => expect(records.firstByte("a", "1")).toBe(byte("o")))).toBe(0);
   expect(lookUps(node, () => expect(records.firstByte("a", "2")).toBe(NOTHING))).toBe(1);
   expect(lookUps(node, () => expect(records.firstByte("a", "2")).toBe(NOTHING))).toBe(1);
+});
+
+/** A node that has just started, with so many records in its store. */
+function restarted(count: number) {
+  const node = new TestNode(1, NO_CACHE);
+  const ids = Array.from({ length: count }, (_, i) => `${i}`);
+  apply(node.state.openGroup(G1), ...ids.map((id) => ["a", id, "old"] as const));
+  node.flush();
+  node.restart();
+  const records = node.state.openGroup(G1);
+  const askForAPage = (): void => {
+    for (let i = 0; i < LOOK_UPS_FOR_A_PAGE; i++) expect(records.get("a", `new ${i}`)).toBeUndefined();
+  };
+  return { node, records, ids, askForAPage };
+}
+
+test("look-ups after a restart fill the index page by page, until the store is not asked any more", () => {
+  const { node, records, ids, askForAPage } = restarted(2.5 * PAGE_RECORDS);
+  const asked = [1, 2, 3, 4].map(() => {
+    node.clock.run(100);
+    return lookUps(node, askForAPage);
+  });
+  expect(asked).toEqual([LOOK_UPS_FOR_A_PAGE, LOOK_UPS_FOR_A_PAGE, LOOK_UPS_FOR_A_PAGE, 0]);
+  const overwrite = (): void =>
+    expect(ids.filter((id) => records.firstByte("a", id) !== byte("o"))).toEqual([]);
+  expect(lookUps(node, overwrite)).toBe(0);
+});
+
+test("a page that a flush has overtaken brings back nothing that is gone or changed", () => {
+  const { node, records, askForAPage } = restarted(3);
+  const range = node.store.range.bind(node.store);
+  let arrive = (): void => undefined;
+  node.store.range = (wanted, done) => range(wanted, (error, page) => (arrive = () => done(error, page)));
+  askForAPage();
+  node.clock.run(100);
+  apply(records, ["a", "0", null], ["a", "1", "changed"]);
+  node.flush();
+  arrive();
+  expect(["0", "1", "2"].map((id) => records.firstByte("a", id))).toEqual([NOTHING, byte("c"), byte("o")]);
 });
 
 test("a space that was dropped and purged has nothing, although the index knew what was in it", () => {

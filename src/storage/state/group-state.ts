@@ -3,6 +3,7 @@ import type { DiskError } from "../../core/world.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
 import type { ImportProgress } from "./control.ts";
+import { IndexedSpace } from "./indexed-space.ts";
 import { recordPrefix } from "./keys.ts";
 import { Layer } from "./layer.ts";
 import type { CachePart } from "./record-cache.ts";
@@ -36,10 +37,10 @@ export class GroupState {
   overlay = new Layer();
   flushing: Sealed | null = null;
   readonly cache: CachePart;
-  /** Spaces that are in the node's index of records, by their numbers there. */
-  readonly #indexed = new Map<string, number>();
+  /** Spaces that are in the node's index of records, by their names. */
+  readonly #indexed = new Map<string, IndexedSpace>();
   /** Nothing has ever come to the store but what was noted in the index: it was empty when this process opened it. */
-  allIndexed = false;
+  beganEmpty = false;
   /** Every dropped space whose records may still be in the store. They are hidden from reads. */
   readonly dropped = new Set<string>();
   /** Those of them that stand on the store's purge list. */
@@ -80,14 +81,14 @@ export class GroupState {
     this.#meta = meta;
   }
 
-  /** The number of a space in the index of this generation's records. */
-  indexed(space: string, index: RecordIndex): number {
-    let number = this.#indexed.get(space);
-    if (number === undefined) {
-      number = index.newSpace();
-      this.#indexed.set(space, number);
+  /** A space in the index of this generation's records. */
+  indexed(space: string, index: RecordIndex): IndexedSpace {
+    let indexed = this.#indexed.get(space);
+    if (indexed === undefined) {
+      indexed = new IndexedSpace(space, this, index.newSpace());
+      this.#indexed.set(space, indexed);
     }
-    return number;
+    return indexed;
   }
 
   /** Nothing of a dropped space is in the store any more; what the index has of it stands under a number that nobody asks for. */
@@ -111,7 +112,7 @@ export class GroupState {
     this.listed.clear();
     this.cache.clear();
     this.#indexed.clear();
-    this.allIndexed = empty;
+    this.beganEmpty = empty;
   }
 
   /** The store lacks something that has been applied. */

@@ -8,10 +8,10 @@ import type { Clock, Store } from "../../core/world.ts";
 import type { Demand } from "../pacer.ts";
 import type { Flusher } from "./flusher.ts";
 import type { GroupState } from "./group-state.ts";
+import type { ScanHost } from "./indexed-space.ts";
 import { idOf, type KeyRange, LookupKey, spaceRange } from "./keys.ts";
 import { loadRange } from "./range-load.ts";
 import { ABSENT, firstByteOf, UNKNOWN } from "./record-index.ts";
-import type { RecordIndex } from "./record-index.ts";
 
 /** The same at every node: what is applied depends on it. */
 const WHOLE_BYTES = 64 * 1024 * 1024;
@@ -19,20 +19,13 @@ const WHOLE_BYTES = 64 * 1024 * 1024;
 const isWholeSpace = ({ whole, from }: RangeRequest): boolean => whole === true && from === "";
 
 /** What the records need from the node's state store. */
-export interface RecordsHost {
-  readonly store: Store;
+export interface RecordsHost extends ScanHost {
   readonly clock: Clock;
   readonly demand: Demand;
   readonly flusher: Flusher;
-  readonly index: RecordIndex;
   readonly loadBytes: number;
-  /** Nobody waits for what is being loaded any more. */
-  readonly closing: boolean;
-  /** So many more loads are under way: the store is not closed under them. */
-  loading(by: 1 | -1): void;
   loads(): number;
   entryDone(state: GroupState): void;
-  fail(error: DiskError): void;
 }
 
 /**
@@ -121,10 +114,11 @@ export class ShardRecords implements RecordWriter {
     const cached = state.cache.get(space, id);
     if (cached !== undefined) return cached;
     const { index } = this.#host;
-    const knowsAll = state.allIndexed && index.lossless && index.covers(space);
-    if (knowsAll && index.find(state.indexed(space, index), id) === UNKNOWN) return undefined;
+    const indexed = index.lossless && index.covers(space) ? state.indexed(space, index) : null;
+    if (indexed?.isComplete === true && index.find(indexed.number, id) === UNKNOWN) return undefined;
     const stored = this.#read(this.#key.make(state.prefix, space, id));
     if (stored !== undefined) state.cache.add(space, id, stored);
+    else indexed?.onLookUp(this.#host);
     return stored;
   }
 
@@ -140,14 +134,15 @@ export class ShardRecords implements RecordWriter {
       const flushing = state.flushing.layer.get(space, id);
       if (flushing !== undefined) return firstByteOf(flushing);
     }
-    const number = state.indexed(space, index);
-    const found = index.find(number, id);
+    const indexed = state.indexed(space, index);
+    const found = index.find(indexed.number, id);
     if (found !== UNKNOWN) return found;
-    if (state.allIndexed && index.lossless) return ABSENT;
+    if (indexed.isComplete && index.lossless) return ABSENT;
     const cached = state.cache.get(space, id);
     if (cached !== undefined) return firstByteOf(cached);
     const stored = this.#read(this.#key.make(state.prefix, space, id));
-    if (stored !== undefined) index.note(number, id, stored);
+    if (stored !== undefined) index.note(indexed.number, id, stored);
+    indexed.onLookUp(this.#host);
     return firstByteOf(stored);
   }
 

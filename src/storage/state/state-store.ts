@@ -57,7 +57,7 @@ export const STATE_LIMITS: StateLimits = {
   flushAge: 2000,
   overlayBytes: 256 * MiB,
   cacheBytes: 256 * MiB,
-  indexBytes: 64 * MiB,
+  indexBytes: 256 * MiB,
   batchBytes: MiB,
   reserveBytes: 64 * MiB,
   loadBytes: 8 * MiB,
@@ -355,7 +355,7 @@ export class StateStore {
     const known = this.#groups.get(group);
     if (known !== undefined) return known;
     const added = this.#addGroup(group, 1, 2);
-    added.state.allIndexed = true;
+    added.state.beganEmpty = true;
     return added;
   }
 
