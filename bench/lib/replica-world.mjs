@@ -32,7 +32,7 @@ export function threeReplicas(sharedPulses, make) {
       logger: { info() {}, warn() {}, error() {}, debug() {} },
       persister: { busy: false, add: (sink, write) => writes.push([sink, write]) },
       pulses: sharedPulses(clock),
-      frameOf: (_group, message) => message.slice(),
+      frameStart: () => new Uint8Array(0),
       send: (to, frame) => mail.push([id, to, frame]),
       schedule: (replica) => dirty.add(replica),
       elections: { enter: (candidate) => candidate.campaign() },

@@ -57,8 +57,9 @@ function peerFrames(bytes, many, { receive }) {
     return true;
   };
   decoder.push(PREFACE, onPacket);
+  const frame = new Uint8Array([...frames.protocolFrameStart(3), ...message]);
   const work = () => {
-    for (let i = 0; i < many; i++) queue.push(frames.encodeProtocolFrame(3, message));
+    for (let i = 0; i < many; i++) queue.push(frame);
     queue.writeTo(sink);
     for (const chunk of sink.take()) if (receive) decoder.push(chunk, onPacket);
   };

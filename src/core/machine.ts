@@ -232,7 +232,8 @@ export interface Machine<V extends Vocabulary> {
 
 /** How a protocol's messages and records become bytes. Decoding throws `CodecError` on anything malformed. */
 export interface Codec<V extends Vocabulary> {
-  encodeMessage(message: V["message"]): Uint8Array;
+  /** The result begins with `before`: putting that there afterwards would copy the message. */
+  encodeMessage(message: V["message"], before?: Uint8Array): Uint8Array;
   decodeMessage(bytes: Uint8Array): V["message"];
   encodeRecord(record: V["record"]): Uint8Array;
   decodeRecord(bytes: Uint8Array): V["record"];

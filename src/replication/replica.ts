@@ -31,8 +31,8 @@ export interface ReplicaHost {
   isUp(node: NodeId): boolean;
   /** Of the protocol between nodes that it speaks. */
   versionOf(node: NodeId): number;
-  /** What the others get of a message of the group. */
-  frameOf(group: GroupId, message: Uint8Array, era?: number): Uint8Array;
+  /** What the others get before each message of the group. */
+  frameStart(group: GroupId, era?: number): Uint8Array;
   send(to: NodeId, frame: Uint8Array): void;
   /** The replica has work for the end of this turn: `flushTurn` will be called. */
   schedule(replica: Replica): void;

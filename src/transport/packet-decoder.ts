@@ -8,8 +8,10 @@ export type PacketLimit = (kind: number) => number | undefined;
 /** False: stop, the connection is being closed. */
 export type PacketSink = (kind: number, body: Uint8Array) => boolean;
 
-/** Never more than this is allocated for a packet ahead of its bytes. */
+/** A packet gets so much memory before its bytes have come, */
 const FIRST_ALLOCATION = 64 * 1024;
+/** and all that it claims once this part of them has: doubling to the end would copy each byte three times. */
+const PROVEN_PART = 1 / 32;
 
 /**
  * Cuts a byte stream into packets, however it is chunked. A packet that is whole in a chunk is handed out as a view of the
@@ -81,7 +83,8 @@ export class PacketDecoder {
     const taken = Math.min(this.#needed - this.#heldBytes, chunk.length - at);
     const total = this.#heldBytes + taken;
     if (total > this.#held.length) {
-      const room = Math.min(this.#needed, Math.max(total, this.#held.length * 2, FIRST_ALLOCATION));
+      const doubled = Math.min(this.#needed, Math.max(total, this.#held.length * 2, FIRST_ALLOCATION));
+      const room = total >= this.#needed * PROVEN_PART ? this.#needed : doubled;
       const grown = new Uint8Array(room);
       grown.set(this.#held.subarray(0, this.#heldBytes));
       this.#held = grown;

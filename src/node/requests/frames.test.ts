@@ -7,7 +7,7 @@ import {
   decodePeerFrame,
   decodeRequest,
   encodeLoadFrame,
-  encodeProtocolFrame,
+  protocolFrameStart,
   encodeRequest,
   type ForwardedRequest,
 } from "./frames.ts";
@@ -16,14 +16,14 @@ test("a group's message comes out as it went in, whatever the number of the grou
   for (const group of [1, 127, 128, 300, 2 ** 21, 2 ** 31]) {
     for (const length of [1, 61, 62, 63, 64, 65, 5000]) {
       const message = Uint8Array.from({ length }, (_, i) => i + length);
-      const frame = encodeProtocolFrame(groupId(group), message);
+      const frame = Uint8Array.from([...protocolFrameStart(groupId(group)), ...message]);
       expect(decodePeerFrame(frame)).toEqual({ kind: "protocol", group, message });
     }
   }
 });
 
 test("a frame that ends within the number of its group is malformed", () => {
-  const frame = encodeProtocolFrame(groupId(300), new Uint8Array(0));
+  const frame = protocolFrameStart(groupId(300));
   for (let length = 0; length < frame.length; length++) {
     expect(() => decodePeerFrame(frame.subarray(0, length))).toThrow(CodecError);
   }

@@ -14,7 +14,6 @@
  * Requests and their outcomes carry the asking process' epoch, a number drawn at its start: a restarted node counts its
  * requests anew, and must not take a late outcome of its former life for that of a new request.
  */
-import { Slabs } from "../../core/slabs.ts";
 import { ACKS, type Consistency } from "../../core/replications.ts";
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import { ERRORS, type ErrorCode } from "../../core/errors.ts";
@@ -111,26 +110,13 @@ export type PeerFrame =
   | { readonly kind: "load"; readonly lag: Millis }
   | { readonly kind: "comparison" | "lease" | "quarantine"; readonly message: unknown };
 
-/** They are sent in the same turn. */
-const protocolFrames = new Slabs(64 * 1024, 16 * 1024);
-
-/** By hand, as most frames of an idle cluster are these: they carry heartbeats. */
-export function encodeProtocolFrame(group: GroupId, message: Uint8Array, era = 0): Uint8Array {
-  const length = 1 + varintLength(group) + (era === 0 ? 0 : varintLength(era)) + message.length;
-  const frame = length <= ON_HEAP_BYTES ? new Uint8Array(length) : protocolFrames.take(length);
-  frame[0] = era === 0 ? KIND.protocol : KIND.protocolOfEra;
-  const at = putVarint(frame, 1, group);
-  frame.set(message, era === 0 ? at : putVarint(frame, at, era));
-  return frame;
-}
-
-/** Answers where it ends. */
-function putVarint(frame: Uint8Array, from: number, value: number): number {
-  let at = from;
-  let rest = value;
-  for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) frame[at++] = (rest % 0x80) | 0x80;
-  frame[at++] = rest;
-  return at;
+/** What stands before a message of the group in its frame. */
+export function protocolFrameStart(group: GroupId, era = 0): Uint8Array {
+  const w = new ByteWriter(16);
+  w.u8(era === 0 ? KIND.protocol : KIND.protocolOfEra);
+  w.varint(group);
+  if (era !== 0) w.varint(era);
+  return w.finish();
 }
 
 export function encodeMembershipFrame(message: Uint8Array): Uint8Array {
@@ -171,12 +157,6 @@ export const warningsFirst = (frames: readonly Uint8Array[]): readonly Uint8Arra
   frames.some(isWarning)
     ? [...frames.filter(isWarning), ...frames.filter((frame) => !isWarning(frame))]
     : frames;
-
-function varintLength(value: number): number {
-  let length = 1;
-  for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 0x80)) length++;
-  return length;
-}
 
 /**
  * Also how the typed client sends one to a node. Its flags: 1 for a write | consistency * 2 | ack * 8. Nodes of versions that do not know an `ack`

@@ -17,7 +17,7 @@ import { CatalogApplier } from "../catalog/applier.ts";
 import type { CatalogCommand } from "../catalog/commands.ts";
 import { isSealLifted } from "../migration/migrations.ts";
 import type { ReplicaSet, ReplicaSetHost } from "../replica-set.ts";
-import { encodeProtocolFrame } from "../requests/frames.ts";
+import { protocolFrameStart } from "../requests/frames.ts";
 import type { Running } from "../running.ts";
 import { ShardApplier } from "../shard-applier.ts";
 import { handOverPlace } from "../views/stepping-down.ts";
@@ -48,7 +48,7 @@ export function replicaSetHost(running: Running): ReplicaSetHost {
     isUp: (node) => transport.isUp(node),
     versionOf: (node) => transport.versionOf(node),
     founders: identity.founding ? identity.members.map((member) => member.id) : null,
-    frameOf: encodeProtocolFrame,
+    frameStart: protocolFrameStart,
     send: (to, frame) => {
       if (!running.send(to, frame)) running.host.counters.framesDropped++;
     },

@@ -36,7 +36,7 @@ const KIND = {
 
 /** Decoding throws `CodecError` on anything malformed. */
 export interface MergingCodec<M> {
-  encodeMessage(message: M): Uint8Array;
+  encodeMessage(message: M, before?: Uint8Array): Uint8Array;
   decodeMessage(bytes: Uint8Array): M;
   encodeRecord(record: MergingRecord): Uint8Array;
   decodeRecord(bytes: Uint8Array): MergingRecord;
@@ -47,10 +47,11 @@ export function mergingCodec<Own extends { readonly type: string }>(
   write: (w: ByteWriter, message: Own) => void,
   read: (r: ByteReader, kind: number) => Own,
 ): MergingCodec<Own | SharedMessage> {
-  // The host copies a message into its frame, and a record into its log, at once.
+  // Messages and records are sent and written soon.
   const writer = new ByteWriter(1024, { slabs: true });
   return {
-    encodeMessage(message) {
+    encodeMessage(message, before) {
+      if (before !== undefined) writer.raw(before);
       if (isSharedMessage(message)) writeSharedMessage(writer, message);
       else write(writer, message);
       return writer.finish();

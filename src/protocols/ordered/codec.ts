@@ -31,7 +31,8 @@ export function codecOf<V extends FramedVocabulary>(formats: Formats<V>): Codec<
   const messageKinds: Readonly<Record<string, number>> = formats.messageKinds;
   const recordKinds: Readonly<Record<string, number>> = formats.recordKinds;
   return {
-    encodeMessage(message) {
+    encodeMessage(message, before) {
+      if (before !== undefined) w.raw(before);
       w.u8(messageKinds[message.type]!);
       w.varint(message.term);
       formats.writeMessage(w, message);

@@ -210,7 +210,8 @@ function readStanding(r: ByteReader): Standing {
 const writer = new ByteWriter(1024, { slabs: true });
 
 export const paxosCodec = {
-  encodeMessage({ epoch, floor, parts }: Message): Uint8Array {
+  encodeMessage({ epoch, floor, parts }: Message, before?: Uint8Array): Uint8Array {
+    if (before !== undefined) writer.raw(before);
     writer.u8(MESSAGE);
     writer.varint(epoch);
     writeFloor(writer, floor);

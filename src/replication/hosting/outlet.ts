@@ -10,7 +10,7 @@ export interface OutletHost {
   readonly logger: Logger;
   readonly persister: Persister;
   readonly era?: number;
-  frameOf(group: GroupId, message: Uint8Array, era?: number): Uint8Array;
+  frameStart(group: GroupId, era?: number): Uint8Array;
   send(to: NodeId, frame: Uint8Array): void;
 }
 
@@ -20,6 +20,7 @@ export class Outlet {
   readonly #group: GroupId;
   readonly #host: OutletHost;
   readonly #codec: AnyCodec;
+  readonly #frameStart: Uint8Array;
   readonly #sink: PersistSink;
   readonly #checkpointSink: PersistSink;
   /** What was sent last: most messages go to several peers, and are encoded once. */
@@ -29,6 +30,7 @@ export class Outlet {
     this.#group = group;
     this.#host = host;
     this.#codec = codec;
+    this.#frameStart = host.frameStart(group, host.era);
     this.#sink = { group, onPersisted };
     this.#checkpointSink = { group, onPersisted: () => undefined };
   }
@@ -48,7 +50,7 @@ export class Outlet {
   send(to: NodeId, message: unknown): void {
     let sent = this.#sent;
     if (sent === null || sent.message !== message) {
-      const frame = this.#host.frameOf(this.#group, this.#codec.encodeMessage(message), this.#host.era);
+      const frame = this.#codec.encodeMessage(message, this.#frameStart);
       sent = this.#sent = { message, frame };
     }
     this.#host.send(to, sent.frame);

@@ -50,6 +50,7 @@ function alone(applied: (command: Uint8Array, known: readonly Operation[] | null
     persister: { add: (sink: PersistSink, id: WriteId) => writes.push([sink, id]) },
     schedule: () => undefined,
     lateness: () => 0,
+    frameStart: () => new Uint8Array(0),
     versionOf: () => 2,
     leaseUntil: () => 0,
     onLeaderChange: () => undefined,

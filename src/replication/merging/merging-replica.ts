@@ -43,7 +43,7 @@ const MOST_EARLY_MESSAGES = 32;
 export interface MergingProtocol {
   readonly machine: MergingMachine<unknown, unknown, string>;
   readonly codec: {
-    encodeMessage(message: unknown): Uint8Array;
+    encodeMessage(message: unknown, before?: Uint8Array): Uint8Array;
     decodeMessage(bytes: Uint8Array): unknown;
     encodeRecord(record: unknown): Uint8Array;
   };
