@@ -1,14 +1,14 @@
 /**
  * Kvorum and other stores side by side: three processes of each on this machine, under the same closed loop of one load generator.
  *
- *   npm run build && node bench/peers.mjs [--quick] [--only kvorum,kvorum-all,kvorum-fresh,etcd,redis,nats,zookeeper] [--rounds 7]
- *                                         [--seconds 1.5] [--keys 1000] [--after MINUTES] [--generators 1] [--port 8050] [--json]
+ *   npm run build && node bench/peers.mjs [--quick] [--only kvorum,kvorum-all,kvorum-fresh,quorum,gossip,etcd,redis,nats,zookeeper]
+ *                                         [--rounds 7] [--seconds 1.5] [--keys 1000] [--after MINUTES] [--generators 1] [--port 8050] [--json]
  *
  * Values of 100 bytes. All stores run all the time and are loaded in turns of a second or two, in another order in each round, so
  * that what else the machine does strikes all of them; figures are medians of the rounds, ratios (behind a figure) are to Kvorum's in
  * the same round: above 1.00x is more than Kvorum's, be it operations a second or microseconds. `kvorum` is asked through one node, as
- * a plain Redis client does; `kvorum-all` (only when asked for) through all three. scripts/install-peers.sh installs the others; what
- * is missing is skipped.
+ * a plain Redis client does; `kvorum-all` (only when asked for) through all three; `quorum` and `gossip` are keyspaces of Kvorum
+ * that merge. scripts/install-peers.sh installs the others; what is missing is skipped.
  *
  * With `--after`, `kvorum` is first under all the loads for so many minutes, and says on the way what it takes of memory and disk.
  * `kvorum-fresh` is a second cluster without that past.
@@ -33,7 +33,7 @@ import { mib, table, times } from "./lib/table.mjs";
 const { values: flags } = parseArgs({
   options: {
     quick: { type: "boolean", default: false },
-    only: { type: "string", default: "kvorum,etcd,redis,nats,zookeeper" },
+    only: { type: "string", default: "kvorum,quorum,gossip,etcd,redis,nats,zookeeper" },
     rounds: { type: "string" },
     seconds: { type: "string" },
     keys: { type: "string", default: "1000" },
@@ -83,13 +83,17 @@ const say = (line) => {
   if (!flags.json) console.log(line);
 };
 
-/** Three nodes of this build, of which so many are asked. */
-function kvorum(asked, port) {
+/** Three nodes of this build, of which so many are asked. `replication`: of a keyspace that is used instead of `default`. */
+function kvorum(asked, port, replication) {
   const cluster = new Cluster({ nodes: 3, port });
   return {
-    load: { protocol: "resp" },
+    load: { protocol: "resp", prefix: replication === undefined ? "" : `${replication}:` },
     ports: cluster.ports.slice(0, asked),
-    start: () => cluster.start(),
+    async start() {
+      await cluster.start();
+      if (replication === undefined) return;
+      await cluster.admin({ type: "keyspace-create", spec: { name: replication, replication, shards: 1 } });
+    },
     cpu: () => cluster.cpuOfAll().all,
     stop: () => cluster.stop(),
     why: () => "",
@@ -128,17 +132,31 @@ const CANDIDATES = {
   kvorum: { ...KVORUM, title: "Kvorum", open: () => kvorum(1, PORT) },
   "kvorum-all": { ...KVORUM, title: "Kvorum, all nodes", open: () => kvorum(3, PORT + 30) },
   "kvorum-fresh": { ...KVORUM, title: "Kvorum, fresh", open: () => kvorum(1, PORT + 60) },
+  quorum: {
+    ...KVORUM,
+    title: "Kvorum, quorum",
+    promise: "fsync on two of three before the answer; concurrent writes are merged",
+    reads: "of two of three",
+    open: () => kvorum(1, PORT + 90, "quorum"),
+  },
+  gossip: {
+    ...KVORUM,
+    title: "Kvorum, gossip",
+    promise: "fsync on the asked node before the answer; concurrent writes are merged",
+    reads: "of the asked node, may be stale",
+    open: () => kvorum(1, PORT + 120, "gossip"),
+  },
   ...Object.fromEntries(
     Object.entries(PEERS).map(([name, peer], i) => [
       name,
-      { ...peer, open: () => other(name, PORT + 90 + 3 * i) },
+      { ...peer, open: () => other(name, PORT + 150 + 30 * i) },
     ]),
   ),
 };
 
 function versionOf(name) {
   const number = (text) => /\d+\.\d+(\.\d+)?/.exec(text)?.[0] ?? "?";
-  if (name.startsWith("kvorum")) {
+  if (PEERS[name] === undefined) {
     return JSON.parse(readFileSync(new URL("../package.json", import.meta.url), "utf8")).version;
   }
   if (name === "zookeeper") {
