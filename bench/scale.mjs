@@ -12,7 +12,7 @@
  * the node processes (/proc/PID/stat), so a busy machine hardly changes it: `loop` is the event loop's thread alone, the
  * rest is threads that write, compact and collect garbage.
  *
- * `--serve` gives the nodes options, such as --limits-record-cache-bytes=2GiB for ten million keys.
+ * `--serve` gives the nodes options, such as --limits-record-cache-bytes=1GiB.
  *
  * Then, with all keys there, writes come at a fixed rate (`--rate`: a half of what the machine can do, or the figures are of queues) (timed from when each was due) while nothing else happens, while
  * large values force flushes, compactions and log checkpoints, while a keyspace of 200,000 keys is dropped and purged, and
