@@ -1,5 +1,6 @@
 /** Groups that nobody asks fall asleep: stories of whole clusters, in virtual time. */
 import { expect, test } from "vitest";
+import { PEER_VERSION } from "../core/world.ts";
 import { link } from "../transport/network-faults.ts";
 import { Story } from "../sim/stories.testkit.ts";
 
@@ -51,6 +52,31 @@ test("given a leader that is cut off while its group sleeps, and connections tha
   // The usual time, and once more: the other follower sleeps, and lets the leader show itself first.
   story.pass(2000);
   expect(story.do(others[1]!.name, "set a 2")).toBe("OK");
+});
+
+test("given a crowd of groups, then a write leaves none awake, reads wake none, and nobody misses a leader", () => {
+  const story = asleep({
+    peerVersion: PEER_VERSION,
+    raft: { mostAwake: 0 },
+    placement: { leadersFollowWrites: false },
+  });
+  const leaderChanges = (): unknown =>
+    story.cluster.hosts.map(({ node }) => node!.metrics().counters["leader_changes_total"]);
+  const keys = Array.from({ length: 12 }, (_, i) => `k${i}`);
+  for (const key of keys) story.ask("n1", `set ${key} 0`);
+  story.pass(3000);
+  const before = leaderChanges();
+  for (const key of keys) {
+    expect(story.do("n1", `set ${key} 1`)).toBe("OK");
+    story.pass(40);
+    expect(awake(story)).toBe(0);
+    story.pass(500);
+    for (const { name } of story.cluster.hosts) expect(story.do(name, `get ${key}`)).toBe("1");
+    story.pass(20);
+    expect(awake(story)).toBe(0);
+  }
+  story.pass(3000);
+  expect(leaderChanges()).toEqual(before);
 });
 
 test("given a key with a time to live, when all sleep at its end, then its memory is freed all the same", () => {

@@ -3,13 +3,22 @@
  * their combinations come too (FoundationDB calls it buggify). None of them changes code: they are limits, timings and
  * manners of the world that a user could have as well.
  */
+import { PEER_VERSION } from "../core/world.ts";
 import { DEFAULT_PLACEMENT } from "../node/options.ts";
 import type { ClusterOptions } from "./simulated-cluster.ts";
 import type { SimulatedRandom } from "./simulated-random.ts";
 
 type Turned = Pick<
   ClusterOptions,
-  "network" | "disk" | "limits" | "raft" | "tcp" | "membership" | "placement" | "requestTimeout"
+  | "network"
+  | "disk"
+  | "limits"
+  | "raft"
+  | "tcp"
+  | "membership"
+  | "placement"
+  | "requestTimeout"
+  | "peerVersion"
 >;
 
 interface Knob {
@@ -81,7 +90,8 @@ export const KNOBS = {
   },
   "crowded-nodes": {
     meaning: "groups offer sleep in place of heartbeats, as where a node leads hundreds",
-    turn: () => ({ raft: { mostAwake: 0 } }),
+    // Nodes tell their groups of a crowd only once all are upgraded.
+    turn: () => ({ raft: { mostAwake: 0 }, peerVersion: PEER_VERSION }),
   },
   "no-lease": {
     meaning: "every linearizable read is confirmed by a round of heartbeats",

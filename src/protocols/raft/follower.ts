@@ -5,7 +5,8 @@ import type { LogIndex } from "../../core/machine.ts";
 import type { MessageOf } from "./messages.ts";
 import { repeatQuestion } from "./reads.ts";
 import type { Replica } from "./replica.ts";
-import { followLeader } from "./roles.ts";
+import { followLeader, standByLeader } from "./roles.ts";
+import { fallAsleep, waitsForOutcome } from "./sleep.ts";
 
 export function onAppend(r: Replica, from: NodeId, m: MessageOf<"append">): void {
   followLeader(r, from, m.term);
@@ -80,4 +81,20 @@ export function onHeartbeat(r: Replica, from: NodeId, m: MessageOf<"heartbeat">)
 export function onCommit(r: Replica, from: NodeId, m: MessageOf<"commit">): void {
   followLeader(r, from, m.term);
   learnCommit(r, m.commit);
+}
+
+/** The leader offers sleep. Taken by those who have all of its log, know that it is committed, and want nothing but the answer to a question. */
+export function onSleep(r: Replica, from: NodeId, m: MessageOf<"sleep">): void {
+  const sleepsOn = r.asleep && m.term === r.term && m.commit === r.commitIndex;
+  if (sleepsOn) standByLeader(r);
+  else {
+    followLeader(r, from, m.term);
+    learnCommit(r, m.commit);
+    repeatQuestion(r);
+    if (r.log.lastIndex !== m.commit || r.matchedIndex < m.commit || r.appliedIndex < m.commit) return;
+    if (r.incoming !== null || waitsForOutcome(r)) return;
+    fallAsleep(r, from);
+  }
+  r.sleptIn = m.round;
+  r.out.sendAfterState(from, { type: "asleep", term: r.term, round: m.round });
 }

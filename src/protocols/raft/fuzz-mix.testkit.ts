@@ -18,6 +18,8 @@ export interface FuzzMix extends WorldMix {
   readonly compactEvery: Millis;
   readonly writeEvery: Millis;
   readonly readEvery: Millis;
+  /** The chance that a write is meant for the leader; others go to any replica, and are not passed on. Default 0.8. */
+  readonly writesToLeader?: number;
   /** Mean time between times in which nobody asks for anything, so that the group can fall asleep; 0: there are none. */
   readonly lullEvery: Millis;
   readonly options: Partial<RaftOptions>;
@@ -58,6 +60,34 @@ function churn(random: () => number): FuzzMix {
   };
 }
 
+/** Nothing goes wrong; the group is one of a crowd, and is asked now and then. */
+export function calmCrowd(seed: number): FuzzMix {
+  const random = seededRandom(seed);
+  const nodes = random() < 0.7 ? 3 : 5;
+  return {
+    nodes,
+    founders: nodes,
+    duration: 10_000,
+    drop: 0,
+    duplicate: 0,
+    maxDelay: 0,
+    maxSync: 0.5 + random() * 5,
+    crashEvery: 0,
+    crashOnWrite: 0,
+    partitionEvery: 0,
+    pauseEvery: 0,
+    changeEvery: 0,
+    transferEvery: 0,
+    compactEvery: 0,
+    writeEvery: 20 + random() * 400,
+    readEvery: 2 + random() * 100,
+    writesToLeader: 1,
+    lullEvery: 1500,
+    drift: 0,
+    options: { spareDelay: 10, commitDelay: 5, sleepAfter: 2000, mostAwake: 0 },
+  };
+}
+
 /** Deals every kind of trouble in proportions that the seed decides. */
 export function mixOf(seed: number): FuzzMix {
   const random = seededRandom(seed ^ 0x5bd1e995);
@@ -92,6 +122,7 @@ export function mixOf(seed: number): FuzzMix {
       maxMessageBytes: random() < 0.5 ? 100 : 10_000,
       maxInflightMessages: 1 + Math.floor(random() * 6),
       mostAwake: random() < 0.4 ? 0 : 1,
+      commitDelay: random() < 0.5 ? 1 + random() * 10 : 0,
     },
   };
 }

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { calmCrowd } from "./fuzz-mix.testkit.ts";
 import { FuzzCluster } from "./fuzz.testkit.ts";
 import { extent, seeds } from "../../../test/extent.ts";
 
@@ -21,6 +22,14 @@ test(`${HISTORIES} histories with faults keep every invariant and recover`, () =
   }
   // What never happens cannot be wrong: every kind of event must have taken place.
   expect(Object.entries(sum).filter(([, times]) => times < HISTORIES / 10)).toEqual([]);
+});
+
+test("in a crowd without faults, groups sleep between requests and nobody misses the leader", () => {
+  for (const seed of seeds(HISTORIES / 5)) {
+    const { lastCampaign, sleeps, reads } = new FuzzCluster(seed, calmCrowd(seed)).run();
+    expect(lastCampaign, `seed ${seed}`).toBeLessThan(1000);
+    expect(Math.min(sleeps, reads), `seed ${seed}`).toBeGreaterThan(3);
+  }
 });
 
 test("one seed replays one history", () => {

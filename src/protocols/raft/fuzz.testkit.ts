@@ -46,6 +46,8 @@ export interface FuzzReport {
   readonly transfers: number;
   /** How often a leader fell asleep. */
   readonly sleeps: number;
+  /** When somebody last asked for votes. */
+  readonly lastCampaign: Millis;
   readonly hash: number;
 }
 
@@ -66,6 +68,7 @@ export class FuzzCluster extends FuzzWorld<RaftVocabulary, TestHost> implements 
     changes: 0,
     transfers: 0,
     sleeps: 0,
+    lastCampaign: 0,
   };
   #quietUntil: Millis = 0;
 
@@ -144,7 +147,7 @@ export class FuzzCluster extends FuzzWorld<RaftVocabulary, TestHost> implements 
   }
 
   #write(): void {
-    const node = this.#target();
+    const node = this.#target(this.mix.writesToLeader);
     if (!node.host.alive || this.now < this.#quietUntil) return;
     const id = this.#request();
     const line = `w${id}${"x".repeat(Math.floor(this.random() * 40))}`;
@@ -208,7 +211,9 @@ export class FuzzCluster extends FuzzWorld<RaftVocabulary, TestHost> implements 
 
   send(host: TestHost, to: NodeId, frame: Uint8Array): void {
     if (!this.nodes.has(to)) throw new InvariantError(`message to ${to}, who does not exist`);
-    this.invariants.sent(host, to, raftCodec.decodeMessage(frame));
+    const message = raftCodec.decodeMessage(frame);
+    if (message.type === "vote-request") this.#counts.lastCampaign = this.now;
+    this.invariants.sent(host, to, message);
     this.transport(host, to, frame);
   }
 

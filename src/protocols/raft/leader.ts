@@ -2,6 +2,7 @@
 import { invariant } from "../../core/assert.ts";
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
+import { dozeAfterLoneWrite, dozeOff, noteCrowd, noteProposal, skipsBeat } from "./crowd.ts";
 import { Leadership } from "./leadership.ts";
 import type { MessageOf } from "./messages.ts";
 import { dropLeavers, leaveJoint, syncProgress } from "./membership.ts";
@@ -24,7 +25,7 @@ import {
 } from "./replication.ts";
 import type { Replica } from "./replica.ts";
 import { becomeFollower, setLeader } from "./roles.ts";
-import { dozeOff, offerSleep, onAsleep, sleepWithAll } from "./sleep.ts";
+import { offerSleep, onAsleep, sleepWithAll } from "./sleep.ts";
 import { driveSnapshot, giveUpOnSilentPeer } from "./snapshot-sender.ts";
 import { driveTransfer, handsOver, repeatTimeoutNow, retire } from "./transfer.ts";
 
@@ -57,6 +58,7 @@ export function propose(r: Replica, id: RequestId, command: Uint8Array): void {
     return;
   }
   if (!r.appendProposal(id, command)) return;
+  noteProposal(r, lead);
   // Peers write in parallel with our own disk (thesis, 10.2.1): nothing here waits for it.
   broadcastAppends(r, lead);
 }
@@ -112,14 +114,14 @@ export function onHeartbeatResponse(
 }
 
 export function onMemberAsleep(r: Replica, lead: Leadership, from: NodeId, m: MessageOf<"asleep">): void {
-  if (contact(r, lead, from, m.round) !== undefined) onAsleep(r, lead, from, m);
+  if (contact(r, lead, from, m.round) !== undefined) onAsleep(lead, from, m);
 }
 
 /** The heartbeat timer: checks that a quorum is in contact, gives up what nobody waits for, and beats. */
 export function onHeartbeatTimer(r: Replica, late: Millis, crowd: number): void {
   const { lead } = r;
   if (lead === null) return;
-  const { checkQuorum, electionTimeoutMin, electionTimeoutMax } = r.options;
+  const { checkQuorum, electionTimeoutMax } = r.options;
   // After a stall of our own, what has come meanwhile is heard before the others are blamed for silence.
   const stalled = r.now - lead.beatAt > electionTimeoutMax / 2;
   lead.beatAt = r.now;
@@ -128,18 +130,27 @@ export function onHeartbeatTimer(r: Replica, late: Millis, crowd: number): void 
     becomeFollower(r, r.term, null);
     return;
   }
-  // A heartbeat would wake those who have taken the offer to sleep before the others can answer.
-  if (lead.sleepers !== null && r.now - lead.busyAt < electionTimeoutMin / 2 + STEPS_OF_ANSWER * late) {
+  noteCrowd(r, lead, crowd);
+  if (awaitsSleepers(r, lead, late) || skipsBeat(lead)) {
     r.setTimer("heartbeat", r.options.heartbeatInterval, r.options.heartbeatInterval);
     return;
   }
   for (const [peer, progress] of lead.progress) giveUpOnSilentPeer(r, peer, progress);
   dropLeavers(r, lead, true);
-  if (crowd > r.options.mostAwake && dozeOff(r, lead)) return;
+  if (dozeOff(r, lead)) return;
   broadcastHeartbeat(r, lead);
   repeatTimeoutNow(r, lead);
   r.setTimer("heartbeat", r.options.heartbeatInterval, r.options.heartbeatInterval);
   offerSleep(r, lead);
+}
+
+/** A heartbeat would wake those who have taken the offer to sleep before the others can answer. Reads wait less long for that. */
+function awaitsSleepers(r: Replica, lead: Leadership, late: Millis): boolean {
+  if (lead.sleepers === null || lead.round !== lead.offeredIn) return false;
+  const { heartbeatInterval, electionTimeoutMin } = r.options;
+  const patience =
+    lead.confirming === null ? electionTimeoutMin / 2 + STEPS_OF_ANSWER * late : heartbeatInterval;
+  return r.now - lead.busyAt < patience;
 }
 
 /**
@@ -152,7 +163,6 @@ export function onPeerUnreachable(r: Replica, lead: Leadership, peer: NodeId): v
   progress.absent = true;
   if (progress.state === "replicate") progress.becomeProbe(progress.match + 1);
   tendSpared(r, lead);
-  sleepWithAll(r, lead);
 }
 
 /** What followers learn a moment later does not wake them in the middle of the next write. */
@@ -185,10 +195,12 @@ export function settle(r: Replica): void {
   leaveJoint(r, lead);
   startConfirmation(r, lead);
   finishConfirmation(r, lead);
+  dozeAfterLoneWrite(r, lead);
   spreadCommitSoon(r, lead);
   dropLeavers(r, lead, false);
   retire(r, lead);
   driveTransfer(r, lead);
+  if (r.lead !== null) sleepWithAll(r, lead);
 }
 
 /** Only entries of the own term are committed by counting; earlier ones along with them (5.4.2, figure 8). */

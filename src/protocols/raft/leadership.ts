@@ -50,6 +50,13 @@ export class Leadership {
   offeredIn = -1;
   wasOfferTaken = true;
 
+  /** Its last beat was one of too many at this node (crowd.ts). */
+  isCrowded = false;
+  proposedAt: Millis = Number.NEGATIVE_INFINITY;
+  /** The last proposal came after a pause, in a crowd, and sleep has not been offered since. */
+  isLoneWrite = false;
+  hasSkippedBeat = false;
+
   /** Until when leases were promised to readers. */
   leasePromisedUntil: Millis = Number.NEGATIVE_INFINITY;
   transfer: Transfer | null = null;

@@ -14,6 +14,7 @@ import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex, PlainData, Millis } from "../../core/machine.ts";
 import { LogMachine } from "../ordered/machine.ts";
 import type { Configuration } from "./configuration.ts";
+import { sleepsOverQuestion } from "./crowd.ts";
 import {
   campaign,
   onElectionTimer,
@@ -22,7 +23,7 @@ import {
   onVoteRequest,
   onVoteResponse,
 } from "./election.ts";
-import { onAppend, onCommit, onHeartbeat } from "./follower.ts";
+import { onAppend, onCommit, onHeartbeat, onSleep } from "./follower.ts";
 import {
   onCommitTimer,
   onSpareTimer,
@@ -45,7 +46,7 @@ import { Replica } from "./replica.ts";
 import type { Role } from "./replica.ts";
 import { becomeFollower, onLeaderUnreachable, waitForElection } from "./roles.ts";
 import { onInstallSnapshot, onSnapshotStored } from "./snapshot-receiver.ts";
-import { onPeerReachable, onSleep, sleepsOver, stir } from "./sleep.ts";
+import { onPeerReachable, sleepsOver, stir, stirForRead } from "./sleep.ts";
 import { onSnapshotChunk, onSnapshotFailed, onSnapshotResponse } from "./snapshot-sender.ts";
 import { checkReplica, replicaStatus } from "./status.ts";
 import { onTransferTimer, requestTransfer } from "./transfer.ts";
@@ -171,7 +172,7 @@ function take(r: Replica, input: RaftInput): void {
       propose(r, input.id, input.command);
       return;
     case "read":
-      stir(r);
+      stirForRead(r);
       requestRead(r, input.id, input.lease);
       return;
     case "admin":
@@ -273,7 +274,7 @@ function onAnswer(r: Replica, from: NodeId, m: Answer): void {
       if (lead !== null) onMemberAsleep(r, lead, from, m);
       return;
     case "read-index":
-      stir(r);
+      if (m.term < r.term || !sleepsOverQuestion(r, from)) stir(r);
       onReadIndex(r, from, m);
       return;
     case "read-index-response":

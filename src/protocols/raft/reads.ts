@@ -4,14 +4,18 @@
  *  - by its lease, at once: a quorum answered a message sent so recently that no other leader can have been elected since;
  *  - by read index: a quorum answers a round of heartbeats that was opened after the read was asked. One round at a time;
  *    reads that come meanwhile share the next one.
- * A follower asks its leader for the index and serves the read itself.
+ * A follower asks its leader for the index and serves the read itself. Where the two of them are a quorum, the question is the proof.
  */
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
-import type { Leadership, ReadBatch } from "./leadership.ts";
+import { confirmByOffer, renewLease } from "./crowd.ts";
+import type { Leadership } from "./leadership.ts";
 import type { MessageOf, ReadId } from "./messages.ts";
+import { quorumValue } from "./quorum.ts";
 import { broadcastHeartbeat, sendAppends } from "./replication.ts";
 import type { Replica } from "./replica.ts";
+import { failForwardedReads } from "./roles.ts";
+import { sleepOn } from "./sleep.ts";
 import { noteReads } from "./sparing.ts";
 
 export function requestRead(r: Replica, id: RequestId, lease: boolean | "needed"): void {
@@ -21,6 +25,7 @@ export function requestRead(r: Replica, id: RequestId, lease: boolean | "needed"
     if (validUntil !== null) {
       lead.leasePromisedUntil = Math.max(lead.leasePromisedUntil, validUntil);
       r.out.emit({ type: "read-ready", ids: [id], index: r.commitIndex, validUntil });
+      renewLease(r, lead, validUntil);
     } else if (
       lead.waiting.local.length + (lead.confirming?.local.length ?? 0) >=
       r.options.maxPendingReads
@@ -58,7 +63,7 @@ export function startConfirmation(r: Replica, lead: Leadership): void {
   if (local.length === 0 && remote.size === 0) return;
   lead.waiting = { local: [], remote: new Map() };
   lead.confirming = { round: lead.round + 1, index: r.commitIndex, local, remote };
-  broadcastHeartbeat(r, lead);
+  if (!confirmByOffer(r, lead)) broadcastHeartbeat(r, lead);
   finishConfirmation(r, lead);
 }
 
@@ -72,15 +77,6 @@ export function finishConfirmation(r: Replica, lead: Leadership): void {
     answer(r, peer, read, batch.index);
   }
   startConfirmation(r, lead);
-}
-
-/** No longer leader: local reads are answered, followers notice by the new term. */
-export function failLeaderReads(r: Replica, lead: Leadership): void {
-  const fail = (batch: ReadBatch): void => {
-    for (const id of batch.local) r.reply(id, { ok: false, error: "no-leader" });
-  };
-  if (lead.confirming !== null) fail(lead.confirming);
-  fail(lead.waiting);
 }
 
 // ---- a follower's reads
@@ -114,15 +110,6 @@ export function repeatQuestion(r: Replica): void {
   if (asked !== null && r.now - asked.sentAt >= r.options.heartbeatInterval) sendQuestion(r);
 }
 
-/** The leader is gone: reads that were to be asked there can be asked again elsewhere. */
-export function failForwardedReads(r: Replica): void {
-  const { asked, waiting } = r.forwarded;
-  r.forwarded.asked = null;
-  r.forwarded.waiting = [];
-  for (const id of asked?.ids ?? []) r.reply(id, { ok: false, error: "no-leader" });
-  for (const { id } of waiting) r.reply(id, { ok: false, error: "no-leader" });
-}
-
 export function onReadIndexResponse(
   r: Replica,
   from: NodeId,
@@ -141,6 +128,7 @@ export function onReadIndexResponse(
   r.applyCommitted();
   r.out.emit({ type: "read-ready", ids: asked.ids, index: message.index });
   askLeader(r);
+  sleepOn(r, from, message.index);
 }
 
 // ---- a follower's question at the leader
@@ -148,6 +136,10 @@ export function onReadIndexResponse(
 function answer(r: Replica, to: NodeId, { life, read }: ReadId, index: LogIndex | null): void {
   r.out.send(to, { type: "read-index-response", term: r.term, life, read, index });
 }
+
+/** Neither knew a later term after the reads were asked, so no later leader had been elected by then. */
+const provesLeadership = (r: Replica, asker: NodeId): boolean =>
+  r.ready && quorumValue(r.configuration, (id) => Number(id === r.id || id === asker)) > 0;
 
 export function onReadIndex(r: Replica, from: NodeId, message: MessageOf<"read-index">): void {
   const { lead } = r;
@@ -158,8 +150,8 @@ export function onReadIndex(r: Replica, from: NodeId, message: MessageOf<"read-i
   const progress = lead.progress.get(from)!;
   noteReads(r, progress);
   sendAppends(r, lead, from, progress);
-  const validUntil = message.lease && r.options.lease ? leaseEnd(r, lead) : null;
-  if (validUntil !== null) {
+  const isLeased = message.lease && r.options.lease && leaseEnd(r, lead) !== null;
+  if (isLeased || provesLeadership(r, from)) {
     answer(r, from, message, r.commitIndex);
     return;
   }

@@ -72,6 +72,8 @@ export class Replica extends LogReplica<RaftOptions, Outbox<RaftVocabulary>> {
   // Time.
   /** No timer runs, and nobody is heard: see sleep.ts. */
   asleep = false;
+  /** As a follower: awake only until its question is answered. */
+  halfAwake = false;
   /** As a follower: the round in which it fell asleep. */
   sleptIn = 0;
   /** Votes are refused until then: a leader was heard, or may have been before a restart (6.4.1). */

@@ -1,7 +1,7 @@
 /** Becoming a follower, and when followers lose patience. Whoever changes the role of a replica goes through here. */
 import { invariant } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
-import { failForwardedReads, failLeaderReads } from "./reads.ts";
+import type { Leadership, ReadBatch } from "./leadership.ts";
 import { UNREACHABLE_SPREAD_MS } from "./options.ts";
 import type { Replica } from "./replica.ts";
 import { abandonSnapshot } from "./snapshot-sender.ts";
@@ -34,9 +34,28 @@ function leaveOffice(r: Replica): void {
   if (r.options.commitDelay > 0) r.cancelTimer("commit");
 }
 
+/** No longer leader: local reads are answered, followers notice by the new term. */
+function failLeaderReads(r: Replica, lead: Leadership): void {
+  const fail = (batch: ReadBatch): void => {
+    for (const id of batch.local) r.reply(id, { ok: false, error: "no-leader" });
+  };
+  if (lead.confirming !== null) fail(lead.confirming);
+  fail(lead.waiting);
+}
+
+/** The leader is gone: reads that were to be asked there can be asked again elsewhere. */
+export function failForwardedReads(r: Replica): void {
+  const { asked, waiting } = r.forwarded;
+  r.forwarded.asked = null;
+  r.forwarded.waiting = [];
+  for (const id of asked?.ids ?? []) r.reply(id, { ok: false, error: "no-leader" });
+  for (const { id } of waiting) r.reply(id, { ok: false, error: "no-leader" });
+}
+
 export function setLeader(r: Replica, leader: NodeId | null): void {
   if (r.leader === leader) return;
   r.leader = leader;
+  r.halfAwake = false;
   failForwardedReads(r);
   if (r.handover !== null && leader !== null && r.term > r.handover.term) {
     const { id, to } = r.handover;
@@ -55,14 +74,21 @@ export function followLeader(r: Replica, from: NodeId, term: number): void {
     );
     becomeFollower(r, term, from);
   }
-  r.stickyUntil = Math.max(r.stickyUntil, r.now + r.options.electionTimeoutMin);
+  standByLeader(r);
   waitForElection(r);
+}
+
+/** The leader is about to be answered, and its lease will rest on that. */
+export function standByLeader(r: Replica): void {
+  r.stickyUntil = Math.max(r.stickyUntil, r.now + r.options.electionTimeoutMin);
+  r.quietSince = r.now;
 }
 
 /** Others get the time of an election timeout. A guard that is running re-arms itself when it fires: no timer is touched. */
 export function waitForElection(r: Replica): void {
   r.quietSince = r.now;
   r.asleep = false;
+  r.halfAwake = false;
   if (r.electionPhase !== "guard") armGuard(r);
 }
 
@@ -100,6 +126,7 @@ export function onLeaderUnreachable(r: Replica): void {
   const { electionTimeoutMin, electionTimeoutMax } = r.options;
   const left = Math.max(0, r.quietSince + electionTimeoutMin - r.now);
   r.asleep = false;
+  r.halfAwake = false;
   r.electionPhase = "draw";
   r.setTimer(
     "election",

@@ -3,21 +3,19 @@
  *
  *   leader    awake ──idle──▶ offers sleep ──all members that are there sleep──▶ asleep      not in time: it beats on, and offers it again
  *   member    awake ──offer, and it has everything──▶ asleep                  otherwise it does not answer
+ *             asleep ──asks for the index of a read──▶ half awake ──the answer──▶ asleep      any other word of the leader: awake
  *
  * Whoever is asked for something wakes up, and by its messages the others; so does a member that misses its leader. That the
  * node of the leader is still there is no matter of the group while it sleeps: the host says when it is not (`watch`).
  */
 import type { NodeId } from "../../core/ids.ts";
-import { learnCommit } from "./follower.ts";
+import type { LogIndex } from "../../core/machine.ts";
 import type { Leadership } from "./leadership.ts";
 import type { MessageOf, RaftMessage } from "./messages.ts";
+import type { Progress } from "./progress.ts";
 import { voteOutcome } from "./quorum.ts";
 import type { Replica } from "./replica.ts";
-import { openRound, sendHeartbeat } from "./replication.ts";
-import { followLeader, waitForElection } from "./roles.ts";
-
-/** A group that is asked more often stays awake also in a crowd: its followers notice sooner that the leader is cut off. */
-const PAUSE_OF_HEARTBEAT = 1 / 4;
+import { waitForElection } from "./roles.ts";
 
 /** Something is wanted of the group. */
 export function stir(r: Replica): void {
@@ -25,7 +23,24 @@ export function stir(r: Replica): void {
     r.lead.busyAt = r.now;
     r.lead.sleepers = null;
   }
+  r.halfAwake = false;
   wake(r);
+}
+
+/** A follower that sleeps wakes up only to miss the leader, should that not answer. */
+export function stirForRead(r: Replica): void {
+  if (r.lead === null) {
+    if (!r.asleep) return;
+    wake(r);
+    r.halfAwake = true;
+  } else if (!r.lead.isCrowded) stir(r);
+}
+
+/** The leader has answered a question, and may have done so in its sleep. */
+export function sleepOn(r: Replica, leader: NodeId, commit: LogIndex): void {
+  if (!r.halfAwake || r.log.lastIndex !== commit) return;
+  waitForElection(r);
+  fallAsleep(r, leader);
 }
 
 /** No sleep until it has answered: its replica may be opened much later, and an empty one knows nobody whom it could wake. */
@@ -62,67 +77,58 @@ export function offerSleep(r: Replica, lead: Leadership): void {
   if (isIdle(r, lead)) offer(r, lead);
 }
 
-/**
- * In place of a round of heartbeats, where many groups beat: the offer costs no more, and spares all rounds until the next request. False:
- * it has to be heartbeats.
- */
-export function dozeOff(r: Replica, lead: Leadership): boolean {
-  const { heartbeatInterval, sleepAfter } = r.options;
-  if (!lead.wasOfferTaken) {
-    // Who does not want to sleep answers only heartbeats, and repeats its questions when it gets one.
-    lead.wasOfferTaken = true;
-    return false;
-  }
-  const isPause = r.now - lead.busyAt >= heartbeatInterval * PAUSE_OF_HEARTBEAT;
-  if (sleepAfter === Number.POSITIVE_INFINITY || !isPause || !isIdle(r, lead)) return false;
-  lead.lastAppend = null;
-  openRound(r, lead);
-  // One that is back lacks entries, so only its answer to a heartbeat tells that it is.
-  for (const [peer, progress] of lead.progress) if (progress.absent) sendHeartbeat(r, lead, peer, progress);
-  r.setTimer("heartbeat", heartbeatInterval, heartbeatInterval);
-  offer(r, lead);
-  return true;
-}
-
-function offer(r: Replica, lead: Leadership): void {
+export function offer(r: Replica, lead: Leadership): void {
   lead.busyAt = r.now;
-  lead.sleepers = new Map([[r.id, true]]);
+  lead.sleepers = new Map<NodeId, boolean>().set(r.id, true);
   lead.offeredIn = lead.round;
   lead.wasOfferTaken = false;
-  for (const peer of lead.progress.keys()) {
-    r.out.send(peer, { type: "sleep", term: r.term, round: lead.round, commit: r.commitIndex });
+  lead.isLoneWrite = false;
+  lead.hasSkippedBeat = false;
+  const message = { type: "sleep", term: r.term, round: lead.round, commit: r.commitIndex } as const;
+  for (const [peer, progress] of lead.progress) {
+    progress.sentCommit = r.commitIndex;
+    r.out.send(peer, message);
   }
-  sleepWithAll(r, lead);
 }
 
-/** Everybody who is there has everything and knows it, and nobody waits for anything. */
-function isIdle(r: Replica, lead: Leadership): boolean {
+export const hasEverything = (r: Replica, { state, match }: Progress): boolean =>
+  state === "replicate" && match >= r.log.lastIndex;
+
+/** Everything is committed, everybody who is there has it, and nobody waits for anything but reads. */
+export function isQuiet(r: Replica, lead: Leadership): boolean {
   const { commitIndex } = r;
   if (!r.ready || r.log.lastIndex > commitIndex || r.appliedIndex < commitIndex) return false;
-  if (lead.transfer !== null || lead.confirming !== null || lead.commitTimerSet) return false;
-  if (lead.waiting.local.length > 0 || lead.waiting.remote.size > 0 || waitsForOutcome(r)) return false;
-  for (const { state, match, sentCommit, leavingUntil, absent } of lead.progress.values()) {
-    if (leavingUntil !== null) return false;
-    if (!absent && (state !== "replicate" || match < commitIndex || sentCommit < commitIndex)) return false;
+  if (lead.transfer !== null || waitsForOutcome(r)) return false;
+  for (const progress of lead.progress.values()) {
+    if (progress.leavingUntil !== null || !(progress.absent || hasEverything(r, progress))) return false;
   }
   return true;
 }
 
-const waitsForOutcome = (r: Replica): boolean =>
+/** Quiet, everybody knows it, and no read waits. */
+export function isIdle(r: Replica, lead: Leadership): boolean {
+  if (lead.confirming !== null || lead.commitTimerSet || !isQuiet(r, lead)) return false;
+  if (lead.waiting.local.length > 0 || lead.waiting.remote.size > 0) return false;
+  for (const { sentCommit, absent } of lead.progress.values()) {
+    if (!absent && sentCommit < r.commitIndex) return false;
+  }
+  return true;
+}
+
+export const waitsForOutcome = (r: Replica): boolean =>
   r.pending.size > 0 || r.changes.length > 0 || r.handover !== null;
 
-export function onAsleep(r: Replica, lead: Leadership, from: NodeId, m: MessageOf<"asleep">): void {
-  if (lead.sleepers === null || m.round !== lead.round) return;
-  lead.sleepers.set(from, true);
-  sleepWithAll(r, lead);
+export function onAsleep(lead: Leadership, from: NodeId, m: MessageOf<"asleep">): void {
+  if (m.round === lead.offeredIn) lead.sleepers?.set(from, true);
 }
 
 /** Once all who are there sleep, and they are a quorum. */
 export function sleepWithAll(r: Replica, lead: Leadership): void {
   const { sleepers } = lead;
-  if (sleepers === null || voteOutcome(r.configuration, sleepers) !== "won") return;
+  // A later round has woken them.
+  if (sleepers === null || lead.round !== lead.offeredIn) return;
   for (const [peer, { absent }] of lead.progress) if (!absent && !sleepers.has(peer)) return;
-  if (!isIdle(r, lead)) return;
+  if (voteOutcome(r.configuration, sleepers) !== "won" || !isIdle(r, lead)) return;
   lead.sleepers = null;
   lead.wasOfferTaken = true;
   r.asleep = true;
@@ -137,19 +143,12 @@ export function sleepsOver(r: Replica, m: Extract<RaftMessage, { readonly type: 
 
 type LeaderMessage = "append" | "heartbeat" | "commit" | "sleep" | "snapshot";
 
-/** The leader offers sleep. Taken by those who have all of its log, know that it is committed, and want nothing. */
-export function onSleep(r: Replica, from: NodeId, m: MessageOf<"sleep">): void {
-  followLeader(r, from, m.term);
-  learnCommit(r, m.commit);
-  const { forwarded } = r;
-  if (r.log.lastIndex !== m.commit || r.matchedIndex < m.commit || r.appliedIndex < m.commit) return;
-  if (forwarded.asked !== null || forwarded.waiting.length > 0 || r.incoming !== null || waitsForOutcome(r)) {
-    return;
-  }
+/** As far as a follower's questions let it. */
+export function fallAsleep(r: Replica, leader: NodeId): void {
+  r.halfAwake = r.forwarded.asked !== null;
+  if (r.halfAwake) return;
   r.asleep = true;
-  r.sleptIn = m.round;
   r.electionPhase = "off";
   r.cancelTimer("election");
-  r.out.emit({ type: "watch", peers: [from] });
-  r.out.sendAfterState(from, { type: "asleep", term: r.term, round: m.round });
+  r.out.emit({ type: "watch", peers: [leader] });
 }

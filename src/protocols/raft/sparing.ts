@@ -25,8 +25,9 @@ const READS_LAST_MS = 1000;
 
 /** True: the peer gets what is new with the next look at it. */
 export function holdsBack(r: Replica, lead: Leadership, progress: Progress): boolean {
-  if (r.options.spareDelay === 0 || progress.state !== "replicate" || progress.next > r.log.lastIndex)
-    return false;
+  // Behind a lone write nothing would gather.
+  if (r.options.spareDelay === 0 || lead.isLoneWrite) return false;
+  if (progress.state !== "replicate" || progress.next > r.log.lastIndex) return false;
   lookSoon(r, lead);
   if (!progress.spared || progress.next <= progress.dueUpTo) return false;
   progress.heldSince ??= r.now;

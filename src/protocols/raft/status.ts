@@ -79,7 +79,12 @@ export function checkReplica(r: Replica): void {
     invariant(r.electionPhase === "off", "S2: it sleeps, and waits for an election");
     invariant(r.commitIndex === log.lastIndex, "S3: it sleeps over entries that are not committed");
   }
+  if (r.halfAwake) {
+    const asks = r.role === "follower" && r.leader !== null && r.electionPhase !== "off";
+    invariant(asks && !r.asleep, "S4: it is half awake, and would not miss its leader");
+  }
   if (lead === null) return;
+  invariant(!r.asleep || lead.confirming === null, "S5: it sleeps while reads wait for a round");
   invariant(r.vote === r.id, "R5: a leader has voted for itself");
   invariant(log.termAt(lead.termStart) === r.term || r.ready, "R6: a leader's first entry is of its term");
   for (const [peer, progress] of lead.progress) {

@@ -271,6 +271,9 @@ export class OrderedReplica implements Hosted {
 
   take(request: Request): void {
     const origin = request.origin ?? this.#host.self;
+    // The member that has passed it on has woken up, and would miss a leader that sleeps on.
+    if (origin !== this.#host.self && this.isAsleep && this.configuration.voters.includes(origin))
+      this.wake();
     if (request.write) {
       this.demand.write(origin);
       this.#writes.propose(request);

@@ -162,7 +162,7 @@ export const ELECTION_BUGS: readonly PlantedBug[] = [
   {
     name: "sleeps-over-what-it-lacks",
     breaks: "A follower falls asleep although it does not have all that is committed.",
-    file: `${RAFT}/sleep.ts`,
+    file: `${RAFT}/follower.ts`,
     find: `if (r.log.lastIndex !== m.commit || r.matchedIndex < m.commit || r.appliedIndex < m.commit) return;`,
     replace: `if (r.log.lastIndex > m.commit) return;`,
     scenarios: ["raft"],
