@@ -12,10 +12,11 @@ export type Outlet<V extends Vocabulary> = Omit<Outbox<V>, "take">;
 export class Outbox<V extends Vocabulary> {
   /** Entries up to here are durable. */
   durableIndex: LogIndex = 0;
-  #effects: Effect<V>[] = [];
+  /** Null between steps: an empty array for each of a thousand groups would outlive the young generation. */
+  #effects: Effect<V>[] | null = null;
   /** These run before anything is written. */
-  #urgent: Effect<V>[] = [];
-  #records: V["record"][] = [];
+  #urgent: Effect<V>[] | null = null;
+  #records: V["record"][] | null = null;
   #nextWrite = 1;
   #persistedWrite = 0;
   /** The last write of the hard state, and the last of the log. */
@@ -29,15 +30,16 @@ export class Outbox<V extends Vocabulary> {
   }
 
   emit(effect: Effect<V>): void {
-    this.#effects.push(effect);
+    if (this.#effects === null) this.#effects = [effect];
+    else this.#effects.push(effect);
   }
 
   emitBeforeWrite(effect: Effect<V>): void {
-    this.#urgent.push(effect);
+    (this.#urgent ??= []).push(effect);
   }
 
   send(to: NodeId, message: V["message"]): void {
-    this.#effects.push({ type: "send", to, message });
+    this.emit({ type: "send", to, message });
   }
 
   /** Held until the hard state is durable: for whatever speaks in its name. */
@@ -57,27 +59,28 @@ export class Outbox<V extends Vocabulary> {
 
   #sendAfter(to: NodeId, message: V["message"], write: number): void {
     if (write <= this.#persistedWrite) this.send(to, message);
-    else this.#effects.push({ type: "send", to, message, after: writeId(write) });
+    else this.emit({ type: "send", to, message, after: writeId(write) });
   }
 
   /** Of the hard state. It goes first: entries of a term are never durable without that term. */
   recordState(record: V["record"]): WriteId {
-    if (this.#stateWrite === this.#nextWrite) this.#records[0] = record;
-    else this.#records.unshift(record);
+    const records = (this.#records ??= []);
+    if (this.#stateWrite === this.#nextWrite) records[0] = record;
+    else records.unshift(record);
     this.#stateWrite = this.#nextWrite;
     return writeId(this.#stateWrite);
   }
 
   /** Of the log, which ends at `upTo` with it. */
   recordLog(record: V["record"], upTo: LogIndex): void {
-    this.#records.push(record);
-    this.#logWrite = this.#nextWrite;
+    this.#logWrite = this.record(record);
     this.#logWrites.push({ write: this.#logWrite, upTo });
   }
 
   /** Nothing waits for it, unless the caller does. */
   record(record: V["record"]): WriteId {
-    this.#records.push(record);
+    if (this.#records === null) this.#records = [record];
+    else this.#records.push(record);
     return writeId(this.#nextWrite);
   }
 
@@ -102,16 +105,16 @@ export class Outbox<V extends Vocabulary> {
 
   /** Ends a step. */
   take(): readonly Effect<V>[] {
-    let effects = this.#effects;
-    this.#effects = [];
-    if (this.#records.length > 0) {
+    let effects = this.#effects ?? [];
+    this.#effects = null;
+    if (this.#records !== null) {
       effects.unshift({ type: "persist", id: writeId(this.#nextWrite), records: this.#records });
-      this.#records = [];
+      this.#records = null;
       this.#nextWrite++;
     }
-    if (this.#urgent.length > 0) {
+    if (this.#urgent !== null) {
       effects = [...this.#urgent, ...effects];
-      this.#urgent = [];
+      this.#urgent = null;
     }
     return effects;
   }

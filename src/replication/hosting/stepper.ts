@@ -60,7 +60,7 @@ export class Stepper<Input, Effect extends object> {
       this.#host.run(this.#held[released]!.effect);
       released++;
     }
-    if (released > 0) this.#held = this.#held.slice(released);
+    if (released > 0) this.#held.splice(0, released);
   }
 
   /** Runs work that may meet a broken invariant or an unreadable disk. */

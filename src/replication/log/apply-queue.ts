@@ -75,13 +75,14 @@ export class ApplyQueue {
 
   /** Applies one entry after the other while `mayApply` says so. */
   advance(mayApply: () => boolean): void {
+    if (this.#entries.length === 0) return;
     while (this.#head < this.#entries.length && mayApply()) {
       if (this.isHeld) break;
       const entry = this.#entries[this.#head++]!;
       if (entry.index > this.#appliedIndex) this.#apply(entry);
     }
     if (this.isEmpty) {
-      this.#entries = [];
+      this.#entries.length = 0;
       this.#head = 0;
     } else if (this.#head > 1024) {
       this.#entries = this.#entries.slice(this.#head);

@@ -237,7 +237,8 @@ export class Reads {
   #serveOnce(): void {
     const due = this.#waiting.filter((waiting) => this.#isServed(waiting));
     if (due.length === 0) return;
-    this.#waiting = this.#waiting.filter((waiting) => !this.#isServed(waiting));
+    if (due.length === this.#waiting.length) this.#waiting.length = 0;
+    else this.#waiting = this.#waiting.filter((waiting) => !this.#isServed(waiting));
     for (const waiting of due) {
       const { reads, validUntil, asked, clean } = waiting;
       // Without a leader the log stands still: a read of whatever there is does not wait for it.
