@@ -3,12 +3,13 @@
  * a second or two that take turns: what else the machine does strikes all of them alike, so that differences of a few percent show.
  *
  *   npm run build && node bench/builds.mjs DIST DIST … [--rounds 15] [--seconds 1.5] [--port 8300] [--only pipeline,reads]
- *                                          [--replication quorum] [--shards 1000] [--spread] [--stall 50]
+ *                                          [--replication quorum] [--shards 100,1000] [--warm 9] [--spread] [--stall 50]
  *
  * DIST is the `dist` folder of a checkout. Figures are medians; ratios, to the first build in the same round, as well.
  *
  *   --replication   of a keyspace made for it, instead of `default`
- *   --shards        of that keyspace (1); each has 20 keys at least
+ *   --shards        of that keyspace (1); each has 20 keys at least. With several numbers, as in 100,1000, there is a cluster for each
+ *   --warm          seconds of writes before the first round (9); leaderships of hundreds of shards need minutes to follow them
  *   --spread        connections go to all three nodes instead of one
  *   --stall         about once a second one of the nodes that are not asked stands still for so many milliseconds
  */
@@ -28,6 +29,7 @@ const { values: flags, positionals } = parseArgs({
     only: { type: "string" },
     replication: { type: "string" },
     shards: { type: "string" },
+    warm: { type: "string", default: "9" },
     spread: { type: "boolean", default: false },
     stall: { type: "string" },
   },
@@ -52,30 +54,31 @@ if (Object.keys(LOADS).length === 0) {
   console.error(`--only takes parts of these names: ${Object.keys(ALL_LOADS).join("; ")}`);
   process.exit(2);
 }
-const shards = Number(flags.shards ?? 1);
-const SHAPE = { protocol: "resp", keys: Math.max(1000, 20 * shards), value: "x".repeat(100) };
+const SHARDS = (flags.shards ?? "1").split(",").map(Number);
+const SHAPE = { protocol: "resp", keys: Math.max(1000, 20 * Math.max(...SHARDS)), value: "x".repeat(100) };
 const KEYSPACE = "measured";
 const MEASURES = { "writes/s": "perSecond", "p50 µs": "p50", "p99 µs": "p99", "CPU µs/op": "cpu" };
 
 const builds = [];
-for (const [i, dist] of positionals.entries()) {
+const setups = positionals.flatMap((dist) => SHARDS.map((shards) => ({ dist, shards })));
+for (const [i, { dist, shards }] of setups.entries()) {
   process.env["KVORUM_DIST"] = resolve(dist);
   // Each import reads the variable anew.
   const { Cluster } = await import(`./lib/cluster.mjs?${i}`);
   const cluster = new Cluster({ nodes: 3, port: Number(flags.port) + 50 * i });
   await cluster.start();
   const shape = { ...SHAPE, ports: flags.spread ? cluster.ports : cluster.ports.slice(0, 1) };
-  if (flags.replication !== undefined || shards > 1) {
+  if (flags.replication !== undefined || flags.shards !== undefined) {
     const spec = { name: KEYSPACE, replication: flags.replication ?? "raft", shards };
     await cluster.admin({ type: "keyspace-create", spec });
     await sleep(1000 + 5 * shards);
     shape.prefix = `${KEYSPACE}:`;
   }
   await generate({ ...shape, kind: "fill", clients: 8, pipeline: 16, setUp: true });
-  for (let warm = 0; warm < 3; warm++)
+  for (let warm = 0; warm < Number(flags.warm); warm += 3)
     await generate({ ...shape, kind: "write", clients: 64, pipeline: 1, seconds: 3 });
   builds.push({
-    dist,
+    name: SHARDS.length > 1 ? `${dist}, ${shards} shards` : dist,
     cluster,
     shape,
     results: Object.fromEntries(Object.keys(LOADS).map((load) => [load, []])),
@@ -136,8 +139,8 @@ for (const { cluster } of builds) await cluster.stop();
 
 for (const load of Object.keys(LOADS)) {
   const [{ results: reference }] = builds;
-  const rows = builds.map(({ dist, results }, i) => [
-    dist,
+  const rows = builds.map(({ name, results }, i) => [
+    name,
     ...Object.values(MEASURES).flatMap((measure) => {
       const ratio = median(
         results[load].map((result, round) => result[measure] / reference[load][round][measure]),
