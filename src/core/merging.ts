@@ -143,8 +143,13 @@ export type MergingEffect<Message, Record, Timer extends string> =
   | { readonly type: "send"; readonly to: NodeId; readonly message: Message; readonly after?: WriteId }
   | { readonly type: "apply"; readonly entries: readonly MergingEntry[]; readonly after?: WriteId }
   | { readonly type: "query"; readonly id: QueryId; readonly query: StateQuery }
-  /** The reads under `ids` may be served once this replica has applied `index`. */
-  | { readonly type: "read-ready"; readonly ids: readonly RequestId[]; readonly index: LogIndex }
+  /** The reads under `ids` may be served once this replica has applied `index`. Unless something was `merged` for them, what they saw holds. */
+  | {
+      readonly type: "read-ready";
+      readonly ids: readonly RequestId[];
+      readonly index: LogIndex;
+      readonly merged: boolean;
+    }
   /** What became of a proposal, or of a read that cannot be served. */
   | { readonly type: "reply"; readonly id: RequestId; readonly outcome: MergingOutcome }
   | { readonly type: "set-timer"; readonly timer: Timer; readonly min: Millis; readonly max: Millis }

@@ -14,6 +14,7 @@ import type { Reply } from "../../core/reply.ts";
 import type { Batch } from "../batch.ts";
 import type { CommandCall } from "../contract.ts";
 import type { PauseStep } from "../work.ts";
+import type { Trace } from "./reading.ts";
 
 export interface LoadStep {
   readonly type: "load";
@@ -46,8 +47,21 @@ export interface MergeRun {
 export interface ReadDone {
   readonly type: "done";
   readonly reply: Reply;
-  /** Which items and ranges the read looked at, for `StateQuery`; and what it saw, in short. Null: the read did not ask for it. */
-  readonly reading: { readonly what: Uint8Array; readonly digest: Hash64 } | null;
+  /** Which items and ranges the read looked at. Null: the read did not ask for it. */
+  readonly trace: Trace | null;
+}
+
+/** A trace as `StateQuery` takes it: what was looked at, and what was seen there, in short. */
+export interface Description {
+  readonly type: "done";
+  readonly what: Uint8Array;
+  readonly digest: Hash64;
+  /** Of the items that it stands for. */
+  readonly bytes: number;
+}
+
+export interface DescriptionRun {
+  next(loaded?: readonly LoadedRange[]): LoadStep | PauseStep | Description;
 }
 
 export interface ReadRun {
@@ -78,7 +92,9 @@ export interface MergingShardState {
   merge(delta: Uint8Array): MergeRun;
   /** Takes over the knowledge of a replica that has nothing which this one lacks. */
   adopt(context: Uint8Array): void;
-  /** `now`: the wall clock; what expires is decided by it. `trace`: the reading is wanted. */
+  /** `now`: the wall clock; what expires is decided by it. `trace`: the trace is wanted. */
   read(call: CommandCall, now: number, trace: boolean): ReadRun;
+  /** A trace with ranges: before the state changes. */
+  describe(trace: Trace): DescriptionRun;
   query(query: StateQuery): QueryRun;
 }

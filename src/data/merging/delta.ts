@@ -21,6 +21,7 @@ import {
   dotSets,
   type DotFun,
   type DotStore,
+  fromBytes,
   knows,
   texts,
 } from "../lattices/index.ts";
@@ -32,6 +33,12 @@ export type Store = Cell | DotFun<null>;
 
 export function storesOf(kind: Kind): DotStore<Store> {
   return (kind === MEMBER ? dotSets : cells) as DotStore<Store>;
+}
+
+/** Of an item's record; empty where there is none. */
+export function decodeStore(kind: Kind, record: Uint8Array | undefined): Store {
+  const stores = storesOf(kind);
+  return record === undefined ? stores.empty : fromBytes(stores, record);
 }
 
 export interface Item {

@@ -3,3 +3,4 @@ export { refusalOf } from "./commands.ts";
 export type * from "./contract.ts";
 export { RecordCheck } from "./record-check.ts";
 export { MergingShard, type MergingShardOptions } from "./shard.ts";
+export { isSameReading, type Reading, Trace } from "./reading.ts";

@@ -12,12 +12,11 @@ import { hash64, type Hash64 } from "../../core/hash64.ts";
 import { MerkleTree, NO_ENTRY } from "../../core/merkle-tree.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../core/records.ts";
 import { u64 } from "../header.ts";
-import { fromBytes } from "../lattices/index.ts";
 import { inPieces, PIECE } from "../work.ts";
 import { type Kind, MEMBER, type Span, STAMPED, STRING } from "./address.ts";
 import { Ages } from "./ages.ts";
 import { type Cell, expiryOf, SMALL_BYTES } from "./cells.ts";
-import { type Store, storesOf } from "./delta.ts";
+import { decodeStore, type Store, storesOf } from "./delta.ts";
 import { type Counts, encodeCounts, Header, totalOf } from "./headers.ts";
 import type { Meta } from "./meta.ts";
 import { isPresent } from "./stamped.ts";
@@ -123,7 +122,7 @@ export class Items {
 
   /** As it is now, for a look. */
   store(address: string, kind: Kind): Store {
-    return this.#lookUp(address, kind)?.store ?? decode(kind, this.bytes(address));
+    return this.#lookUp(address, kind)?.store ?? decodeStore(kind, this.bytes(address));
   }
 
   has(address: string, kind: Kind): boolean {
@@ -146,7 +145,7 @@ export class Items {
     const known = kind === MEMBER ? this.#members.get(address) : this.#cells.get(address);
     if (known !== undefined) return known;
     const bytes = this.bytes(address);
-    const store = decode(kind, bytes);
+    const store = decodeStore(kind, bytes);
     const entry = bytes === undefined ? NO_ENTRY : this.#entryOf(address, bytes);
     const place = placeOf(address);
     const held: Held = {
@@ -169,7 +168,7 @@ export class Items {
 
   /** As it is now. */
   storeOf(held: Held): Store {
-    return (held.store ??= decode(held.kind, this.bytes(held.address)));
+    return (held.store ??= decodeStore(held.kind, this.bytes(held.address)));
   }
 
   /** Puts `store` in the place of what the item held. */
@@ -295,11 +294,6 @@ export class Items {
 
 /** What is written goes to the store within seconds, and is forgotten then. */
 const writer = new ByteWriter(256, { slabs: true });
-
-function decode(kind: Kind, bytes: Uint8Array | undefined): Store {
-  const stores = storesOf(kind);
-  return bytes === undefined ? stores.empty : fromBytes(stores, bytes);
-}
 
 /** It is small, and holds no view of anything larger. */
 function keepsDecoded(store: Store, length: number): boolean {

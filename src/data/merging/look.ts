@@ -35,7 +35,7 @@ import {
   STRING,
 } from "./address.ts";
 import { type Cell, cells, isDue, type Write } from "./cells.ts";
-import { type Store, storesOf } from "./delta.ts";
+import { decodeStore, type Store, storesOf } from "./delta.ts";
 import { deltaOf, type Edit, edited } from "./edits.ts";
 import { type Counts, countOf, totalOf } from "./headers.ts";
 import { type Held, ITEMS, type Items, PRESENT, spaceOf } from "./items.ts";
@@ -111,8 +111,13 @@ export class Look {
   /** What the item holds. */
   protected store(key: string, kind: Kind, part: string): Store {
     const address = addressOf(key, kind, part);
-    this.trace?.point(address);
-    return this.items.store(address, kind);
+    return this.trace === null ? this.items.store(address, kind) : decodeStore(kind, this.#traced(address));
+  }
+
+  #traced(address: string): Uint8Array | undefined {
+    const record = this.items.bytes(address);
+    this.trace?.point(address, record);
+    return record;
   }
 
   /** The cell of a string or field, unless it is empty or due. */
@@ -129,8 +134,7 @@ export class Look {
   hasMember(key: string, member: string): boolean {
     if (this.memberKind === STAMPED) return isPresent(this.store(key, STAMPED, member) as Cell);
     const address = addressOf(key, MEMBER, member);
-    this.trace?.point(address);
-    return this.items.has(address, MEMBER);
+    return this.trace === null ? this.items.has(address, MEMBER) : this.#traced(address) !== undefined;
   }
 
   /** Whether the key has an item of one of the kinds; a due string is none. */

@@ -8,7 +8,7 @@ import { BatchBuilder, decodeBatch } from "../batch.ts";
 import type { CommandCall } from "../contract.ts";
 import { call, MapRecords, type Plain, plain, type Word } from "../data.testkit.ts";
 import type { PauseStep } from "../work.ts";
-import type { LoadStep, ReadDone } from "./contract.ts";
+import type { Description, LoadStep } from "./contract.ts";
 import { MergingShard } from "./shard.ts";
 
 /** What a replica's own log holds, for replaying. */
@@ -64,8 +64,9 @@ export class Replica {
     return plain(asked.spec.access === "read" ? this.read(asked).reply : this.write(asked)[0]!);
   }
 
-  read(asked: CommandCall, trace = false): ReadDone {
-    return this.#finish(this.shard.read(asked, this.time, trace));
+  read(asked: CommandCall, isTraced = false): { reply: Reply; reading: Description | null } {
+    const { reply, trace } = this.#finish(this.shard.read(asked, this.time, isTraced));
+    return { reply, reading: trace === null ? null : this.#finish(this.shard.describe(trace)) };
   }
 
   write(...calls: readonly CommandCall[]): readonly Reply[] {

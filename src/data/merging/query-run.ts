@@ -1,75 +1,51 @@
-/** Reads of commands, and questions of other replicas, against the state as it is. */
+/** Questions to other replicas and of them, against the state as it is. */
 import { ByteWriter } from "../../core/bytes.ts";
 import { hash64, type Hash64 } from "../../core/hash64.ts";
 import type { StateAnswer, StateQuery } from "../../core/merging.ts";
 import type { LoadedRange } from "../../core/records.ts";
-import type { CommandCall } from "../contract.ts";
-import { atOnce, inPieces, isWork, mapped, PIECE } from "../work.ts";
+import { atOnce, inPieces, mapped, PIECE } from "../work.ts";
 import { splitAddress } from "./address.ts";
-import type { ReadCommand, Look } from "./look.ts";
-import type { LoadStep, QueryRun, ReadDone } from "./contract.ts";
+import type { Description, LoadStep, QueryRun } from "./contract.ts";
 import { byAddress, encodeDelta, type Item, type Scope } from "./delta.ts";
 import { type Items, spanOfLeaves } from "./items.ts";
 import type { Meta } from "./meta.ts";
-import { decodeReading, encodeReading, type Reading, Trace } from "./reading.ts";
+import { decodeReading, encodeReading, type Reading, type Trace } from "./reading.ts";
 import { SteppedRun, type Steps } from "./steps.ts";
 import { Walk } from "./walk.ts";
 
-/** Looks at a reading again: what is there. */
-class ReadingWalk {
-  readonly reading: Reading;
-  readonly walk: Walk;
-  readonly #items: Items;
+/** The addresses of all that is within the scopes now, and the points; ascending. */
+function* addressesOf({ points, scopes }: Reading): Steps<readonly string[]> {
+  if (scopes.length === 0) return points;
+  const walk = new Walk(scopes);
+  while (!walk.done) walk.take((yield walk.requests()) ?? []);
+  return [...new Set([...points, ...walk.found.map(({ address }) => address)])].sort();
+}
 
-  constructor(reading: Reading, items: Items) {
-    this.reading = reading;
-    this.walk = new Walk(reading.scopes);
-    this.#items = items;
-  }
-
-  addresses(): readonly string[] {
-    if (this.walk.found.length === 0) return this.reading.points;
-    return [...new Set([...this.reading.points, ...this.walk.found.map(({ address }) => address)])].sort();
-  }
-
-  /** Equal, but for an accident, if and only if the items are. */
-  *digest(): Generator<void, Hash64, unknown> {
-    const addresses = this.addresses();
-    // All are read first: a disk that fails must leave nothing in the common writer, which others also use during a pause.
-    const records = yield* mapped(addresses, (address) => this.#items.bytes(address) ?? NOTHING);
-    const writer = addresses.length > PIECE ? new ByteWriter() : common;
-    yield* inPieces(addresses, (address, at) => {
-      writer.binary(address);
-      writer.bytes(records[at]!);
-    });
-    return hash64(writer.finish());
-  }
+/** What a digest is the hash of: equal if and only if the items are. */
+function* contentOf(
+  addresses: readonly string[],
+  recordAt: (address: string) => Uint8Array | undefined,
+): Generator<void, Uint8Array, unknown> {
+  // All are read first: a disk that fails must leave nothing in the common writer, which others also use during a pause.
+  const records = yield* mapped(addresses, (address) => recordAt(address) ?? NOTHING);
+  const writer = addresses.length > PIECE ? new ByteWriter() : common;
+  yield* inPieces(addresses, (address, at) => {
+    writer.binary(address);
+    writer.bytes(records[at]!);
+  });
+  return writer.finish();
 }
 
 const common = new ByteWriter(1024, { slabs: true });
 const NOTHING = new Uint8Array(0);
 
-/** Runs the command, and then looks again at what it looked at, if that is asked for. */
-export function* readSteps(
-  { args }: CommandCall,
-  command: ReadCommand,
-  look: Look,
-  items: Items,
-  isTraced: boolean,
-): Steps<ReadDone> {
-  const trace = isTraced ? new Trace() : null;
-  const requests = command.ranges?.(look, args) ?? [];
-  look.loaded = requests.length === 0 ? [] : ((yield requests) ?? []);
-  look.trace = trace;
-  const result = command.run(look, args);
-  const reply = isWork(result) ? yield* result : result;
-  look.trace = null;
-  look.loaded = [];
-  if (trace === null) return { type: "done", reply, reading: null };
-  const again = new ReadingWalk(trace.finish(), items);
-  while (!again.walk.done) again.walk.take((yield again.walk.requests()) ?? []);
-  const digest = yield* again.digest();
-  return { type: "done", reply, reading: { what: encodeReading(again.reading), digest } };
+export function* describing(trace: Trace, items: Items): Steps<Description> {
+  const seen = new Map<string, Uint8Array>();
+  yield* inPieces(trace.points, (address, at) => seen.set(address, trace.records[at]!));
+  const reading = { points: [...seen.keys()].sort(), scopes: trace.scopes };
+  const addresses = yield* addressesOf(reading);
+  const content = yield* contentOf(addresses, (address) => seen.get(address) ?? items.bytes(address));
+  return { type: "done", what: encodeReading(reading), digest: hash64(content), bytes: content.length };
 }
 
 export function answering(query: StateQuery, items: Items, meta: Meta): QueryRun {
@@ -126,14 +102,13 @@ function* readingSteps(
   items: Items,
   meta: Meta,
 ): Steps<{ readonly type: "done"; readonly answer: StateAnswer }> {
-  const again = new ReadingWalk(reading, items);
-  while (!again.walk.done) again.walk.take((yield again.walk.requests()) ?? []);
+  const addresses = yield* addressesOf(reading);
   if (expected !== null) {
-    const { high, low } = yield* again.digest();
+    const { high, low } = hash64(yield* contentOf(addresses, (address) => items.bytes(address)));
     if (high === expected.high && low === expected.low)
       return { type: "done", answer: { type: "reading", delta: null } };
   }
-  const found = yield* mapped(again.addresses(), (address) => itemAt(items, address));
+  const found = yield* mapped(addresses, (address) => itemAt(items, address));
   const delta = yield* encodeDelta({ context: meta.context, scopes: reading.scopes, items: found });
   return { type: "done", answer: { type: "reading", delta } };
 }

@@ -16,26 +16,46 @@ export interface Reading {
   readonly scopes: readonly Scope[];
 }
 
-/** Collects what a command looks at. */
-export class Trace {
-  readonly #points = new Set<string>();
-  readonly #scopes: Scope[] = [];
+/** Collects what commands look at, in their order and as often as they do. */
+export class Trace implements Reading {
+  readonly points: string[] = [];
+  /** What was at each of the points; empty where nothing was. */
+  readonly records: Uint8Array[] = [];
+  readonly scopes: Scope[] = [];
+  /** Of the points and their records. */
+  bytes = 0;
 
-  point(address: string): void {
-    this.#points.add(address);
+  point(address: string, record: Uint8Array = NOTHING): void {
+    this.points.push(address);
+    this.records.push(record);
+    this.bytes += address.length + record.length;
   }
 
   span({ from, to }: Span): void {
-    this.#scopes.push({ space: "items", from, to });
+    this.scopes.push({ space: "items", from, to });
   }
 
-  finish(): Reading {
-    return { points: [...this.#points].sort(), scopes: this.#scopes };
+  /** What another command has looked at in the same state. */
+  include({ points, records, scopes }: Trace): void {
+    for (let at = 0; at < points.length; at++) this.point(points[at]!, records[at]);
+    for (const scope of scopes) this.scopes.push(scope);
   }
+}
+
+const NOTHING = new Uint8Array(0);
+
+export function isSameReading(a: Reading, b: Reading): boolean {
+  return (
+    a.points.length === b.points.length &&
+    a.points.every((point, at) => point === b.points[at]) &&
+    a.scopes.length === b.scopes.length &&
+    a.scopes.every(({ from, to }, at) => from === b.scopes[at]!.from && to === b.scopes[at]!.to)
+  );
 }
 
 const writer = new ByteWriter();
 
+/** Points ascending. */
 export function encodeReading({ points, scopes }: Reading): Uint8Array {
   writer.varint(points.length);
   for (const point of points) writer.binary(point);

@@ -12,14 +12,24 @@ import type { CommandCall } from "../contract.ts";
 import { causalContexts, fromBytes } from "../lattices/index.ts";
 import { batchSteps } from "./batch-run.ts";
 import { mergingCommand } from "./commands.ts";
-import type { BatchRun, MergeDone, MergeRun, MergingShardState, QueryRun, ReadRun } from "./contract.ts";
+import type {
+  BatchRun,
+  DescriptionRun,
+  MergeDone,
+  MergeRun,
+  MergingShardState,
+  QueryRun,
+  ReadRun,
+} from "./contract.ts";
 import { decodeDelta } from "./delta.ts";
 import { joinedDeltas } from "./edits.ts";
 import { Items } from "./items.ts";
 import { Look, Writing } from "./look.ts";
 import { DeltaMerge } from "./merge-run.ts";
 import { Meta } from "./meta.ts";
-import { answering, readSteps } from "./query-run.ts";
+import { answering, describing } from "./query-run.ts";
+import { CommandRead } from "./read-run.ts";
+import { Trace } from "./reading.ts";
 import { SteppedRun, type Steps } from "./steps.ts";
 
 export interface MergingShardOptions {
@@ -123,7 +133,12 @@ export class MergingShard implements MergingShardState {
     const look = new Look(this.#records, this.#items, this.#meta, this.#work.conflicts);
     look.now = now;
     look.seed(now >>> 0, this.#reads++);
-    return new SteppedRun(readSteps(call, command, look, this.#items, trace));
+    return new CommandRead(command, call.args, look, trace ? new Trace() : null);
+  }
+
+  describe(trace: Trace): DescriptionRun {
+    this.#beIdle();
+    return new SteppedRun(describing(trace, this.#items));
   }
 
   query(query: StateQuery): QueryRun {

@@ -191,7 +191,7 @@ export class Gossip implements MergingMachine<GossipMessage, MergingRecord, Goss
         );
         return;
       case "read":
-        r.emit({ type: "read-ready", ids: [input.id], index: r.appliedIndex });
+        r.emit({ type: "read-ready", ids: [input.id], index: r.appliedIndex, merged: false });
         return;
       case "applied":
         r.onApplied(input.index, input.delta, input.taken);

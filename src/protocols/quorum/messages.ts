@@ -11,7 +11,7 @@ export type QuorumMessage =
   /** Keep this write for a holder that does not answer. Answered like `store`. */
   | { readonly type: "hint"; readonly id: CallId; readonly for: NodeId; readonly delta: Uint8Array }
   | { readonly type: "stored"; readonly id: CallId }
-  /** It was not taken: too much is held here already, or too much before it is missing. */
+  /** It was not taken: too much is held here already, or too much before it is missing. To `examine`: the answer is too long. */
   | { readonly type: "refused"; readonly id: CallId }
   /** What have you of this? Only if it differs from the digest. */
   | { readonly type: "examine"; readonly id: CallId; readonly reading: Uint8Array; readonly digest: Hash64 }

@@ -24,6 +24,8 @@ export interface QuorumOptions extends AntiEntropyOptions, HandoverOptions {
   readonly maxPendingBytes: number;
   /** Reads under way; beyond it they are refused as `overloaded`. */
   readonly maxPendingReads: number;
+  /** Of the items that answer a read, or repair after one: they travel in one frame. Beyond it the read fails as `too-large`. */
+  readonly maxAnswerBytes: number;
 }
 
 export const DEFAULT_QUORUM_OPTIONS: Omit<QuorumOptions, "id" | "seed"> = {
@@ -37,6 +39,7 @@ export const DEFAULT_QUORUM_OPTIONS: Omit<QuorumOptions, "id" | "seed"> = {
   maxHintBytes: 64 << 20,
   maxPendingBytes: 64 << 20,
   maxPendingReads: 16_384,
+  maxAnswerBytes: (64 << 20) - (64 << 10),
 };
 
 /** Throws `InvariantError`: options are checked where users give them; here a bad one is a defect. */

@@ -85,7 +85,7 @@ export class Quorum implements MergingMachine<QuorumMessage, MergingRecord, Quor
       options,
       peers,
       this.#roundTrips,
-      (id, index) => r.emit({ type: "read-ready", ids: [id], index }),
+      (id, index, merged) => r.emit({ type: "read-ready", ids: [id], index, merged }),
       (id, outcome) => r.emit({ type: "reply", id, outcome }),
     );
     this.#shared = new SharedParts(r, options, () => this.#retire());
@@ -303,6 +303,7 @@ export class Quorum implements MergingMachine<QuorumMessage, MergingRecord, Quor
         return;
       case "refused":
         this.#writes.onRefused(from, message.id);
+        this.#reads.onRefused(from, message.id);
         return;
       case "examine":
         this.#onExamine(from, message);
@@ -346,7 +347,11 @@ export class Quorum implements MergingMachine<QuorumMessage, MergingRecord, Quor
       this.#examining--;
       if (answer.type !== "reading") return;
       if (answer.delta !== null) this.#writes.onCompares([from]);
-      this.#replica.send(from, { type: "examined", id, delta: answer.delta });
+      const fits = (answer.delta?.length ?? 0) <= this.#options.maxAnswerBytes;
+      this.#replica.send(
+        from,
+        fits ? { type: "examined", id, delta: answer.delta } : { type: "refused", id },
+      );
     });
   }
 

@@ -42,7 +42,7 @@ export class PendingReads {
   readonly #options: QuorumOptions;
   readonly #peers: Peers;
   readonly #roundTrips: RoundTrips;
-  readonly #ready: (request: RequestId, index: LogIndex) => void;
+  readonly #ready: (request: RequestId, index: LogIndex, merged: boolean) => void;
   readonly #reply: (request: RequestId, outcome: MergingOutcome) => void;
   readonly #reads = new PendingMap<CallId, Read>();
   #isArmed = false;
@@ -53,7 +53,7 @@ export class PendingReads {
     options: QuorumOptions,
     peers: Peers,
     roundTrips: RoundTrips,
-    ready: (request: RequestId, index: LogIndex) => void,
+    ready: (request: RequestId, index: LogIndex, merged: boolean) => void,
     reply: (request: RequestId, outcome: MergingOutcome) => void,
   ) {
     this.#host = host;
@@ -78,7 +78,7 @@ export class PendingReads {
     // Who does not hold the shard, or has not had all of it yet, cannot answer for it.
     const needed = host.isHolder && host.isReady ? r - 1 : r;
     if (needed <= 0) {
-      this.#ready(request, host.appliedIndex);
+      this.#ready(request, host.appliedIndex, false);
       return;
     }
     const others = this.#peers.readers();
@@ -132,6 +132,12 @@ export class PendingReads {
     if (read.phase !== "asking") this.#onLate(read, from, delta);
     else if (read.answers.size >= read.needed) this.#decide(read);
     this.#forgetIfDone(read);
+  }
+
+  /** It has something else, and too much of it for one message. */
+  onRefused(from: NodeId, id: CallId): void {
+    const read = this.#reads.get(id);
+    if (read?.phase === "asking" && read.asked.has(from)) this.#fail(read, "too-large");
   }
 
   sweep(): void {
@@ -191,7 +197,7 @@ export class PendingReads {
     const deltas = [...read.answers.values()].filter((delta) => delta !== null);
     if (deltas.length === 0) {
       read.phase = "done";
-      this.#ready(read.request, this.#host.appliedIndex);
+      this.#ready(read.request, this.#host.appliedIndex, false);
       return;
     }
     this.#askAll(read);
@@ -209,7 +215,7 @@ export class PendingReads {
           return;
         }
         read.phase = "done";
-        this.#ready(read.request, index);
+        this.#ready(read.request, index, true);
         this.#repair(read, [...read.answers.keys()]);
         this.#forgetIfDone(read);
       });
@@ -230,6 +236,8 @@ export class PendingReads {
   #repair(read: Read, peers: readonly NodeId[]): void {
     this.#host.query({ type: "reading", reading: read.reading, digest: null }, (answer) => {
       if (answer.type !== "reading" || answer.delta === null) return;
+      // Anti-entropy brings it.
+      if (answer.delta.length > this.#options.maxAnswerBytes) return;
       this.#counts.repairs += peers.length;
       for (const peer of peers) this.#host.send(peer, { type: "repair", delta: answer.delta });
     });
@@ -239,7 +247,7 @@ export class PendingReads {
     if (read.phase === "done" && read.answers.size === read.asked.size) this.#reads.delete(read.id);
   }
 
-  #fail(read: Read, error: "timeout" | "no-quorum" | "overloaded"): void {
+  #fail(read: Read, error: "timeout" | "no-quorum" | "overloaded" | "too-large"): void {
     this.#reads.delete(read.id);
     if (error === "timeout") this.#counts.timeouts++;
     this.#reply(read.request, { ok: false, error });

@@ -39,6 +39,9 @@ import { Writes } from "./writes.ts";
 /** Kept by a stand-in while it opens its state. */
 const MOST_EARLY_MESSAGES = 32;
 
+/** Release 0.1.0 does. Version 0 is of a node that cannot be reached. */
+const failsOnLongAnswers = (version: number): boolean => version > 0 && version < 4;
+
 /** A machine and how its messages and records become bytes. */
 export interface MergingProtocol {
   readonly machine: MergingMachine<unknown, unknown, string>;
@@ -141,6 +144,7 @@ export class MergingReplica implements Hosted {
       sentry: this.#sentry,
       r: quorums.r,
       appliedIndex: () => this.#appliedIndex,
+      mayShare: () => !this.#members.holders.some((node) => failsOnLongAnswers(host.versionOf(node))),
       newRequest,
       ask: (id, r, reading, digest) => this.#step({ type: "read", id, r, reading, digest }),
     });
@@ -373,7 +377,7 @@ export class MergingReplica implements Hosted {
         this.#turns.look(null, () => this.#answer(effect.id, effect.query));
         break;
       case "read-ready":
-        for (const id of effect.ids) this.#reads.onReady(id, effect.index);
+        for (const id of effect.ids) this.#reads.onReady(id, effect.index, effect.merged);
         break;
       case "reply": {
         const error = effect.outcome.ok ? null : effect.outcome.error;

@@ -1,41 +1,22 @@
 /** Reads at a merging replica: of its own state, or of what several replicas have; never older than what their session has seen. */
-import { InvariantError } from "../../core/assert.ts";
+import { invariant } from "../../core/assert.ts";
 import type { ErrorCode } from "../../core/errors.ts";
-import type { Hash64 } from "../../core/hash64.ts";
 import type { RequestId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
-import { PendingMap } from "../../core/pending-map.ts";
 import { eventsOf, type Seen } from "../../core/seen.ts";
 import type { Clock } from "../../core/world.ts";
 import type { Operation } from "../../data/batch.ts";
-import type { MergingShard, ReadRun } from "../../data/merging/index.ts";
+import { isSameReading, type MergingShard, type ReadRun } from "../../data/merging/index.ts";
 import type { Sentry } from "../hosting/sentry.ts";
 import type { Request } from "../request.ts";
+import { type QuestionParts, Questions, type WideRead } from "./questions.ts";
 import type { Turns } from "./turns.ts";
 
-interface Parts {
+interface Parts extends QuestionParts {
   readonly clock: Clock;
-  readonly state: MergingShard;
-  readonly turns: Turns;
   readonly sentry: Sentry;
   /** How many replicas a read asks that does not say so itself. */
   readonly r: number;
-  appliedIndex(): LogIndex;
-  newRequest(): RequestId;
-  /** Whether the others see the same: `onReady` or `refuse` follows. */
-  ask(id: RequestId, r: number, reading: Uint8Array, digest: Hash64): void;
-}
-
-/** A read that asks several replicas. `rounds`: how often it has: what it looks at may grow with what the others answer. */
-interface WideRead {
-  readonly request: Request;
-  readonly rounds: number;
-  readonly seen: Uint8Array;
-}
-
-interface WaitingRead {
-  readonly index: LogIndex;
-  readonly read: WideRead;
 }
 
 /** What a read that looks at other things after each answer has to be content with. */
@@ -50,8 +31,7 @@ export class Reads {
   readonly #clock: Clock;
   readonly #state: MergingShard;
   readonly #turns: Turns;
-  readonly #wideReads = new PendingMap<RequestId, WideRead>();
-  #waiting: WaitingRead[] = [];
+  readonly #questions: Questions;
   /** Reads of sessions that have seen more than there is here. */
   #behind: { readonly request: Request; readonly since: Millis }[] = [];
 
@@ -60,6 +40,9 @@ export class Reads {
     this.#clock = parts.clock;
     this.#state = parts.state;
     this.#turns = parts.turns;
+    this.#questions = new Questions(parts, (read, anew) =>
+      this.#turns.look(read.request, () => this.#readWide(read.request, anew ? null : read, anew)),
+    );
   }
 
   read(request: Request): void {
@@ -69,42 +52,31 @@ export class Reads {
     }
     const r = request.quorum ?? this.#parts.r;
     if (r <= 1) this.#turns.look(request, () => this.#readHere(request));
-    else this.#turns.look(request, () => this.#readWide(request, r, 1));
+    else this.#turns.look(request, () => this.#readWide(request, null, false));
   }
 
   onApplied(index: LogIndex): void {
     if (this.#behind.length > 0) this.#catchUp();
-    if (this.#waiting.length === 0) return;
-    const due = this.#waiting.filter((waiting) => waiting.index <= index);
-    if (due.length === 0) return;
-    this.#waiting = this.#waiting.filter((waiting) => waiting.index > index);
-    for (const { read } of due) this.#turns.look(read.request, () => this.#readAgain(read));
+    this.#questions.onApplied(index);
+  }
+
+  onReady(id: RequestId, index: LogIndex, merged: boolean): void {
+    this.#questions.onReady(id, index, merged);
   }
 
   /** False: it is no read's. */
   settle(id: RequestId, error: ErrorCode | null): boolean {
-    const read = this.#wideReads.get(id);
-    if (read === undefined) return false;
-    this.#wideReads.delete(id);
-    if (error !== null) read.request.fail(error);
-    return true;
+    return this.#questions.settle(id, error);
   }
 
   sweep(): void {
-    for (const [id, { request }] of this.#wideReads) {
-      if (request.settled) this.#wideReads.delete(id);
-    }
-    this.#waiting = this.#waiting.filter(({ read }) => !read.request.settled);
+    this.#questions.sweep();
     this.#catchUp();
   }
 
   /** Gives the requests that will not be answered any more. */
   abandon(): Request[] {
-    const reads = [...this.#wideReads.values(), ...this.#waiting.map(({ read }) => read), ...this.#behind];
-    this.#wideReads.clear();
-    this.#waiting = [];
-    this.#behind = [];
-    return reads.map(({ request }) => request);
+    return [...this.#questions.abandon(), ...this.#behind.splice(0).map(({ request }) => request)];
   }
 
   /** One that is quarantined has its answer before its last step. */
@@ -118,7 +90,7 @@ export class Reads {
       this.#state.read(read, Math.floor(this.#clock.wall()), trace),
       (reply) => {
         request.succeed(reply, 0);
-        return { type: "done", reply, reading: null } as const;
+        return { type: "done", reply, trace: null } as const;
       },
     );
   }
@@ -156,47 +128,22 @@ export class Reads {
     }
   }
 
-  /** Reads here, and asks others whether they see the same. */
-  #readWide(request: Request, r: number, rounds: number): void {
-    if (request.settled || request.operation.kind !== "command" || this.#isBehind(request)) return;
-    this.#turns.see(this.#startRead(request, request.operation, true), ({ reading }) => {
-      if (reading === null && request.settled) return;
-      if (reading === null) throw new InvariantError("a traced read without a reading");
-      this.#ask(request, r, rounds, reading);
-    });
-  }
-
-  #ask(
-    request: Request,
-    r: number,
-    rounds: number,
-    { what, digest }: { what: Uint8Array; digest: Hash64 },
-  ): void {
-    const id = this.#parts.newRequest();
-    this.#wideReads.set(id, { request, rounds, seen: what });
-    this.#parts.ask(id, r, what, digest);
-  }
-
-  /** What the others had is applied at `index`. */
-  onReady(id: RequestId, index: LogIndex): void {
-    const read = this.#wideReads.get(id);
-    if (read === undefined) return;
-    this.#wideReads.delete(id);
-    if (index <= this.#parts.appliedIndex()) this.#turns.look(read.request, () => this.#readAgain(read));
-    else this.#waiting.push({ index, read });
-  }
-
-  /** With what the others had. If that made the read look at more, they are asked about that too. */
-  #readAgain({ request, rounds, seen }: WideRead): void {
+  /** Reads here, and asks others whether they see the same; after their answer only if that has made the read look at other things. */
+  #readWide(request: Request, before: WideRead | null, alone: boolean): void {
     if (request.settled || request.operation.kind !== "command") return;
-    this.#turns.see(this.#startRead(request, request.operation, true), ({ reply, reading }) => {
-      if (reading === null && request.settled) return;
-      if (reading === null) throw new InvariantError("a traced read without a reading");
-      if (rounds >= MAX_ROUNDS || sameBytes(reading.what, seen)) request.succeed(reply, this.seenBy(request));
-      else this.#ask(request, request.quorum ?? this.#parts.r, rounds + 1, reading);
+    if (before === null && this.#isBehind(request)) return;
+    this.#turns.see(this.#startRead(request, request.operation, true), ({ reply, trace }) => {
+      if (request.settled) return;
+      invariant(trace !== null, "a traced read without a trace");
+      const seen = this.seenBy(request);
+      if (before !== null && (before.rounds >= MAX_ROUNDS || isSameReading(trace, before.reading))) {
+        request.succeed(reply, seen);
+        return;
+      }
+      // Without the trace's records, which may be large.
+      const reading = { points: trace.points, scopes: trace.scopes };
+      const read = { request, rounds: (before?.rounds ?? 0) + 1, reading, reply, seen };
+      this.#questions.add(read, request.quorum ?? this.#parts.r, trace, alone);
     });
   }
 }
-
-const sameBytes = (a: Uint8Array, b: Uint8Array): boolean =>
-  a.length === b.length && a.every((byte, at) => byte === b[at]);
