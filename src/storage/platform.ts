@@ -10,12 +10,25 @@ const CRC_TABLE = Int32Array.from({ length: 256 }, (_, byte) => {
 
 export function portableCrc32(data: string | Uint8Array, seed = 0): number {
   const bytes = typeof data === "string" ? new TextEncoder().encode(data) : data;
+  return crc32ByTable(bytes, 0, bytes.length, seed);
+}
+
+function crc32ByTable(bytes: Uint8Array, from: number, to: number, seed: number): number {
   let crc = ~seed;
-  for (let i = 0; i < bytes.length; i++) crc = (crc >>> 8) ^ CRC_TABLE[(crc ^ bytes[i]!) & 0xff]!;
+  for (let i = from; i < to; i++) crc = (crc >>> 8) ^ CRC_TABLE[(crc ^ bytes[i]!) & 0xff]!;
   return ~crc >>> 0;
 }
 
 export const crc32: typeof portableCrc32 = zlib?.crc32 ?? portableCrc32;
+
+/** Up to so many bytes, the table is quicker than making a view and calling zlib. */
+const CRC_BY_TABLE_BYTES = 96;
+
+/** Of `bytes[from]` up to `bytes[to - 1]`. */
+export const crc32OfPart = (bytes: Uint8Array, from: number, to: number, seed: number): number =>
+  to - from <= CRC_BY_TABLE_BYTES
+    ? crc32ByTable(bytes, from, to, seed)
+    : crc32(bytes.subarray(from, to), seed);
 
 /** The caller overwrites every byte. */
 export const uninitialized = (length: number): Uint8Array =>

@@ -9,7 +9,7 @@
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { groupId } from "../../core/ids.ts";
 import type { GroupId } from "../../core/ids.ts";
-import { crc32, uninitialized } from "../platform.ts";
+import { crc32, crc32OfPart, uninitialized } from "../platform.ts";
 
 export const FORMAT_VERSION = 1;
 
@@ -142,7 +142,6 @@ export function encodeBatch(seed: number, place: BatchPlace, records: readonly L
   for (const { bytes } of records) if (bytes.length <= COPY_LIMIT) copied += bytes.length;
 
   const buffer = uninitialized(copied);
-  const view = viewOf(buffer);
   const pieces: Uint8Array[] = [];
   let checksum = seed;
   let offset = BATCH_HEADER_BYTES;
@@ -150,14 +149,14 @@ export function encodeBatch(seed: number, place: BatchPlace, records: readonly L
   let start = 0;
   const addCopied = (end: number): void => {
     const from = start === 0 ? BATCH_HEADER_BYTES : start;
-    checksum = crc32(buffer.subarray(from, offset), checksum);
-    if (end > start) pieces.push(buffer.subarray(start, end));
+    checksum = crc32OfPart(buffer, from, offset, checksum);
+    if (end > start) pieces.push(end - start === copied ? buffer : buffer.subarray(start, end));
     start = end;
   };
   for (const { group, checkpoint, bytes } of records) {
-    view.setUint32(offset, group);
-    view.setUint8(offset + 4, checkpoint ? CHECKPOINT_FLAG : 0);
-    view.setUint32(offset + 5, bytes.length);
+    putUint32(buffer, offset, group);
+    buffer[offset + 4] = checkpoint ? CHECKPOINT_FLAG : 0;
+    putUint32(buffer, offset + 5, bytes.length);
     offset += RECORD_HEADER_BYTES;
     if (bytes.length <= COPY_LIMIT) {
       buffer.set(bytes, offset);
@@ -168,7 +167,7 @@ export function encodeBatch(seed: number, place: BatchPlace, records: readonly L
       checksum = crc32(bytes, checksum);
     }
   }
-  buffer.fill(0, offset);
+  for (let at = offset; at < copied; at++) buffer[at] = 0;
   addCopied(buffer.length);
 
   writeHeader(buffer, seed, BATCH_MAGIC, place, { payload, records: records.length, checksum });
@@ -182,6 +181,10 @@ export function encodeEndMark(seed: number, place: BatchPlace): Uint8Array {
   return mark;
 }
 
+/** Headers are put together here: a view of each buffer would cost more than the copy. */
+const HEADER = new Uint8Array(BATCH_HEADER_BYTES);
+const HEADER_VIEW = viewOf(HEADER);
+
 function writeHeader(
   buffer: Uint8Array,
   seed: number,
@@ -189,15 +192,22 @@ function writeHeader(
   place: BatchPlace,
   header: Omit<BatchHeader, keyof BatchPlace>,
 ): void {
-  const view = viewOf(buffer);
-  view.setUint32(0, magic);
-  view.setUint32(4, header.payload);
-  view.setFloat64(8, place.sequence);
-  view.setFloat64(16, place.segment);
-  view.setUint32(24, place.offset);
-  view.setUint32(28, header.records);
-  view.setUint32(32, header.checksum);
-  view.setUint32(BATCH_CRC_OFFSET, crc32(buffer.subarray(0, BATCH_CRC_OFFSET), seed));
+  HEADER_VIEW.setUint32(0, magic);
+  HEADER_VIEW.setUint32(4, header.payload);
+  HEADER_VIEW.setFloat64(8, place.sequence);
+  HEADER_VIEW.setFloat64(16, place.segment);
+  HEADER_VIEW.setUint32(24, place.offset);
+  HEADER_VIEW.setUint32(28, header.records);
+  HEADER_VIEW.setUint32(32, header.checksum);
+  HEADER_VIEW.setUint32(BATCH_CRC_OFFSET, crc32OfPart(HEADER, 0, BATCH_CRC_OFFSET, seed));
+  buffer.set(HEADER);
+}
+
+function putUint32(bytes: Uint8Array, at: number, value: number): void {
+  bytes[at] = value >>> 24;
+  bytes[at + 1] = value >>> 16;
+  bytes[at + 2] = value >>> 8;
+  bytes[at + 3] = value;
 }
 
 /** Of a batch, or of an end mark, which has no records. */
