@@ -105,7 +105,7 @@ export class ByteWriter {
     const end = this.#end;
     if (end - start <= ON_HEAP_BYTES) {
       this.#end = start;
-      return this.#bytes.slice(start, end);
+      return copyOf(this.#bytes, start, end);
     }
     const out = this.#bytes.subarray(start, end);
     if (this.#slabs && this.#bytes.length <= LARGEST_SLAB) {
@@ -133,6 +133,13 @@ export class ByteWriter {
     this.#start = 0;
     this.#end = length;
   }
+}
+
+function copyOf(bytes: Uint8Array, from: number, to: number): Uint8Array {
+  if (to - from > COPIED_ONE_BY_ONE) return bytes.slice(from, to);
+  const copy = new Uint8Array(to - from);
+  for (let i = 0; i < copy.length; i++) copy[i] = bytes[from + i]!;
+  return copy;
 }
 
 /** Reads what `ByteWriter` wrote. Every read is bounds-checked; a length is checked before anything is made of it. */

@@ -51,9 +51,12 @@ export class IndexChanges {
   }
 }
 
+const NO_TABLES: readonly (Table | null)[] = Array.from({ length: TABLES }, () => null);
+
 export class RecordIndex {
   readonly #hash: KeyedHash;
-  readonly #tables = Array.from({ length: TABLES }, () => new Table());
+  /** Each is made for its first entry: allocating all of them is a good part of what the start of a simulated node costs. */
+  readonly #tables = NO_TABLES.slice();
   readonly #maxSlots: number;
   readonly #covers: (space: string) => boolean;
   #spaces = 0;
@@ -61,8 +64,8 @@ export class RecordIndex {
   #lossless = true;
 
   /**
-   * `key`: 16 secret bytes. `covers`: of these spaces, the records are indexed. The memory is `limitBytes` at most, and 200 KiB
-   * at least; with 0 nothing is covered.
+   * `key`: 16 secret bytes. `covers`: of these spaces, the records are indexed. The memory is `limitBytes` at most, or 200 KiB
+   * if that is more; with 0 nothing is covered.
    */
   constructor(limitBytes: number, key: Uint8Array, covers: (space: string) => boolean) {
     this.#hash = new KeyedHash(key);
@@ -73,7 +76,7 @@ export class RecordIndex {
   }
 
   get entries(): number {
-    return this.#tables.reduce((sum, table) => sum + table.entries, 0);
+    return this.#tables.reduce((sum, table) => sum + (table?.entries ?? 0), 0);
   }
 
   get lossless(): boolean {
@@ -93,7 +96,8 @@ export class RecordIndex {
   /** The first byte of the record, 0 for an empty one; or UNKNOWN. */
   find(space: number, id: string): number {
     const { first, second, third } = this.#hashed(space, id);
-    const { words } = this.#tables[second >>> 24]!;
+    const words = this.#tables[second >>> 24]?.words;
+    if (words === undefined) return UNKNOWN;
     const at = slotOf(words, first, second, third) * WORDS;
     return words[at] === 0 ? UNKNOWN : words[at + 2]! & 0xff;
   }
@@ -128,7 +132,7 @@ export class RecordIndex {
   }
 
   #set(first: number, second: number, third: number, byte: number): void {
-    const table = this.#tables[second >>> 24]!;
+    const table = (this.#tables[second >>> 24] ??= new Table());
     const { words } = table;
     const slot = slotOf(words, first, second, third);
     const isThere = words[slot * WORDS] !== 0;
