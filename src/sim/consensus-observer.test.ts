@@ -25,25 +25,29 @@ function refusals(replicas: readonly Held[], { applied }: { readonly applied: bo
 
 describe("the observer of consensus", () => {
   const command = Uint8Array.from({ length: 11 }, (_, i) => i);
-  const beside = (other: Uint8Array): readonly string[] =>
+  const long = Uint8Array.from({ length: 131 }, (_, i) => i);
+  const beside = (one: Uint8Array, other: Uint8Array): readonly string[] =>
     refusals(
       [
-        { node: 1, command },
+        { node: 1, command: one },
         { node: 2, command: other },
       ],
       { applied: true },
     );
 
   test("accepts equal commands", () => {
-    expect(beside(command.slice())).toEqual([]);
+    for (const one of [command, long]) expect(beside(one, one.slice())).toEqual([]);
   });
 
-  test("notices every single bit that differs, and a zero more", () => {
-    const flipped = Array.from({ length: 8 * command.length }, (_, bit) =>
-      command.map((byte, at) => (at === bit >> 3 ? byte ^ (1 << (bit & 7)) : byte)),
+  test.each([
+    ["short", command],
+    ["long", long],
+  ])("notices every single bit that differs in a %s command, and a zero more", (_name, one) => {
+    const flipped = Array.from({ length: 8 * one.length }, (_, bit) =>
+      one.map((byte, at) => (at === bit >> 3 ? byte ^ (1 << (bit & 7)) : byte)),
     );
-    for (const other of [...flipped, Uint8Array.of(...command, 0)])
-      expect(beside(other)).toEqual([
+    for (const other of [...flipped, Uint8Array.of(...one, 0)])
+      expect(beside(one, other)).toEqual([
         expect.stringContaining("has two contents"),
         expect.stringContaining("applied different entries"),
       ]);

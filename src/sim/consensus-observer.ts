@@ -1,6 +1,7 @@
 /** Turns what the replicas of a simulated cluster report into the events that the checkers of consensus understand. */
 import type { ReplicaEvent } from "../node/options.ts";
 import type { LogEntry as Entry } from "../core/ordered.ts";
+import { crc32 } from "../storage/platform.ts";
 import { electionSafety } from "./checkers/election-safety.ts";
 import { leaderCompleteness } from "./checkers/leader-completeness.ts";
 import { logMatching } from "./checkers/log-matching.ts";
@@ -89,7 +90,9 @@ export class ConsensusObserver {
     const { node, group, log, commitIndex, term } = event;
     const { lastIndex, lastTerm } = log;
     const seen = mapAt(this.#seen, node);
-    const before = seen.get(group) ?? { lastIndex: -1, lastTerm: -1, commitIndex: 0, log };
+    let before = seen.get(group);
+    if (before === undefined)
+      seen.set(group, (before = { lastIndex: -1, lastTerm: -1, commitIndex: 0, log }));
     const isQuiet = before.lastIndex === lastIndex && before.lastTerm === lastTerm;
     if (isQuiet && commitIndex <= before.commitIndex && before.log === log) return;
     if (!isQuiet) {
@@ -112,15 +115,21 @@ export class ConsensusObserver {
         time,
       });
     }
-    seen.set(group, { lastIndex, lastTerm, commitIndex: Math.max(before.commitIndex, commitIndex), log });
+    before.lastIndex = lastIndex;
+    before.lastTerm = lastTerm;
+    before.commitIndex = Math.max(before.commitIndex, commitIndex);
+    before.log = log;
   }
 }
 
 function entriesOf(log: Stepped["log"], from: number): readonly LogEntry[] {
-  const first = Math.max(from, log.startIndex + 1);
-  return log.entries
-    .slice(first - log.startIndex - 1)
-    .map((entry, i) => [first + i, entry.term, hashOf(entry)]);
+  const { entries, startIndex } = log;
+  const found: LogEntry[] = [];
+  for (let at = Math.max(0, from - startIndex - 1); at < entries.length; at++) {
+    const entry = entries[at]!;
+    found.push([startIndex + 1 + at, entry.term, hashOf(entry)]);
+  }
+  return found;
 }
 
 const hashOf = (entry: Entry): string | number =>
@@ -130,9 +139,13 @@ function termAt(log: Stepped["log"], index: number): number | undefined {
   return index > log.startIndex ? log.entries[index - log.startIndex - 1]?.term : undefined;
 }
 
+/** For more bytes than this, a call of zlib is quicker than a loop. */
+const HASHED_IN_A_LOOP = 128;
+
 /** Enough to tell commands apart that should be the same. Four bytes at a time: every replica's commands come here. */
 function contentHash(bytes: Uint8Array): number {
   const { length } = bytes;
+  if (length > HASHED_IN_A_LOOP) return crc32(bytes, length) | 0;
   let hash = length;
   let at = 0;
   for (; at + 4 <= length; at += 4)
