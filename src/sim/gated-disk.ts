@@ -3,12 +3,12 @@ import type { Disk, DiskFile, Done, Store } from "../core/world.ts";
 import type { SimulatedClock } from "./simulated-clock.ts";
 
 /** Passes a result on through the process' gate; what is opened gets a gate too. */
-function gated<T>(clock: SimulatedClock, done: Done<T>, wrap: (value: T) => T = (value) => value): Done<T> {
+function gated<T>(clock: SimulatedClock, done: Done<T>, wrap?: (value: T) => T): Done<T> {
   return (error, value) => {
     clock.deliver(() => {
       if (error !== null) done(error);
       else if (value === undefined) done(null);
-      else done(null, wrap(value));
+      else done(null, wrap === undefined ? value : wrap(value));
     });
   };
 }

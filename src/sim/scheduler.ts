@@ -8,6 +8,11 @@ export interface ScheduledEvent {
   cancel(): void;
 }
 
+/** Gets the tasks that come due for it, and decides when they run. This spares each of its events a closure. */
+export interface Receiver {
+  receive(task: () => void, event: { readonly isCancelled: boolean }): void;
+}
+
 /** The heap is rebuilt without its cancelled entries once they are half of it, and at least so many. */
 const CANCELLED_WORTH_A_SWEEP = 64;
 
@@ -15,18 +20,29 @@ class Entry implements ScheduledEvent {
   readonly time: Millis;
   readonly sequence: number;
   task: (() => void) | null;
+  readonly receiver: Receiver | null;
+  /** Also if that was after it came due. */
+  isCancelled = false;
   /** In the queue of the present instant. */
   next: Entry | null = null;
   readonly #scheduler: Scheduler;
 
-  constructor(time: Millis, sequence: number, task: () => void, scheduler: Scheduler) {
+  constructor(
+    time: Millis,
+    sequence: number,
+    task: () => void,
+    receiver: Receiver | null,
+    scheduler: Scheduler,
+  ) {
     this.time = time;
     this.sequence = sequence;
     this.task = task;
+    this.receiver = receiver;
     this.#scheduler = scheduler;
   }
 
   cancel(): void {
+    this.isCancelled = true;
     if (this.task === null) return;
     this.task = null;
     this.#scheduler.noteCancelled();
@@ -81,14 +97,14 @@ export class Scheduler {
     this.#hash.add(value);
   }
 
-  after(delay: Millis, task: () => void): ScheduledEvent {
-    return this.at(this.#now + Math.max(0, delay), task);
+  after(delay: Millis, task: () => void, receiver: Receiver | null = null): ScheduledEvent {
+    return this.at(this.#now + Math.max(0, delay), task, receiver);
   }
 
   /** A time in the past is taken as now. */
-  at(time: Millis, task: () => void): ScheduledEvent {
+  at(time: Millis, task: () => void, receiver: Receiver | null = null): ScheduledEvent {
     invariant(!Number.isNaN(time), "an event needs a time");
-    const entry = new Entry(Math.max(time, this.#now), ++this.#sequence, task, this);
+    const entry = new Entry(Math.max(time, this.#now), ++this.#sequence, task, receiver, this);
     this.#pending++;
     if (entry.time === this.#now) this.#enqueue(entry);
     else this.#insert(entry);
@@ -143,7 +159,8 @@ export class Scheduler {
     this.#events++;
     this.#hash.addNumber(entry.time);
     this.#hash.addNumber(entry.sequence);
-    task();
+    if (entry.receiver === null) task();
+    else entry.receiver.receive(task, entry);
   }
 
   /** Takes the next living event out, unless it lies beyond `until`. */

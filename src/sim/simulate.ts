@@ -398,8 +398,12 @@ function openTransactions({ hosts, scheduler }: SimulatedCluster): string[] {
         : [`transactions stay open at ${name}: ${prepared} prepared, ${decided} decided`];
     });
   const deadline = scheduler.now() + HEAL_LIMIT_MS;
-  while (open().length > 0 && scheduler.now() < deadline) scheduler.run(scheduler.now() + SAMPLE_INTERVAL_MS);
-  return open();
+  let left = open();
+  while (left.length > 0 && scheduler.now() < deadline) {
+    scheduler.run(scheduler.now() + SAMPLE_INTERVAL_MS);
+    left = open();
+  }
+  return left;
 }
 
 function failedReplicas(cluster: SimulatedCluster): string[] {

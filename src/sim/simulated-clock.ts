@@ -1,7 +1,7 @@
 import type { Millis } from "../core/machine.ts";
 import { type Clock, DiskError, type TimerHandle } from "../core/world.ts";
 import { invariant } from "../core/assert.ts";
-import type { Scheduler } from "./scheduler.ts";
+import type { Receiver, Scheduler } from "./scheduler.ts";
 
 export interface ClockOptions {
   /** What `now` shows when the process starts. Processes do not share a zero. Default 0. */
@@ -39,7 +39,7 @@ const DEFAULT_WALL_START = Date.UTC(2026, 0, 1);
  * (SIGSTOP, a long garbage collection) what comes due for it is held and delivered at `resume`, in order; once it is
  * killed nothing reaches it any more. Its time goes on meanwhile, as a machine's does.
  */
-export class SimulatedClock implements Clock {
+export class SimulatedClock implements Clock, Receiver {
   readonly #scheduler: Scheduler;
   #rate: number;
   /** `now` is #localBase at virtual time #virtualBase and goes on from there at #rate. */
@@ -76,24 +76,37 @@ export class SimulatedClock implements Clock {
 
   setTimer(delay: Millis, fire: () => void): TimerHandle {
     if (this.#state === "killed") return DEAD_TIMER;
-    return new SimulatedTimer(this, this.#scheduler, Math.max(0, delay) / this.#rate, fire);
+    return this.#scheduler.after(delay / this.#rate, fire, this);
   }
 
   /** Runs within the same virtual instant, after what is queued for that instant by now. */
   defer(task: () => void): void {
     if (this.#state === "killed") return;
-    this.#scheduler.after(0, () => this.deliver(task));
+    this.#scheduler.after(0, task, this);
+  }
+
+  receive(task: () => void, event: { readonly isCancelled: boolean }): void {
+    if (this.#state === "killed") return;
+    if (this.#holdsBack()) this.#holdUnlessCancelled(task, event);
+    else this.#run(task);
+  }
+
+  /** A timer that came due in a pause can still be cancelled by what is delivered before it. */
+  #holdUnlessCancelled(task: () => void, event: { readonly isCancelled: boolean }): void {
+    this.#held.push(() => {
+      if (!event.isCancelled) task();
+    });
   }
 
   /** Runs `task` as this process: now when it is running, at `resume` when it is paused, never when it was killed. */
   deliver(task: () => void): void {
     if (this.#state === "killed") return;
-    if (this.holdsBack) this.#held.push(task);
+    if (this.#holdsBack()) this.#held.push(task);
     else this.#run(task);
   }
 
   /** What is delivered now has to wait: for `resume`, or for what is held already, which nothing may overtake. */
-  get holdsBack(): boolean {
+  #holdsBack(): boolean {
     return this.#state === "paused" || this.#held.length > 0;
   }
 
@@ -180,23 +193,3 @@ export class SimulatedClock implements Clock {
 }
 
 const DEAD_TIMER: TimerHandle = { cancel: () => undefined };
-
-class SimulatedTimer implements TimerHandle {
-  #cancelled = false;
-  readonly #event: TimerHandle;
-
-  constructor(clock: SimulatedClock, scheduler: Scheduler, delay: Millis, fire: () => void) {
-    this.#event = scheduler.after(delay, () => {
-      if (!clock.holdsBack) return clock.deliver(fire);
-      // A timer that came due in a pause can still be cancelled by what is delivered before it.
-      clock.deliver(() => {
-        if (!this.#cancelled) fire();
-      });
-    });
-  }
-
-  cancel(): void {
-    this.#cancelled = true;
-    this.#event.cancel();
-  }
-}

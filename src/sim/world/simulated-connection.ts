@@ -1,10 +1,11 @@
 import type { Millis } from "../../core/machine.ts";
 import type { NetworkFaults } from "../../transport/network-faults.ts";
+import type { Receiver } from "../scheduler.ts";
 
 /** Virtual time, as the simulated network needs it; the simulator's `Scheduler` is one. */
 export interface SimulatedTime {
   now(): Millis;
-  at(time: Millis, task: () => void): { cancel(): void };
+  at(time: Millis, task: () => void, receiver?: Receiver): { cancel(): void };
 }
 
 /** Through which everything reaches a simulated process; `SimulatedClock` is one. */
@@ -31,7 +32,7 @@ export interface Wire {
 }
 
 /** One direction of a connection: what is put in comes out later, in order, or not at all. */
-export class Pipe {
+export class Pipe implements Receiver {
   readonly #wire: Wire;
   readonly #from: string;
   readonly #to: string;
@@ -68,9 +69,7 @@ export class Pipe {
   putLate(late: Millis, arrive: () => void): boolean {
     if (this.#cut || this.#wire.isBlocked(this.#from, this.#to)) return false;
     const { time } = this.#wire;
-    time.at(time.now() + this.#wire.latency(this.#from, this.#to) + late, () => {
-      if (!this.#cut) arrive();
-    });
+    time.at(time.now() + this.#wire.latency(this.#from, this.#to) + late, arrive, this);
     return true;
   }
 
@@ -90,12 +89,14 @@ export class Pipe {
     this.#stalledBytes = 0;
   }
 
+  receive(arrive: () => void): void {
+    if (!this.#cut) arrive();
+  }
+
   #depart(arrive: () => void): void {
     const { time } = this.#wire;
     this.#lastArrival = Math.max(this.#lastArrival, time.now() + this.#wire.latency(this.#from, this.#to));
-    time.at(this.#lastArrival, () => {
-      if (!this.#cut) arrive();
-    });
+    time.at(this.#lastArrival, arrive, this);
   }
 }
 

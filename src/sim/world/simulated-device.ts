@@ -29,7 +29,8 @@ export class SimulatedDevice {
   readonly random: Random;
   readonly #clock: Clock;
   readonly #used: () => number;
-  readonly #underway = new Set<Underway>();
+  /** In the order in which they began. Few, and they come and go all the time: a `Set` would be rebuilt again and again. */
+  #underway: Underway[] = [];
   readonly #planned: { readonly kind: PlannedFault; readonly path: string | null }[] = [];
   #incarnation = 1;
   #boundaries = 0;
@@ -51,7 +52,7 @@ export class SimulatedDevice {
   crash(kind: CrashKind): void {
     this.#incarnation++;
     for (const operation of this.#underway) operation.leave(kind);
-    this.#underway.clear();
+    this.#underway = [];
   }
 
   /** Runs `fire` after a time drawn from all of `latencies`, unless the node has crashed by then. */
@@ -67,11 +68,14 @@ export class SimulatedDevice {
   }
 
   began(operation: Underway): void {
-    this.#underway.add(operation);
+    this.#underway.push(operation);
   }
 
   ended(operation: Underway): void {
-    this.#underway.delete(operation);
+    const at = this.#underway.indexOf(operation);
+    if (at < 0) return;
+    for (let i = at + 1; i < this.#underway.length; i++) this.#underway[i - 1] = this.#underway[i]!;
+    this.#underway.pop();
   }
 
   /** Reports a boundary. True: the node was crashed at it. */
@@ -92,7 +96,8 @@ export class SimulatedDevice {
 
   /** Null: that many bytes more fit. */
   noRoomFor(bytes: number, path: string): DiskError | null {
-    if (this.#used() + bytes <= this.faults.capacity) return null;
+    const { capacity } = this.faults;
+    if (capacity === Infinity || this.#used() + bytes <= capacity) return null;
     return new DiskError("full", path, "ENOSPC: no space left on device (simulated)");
   }
 
@@ -116,6 +121,7 @@ export class SimulatedDevice {
   }
 
   #strikes(kind: PlannedFault, path: string, probability: number): boolean {
+    if (this.#planned.length === 0) return this.#chance(probability);
     const planned = this.#planned.findIndex((one) => one.kind === kind && (one.path ?? path) === path);
     if (planned >= 0) this.#planned.splice(planned, 1);
     return planned >= 0 || this.#chance(probability);

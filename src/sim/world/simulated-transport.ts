@@ -333,8 +333,13 @@ class SimulatedLink {
     );
     const waiting = this.#queuedBytes + this.#connection!.forward.stalledBytes;
     if (waiting > 0 && waiting + frame.length > maxQueueBytes) return false;
-    if (this.#queue.length === 0) this.#owner.linkHasFrames(this);
-    this.#queue.push({ bytes: frame, fingerprint: fingerprintOf(frame) });
+    const queued = { bytes: frame, fingerprint: fingerprintOf(frame) };
+    if (this.#queue.length > 0) this.#queue.push(queued);
+    else {
+      this.#owner.linkHasFrames(this);
+      // Most stay alone, and `push` would make room for seventeen.
+      this.#queue = [queued];
+    }
     this.#queuedBytes += frame.length;
     return true;
   }
@@ -350,7 +355,6 @@ class SimulatedLink {
     const bytes = this.#queuedBytes;
     this.#queue = [];
     this.#queuedBytes = 0;
-    const happens = (probability: number): boolean => probability > 0 && random.next() < probability;
     const arrival = (frames: readonly QueuedFrame[]) => (): void => {
       target.process.gate.deliver(() => target.receive(connection, sender, frames));
     };
@@ -362,18 +366,20 @@ class SimulatedLink {
         });
       return;
     }
-    const late = (frame: QueuedFrame): boolean =>
-      connection.forward.putLate(random.next() * faults.reorderMax, arrival([frame]));
-
-    const inOrder: QueuedFrame[] = [];
+    let inOrder = queue;
     let dropped = 0;
-    for (const frame of queue) {
-      if (happens(faults.dropProbability)) {
-        dropped++;
-        continue;
+    if (faults.dropProbability > 0 || faults.duplicateProbability > 0 || faults.reorderProbability > 0) {
+      const late = (frame: QueuedFrame): boolean =>
+        connection.forward.putLate(random.next() * faults.reorderMax, arrival([frame]));
+      inOrder = [];
+      for (const frame of queue) {
+        if (happens(random, faults.dropProbability)) {
+          dropped++;
+          continue;
+        }
+        if (happens(random, faults.duplicateProbability)) late(frame);
+        if (!happens(random, faults.reorderProbability) || !late(frame)) inOrder.push(frame);
       }
-      if (happens(faults.duplicateProbability)) late(frame);
-      if (!happens(faults.reorderProbability) || !late(frame)) inOrder.push(frame);
     }
     if (inOrder.length > 0 && !connection.forward.put(bytes, arrival(inOrder))) dropped += inOrder.length;
     if (dropped > 0) {
@@ -385,7 +391,7 @@ class SimulatedLink {
         frames: dropped,
       });
     }
-    if (happens(faults.resetProbability)) {
+    if (happens(random, faults.resetProbability)) {
       time.at(sender.sentAt + wire.latency(process.host, this.#address.host), () => connection.reset());
     }
   }
@@ -499,6 +505,9 @@ class SimulatedLink {
     if (wasUp) this.#owner.linkDown(this.peer, reason);
   }
 }
+
+const happens = (random: Random, probability: number): boolean =>
+  probability > 0 && random.next() < probability;
 
 const RECEIVED = new Slabs(16 * 1024);
 
