@@ -87,16 +87,28 @@ export function withoutCloud(context: CausalContext): CausalContext {
 
 /** Dots in any order, and any of them several times. */
 export function contextOf(dots: readonly Dot[]): CausalContext {
-  const isSorted = dots.every((dot, at) => at === 0 || compareDots(dots[at - 1]!, dot) <= 0);
-  const sorted = isSorted ? dots : dots.toSorted(compareDots);
-  const context: Events[] = [];
-  for (let at = 0; at < sorted.length;) {
-    const { replica } = sorted[at]!;
-    const counters: number[] = [];
-    for (; at < sorted.length && sorted[at]!.replica === replica; at++) counters.push(sorted[at]!.counter);
-    context.push(compact(replica, 0, counters, NONE));
+  const lists: { readonly replica: ReplicaId; readonly counters: number[] }[] = [];
+  const byReplica = new Map<ReplicaId, (typeof lists)[number]>();
+  let list: (typeof lists)[number] | undefined;
+  for (const { replica, counter } of dots) {
+    if (list?.replica !== replica) list = byReplica.get(replica);
+    if (list === undefined) {
+      list = { replica, counters: [] };
+      lists.push(list);
+      byReplica.set(replica, list);
+    }
+    list.counters.push(counter);
   }
-  return context;
+  if (lists.length > 1) lists.sort((left, right) => left.replica - right.replica);
+  return lists.map(({ replica, counters }) => compact(replica, 0, ascending(counters), NONE));
+}
+
+/** A typed array is sorted without a call for each comparison. */
+function ascending(counters: number[]): readonly number[] {
+  if (counters.every((counter, at) => at === 0 || counters[at - 1]! <= counter)) return counters;
+  const sorted = new Float64Array(counters).sort();
+  for (let at = 0; at < sorted.length; at++) counters[at] = sorted[at]!;
+  return counters;
 }
 
 function joinContexts(left: CausalContext, right: CausalContext): CausalContext {

@@ -101,10 +101,17 @@ export function changed<V>(
   for (const one of store) if (!includesDot(replaced, one.dot)) kept = appended(kept, one);
   if (kept.length === 0) return written;
   if (written.length === 0) return kept;
-  return [...kept, ...written].sort((left, right) => compareDots(left.dot, right.dot));
+  // Sorted by insertion: `sort` takes long to begin, and there are two or three.
+  const all = kept as Written<V>[];
+  for (const one of written) {
+    let at = all.length;
+    for (; at > 0 && compareDots(all[at - 1]!.dot, one.dot) > 0; at--) all[at] = all[at - 1]!;
+    all[at] = one;
+  }
+  return all;
 }
 
-function includesDot(dots: readonly Dot[], dot: Dot): boolean {
+export function includesDot(dots: readonly Dot[], dot: Dot): boolean {
   for (const other of dots) if (compareDots(dot, other) === 0) return true;
   return false;
 }

@@ -6,11 +6,8 @@ import { type ByteReader, binaryString, CodecError } from "../../core/bytes.ts";
 import { type ReplicaId, replicaId } from "../../core/ids.ts";
 import type { Codec } from "./lattice.ts";
 
-function varintBytes(value: number): number {
-  let bytes = 1;
-  for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 0x80)) bytes++;
-  return bytes;
-}
+/** The least number that needs so many bytes. */
+const LEAST = Array.from({ length: 9 }, (_, bytes) => (bytes <= 1 ? 0 : 0x80 ** (bytes - 1)));
 
 /** Whole numbers from 0 to 2^53-1. */
 export const counts: Codec<number> = {
@@ -18,7 +15,7 @@ export const counts: Codec<number> = {
   decode(reader) {
     const start = reader.offset;
     const value = reader.varint();
-    if (reader.offset - start !== varintBytes(value))
+    if (value < (LEAST[reader.offset - start] ?? Infinity))
       throw new CodecError(`a number in more bytes than it needs at offset ${start}`);
     return value;
   },

@@ -56,7 +56,7 @@ const writeCodec: Codec<Write> = {
     const stamp = stamps.decode(reader);
     const expiry = counts.decode(reader);
     const value = reader.raw(counts.decode(reader));
-    return { stamp, expiry, value: own(value) };
+    return { stamp, value: own(value), expiry };
   },
 };
 
@@ -79,10 +79,10 @@ export const cells: DotStore<Cell> = {
     return cell.counts.length === 0 ? dots : [...dots, ...counterStores.dots(cell.counts)];
   },
   join: (left, leftKnows, right, rightKnows) =>
-    withoutReplaced({
-      writes: writes.join(left.writes, leftKnows, right.writes, rightKnows),
-      counts: counterStores.join(left.counts, leftKnows, right.counts, rightKnows),
-    }),
+    withoutReplaced(
+      writes.join(left.writes, leftKnows, right.writes, rightKnows),
+      counterStores.join(left.counts, leftKnows, right.counts, rightKnows),
+    ),
   leq: (left, leftKnows, right) =>
     writes.leq(left.writes, leftKnows, right.writes) &&
     counterStores.leq(left.counts, leftKnows, right.counts),
@@ -100,7 +100,7 @@ export const cells: DotStore<Cell> = {
  * A replica always sees its own earlier writes, and replaces them: what it wrote before is gone, though nobody has said so *here*. It can
  * come here late, after a scoped delta has brought the later write alone, and its subtotal would count twice.
  */
-function withoutReplaced({ writes: register, counts: subtotals }: Cell): Cell {
+function withoutReplaced(register: DotFun<Write>, subtotals: DotFun<Subtotal>): Cell {
   return { writes: newestOfEach(register), counts: newestOfEach(subtotals) };
 }
 
@@ -114,10 +114,10 @@ function newestOfEach<V>(store: DotFun<V>): DotFun<V> {
 
 /** The cell after a change that was made on it here: see `changed`. */
 export function changedCell(cell: Cell, written: Cell, replaced: readonly Dot[]): Cell {
-  return withoutReplaced({
-    writes: changed(cell.writes, written.writes, replaced),
-    counts: changed(cell.counts, written.counts, replaced),
-  });
+  return withoutReplaced(
+    changed(cell.writes, written.writes, replaced),
+    changed(cell.counts, written.counts, replaced),
+  );
 }
 
 /** The write that a plain read shows: of concurrent ones that with the greatest stamp. */
@@ -160,7 +160,7 @@ export function writing(value: Uint8Array, expiry: number, stamp: Stamp): Mutati
   });
 }
 
-const own = (value: Uint8Array): Uint8Array => (value.length > SMALL_BYTES ? value : value.slice());
+export const own = (value: Uint8Array): Uint8Array => (value.length > SMALL_BYTES ? value : value.slice());
 
 /** Replaces only what its writer has seen. */
 export function resolving(value: Uint8Array, stamp: Stamp, seen: (dot: Dot) => boolean): Mutation<Cell> {

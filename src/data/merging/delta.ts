@@ -129,6 +129,8 @@ export function* decodeDelta(bytes: Uint8Array): Generator<void, Delta, unknown>
 class Places {
   readonly #context: CausalContext;
   readonly #seen = new Map<ReplicaId, Set<number>>();
+  /** Most dots are of one replica, and V8 hashes its id outside of compiled code. */
+  #last: { readonly replica: ReplicaId; readonly counters: Set<number> } | null = null;
 
   constructor(context: CausalContext) {
     this.#context = context;
@@ -145,11 +147,12 @@ class Places {
 
   #add(dot: Dot): void {
     if (!knows(this.#context, dot)) throw new CodecError("a dot outside of its context");
-    let counters = this.#seen.get(dot.replica);
-    if (counters === undefined) {
-      counters = new Set();
-      this.#seen.set(dot.replica, counters);
+    const { replica } = dot;
+    if (this.#last?.replica !== replica) {
+      this.#last = { replica, counters: this.#seen.get(replica) ?? new Set() };
+      this.#seen.set(replica, this.#last.counters);
     }
+    const { counters } = this.#last;
     if (counters.has(dot.counter)) throw new CodecError("one dot at two places");
     counters.add(dot.counter);
   }

@@ -11,7 +11,7 @@ import { inPieces, mapped, type Work } from "../work.ts";
 import { FIELD, type SCORE, splitAddress } from "./address.ts";
 import { adding, cells, numberOf } from "./cells.ts";
 import type { Entries, Look, MergingCommand, Writing } from "./look.ts";
-import { assigning, NO_INCREMENTS, shownValue, valueProblem } from "./registers.ts";
+import { assign, NO_INCREMENTS, shownValue, valueProblem } from "./registers.ts";
 
 const NOT_AN_INTEGER_FIELD = new Failure("ERR hash value is not an integer");
 
@@ -41,7 +41,7 @@ function* setFields(work: Writing, args: Args, name: string): Generator<void, nu
     if (i % 2 === 0) return;
     const part = binaryString(arg);
     if (work.cell(key, FIELD, part) === undefined) added++;
-    work.changeCell(key, FIELD, part, assigning(work, args[i + 1]!));
+    assign(work, key, FIELD, part, args[i + 1]!);
   });
   return added;
 }

@@ -12,6 +12,7 @@ import { hash64, type Hash64 } from "../../core/hash64.ts";
 import { MerkleTree, NO_ENTRY } from "../../core/merkle-tree.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../core/records.ts";
 import { u64 } from "../header.ts";
+import type { Dot } from "../lattices/index.ts";
 import { inPieces, PIECE } from "../work.ts";
 import { type Kind, MEMBER, type Span, STAMPED, STRING } from "./address.ts";
 import { Ages } from "./ages.ts";
@@ -19,6 +20,7 @@ import { type Cell, expiryOf, SMALL_BYTES } from "./cells.ts";
 import { decodeStore, type Store, storesOf } from "./delta.ts";
 import { type Counts, encodeCounts, Header, totalOf } from "./headers.ts";
 import type { Meta } from "./meta.ts";
+import { shortCopy, shortRecord } from "./short-records.ts";
 import { isPresent } from "./stamped.ts";
 
 export const ITEMS = "m";
@@ -42,6 +44,7 @@ export const canExpire = (kind: Kind): boolean => kind === STRING || kind === ST
 const SHAPE = { fanout: 16, depth: 4, seed: 0x6b76_6d74 };
 const HASHES_PER_LEAF = 2 ** 32 / SHAPE.fanout ** SHAPE.depth;
 const NOTHING = new Uint8Array(0);
+const NO_DOTS: readonly Dot[] = [];
 
 /** What a shard remembers of cells decoded, in bytes, roughly; and as much again of headers. */
 const REMEMBERED_BYTES = 1 << 20;
@@ -57,6 +60,10 @@ export interface Held {
   readonly key: string;
   /** As it is now; null: as the record has it. */
   store: Store | null;
+  /** Of the record, while `store` is null: what replaces them all need not decode it. */
+  dots: readonly Dot[];
+  /** By its key's header, as it is now. */
+  counted: boolean;
   /** Of the record: whether there is one, what the tree has of it, and the expiry under which it is indexed. */
   stored: boolean;
   /** The halves of that hash, signed: so they take no memory of their own. */
@@ -153,6 +160,8 @@ export class Items {
       kind,
       key,
       store,
+      dots: NO_DOTS,
+      counted: isCounted(kind, store),
       stored: bytes !== undefined,
       high: entry.high | 0,
       low: entry.low | 0,
@@ -171,11 +180,16 @@ export class Items {
     return (held.store ??= decodeStore(held.kind, this.bytes(held.address)));
   }
 
+  dotsOf({ kind, store, dots }: Held): readonly Dot[] {
+    return store === null ? dots : storesOf(kind).dots(store);
+  }
+
   /** Puts `store` in the place of what the item held. */
   change(held: Held, store: Store): void {
-    const was = isCounted(held.kind, this.storeOf(held));
+    const counted = isCounted(held.kind, store);
     held.store = store;
-    if (was !== isCounted(held.kind, store)) this.#count(held.key, held.kind, was ? -1 : 1);
+    if (counted !== held.counted) this.#count(held.key, held.kind, counted ? 1 : -1);
+    held.counted = counted;
     if (held.changed) return;
     held.changed = true;
     this.#changed.push(held);
@@ -221,9 +235,12 @@ export class Items {
     storesOf(kind).encode(writer, store);
     const entry = writer.finish();
     const length = entry.length - start;
-    const bytes = length > SMALL_BYTES ? entry.subarray(start) : entry.slice(start);
+    const bytes = length > SMALL_BYTES ? entry.subarray(start) : shortCopy(entry, start);
     const hash = this.tree.hashEntry(entry);
-    if (!keepsDecoded(store, length)) held.store = null;
+    if (!keepsDecoded(store, length)) {
+      held.dots = storesOf(kind).dots(store);
+      held.store = null;
+    }
     if (held.stored && hasEntry(held, hash) && equal(bytes, this.bytes(address)!)) return;
     this.#records.put(ITEMS, address, bytes);
     if (!held.stored) this.#records.put(INDEX, u32(place) + address, NOTHING);
@@ -244,7 +261,7 @@ export class Items {
     tree.flip(leaf, held.high ^ high, held.low ^ low);
     held.high = high | 0;
     held.low = low | 0;
-    const bytes = new Uint8Array(8);
+    const bytes = shortRecord(8);
     if (tree.copyLeaf(leaf, bytes)) this.#records.put(LEAVES, held.leafId, bytes);
     else this.#records.delete(LEAVES, held.leafId);
   }

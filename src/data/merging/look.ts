@@ -251,6 +251,22 @@ export class Writing extends Look {
     this.#edit(held, store, replaced);
   }
 
+  /** In the place of all that is seen, which is not looked at. */
+  replaceCell(key: string, kind: CellKind, part: string, write: Write): void {
+    const held = this.#hold(key, kind, part);
+    const dot = this.#nextDot();
+    const store: Cell = { writes: [{ dot, value: write }], counts: cells.empty.counts };
+    this.#use(dot, store.writes[0]!);
+    this.#edits.push({
+      address: held.address,
+      kind,
+      key: held.key,
+      store,
+      replaced: this.items.dotsOf(held),
+    });
+    this.items.change(held, store);
+  }
+
   /** Beside the write that was just made. A cell holds one write of each replica, so each sibling is written under an alias. */
   addSiblings(key: string, kind: CellKind, part: string, siblings: readonly Write[]): void {
     const held = this.#hold(key, kind, part);

@@ -5,6 +5,7 @@ import {
   cloudSize,
   contextOf,
   type Dot,
+  includesDot,
   knows,
 } from "../lattices/index.ts";
 import { inPieces } from "../work.ts";
@@ -21,6 +22,11 @@ function mayHold(items: Items, scope: Scope): boolean {
   if (scope.space === "items") return true;
   const { first, last } = leavesOfSpan(scope);
   return !items.areEmpty(first, last);
+}
+
+/** Somebody knows all of `dots`, and holds none of them. */
+function areRemoved(dots: readonly Dot[], holds: readonly Dot[], context: CausalContext): boolean {
+  return dots.every((dot) => knows(context, dot) && !includesDot(holds, dot));
 }
 
 export class DeltaMerge {
@@ -93,7 +99,9 @@ export class DeltaMerge {
   #joinItem({ address, kind, key, store }: Item, known: CausalContext, context: CausalContext): void {
     if ("writes" in store) for (const { value } of store.writes) this.#meta.receive(value.stamp);
     const held = this.#items.hold(address, kind, key);
-    const mine = this.#items.storeOf(held);
-    this.#items.change(held, storesOf(kind).join(mine, known, store, context));
+    const stores = storesOf(kind);
+    const isReplaced = held.store === null && areRemoved(held.dots, stores.dots(store), context);
+    const mine = isReplaced ? stores.empty : this.#items.storeOf(held);
+    this.#items.change(held, stores.join(mine, known, store, context));
   }
 }

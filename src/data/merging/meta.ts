@@ -64,6 +64,7 @@ export class Meta {
 
   /** Before a batch of this time (milliseconds). What is too far ahead now may be believed later. */
   observeReceived(now: number): void {
+    if (this.#received.size === 0) return;
     for (const [node, stamp] of [...this.#received].sort(([a], [b]) => a - b)) {
       if (stampProblem(stamp, now, MAX_AHEAD_MS) !== null) continue;
       this.clock = observe(this.clock, stamp, now);

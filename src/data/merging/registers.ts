@@ -8,7 +8,8 @@ import { Failure } from "../../core/reply.ts";
 import type { Mutation } from "../lattices/index.ts";
 import { parseInteger } from "../numbers.ts";
 import { parseDouble } from "../sorted-sets/scores.ts";
-import { type Cell, textOf, writing } from "./cells.ts";
+import type { CellKind } from "./address.ts";
+import { type Cell, own, textOf, writing } from "./cells.ts";
 import type { Look, Writing } from "./look.ts";
 
 export type Policy = Pick<Look, "conflicts">;
@@ -44,10 +45,22 @@ export function shownValue(look: Policy, cell: Cell | undefined): Uint8Array | n
   return best;
 }
 
-export function assigning(work: Writing, value: Uint8Array, expiry = 0): Mutation<Cell> {
+export function assign(
+  work: Writing,
+  key: string,
+  kind: CellKind,
+  part: string,
+  value: Uint8Array,
+  expiry = 0,
+): void {
+  if (isMonotonic(work.conflicts)) work.changeCell(key, kind, part, assigning(work, value));
+  else work.replaceCell(key, kind, part, { stamp: work.stamp(), value: own(value), expiry });
+}
+
+export function assigning(work: Writing, value: Uint8Array): Mutation<Cell> {
   return isMonotonic(work.conflicts)
     ? offering(work, binaryBytes(String(parseNumber(value))))
-    : writing(value, expiry, work.stamp());
+    : writing(value, 0, work.stamp());
 }
 
 /**

@@ -16,7 +16,7 @@ import { inPieces, type Work } from "../work.ts";
 import { kindOf, STRING } from "./address.ts";
 import { adding, expiryOf, numberOf } from "./cells.ts";
 import type { Look, MergingCommand, Writing } from "./look.ts";
-import { assigning, NEVER_EXPIRES, NO_INCREMENTS, shownValue, valueProblem } from "./registers.ts";
+import { assign, NEVER_EXPIRES, NO_INCREMENTS, shownValue, valueProblem } from "./registers.ts";
 
 function get(look: Look, key: string): Uint8Array | null | Failure {
   const cell = look.string(key);
@@ -26,7 +26,7 @@ function get(look: Look, key: string): Uint8Array | null | Failure {
 
 function store(work: Writing, key: string, value: Uint8Array, expiry: number): void {
   if (expiry !== 0 && expiry <= work.now) work.remove(key, STRING);
-  else work.changeCell(key, STRING, "", assigning(work, value, expiry));
+  else assign(work, key, STRING, "", value, expiry);
 }
 
 const NO_RANGES: readonly RangeRequest[] = [];
