@@ -66,6 +66,15 @@ export const MERGING_BUGS: readonly PlantedBug[] = [
     scenarios: ["strict-quorums"],
   },
   {
+    name: "first-reply-kept",
+    breaks: "A read for which something was merged is given the reply that it had before.",
+    file: "src/replication/merging/questions.ts",
+    find: `    if (index > this.#parts.appliedIndex() && merged) {`,
+    replace: `    merged = false;
+    if (index > this.#parts.appliedIndex() && merged) {`,
+    scenarios: ["strict-quorums"],
+  },
+  {
     name: "acknowledged-one-short",
     breaks: "A write is acknowledged when one replica fewer has it than was asked for.",
     file: "src/protocols/quorum/writes.ts",
