@@ -51,7 +51,7 @@ export class Disaster extends Story {
     const place = (host: SimulatedHost) => ({
       clock,
       random,
-      disk: gateDisk(host.disk, clock, () => host !== target || --left >= 0),
+      disk: gateDisk(host.disk, clock, () => host !== target || --left >= 0, false),
     });
     let isOver = false;
     const work = (async () => {

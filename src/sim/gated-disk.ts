@@ -1,5 +1,6 @@
 /** A disk as one process sees it: while the process is paused it hears nothing, once it is killed it hears nothing more. */
 import type { Disk, DiskFile, Done, Store } from "../core/world.ts";
+import { type DurableFile, writeDurably } from "../storage/disk/durable-file.ts";
 import type { SimulatedClock } from "./simulated-clock.ts";
 
 /** Passes a result on through the process' gate; what is opened gets a gate too. */
@@ -16,8 +17,10 @@ function gated<T>(clock: SimulatedClock, done: Done<T>, wrap?: (value: T) => T):
 /** Is called before everything that the process asks of the world, and may kill it: false, and nothing is asked. */
 export type Effect = () => boolean;
 
-export function gateDisk(disk: Disk, clock: SimulatedClock, effect: Effect): Disk {
-  const file = (value: DiskFile): DiskFile => gateFile(value, clock, effect);
+/** `writesDurably`: its files offer a write and its sync as one operation. */
+export function gateDisk(disk: Disk, clock: SimulatedClock, effect: Effect, writesDurably: boolean): Disk {
+  const file = (value: DiskFile): DiskFile =>
+    (writesDurably ? gateDurableFile : gateFile)(value, clock, effect);
   return {
     create: (path, preallocate, done) => effect() && disk.create(path, preallocate, gated(clock, done, file)),
     write: (folder, files, done) => effect() && disk.write(folder, files, gated(clock, done)),
@@ -47,6 +50,14 @@ function gateFile(file: DiskFile, clock: SimulatedClock, effect: Effect): DiskFi
     size: (done) => file.size(gated(clock, done)),
     truncate: (length, done) => effect() && file.truncate(length, gated(clock, done)),
     close: (done) => file.close(gated(clock, done)),
+  };
+}
+
+function gateDurableFile(file: DiskFile, clock: SimulatedClock, effect: Effect): DurableFile {
+  return {
+    ...gateFile(file, clock, effect),
+    writeDurable: (bytes, position, done) =>
+      effect() && writeDurably(file, bytes, position, gated(clock, done)),
   };
 }
 

@@ -19,6 +19,7 @@ type Turned = Pick<
   | "placement"
   | "requestTimeout"
   | "peerVersion"
+  | "writesDurably"
 >;
 
 interface Knob {
@@ -87,6 +88,10 @@ export const KNOBS = {
   "light-sleepers": {
     meaning: "groups fall asleep in every short pause",
     turn: (random) => ({ raft: { sleepAfter: random.integer(20, 200) } }),
+  },
+  "durable-writes": {
+    meaning: "a write to the log and its sync are one operation, as on Linux",
+    turn: () => ({ writesDurably: true }),
   },
   "crowded-nodes": {
     meaning: "groups offer sleep in place of heartbeats, as where a node leads hundreds",

@@ -28,6 +28,8 @@ export interface ClusterOptions {
   readonly reachOf?: (random: SimulatedRandom) => ReachOptions;
   readonly network?: Partial<NetworkFaults>;
   readonly disk?: Partial<DiskFaults>;
+  /** A write to the log and its sync are one operation, as on Linux. Default: two, between which a host can crash. */
+  readonly writesDurably?: boolean;
   readonly limits?: Partial<NodeLimits>;
   readonly raft?: Partial<RaftTimings>;
   readonly membership?: Partial<MembershipOptions>;
@@ -183,6 +185,7 @@ export class SimulatedCluster {
       },
     );
     host.peerVersion = this.#options.peerVersion ?? null;
+    host.writesDurably = this.#options.writesDurably ?? false;
     host.site = this.#options.siteOf?.(name) ?? {};
     this.hosts.push(host);
     return host;

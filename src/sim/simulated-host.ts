@@ -106,6 +106,8 @@ export class SimulatedHost {
   loopLag = 0;
   /** The version that it says it runs from its next start on; null: it says none, as versions before 4. */
   peerVersion: number | null = null;
+  /** From its next start on a write to the log and its sync are one operation. */
+  writesDurably = false;
   /** Its zone and mesh from its next start on. */
   site: Site = {};
   /** Why the last start came to nothing. */
@@ -176,7 +178,7 @@ export class SimulatedHost {
       clock,
       random,
       log: this.#log,
-      disk: gateDisk(this.#disk, clock, effect),
+      disk: gateDisk(this.#disk, clock, effect, this.writesDurably),
       network: countNetwork(this.#network.forHost(this.name, clock), effect),
     };
     this.#clock = clock;
