@@ -1,5 +1,5 @@
 /** Groups that nobody asks fall asleep: stories of whole clusters, in virtual time. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { PEER_VERSION } from "../core/world.ts";
 import { link } from "../transport/network-faults.ts";
 import { Story } from "../sim/stories.testkit.ts";
@@ -139,4 +139,22 @@ test("given a node that returns empty and opens its replicas long after it has c
   story.pass(20_000);
   expect(host.node!.status().replicas.filter(({ leader }) => leader === null)).toEqual([]);
   expect(awake(story)).toBe(0);
+});
+
+test("given a crowd, when a follower passes a read on to the leader, then both wake up, and the leader is not missed", () => {
+  const story = asleep({ peerVersion: PEER_VERSION, raft: { mostAwake: 0 }, defaultShards: 1 });
+  const follower = story.cluster.hosts.find((host) => host !== story.leaderOf("a"))!;
+  const node = follower.node!;
+  const leaderChanges = (): unknown => node.metrics().counters["leader_changes_total"];
+  story.do(follower.name, "set a 1");
+  story.pass(1000);
+  const before = leaderChanges();
+  // A follower that cannot write to its log leaves reads to the leader.
+  vi.spyOn(node.running!.persister, "full", "get").mockReturnValue(true);
+  for (let i = 0; i < 2; i++) {
+    expect(story.do(follower.name, "get a")).toBe("1");
+    story.pass(130);
+  }
+  story.pass(2000);
+  expect(leaderChanges()).toBe(before);
 });

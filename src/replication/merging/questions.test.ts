@@ -59,6 +59,13 @@ test("short reads share questions, and run once where all have the same", () => 
   expect(story.replica.appliedIndex).toBe(appliedIndex);
 });
 
+test("while a holder runs release 0.1.0, each read asks alone", () => {
+  const story = new Reading();
+  story.do("n2", "set q:a 1", { quorum: 3 });
+  vi.spyOn(story.host("n1").node!.running!.host.transport, "versionOf").mockReturnValue(1);
+  expect(story.read(["get q:a", "get q:b"])).toEqual({ answers: ["1", null], questions: [2, 2] });
+});
+
 test("each read of a question sees what was acknowledged without its replica", () => {
   const story = new Reading();
   for (const key of ["a", "b", "c"]) story.do("n2", `set q:${key} old`, { quorum: 3 });
