@@ -119,6 +119,8 @@ export type ReplicaEvent = { readonly era?: number } & (
       readonly node: NodeId;
       readonly group: GroupId;
       readonly term: number;
+      /** Perhaps in a term that is not durable yet, of which no `leader` has told. */
+      readonly leads?: boolean;
       readonly commitIndex: LogIndex;
       readonly log: LogView;
     }

@@ -60,7 +60,7 @@ export class ConsensusObserver {
         break;
       case "leader": {
         // A leader reports itself again once it can serve.
-        const id = `${node} ${group} ${event.term}`;
+        const id = reignOf(event);
         if (this.#elected.has(id)) break;
         this.#elected.add(id);
         const log = mapAt(this.#seen, node).get(group)?.log;
@@ -99,7 +99,10 @@ export class ConsensusObserver {
       // What grew is looked at with the entry before it; a log that was cut is looked at as a whole.
       const grew = before.lastIndex >= 0 && lastIndex > before.lastIndex && before.log === log;
       const isSame = grew && termAt(log, before.lastIndex) === before.lastTerm;
-      const entries = entriesOf(log, isSame ? before.lastIndex : log.startIndex + 1);
+      let entries = entriesOf(log, isSame ? before.lastIndex : log.startIndex + 1);
+      // Until its term is durable a leader says nothing, and after a crash it may begin the same one. Its `leader` shows the whole log.
+      if (event.leads === true && !this.#elected.has(reignOf(event)))
+        entries = entries.filter(([, of]) => of !== term);
       if (entries.length > 0) this.#logMatching.observe({ type: "log", node, group, entries, time });
     }
     for (let index = Math.max(before.commitIndex, log.startIndex) + 1; index <= commitIndex; index++) {
@@ -121,6 +124,9 @@ export class ConsensusObserver {
     before.log = log;
   }
 }
+
+const reignOf = ({ node, group, term }: Pick<Stepped, "node" | "group" | "term">): string =>
+  `${node} ${group} ${term}`;
 
 function entriesOf(log: Stepped["log"], from: number): readonly LogEntry[] {
   const { entries, startIndex } = log;

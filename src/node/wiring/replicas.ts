@@ -107,7 +107,16 @@ function observation(running: Running): Pick<ReplicaSetHost, "onApply" | "onStep
       observe({ type: "applied", node, group, era, index, command }),
     onStep: ({ group, era, machine }) => {
       const { term, commitIndex, log } = machine;
-      observe({ type: "stepped", node, group, era, term, commitIndex, log });
+      observe({
+        type: "stepped",
+        node,
+        group,
+        era,
+        term,
+        leads: machine.role === "leader",
+        commitIndex,
+        log,
+      });
     },
   };
 }
