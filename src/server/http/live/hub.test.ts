@@ -41,10 +41,13 @@ test("a topic is read once for all viewers, sent when it changes, and not read w
   const second = new Reader(feed);
   await pass(3);
   expect([reads, first.seen, second.seen]).toEqual([5, [1, 2, 3], [2, 3]]);
-  first.destroy();
+  // Two heartbeats and the feed's own. Without a turn in between, in which other files of this process may set timers too.
+  const timers = vi.getTimerCount();
+  first.emit("close");
   second.viewer.end("closing");
+  expect(timers - vi.getTimerCount()).toBe(3);
   await pass(5);
-  expect([reads, vi.getTimerCount()]).toEqual([5, 0]);
+  expect(reads).toBe(5);
 });
 
 test("a viewer that does not read has nothing queued, and then gets the newest", async () => {
