@@ -4,7 +4,7 @@
  */
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { writeCommonJsTypes } from "./commonjs-types.mjs";
@@ -119,6 +119,8 @@ export function build(root) {
     spawnSync(program, args, { cwd: root, stdio: ["ignore", "inherit", "inherit"] }).status === 0;
   if (!run(tsc, "-p", "tsconfig.build.json") || !run(process.execPath, "console/build.mjs")) return false;
   writeCommonJsTypes(join(root, "dist"));
+  // npx does this only when it first links a folder, so not for a `dist` that is made anew.
+  chmodSync(join(root, "dist/cli/main.js"), 0o755);
   writeFileSync(join(root, STAMP), `${JSON.stringify({ inputs }, null, 2)}\n`);
   return true;
 }
