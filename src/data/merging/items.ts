@@ -11,6 +11,7 @@ import { ByteReader, ByteWriter, binaryBytes } from "../../core/bytes.ts";
 import { hash64, type Hash64 } from "../../core/hash64.ts";
 import { MerkleTree, NO_ENTRY } from "../../core/merkle-tree.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../core/records.ts";
+import { Slabs } from "../../core/slabs.ts";
 import { u64 } from "../header.ts";
 import type { Dot } from "../lattices/index.ts";
 import { inPieces, PIECE } from "../work.ts";
@@ -20,7 +21,6 @@ import { type Cell, expiryOf, SMALL_BYTES } from "./cells.ts";
 import { decodeStore, type Store, storesOf } from "./delta.ts";
 import { type Counts, encodeCounts, Header, totalOf } from "./headers.ts";
 import type { Meta } from "./meta.ts";
-import { shortCopy, shortRecord } from "./short-records.ts";
 import { isPresent } from "./stamped.ts";
 
 export const ITEMS = "m";
@@ -261,7 +261,7 @@ export class Items {
     tree.flip(leaf, held.high ^ high, held.low ^ low);
     held.high = high | 0;
     held.low = low | 0;
-    const bytes = shortRecord(8);
+    const bytes = shortRecords.take(8);
     if (tree.copyLeaf(leaf, bytes)) this.#records.put(LEAVES, held.leafId, bytes);
     else this.#records.delete(LEAVES, held.leafId);
   }
@@ -311,6 +311,16 @@ export class Items {
 
 /** What is written goes to the store within seconds, and is forgotten then. */
 const writer = new ByteWriter(256, { slabs: true });
+
+/** A view is one object for the collector, where an array with bytes of its own is three. The store's caches keep copies. */
+const shortRecords = new Slabs(8 << 10);
+
+/** Of the bytes from `start` on. */
+function shortCopy(bytes: Uint8Array, start: number): Uint8Array {
+  const record = shortRecords.take(bytes.length - start);
+  for (let at = 0; at < record.length; at++) record[at] = bytes[start + at]!;
+  return record;
+}
 
 /** It is small, and holds no view of anything larger. */
 function keepsDecoded(store: Store, length: number): boolean {
