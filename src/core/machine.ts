@@ -89,8 +89,8 @@ export type Input<V extends Vocabulary> =
     }
   | { readonly type: "admin"; readonly id: RequestId; readonly request: V["admin"] }
   /**
-   * `late`: milliseconds by which nodes answer later than usual, as they have too much to do. Default 0. `crowd`: of so many groups of this
-   * node the same timer fires now. Default 1.
+   * `late`: milliseconds by which nodes answer later than usual, as they have too much to do. Default 0. `crowd`, with the timers `heartbeat`
+   * and `crowd`: so many groups of this node have set one of the two of late. Default 1.
    */
   | { readonly type: "timer"; readonly timer: V["timer"]; readonly late?: Millis; readonly crowd?: number }
   /** Everything up to this write is durable on this node. */

@@ -79,6 +79,51 @@ test("given a crowd of groups, then a write leaves none awake, reads wake none, 
   expect(leaderChanges()).toEqual(before);
 });
 
+/** Every shard has a key, and every node leads several times as many shards as may be awake. */
+function crowded(): { story: Story; keys: string[] } {
+  const story = asleep({
+    peerVersion: PEER_VERSION,
+    defaultShards: 36,
+    raft: { mostAwake: 4 },
+    placement: { leadersFollowWrites: false },
+  });
+  const node = story.host("n1").node!;
+  const names = Array.from({ length: 400 }, (_, i) => `k${i}`);
+  const keys = [
+    ...new Map(names.map((key) => [node.groupOfKey(new TextEncoder().encode(key)), key])).values(),
+  ];
+  for (const key of keys) story.ask("n1", `set ${key} 0`);
+  story.pass(1000);
+  return { story, keys };
+}
+
+test.each([
+  ["writes", "set", true],
+  ["reads at its leader", "get", true],
+  ["reads at a follower", "get", false],
+])("given a crowd that has gone, then %s keep a group awake again", (_, command, atLeader) => {
+  const { story, keys } = crowded();
+  const key = keys[0]!;
+  const { name } = story.cluster.hosts.find((host) => (host === story.leaderOf(key)) === atLeader)!;
+  const ask = (): void => {
+    story.do(name, command === "set" ? `set ${key} 1` : `get ${key}`);
+    story.pass(200);
+  };
+  ask();
+  expect(awake(story)).toBe(0);
+  for (let i = 0; i < 25; i++) ask();
+  expect(awake(story)).toBe(3);
+});
+
+test("given a crowd whose groups are asked one after the other, and never beat together, then it stays one", () => {
+  const { story, keys } = crowded();
+  for (let i = 0; i < 6 * keys.length; i++) {
+    story.do("n1", `set ${keys[i % keys.length]} 1`);
+    story.pass(50);
+    expect(awake(story)).toBe(0);
+  }
+});
+
 test("given a key with a time to live, when all sleep at its end, then its memory is freed all the same", () => {
   const story = asleep();
   story.do("n1", "set a 1 px 20000");

@@ -11,6 +11,7 @@ import type { MergingReplica } from "./merging/merging-replica.ts";
 import type { AdminOutcome, OrderedReplica } from "./log/ordered-replica.ts";
 import type { PaxosReplica } from "./per-key/paxos-replica.ts";
 import type { Persister } from "./hosting/persister.ts";
+import type { Crowd } from "./hosting/crowd.ts";
 import type { Pulse } from "./hosting/pulse.ts";
 import type { Sentry } from "./hosting/sentry.ts";
 
@@ -25,6 +26,7 @@ export interface ReplicaHost {
   readonly logger: Logger;
   readonly persister: Persister;
   readonly pulses: ReadonlyMap<string, Pulse>;
+  readonly crowd: Crowd;
   readonly elections: Elections;
   /** How late this node and those around it run: answers take so much longer. */
   lateness(): Millis;
@@ -97,6 +99,6 @@ export interface RaftTimings {
   readonly lease: boolean;
   /** A group that nobody asks for so long falls asleep. Not to be chosen by users; default: two seconds. */
   readonly sleepAfter?: number;
-  /** Beyond so many that a node leads and that are awake, they fall asleep in every pause. Not to be chosen by users; default: 32. */
+  /** Beyond so many that a node leads and that would be awake, they fall asleep in every pause. Not to be chosen by users; default: 32. */
   readonly mostAwake?: number;
 }

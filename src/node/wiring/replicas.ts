@@ -7,6 +7,8 @@ import { DiskError, type Clock } from "../../core/world.ts";
 import type { HistoryLimits } from "../../data/history.ts";
 import { internalCall } from "../../data/internal-call.ts";
 import type { Applier } from "../../replication/hosting/applier.ts";
+import { DEFAULT_RAFT_OPTIONS } from "../../protocols/raft/options.ts";
+import { Crowd } from "../../replication/hosting/crowd.ts";
 import { sharedPulses } from "../../replication/hosting/pulse.ts";
 import { describeLost } from "../../replication/log/lost-writes.ts";
 import type { OrderedReplica } from "../../replication/log/ordered-replica.ts";
@@ -39,6 +41,7 @@ export function replicaSetHost(running: Running): ReplicaSetHost {
     logger,
     persister,
     pulses: sharedPulses(clock),
+    crowd: new Crowd(clock, options.raft.sleepAfter ?? DEFAULT_RAFT_OPTIONS.sleepAfter),
     elections: running.elections,
     lateness: () => running.lateness(),
     self: identity.node,

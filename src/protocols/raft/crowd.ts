@@ -1,6 +1,6 @@
 /**
  * Where hundreds of groups share a node, each is asked seldom, and staying awake for the next request costs more than the request. So a
- * group whose last beat was one of a crowd goes back to sleep (sleep.ts) as soon as it can:
+ * group that is one of a crowd goes back to sleep (sleep.ts) as soon as it can:
  *
  *   a pause           the offer to sleep takes the place of the heartbeats
  *   a lone write      goes to all at once, and the offer follows their answers, as the news of its commit
@@ -19,9 +19,24 @@ const PAUSE_OF_HEARTBEAT = 1 / 4;
 const isPause = (r: Replica, since: Millis): boolean =>
   r.now - since >= r.options.heartbeatInterval * PAUSE_OF_HEARTBEAT;
 
-/** `crowd`: so many groups of this node beat now. */
+/** A group that is asked all the time looks at the crowd so often in `sleepAfter`: the host must not miss it in its count. */
+const LOOKS = 2;
+
+/** `crowd`: so many groups of this node have been awake or asked of late. */
 export function noteCrowd(r: Replica, lead: Leadership, crowd: number): void {
   lead.isCrowded = crowd > r.options.mostAwake && r.options.sleepAfter !== Number.POSITIVE_INFINITY;
+  lead.crowdSeenAt = r.now;
+}
+
+/** A leader that always dozes off at once never beats. A timer that wakes nobody tells it whether the crowd is still there. */
+export function lookAtCrowd(r: Replica, lead: Leadership): void {
+  if (!r.asleep || !lead.isCrowded || r.now - lead.crowdSeenAt < r.options.sleepAfter / LOOKS) return;
+  lead.crowdSeenAt = r.now;
+  r.setTimer("crowd", r.options.heartbeatInterval, r.options.heartbeatInterval);
+}
+
+export function onCrowdTimer(r: Replica, crowd: number): void {
+  if (r.lead !== null) noteCrowd(r, r.lead, crowd);
 }
 
 /** In place of a round of heartbeats: the offer costs no more, and spares all rounds until the next request. False: it has to be heartbeats. */

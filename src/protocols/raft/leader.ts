@@ -2,7 +2,7 @@
 import { invariant } from "../../core/assert.ts";
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
-import { dozeAfterLoneWrite, dozeOff, noteCrowd, noteProposal, skipsBeat } from "./crowd.ts";
+import { dozeAfterLoneWrite, dozeOff, lookAtCrowd, noteCrowd, noteProposal, skipsBeat } from "./crowd.ts";
 import { Leadership } from "./leadership.ts";
 import type { MessageOf } from "./messages.ts";
 import { dropLeavers, leaveJoint, syncProgress } from "./membership.ts";
@@ -200,7 +200,9 @@ export function settle(r: Replica): void {
   dropLeavers(r, lead, false);
   retire(r, lead);
   driveTransfer(r, lead);
-  if (r.lead !== null) sleepWithAll(r, lead);
+  if (r.lead === null) return;
+  sleepWithAll(r, lead);
+  lookAtCrowd(r, lead);
 }
 
 /** Only entries of the own term are committed by counting; earlier ones along with them (5.4.2, figure 8). */

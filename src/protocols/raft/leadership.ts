@@ -50,8 +50,9 @@ export class Leadership {
   offeredIn = -1;
   wasOfferTaken = true;
 
-  /** Its last beat was one of too many at this node (crowd.ts). */
+  /** It is one of too many at this node (crowd.ts), and when it last heard or asked whether that is so. */
   isCrowded = false;
+  crowdSeenAt: Millis = Number.NEGATIVE_INFINITY;
   proposedAt: Millis = Number.NEGATIVE_INFINITY;
   /** The last proposal came after a pause, in a crowd, and sleep has not been offered since. */
   isLoneWrite = false;

@@ -200,7 +200,7 @@ export type RaftRecord =
       readonly configuration: Configuration;
     };
 
-export type RaftTimer = "election" | "heartbeat" | "transfer" | "commit" | "spare";
+export type RaftTimer = "election" | "heartbeat" | "transfer" | "commit" | "spare" | "crowd";
 
 export interface RaftVocabulary extends OrderedVocabulary {
   readonly message: RaftMessage;

@@ -18,7 +18,7 @@ export interface RaftOptions {
   readonly spareDelay: Millis;
   /** A group that is asked for nothing falls asleep after this time; Infinity: never. */
   readonly sleepAfter: Millis;
-  /** While more groups than this beat at a node, they fall asleep in every pause. */
+  /** While more groups than this would be awake at a node, they fall asleep in every pause. */
   readonly mostAwake: number;
   /** By how much the rates of two replicas' clocks may differ, as a fraction. Shortens the lease. */
   readonly maxClockDrift: number;

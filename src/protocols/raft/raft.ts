@@ -14,7 +14,7 @@ import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex, PlainData, Millis } from "../../core/machine.ts";
 import { LogMachine } from "../ordered/machine.ts";
 import type { Configuration } from "./configuration.ts";
-import { sleepsOverQuestion } from "./crowd.ts";
+import { onCrowdTimer, sleepsOverQuestion } from "./crowd.ts";
 import {
   campaign,
   onElectionTimer,
@@ -185,6 +185,7 @@ function take(r: Replica, input: RaftInput): void {
       else if (input.timer === "heartbeat") onHeartbeatTimer(r, input.late ?? 0, input.crowd ?? 1);
       else if (input.timer === "transfer") onTransferTimer(r);
       else if (input.timer === "spare") onSpareTimer(r);
+      else if (input.timer === "crowd") onCrowdTimer(r, input.crowd ?? 1);
       else onCommitTimer(r);
       return;
     case "persisted":

@@ -12,8 +12,6 @@ export class Pulse {
   readonly #clock: Clock;
   #due: Beat[] = [];
   #running = false;
-  /** How many had joined for the beat that is under way, or was last. */
-  crowd = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -35,7 +33,6 @@ export class Pulse {
     this.#running = false;
     const due = this.#due;
     this.#due = [];
-    this.crowd = due.length;
     for (const beat of due) beat.run();
   }
 }
@@ -43,7 +40,7 @@ export class Pulse {
 /** For the timers of machines that may come early; by their names. */
 export function sharedPulses(clock: Clock): ReadonlyMap<string, Pulse> {
   return new Map(
-    ["heartbeat", "commit", "spare", "spared", "round"].map((timer) => [timer, new Pulse(clock)]),
+    ["heartbeat", "crowd", "commit", "spare", "spared", "round"].map((timer) => [timer, new Pulse(clock)]),
   );
 }
 

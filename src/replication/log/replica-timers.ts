@@ -14,18 +14,22 @@ const STEPS_OF_ELECTION = 3;
  */
 const BACKOFF_MS: readonly Millis[] = [0, 0, 0, 250, 500, 1000, 2000];
 
+/** A leader sets one of these while it is awake, the other when it is asked and sleeps on. */
+const tellsOfCrowd = (timer: string): boolean => timer === "heartbeat" || timer === "crowd";
+
 export class ReplicaTimers extends MachineTimers<string> {
   readonly #replica: OrderedReplica;
   readonly #host: ReplicaHost;
   #term: number;
   #leaderlessTerms = 0;
+  #countedIn: number | null = null;
 
   constructor(replica: OrderedReplica, host: ReplicaHost) {
     super(host.clock, host.random, host.pulses, (timer) => {
       if (timer === "election" && replica.isImpatient) host.elections.enter(replica);
       else {
         // A node that knows no sleep would hear nothing in place of a heartbeat.
-        const crowd = host.isUpgraded() ? (host.pulses.get(timer)?.crowd ?? 1) : 0;
+        const crowd = tellsOfCrowd(timer) && host.isUpgraded() ? host.crowd.size : 0;
         replica.step({ type: "timer", timer, late: host.lateness(), crowd });
       }
     });
@@ -36,6 +40,7 @@ export class ReplicaTimers extends MachineTimers<string> {
 
   override set(timer: string, min: Millis, max: Millis): void {
     if (timer !== "election") {
+      if (tellsOfCrowd(timer)) this.#countedIn = this.#host.crowd.count(this.#countedIn);
       super.set(timer, min, max);
       return;
     }
