@@ -22,6 +22,8 @@ export interface FuzzMix extends WorldMix {
   readonly writesToLeader?: number;
   /** Mean time between times in which nobody asks for anything, so that the group can fall asleep; 0: there are none. */
   readonly lullEvery: Millis;
+  /** Mean time after which a crowd of other groups comes to the nodes, or goes. Default: there is none. */
+  readonly crowdEvery?: Millis;
   readonly options: Partial<RaftOptions>;
 }
 
@@ -88,10 +90,26 @@ export function calmCrowd(seed: number): FuzzMix {
   };
 }
 
+/** A group that is seldom asked, and no faults but partitions: leaders are replaced in their sleep, and asked before they know. */
+function cutOffSleepers(seed: number): FuzzMix {
+  const calm = calmCrowd(seed);
+  return {
+    ...calm,
+    duration: 30_000,
+    partitionEvery: 800,
+    writeEvery: 800,
+    readEvery: 400,
+    lullEvery: 0,
+    crowdEvery: 1000,
+    options: { ...calm.options, sleepAfter: 50, mostAwake: 1 },
+  };
+}
+
 /** Deals every kind of trouble in proportions that the seed decides. */
 export function mixOf(seed: number): FuzzMix {
   const random = seededRandom(seed ^ 0x5bd1e995);
   if (seed % 4 === 0) return churn(random);
+  if (seed % 8 === 2) return cutOffSleepers(seed);
   const often = (chance: number, value: number): number => (random() < chance ? value * (0.3 + random()) : 0);
   const nodes = 3 + Math.floor(random() * 4);
   return {

@@ -71,6 +71,7 @@ export class FuzzCluster extends FuzzWorld<RaftVocabulary, TestHost> implements 
     lastCampaign: 0,
   };
   #quietUntil: Millis = 0;
+  #isCrowded = false;
 
   constructor(seed: number, mix: FuzzMix = mixOf(seed)) {
     super(seed, mix);
@@ -120,8 +121,16 @@ export class FuzzCluster extends FuzzWorld<RaftVocabulary, TestHost> implements 
       this.#quietUntil = this.now + 200 + this.random() * 1500;
       this.log("nobody asks");
     });
+    this.every(mix.crowdEvery ?? 0, () => {
+      this.#isCrowded = !this.#isCrowded;
+      this.log(this.#isCrowded ? "a crowd comes" : "the crowd goes");
+    });
     this.every(mix.writeEvery, () => this.#write());
     this.every(mix.readEvery, () => this.#read());
+  }
+
+  protected override step(node: Node, input: RaftInput, now?: Millis): void {
+    super.step(node, input.type === "timer" && this.#isCrowded ? { ...input, crowd: Infinity } : input, now);
   }
 
   protected crashed({ host }: Node): void {
