@@ -151,7 +151,8 @@ export class Controller {
       this.#change(replica, { voters: present.voters, learners: [...present.learners, ...strangers] });
       return false;
     }
-    if (missing.some((node) => !isCaughtUp(replica, node))) return false;
+    // In a quiet group a learner stays caught up long after its node has gone.
+    if (missing.some((node) => !this.#host.isUp(node) || !isCaughtUp(replica, node))) return false;
     if (sameNodes(present.voters, desired.voters) && sameNodes(present.learners, desired.learners))
       return true;
     this.#change(replica, desired);

@@ -17,6 +17,9 @@ export function fittestHeir(replica: OrderedReplica, isUp: (node: NodeId) => boo
 export const CAUGHT_UP_ENTRIES = 64;
 
 export function isCaughtUp(replica: OrderedReplica, node: NodeId): boolean {
-  const lag = replica.machine.peersLag().get(node);
-  return lag !== undefined && lag <= CAUGHT_UP_ENTRIES;
+  const { machine } = replica;
+  const lag = machine.peersLag().get(node);
+  if (lag === undefined || lag > CAUGHT_UP_ENTRIES) return false;
+  // Who has never answered lacks the whole log, which may be short.
+  return lag === 0 || lag < machine.lastIndex;
 }
