@@ -4,6 +4,7 @@ import { invariant } from "../../core/assert.ts";
 import type { Millis } from "../../core/machine.ts";
 import { Failure } from "../../core/reply.ts";
 import type { KeyspaceDeclaration } from "../../node/api.ts";
+import { DEFAULT_NODE_LIMITS } from "../../node/options.ts";
 import { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedHost } from "../simulated-host.ts";
 import { commandCall } from "../workloads/workload.ts";
@@ -63,6 +64,8 @@ const leads = ({ node }: SimulatedHost): boolean =>
   node!.status().replicas.some(({ keyspace, role }) => keyspace === "t" && role === "leader");
 
 function startCluster(protocol: Protocol): SimulatedCluster {
+  // With the simulator's short logs, a replica that is a few writes behind would need a snapshot.
+  const { compactAtBytes, compactForcedAtBytes } = DEFAULT_NODE_LIMITS;
   const cluster = new SimulatedCluster({
     seed: 1,
     peerVersion: PEER_VERSION,
@@ -70,6 +73,7 @@ function startCluster(protocol: Protocol): SimulatedCluster {
     defaultShards: 1,
     network: SETTINGS.oneWay,
     disk: { syncLatency: SETTINGS.sync },
+    limits: { compactAtBytes, compactForcedAtBytes },
     placement: { leadersFollowWrites: false },
   });
   cluster.start();
