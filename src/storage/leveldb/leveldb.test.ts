@@ -17,7 +17,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ClassicLevel } from "classic-level";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import type { DiskError, Store, StoreOperation } from "../../core/world.ts";
 import { openLevelStore } from "../state/level-store.ts";
 import { SeededRandom } from "../state/world.testkit.ts";
@@ -205,6 +205,28 @@ describe("a store of LevelDB", () => {
     await appendFile(file, "x");
     expect(await told).toMatchObject({ file: "999999.ldb", why: "the end of the table is not there" });
     tables.close();
+  });
+
+  test("a finished table that the manifest does not name is no damage when LevelDB uses its number again", async () => {
+    const names = await fresh();
+    const last = Math.max(...names.map((each) => Number(/\d+/.exec(each)?.[0] ?? 0)));
+    const leftovers = [1, 2, 3, 4].map((more) => `${String(last + more).padStart(6, "0")}.ldb`);
+    const table = await readFile(oneOf(names, /\.ldb$/));
+    for (const leftover of leftovers) await writeFile(join(folder, leftover), table);
+    // While it is written anew, such a table has no end.
+    const opening = vi
+      .spyOn(ClassicLevel.prototype, "open")
+      .mockImplementation(async function (this: ClassicLevel) {
+        opening.mockRestore();
+        for (const leftover of leftovers) await writeFile(join(folder, leftover), table.subarray(0, 100));
+        await this.open();
+      });
+    const store = await new Promise<Store>((done, failed) => {
+      openLevelStore(folder, (error, opened) => (error === null ? done(opened!) : failed(error)));
+    });
+    expect(store.get(Buffer.from(name(1000)))).toBeDefined();
+    await new Promise((closed) => store.close(closed));
+    expect(await findDamage(folder)).toBeNull();
   });
 
   test("an open store answers nothing from a table that has changed, nor does the next one", async () => {

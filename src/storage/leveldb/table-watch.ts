@@ -47,6 +47,15 @@ export class TableWatch {
     if (this.#found !== null) report(this.#found);
   }
 
+  /**
+   * Before LevelDB opens the store. A process may have ended between finishing a table and naming it in the manifest: LevelDB gives
+   * the number of such a leftover to a new table, which is no damage.
+   */
+  forgetAllBut(inUse: readonly string[]): void {
+    const kept = new Set(inUse);
+    for (const name of this.#finished.keys()) if (!kept.has(name)) this.#finished.delete(name);
+  }
+
   close(): void {
     this.#watcher?.close();
   }

@@ -17,7 +17,7 @@ import { DiskError } from "../../core/world.ts";
 import type { Done, Store, StoreEntry, StoreOperation, StoreRange, StoreSnapshot } from "../../core/world.ts";
 import { Scrubber } from "../leveldb/scrubber.ts";
 import { TableWatch } from "../leveldb/table-watch.ts";
-import { findDamage, findTornList, noteDamage } from "../leveldb/verify.ts";
+import { findDamage, findTornList, noteDamage, tablesInUse } from "../leveldb/verify.ts";
 import type { FileDamage } from "../leveldb/verify.ts";
 import { Pacer } from "../pacer.ts";
 import { NodeClock } from "../../world/node-clock.ts";
@@ -85,15 +85,16 @@ export function openLevelStore(path: string, done: Done<Store>, options: Partial
 async function openWatched(path: string, options: LevelOptions): Promise<Store> {
   const tables = new TableWatch(path, options.onUnwatched);
   try {
-    return new LevelStore(await openVerified(path, options), path, tables);
+    return new LevelStore(await openVerified(path, options, tables), path, tables);
   } catch (error) {
     tables.close();
     throw error;
   }
 }
 
-async function openVerified(path: string, options: LevelOptions): Promise<Level> {
+async function openVerified(path: string, options: LevelOptions, tables: TableWatch): Promise<Level> {
   const damage = await findDamage(path);
+  if (damage === null) tables.forgetAllBut((await tablesInUse(path)) ?? []);
   const { blocks, bsize } = await statfs(dirname(path));
   // Made only now, as it opens by itself.
   const db: Level = new ClassicLevel<Uint8Array, Uint8Array>(path, {
