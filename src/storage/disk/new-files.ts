@@ -5,20 +5,64 @@ import { DiskError } from "../../core/world.ts";
 import type { Done, NewFile } from "../../core/world.ts";
 import { PRIVATE_FILE } from "../private.ts";
 import { diskError, syncError, syncOrFullError } from "./disk-errors.ts";
+import { alignedBytes } from "./whole-blocks.ts";
 
-/** Of files that are written with their content this much is synced at once: nobody waits for them, so fewer syncs are worth more. */
+/** What comes next at a position, to be written and synced at once; nothing at the end. */
+type PartFrom = (position: number) => Uint8Array;
+
+/**
+ * Of a new file this much is synced at once, as of the state. The log's own syncs wait behind what the disk was given before them: for one
+ * part, and not for a whole segment. With smaller parts a segment is not ready in time when values are large.
+ */
 const PART_BYTES = 1024 * 1024;
 /** One less than libuv has threads, so that the log finds a free one. */
 const FILES_AT_ONCE = 3;
 
+let zeros: Uint8Array | null = null;
+
+/** As `createFilled`, with so many zeros. They are not read again, so the page cache is spared them. */
+export function createZeros(full: string, length: number, done: Done<number>): void {
+  const slice = (zeros ??= alignedBytes(PART_BYTES));
+  const zerosFrom = (position: number): Uint8Array => slice.subarray(0, length - position);
+  createFilled(full, zerosFrom, done, (then) => fillDirectly(full, zerosFrom, then));
+}
+
 /**
- * Creates `full` exclusively and syncs it, but not its name; leaves nothing behind when it fails. `partFrom`: what comes next at a position, to
- * be written and synced at once; nothing at the end.
+ * Writes past the page cache as far as the file system takes that, and tells how far it came. The rest is left to ordinary writes, which meet
+ * and report whatever error there is.
  */
-export function createFilled(
+function fillDirectly(full: string, partFrom: PartFrom, done: (filled: number) => void): void {
+  if (process.platform !== "linux") {
+    done(0);
+    return;
+  }
+  const flags = fs.constants.O_WRONLY | fs.constants.O_DSYNC | fs.constants.O_DIRECT;
+  fs.open(full, flags, (openCause, descriptor) => {
+    const fill = (position: number): void => {
+      const part = partFrom(position);
+      const end = (): void => fs.close(descriptor, () => done(position));
+      if (part.length === 0) end();
+      else {
+        fs.write(descriptor, part, 0, part.length, position, (cause, written) => {
+          if (cause === null && written === part.length) fill(position + written);
+          else end();
+        });
+      }
+    };
+    if (openCause === null) fill(0);
+    else done(0);
+  });
+}
+
+/**
+ * Creates `full` exclusively and syncs it, but not its name; leaves nothing behind when it fails. `begin`: writes the first bytes in its own way,
+ * and tells how many.
+ */
+function createFilled(
   full: string,
-  partFrom: (position: number) => Uint8Array,
+  partFrom: PartFrom,
   done: Done<number>,
+  begin = (then: (filled: number) => void): void => then(0),
 ): void {
   fs.open(full, "wx+", PRIVATE_FILE, (openCause, descriptor) => {
     if (openCause !== null) {
@@ -46,7 +90,7 @@ export function createFilled(
         }
       });
     };
-    fill(0);
+    begin(fill);
   });
 }
 

@@ -112,6 +112,38 @@ describe("the real disk, on a device of its own", () => {
       expect(readFileSync(join(world.root, "file")).equals(expected)).toBe(true);
     });
 
+    test("are whole blocks, also large ones in a row and after a write into the page cache", async () => {
+      const file = await create();
+      const spies = [vi.spyOn(fs, "writev"), vi.spyOn(fs, "writevSync")];
+      syncBuiltinESMExports();
+      let position = 0;
+      for (const length of [300_001, 300_001, 100, 300_001]) {
+        await world.call((done) => writeDurably(file, [new Uint8Array(length)], position, done));
+        position += length;
+        await world.call((done) => file.write([new Uint8Array(40)], position, done));
+      }
+      await world.call((done) => file.close(done));
+      const lengths = spies.flatMap(({ mock }) => mock.calls.map(([, buffers]) => buffers[0]!.byteLength));
+      expect(lengths.filter((length) => length % DIRECT_BYTES !== 0)).toEqual([40, 40, 40, 40]);
+    });
+
+    test.each([
+      ["takes", null],
+      ["refuses", "EINVAL"],
+    ])("find all the zeros that were asked for where the file system %s a direct write", async (_, code) => {
+      const length = 2 * FILE_BYTES + 100;
+      if (code !== null) {
+        const { write } = fs;
+        const refuse = (...args: unknown[]): void =>
+          (args.at(-1) as (error: Error) => void)(Object.assign(new Error(code), { code }));
+        vi.spyOn(fs, "write").mockImplementationOnce(write).mockImplementationOnce(refuse);
+        syncBuiltinESMExports();
+      }
+      const file = await world.call<DiskFile>((done) => world.disk.create("file", length, done));
+      await world.call((done) => file.close(done));
+      expect(readFileSync(join(world.root, "file")).equals(Buffer.alloc(length))).toBe(true);
+    });
+
     test("are not tried again after an error of the disk", async () => {
       const file = await create();
       disturb(failing("EIO"));

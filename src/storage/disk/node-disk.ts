@@ -8,14 +8,7 @@ import { DiskError } from "../../core/world.ts";
 import type { Disk, DiskFile, Done, NewFile, Store } from "../../core/world.ts";
 import { PRIVATE_FOLDER } from "../private.ts";
 import { diskError } from "./disk-errors.ts";
-import {
-  closeAndRemove,
-  createFilled,
-  syncFolder,
-  syncFolders,
-  writeFiles,
-  writeWhole,
-} from "./new-files.ts";
+import { closeAndRemove, createZeros, syncFolder, syncFolders, writeFiles, writeWhole } from "./new-files.ts";
 import { NodeFile } from "./node-file.ts";
 import { OperationQueue } from "./operation-queue.ts";
 import { checkPath } from "./paths.ts";
@@ -25,11 +18,6 @@ export interface NodeDiskOptions {
   readonly openStore: (path: string, done: Done<Store>) => void;
 }
 
-/**
- * A new file is filled and synced in slices of this size: the log's own syncs, which wait behind what the disk was given before them,
- * then wait for one slice and not for 16 MiB (40 ms at worst, measured; with slices 4 ms, as without any filling).
- */
-const ZEROS = Buffer.alloc(256 * 1024);
 /** `replace` writes beside the file first. Left over by a crash, it is overwritten by the next `replace`. */
 const TEMPORARY = ".tmp";
 
@@ -60,8 +48,7 @@ export class NodeDisk implements Disk {
         else if (free! < preallocate) {
           done(new DiskError("full", full, `needs ${preallocate} bytes, the volume has ${free!} left`));
         } else {
-          const zerosFrom = (position: number): Uint8Array => ZEROS.subarray(0, preallocate - position);
-          createFilled(full, zerosFrom, (error, descriptor) => {
+          createZeros(full, preallocate, (error, descriptor) => {
             if (error !== null) done(error);
             else {
               syncFolder(dirname(full), (syncFailure) => {

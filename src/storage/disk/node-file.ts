@@ -7,7 +7,7 @@ import type { Done } from "../../core/world.ts";
 import { diskError, syncError, syncOrFullError } from "./disk-errors.ts";
 import type { DurableFile } from "./durable-file.ts";
 import { OperationQueue } from "./operation-queue.ts";
-import { lengthOf, WholeBlocks } from "./whole-blocks.ts";
+import { lengthOf, OWN_BYTES, WholeBlocks } from "./whole-blocks.ts";
 import { WritePace } from "./write-pace.ts";
 
 /**
@@ -58,7 +58,11 @@ export class NodeFile implements DurableFile {
   writeDurable(bytes: readonly Uint8Array[], position: number, done: Done): void {
     this.#run(done, (finish) => {
       if (SYNCS_WITHIN_WRITE) {
-        this.#writeDurable(bytes, position, finish);
+        const blocks = this.#blocks;
+        this.#writeDurable(bytes, position, (error) => {
+          blocks?.release();
+          finish(error);
+        });
         return;
       }
       this.#write(this.#pace, this.#descriptor, bytes, position, diskError, (error) => {
@@ -141,12 +145,17 @@ export class NodeFile implements DurableFile {
   }
 
   #writeDurable(bytes: readonly Uint8Array[], position: number, finish: Done): void {
-    // After a write into the page cache, a direct one would have to wait for that page first.
-    const blocks = this.#isCacheClean ? this.#blocks?.around(bytes, position) : null;
+    const blocks = this.#blocks?.around(bytes, position);
+    const wasCacheClean = this.#isCacheClean;
     this.#blocks?.note(bytes, position);
     this.#isCacheClean = true;
     if (!blocks) {
       this.#writeThroughCache(bytes, position, finish);
+      return;
+    }
+    // After a write into the page cache, a direct one has to wait for that page first. Of a block that is written in part, the cache would read the rest.
+    if (!wasCacheClean && blocks.bytes.length <= OWN_BYTES) {
+      this.#writeThroughCache([blocks.bytes], blocks.position, finish);
       return;
     }
     this.#withDescriptor(DIRECT, (openCause, descriptor) => {

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { tries } from "../../../test/extent.ts";
-import { BLOCK_BYTES, lengthOf, MOST_BYTES, WholeBlocks } from "./whole-blocks.ts";
+import { BLOCK_BYTES, lengthOf, MOST_BYTES, OWN_BYTES, WholeBlocks } from "./whole-blocks.ts";
 
 const filled = (length: number, byte: number): Uint8Array => new Uint8Array(length).fill(byte);
 
@@ -23,6 +23,20 @@ test("what is too long, would make the file longer, or has something behind it i
   expect(blocks.around([filled(10, 1)], 2 * MOST_BYTES)).toBe(null);
   blocks.note([filled(100, 1)], 0);
   expect(blocks.around([filled(10, 1)], 0)).toBe(null);
+});
+
+test("the memory for large writes serves one file at a time", () => {
+  const [one, other] = [new WholeBlocks(MOST_BYTES), new WholeBlocks(MOST_BYTES)];
+  const large = (byte: number): Uint8Array[] => [filled(OWN_BYTES + 1, byte)];
+  const { bytes } = one.around(large(1), 0)!;
+  expect(other.around([filled(OWN_BYTES, 2)], 0)).not.toBe(null);
+  other.release();
+  expect(other.around(large(2), 0)).toBe(null);
+  expect(bytes.lastIndexOf(1)).toBe(OWN_BYTES);
+  expect(bytes.includes(2)).toBe(false);
+  one.release();
+  expect(other.around(large(2), 0)!.bytes.buffer).toBe(bytes.buffer);
+  other.release();
 });
 
 test("whatever is written in between, the blocks change the file exactly as the write would", () => {

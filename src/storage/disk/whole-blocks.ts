@@ -9,16 +9,21 @@
 
 /** A multiple of the sector of nearly all disks. */
 export const BLOCK_BYTES = 4096;
-/** Beyond this, the copy costs what the page cache does. */
-export const MOST_BYTES = 256 * 1024;
+/** For so much each file has memory of its own. */
+export const OWN_BYTES = 256 * 1024;
+/** A segment of the log. */
+export const MOST_BYTES = 16 * 1024 * 1024;
 
 const blockOf = (position: number): number => position - (position % BLOCK_BYTES);
 
 /** V8 takes resizable buffers from the system page by page; others have no alignment. */
-function alignedBytes(length: number): Uint8Array {
+export function alignedBytes(length: number): Uint8Array {
   const Resizable = ArrayBuffer as new (length: number, options: { maxByteLength: number }) => ArrayBuffer;
   return new Uint8Array(new Resizable(length, { maxByteLength: length }), 0, length);
 }
+
+/** Memory for one larger write at a time, of any file. The system gives a page of it when that is first used. */
+const shared: { memory: Uint8Array | null; user: WholeBlocks | null } = { memory: null, user: null };
 
 export class WholeBlocks {
   readonly #fileBytes: number;
@@ -33,7 +38,7 @@ export class WholeBlocks {
     this.#fileBytes = fileBytes;
   }
 
-  /** Blocks that change the file as this write would, valid until the next call. Null: it has to be written as it is. */
+  /** Blocks that change the file as this write would, valid until `release`. Null: it has to be written as it is. */
   around(
     pieces: readonly Uint8Array[],
     position: number,
@@ -43,7 +48,8 @@ export class WholeBlocks {
     const to = blockOf(end + BLOCK_BYTES - 1);
     const isKnown = end >= this.#end && (from === blockOf(this.#end) || from === position);
     if (!isKnown || to > this.#fileBytes || to - from > MOST_BYTES) return null;
-    const memory = (this.#memory ??= alignedBytes(MOST_BYTES));
+    const memory = this.#memoryFor(to - from);
+    if (memory === null) return null;
     let at = position - from;
     memory.set(this.#last.subarray(0, at));
     for (const piece of pieces) {
@@ -52,6 +58,18 @@ export class WholeBlocks {
     }
     memory.fill(0, at, to - from);
     return { bytes: memory.subarray(0, to - from), position: from };
+  }
+
+  /** The blocks that `around` gave are not needed any more. */
+  release(): void {
+    if (shared.user === this) shared.user = null;
+  }
+
+  #memoryFor(length: number): Uint8Array | null {
+    if (length <= OWN_BYTES) return (this.#memory ??= alignedBytes(OWN_BYTES));
+    if (shared.user !== null) return null;
+    shared.user = this;
+    return (shared.memory ??= alignedBytes(MOST_BYTES));
   }
 
   /** Has to be told of every write to the file, however it is done, after `around` was asked about it. */
