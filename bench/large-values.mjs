@@ -1,9 +1,10 @@
 /**
- * What large values cost: how often each byte of them is written to the disk, how many get through, and what small writes beside them feel.
+ * What large values cost: how often each byte of them is written to the disk, how much processor time they take, how many get through, and what small writes beside them feel.
  *
- *   npm run build && node bench/large-values.mjs [--sizes 10,100,1024] [--mib 300] [--nodes 1,3] [--seconds 10] [--port 8500]
+ *   npm run build && node bench/large-values.mjs [--sizes 10,100,1024] [--mib 300] [--nodes 1,3] [--seconds 10] [--port 8500] [--only disk,cpu,load]
  *
  * Bytes are what /proc/PID/io has once nothing more is written, on one node; values are random, keys too: each is written twice on average.
+ * Processor time is that of all nodes, with their background work, for 100 MiB of values; the sizes take turns, as a machine's speed varies.
  * `KVORUM_DIST` names the `dist` folder of another build.
  */
 import { randomFillSync } from "node:crypto";
@@ -20,6 +21,7 @@ const { values: flags } = parseArgs({
     nodes: { type: "string", default: "1,3" },
     seconds: { type: "string", default: "10" },
     port: { type: "string", default: "8500" },
+    only: { type: "string", default: "disk,cpu,load" },
   },
 });
 const KIB = 1024;
@@ -29,6 +31,11 @@ const CLIENTS = 8;
 const QUIET_MS = 6000;
 const SMALL_PAUSE_MS = 3;
 const RETRY_MS = 20;
+const STORED_BYTES = 100 * MIB;
+const ROUNDS = 4;
+/** What was applied is flushed by then. */
+const FLUSHED_MS = 2500;
+const wanted = flags.only.split(",");
 
 /** Random, so that it cannot be packed. Each value is another part of it. */
 const noise = randomFillSync(Buffer.alloc(8 * MIB));
@@ -53,6 +60,21 @@ class Client {
     }
   }
 
+  /** Of a key that has a value of so many bytes. */
+  get(key, bytes) {
+    const head = `$${bytes}\r\n`;
+    let received = 0;
+    return new Promise((resolve, reject) => {
+      this.answer = (chunk) => {
+        if (received === 0 && chunk.toString("latin1", 0, head.length) !== head)
+          reject(new Error(chunk.toString("latin1", 0, 200)));
+        received += chunk.length;
+        if (received === head.length + bytes + 2) resolve();
+      };
+      this.socket.write(`*2\r\n$3\r\nGET\r\n$${key.length}\r\n${key}\r\n`);
+    });
+  }
+
   async #ask(key, value) {
     const reply = await new Promise((answer) => {
       this.answer = answer;
@@ -73,19 +95,52 @@ const randomValue = (bytes) => {
   return noise.subarray(at, at + bytes);
 };
 
-/** Sets random ones of `keys` keys until `isOver` says so. Returns how many. */
-async function setValues(port, keys, bytes, isOver) {
+/** Has all clients ask until `isOver` says so. Returns how often. */
+async function repeat(port, isOver, ask) {
   let count = 0;
   const loops = Array.from({ length: CLIENTS }, async () => {
     const client = new Client(port);
-    while (!isOver(count)) {
-      count++;
-      await client.set(`key ${Math.floor(Math.random() * keys)}`, randomValue(bytes));
-    }
+    while (!isOver(count)) await ask(client, count++);
     client.close();
   });
   await Promise.all(loops);
   return count;
+}
+
+const anyOf = (keys) => Math.floor(Math.random() * keys);
+
+/** Sets random ones of `keys` keys. */
+const setValues = (port, keys, bytes, isOver) =>
+  repeat(port, isOver, (client) => client.set(`key ${anyOf(keys)}`, randomValue(bytes)));
+
+/** Milliseconds of processor time for a MiB that is set, and for one that is read: a pair for each size. */
+async function cpuPerMib(cluster) {
+  const { port } = cluster.nodes[0];
+  const kinds = sizes.map((bytes) => {
+    const keys = Math.ceil(STORED_BYTES / bytes);
+    const set = (client, key = anyOf(keys)) => client.set(`${bytes} ${key}`, randomValue(bytes));
+    const get = (client) => client.get(`${bytes} ${anyOf(keys)}`, bytes);
+    return { bytes, keys, set, get, sums: [set, get].map(() => ({ us: 0, bytes: 0 })) };
+  });
+  for (const { keys, set } of kinds) await repeat(port, (count) => count >= keys, set);
+  await sleep(FLUSHED_MS);
+  for (let round = 0; round < ROUNDS; round++) {
+    for (const { bytes, set, get, sums } of kinds) {
+      for (const [i, ask] of [set, get].entries()) {
+        const before = cluster.cpuOfAll().all;
+        const until = performance.now() + (Number(flags.seconds) * 1000) / ROUNDS;
+        const count = await repeat(
+          port,
+          () => performance.now() >= until,
+          (client) => ask(client),
+        );
+        if (ask === set) await sleep(FLUSHED_MS);
+        sums[i].us += cluster.cpuOfAll().all - before;
+        sums[i].bytes += count * bytes;
+      }
+    }
+  }
+  return kinds.map(({ sums }) => sums.map(({ us, bytes }) => (us / 1000 / (bytes / MIB)).toFixed(2)));
 }
 
 function written({ process: { pid } }) {
@@ -118,7 +173,7 @@ const sizes = flags.sizes
   .filter(Boolean)
   .map((kib) => Number(kib) * KIB);
 const rows = [];
-for (const bytes of sizes) {
+for (const bytes of wanted.includes("disk") ? sizes : []) {
   const total = Math.ceil((Number(flags.mib) * MIB) / bytes);
   await withCluster(1, async ({ nodes: [node] }) => {
     const before = await writtenInTheEnd(node);
@@ -130,8 +185,16 @@ for (const bytes of sizes) {
 }
 if (rows.length > 0) console.log(table(["values of", "MiB set", "MiB written", "times"], rows));
 
+const nodeCounts = flags.nodes.split(",").map(Number);
+const costs = [];
+for (const nodes of wanted.includes("cpu") && sizes.length > 0 ? nodeCounts : []) {
+  const pairs = await withCluster(nodes, cpuPerMib);
+  for (const [i, pair] of pairs.entries()) costs.push([nodes, `${sizes[i] / KIB} KiB`, ...pair]);
+}
+if (costs.length > 0) console.log(`\n${table(["nodes", "values of", "CPU ms/MiB: SET", "GET"], costs)}`);
+
 const loads = [];
-for (const nodes of flags.nodes.split(",").map(Number)) {
+for (const nodes of wanted.includes("load") ? nodeCounts : []) {
   await withCluster(nodes, async (cluster) => {
     const port = cluster.nodes[0].port;
     const until = performance.now() + Number(flags.seconds) * 1000;
@@ -155,5 +218,7 @@ for (const nodes of flags.nodes.split(",").map(Number)) {
     loads.push([nodes, (count / Number(flags.seconds)).toFixed(0), at(0.5), at(0.99), refused]);
   });
 }
-console.log();
-console.log(table(["nodes", "MiB/s of 1 MiB values", "small writes: p50", "p99", "refused or late"], loads));
+if (loads.length > 0)
+  console.log(
+    `\n${table(["nodes", "MiB/s of 1 MiB values", "small writes: p50", "p99", "refused or late"], loads)}`,
+  );
