@@ -152,6 +152,15 @@ describe("the real disk, on a device of its own", () => {
     });
   });
 
+  test("a file that is discarded is gone, also the second time; what cannot be is an error", async () => {
+    const disk = world.disk as NodeDisk;
+    writeFileSync(join(world.root, "file"), "x");
+    mkdirSync(join(world.root, "folder"));
+    for (let i = 0; i < 2; i++) await world.call((done) => disk.discard("file", done));
+    await expect(world.call((done) => disk.discard("folder", done))).rejects.toThrow("folder");
+    expect(readdirSync(world.root)).toEqual(["folder"]);
+  });
+
   test("given the leftover of an interrupted replace, then it is not listed, and the next replace takes its place", async () => {
     writeFileSync(join(world.root, "file.tmp"), "half of somethi");
     expect(await world.call((done) => world.disk.list("", done))).toEqual([]);

@@ -120,6 +120,13 @@ export class NodeDisk implements Disk {
     });
   }
 
+  discard(path: string, done: Done): void {
+    const full = this.#resolve(path);
+    fs.unlink(full, (cause) =>
+      done(cause === null || cause.code === "ENOENT" ? null : diskError(full, cause)),
+    );
+  }
+
   remove(path: string, done: Done): void {
     const full = this.#resolve(path);
     fs.unlink(full, (cause) => {
