@@ -1,6 +1,14 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { ByteReader, ByteWriter, CodecError, binaryBytes, binaryString } from "./bytes.ts";
+import {
+  ByteReader,
+  ByteWriter,
+  CodecError,
+  LARGE_PAYLOAD_BYTES,
+  binaryBytes,
+  binaryString,
+} from "./bytes.ts";
+import { joined, partsOf } from "./pieces.ts";
 import { tries } from "../../test/extent.ts";
 
 describe("bytes", () => {
@@ -41,6 +49,41 @@ describe("bytes", () => {
     expect([...first]).toEqual([1]);
     expect([...writer.finish()]).toEqual([2]);
     expect(writer.finish()).toHaveLength(0);
+  });
+
+  test.each([true, false])(
+    "a writer that refers to large payloads writes the same bytes (slabs: %s)",
+    (slabs) => {
+      const writer = new ByteWriter(1, { slabs, refers: true });
+      const length = fc.oneof(
+        fc.nat(200),
+        fc.nat(2).map((more) => LARGE_PAYLOAD_BYTES - 1 + more),
+      );
+      const result = fc.record({ lengths: fc.array(length, { maxLength: 5 }), inPieces: fc.boolean() });
+      const property = fc.property(fc.array(result, { maxLength: 3 }), (results) => {
+        const made = results.map(({ lengths, inPieces }) => {
+          const payloads = lengths.map((each, i) => new Uint8Array(each).fill(i + 1));
+          const copying = new ByteWriter();
+          for (const each of [writer, copying]) for (const payload of payloads) each.payload(payload);
+          expect(writer.length).toBe(copying.length);
+          const bytes = inPieces ? writer.finishInPieces() : writer.finish();
+          expect(payloads.map((payload) => partsOf(bytes).includes(payload))).toEqual(
+            lengths.map((each) => inPieces && each >= LARGE_PAYLOAD_BYTES),
+          );
+          return { bytes, expected: copying.finish() };
+        });
+        for (const { bytes, expected } of made) expect(Buffer.compare(joined(bytes), expected)).toBe(0);
+      });
+      fc.assert(property, tries(100));
+    },
+  );
+
+  test("any other writer copies a payload at once", () => {
+    const writer = new ByteWriter();
+    const payload = new Uint8Array(LARGE_PAYLOAD_BYTES).fill(1);
+    writer.payload(payload);
+    payload.fill(2);
+    expect(writer.finish().at(-1)).toBe(1);
   });
 
   test("reading past the end, trailing bytes and endless varints are refused", () => {

@@ -2,6 +2,7 @@
  * Reading and writing of binary formats, without Node's Buffer so that protocols stay portable.
  * Integers: `u8`, `u32` (big endian), `varint` (LEB128, non-negative, up to 2^53-1), `f64` (big endian).
  */
+import { type Bytes, joined, Pieces } from "./pieces.ts";
 
 /** Malformed bytes: where reading stopped and why. Input from a peer or a disk, never a defect of the caller. */
 export class CodecError extends Error {
@@ -22,11 +23,14 @@ const LARGEST_SLAB = 1 << 20;
 export const ON_HEAP_BYTES = 64;
 
 const COPIED_ONE_BY_ONE = 24;
+/** From here on a payload is referred to. */
+export const LARGE_PAYLOAD_BYTES = 32 * 1024;
 
 /**
  * A byte buffer that grows by doubling. `finish` hands out what was written, without a copy unless it is short, and resets
  * the writer. With `slabs`, several results share one buffer of up to 64 KiB, which spares an allocation each: for what is
- * forgotten soon, or all at about the same time, as the buffer lives as long as any of them.
+ * forgotten soon, or all at about the same time, as the buffer lives as long as any of them. With `refers`,
+ * a large `payload` is not copied before `finish`, and not at all for `finishInPieces`: for payloads that never change.
  */
 export class ByteWriter {
   #bytes: Uint8Array = EMPTY;
@@ -35,14 +39,22 @@ export class ByteWriter {
   #end = 0;
   #nextCapacity: number;
   readonly #slabs: boolean;
+  readonly #refers: boolean;
+  /** What comes before `#start` in the result, up to the last large payload. */
+  #parts: Uint8Array[] | null = null;
+  #partsBytes = 0;
 
-  constructor(capacity = SMALLEST, { slabs = false }: { readonly slabs?: boolean } = {}) {
+  constructor(
+    capacity = SMALLEST,
+    { slabs = false, refers = false }: { readonly slabs?: boolean; readonly refers?: boolean } = {},
+  ) {
     this.#nextCapacity = capacity;
     this.#slabs = slabs;
+    this.#refers = refers;
   }
 
   get length(): number {
-    return this.#end - this.#start;
+    return this.#partsBytes + this.#end - this.#start;
   }
 
   u8(value: number): void {
@@ -92,6 +104,18 @@ export class ByteWriter {
     this.raw(bytes);
   }
 
+  /** As `bytes`, for what may be large. */
+  payload(bytes: Uint8Array): void {
+    this.varint(bytes.length);
+    if (bytes.length < LARGE_PAYLOAD_BYTES || !this.#refers) {
+      this.raw(bytes);
+      return;
+    }
+    const before = this.#take();
+    (this.#parts ??= []).push(before, bytes);
+    this.#partsBytes += before.length + bytes.length;
+  }
+
   /** A binary string (each char code below 256), with its length before it. */
   binary(text: string): void {
     this.varint(text.length);
@@ -101,6 +125,20 @@ export class ByteWriter {
 
   /** What was written so far. The writer starts over and changes it no more. */
   finish(): Uint8Array {
+    return this.#parts === null ? this.#take() : joined(this.finishInPieces());
+  }
+
+  /** As `finish`, without a copy of large payloads. */
+  finishInPieces(): Bytes {
+    const parts = this.#parts;
+    if (parts === null) return this.#take();
+    if (this.#end > this.#start) parts.push(this.#take());
+    this.#parts = null;
+    this.#partsBytes = 0;
+    return new Pieces(parts);
+  }
+
+  #take(): Uint8Array {
     const start = this.#start;
     const end = this.#end;
     if (end - start <= ON_HEAP_BYTES) {
@@ -124,7 +162,7 @@ export class ByteWriter {
   }
 
   #grow(more: number): void {
-    const { length } = this;
+    const length = this.#end - this.#start;
     // Of a slab only what is being written moves to the next one.
     const grown = new Uint8Array(Math.max(length + more, length * 2, this.#nextCapacity));
     if (length > 0) grown.set(this.#bytes.subarray(this.#start, this.#end));

@@ -22,6 +22,7 @@
  */
 import type { ErrorCode } from "./errors.ts";
 import type { NodeId, RequestId, WriteId } from "./ids.ts";
+import type { Bytes } from "./pieces.ts";
 import type { View } from "./views.ts";
 
 /** Monotonic milliseconds of the host's clock; fractions count. */
@@ -237,4 +238,7 @@ export interface Codec<V extends Vocabulary> {
   decodeMessage(bytes: Uint8Array): V["message"];
   encodeRecord(record: V["record"]): Uint8Array;
   decodeRecord(bytes: Uint8Array): V["record"];
+  /** The same bytes, without a copy of large payloads. */
+  encodeMessageInPieces?(message: V["message"], before: Uint8Array): Bytes;
+  encodeRecordInPieces?(record: V["record"]): Bytes;
 }

@@ -8,6 +8,7 @@
  */
 import type { NodeId } from "./ids.ts";
 import type { Millis } from "./machine.ts";
+import type { Bytes } from "./pieces.ts";
 
 export interface TimerHandle {
   cancel(): void;
@@ -215,7 +216,7 @@ export interface Transport {
    * Queues a frame. False: the peer is not connected or its send queue is full, and the frame was dropped.
    * Nothing is written to a socket before `flush`.
    */
-  send(to: NodeId, frame: Uint8Array): boolean;
+  send(to: NodeId, frame: Bytes): boolean;
   /** One write per peer that has queued frames. */
   flush(): void;
   isUp(peer: NodeId): boolean;

@@ -99,10 +99,10 @@ export interface Batch extends BatchHeader {
   readonly operations: readonly Operation[];
 }
 
-/** Collects operations straight into their encoded form; arguments are copied. Starts over with `finish`. */
+/** Collects operations straight into their encoded form; large arguments are copied by `finish`, with which it starts over. */
 export class BatchBuilder {
   /** The batches of a shard leave the log in the order in which they came. */
-  readonly #writer = new ByteWriter(256, { slabs: true });
+  readonly #writer = new ByteWriter(256, { slabs: true, refers: true });
   #count = 0;
 
   constructor() {
@@ -138,7 +138,7 @@ export class BatchBuilder {
   }
 }
 
-/** One operation in its encoded form; arguments are copied. Also how nodes forward operations to each other. */
+/** One operation in its encoded form. Also how nodes forward operations to each other. */
 export function encodeOperation(writer: ByteWriter, operation: Operation<NumberedCall>): void {
   if (operation.envelope !== undefined) {
     writer.varint(ENVELOPE);
@@ -166,7 +166,7 @@ export function encodeOperation(writer: ByteWriter, operation: Operation<Numbere
 export function writeCall(writer: ByteWriter, { spec, args }: NumberedCall): void {
   writer.varint(spec.id);
   writer.varint(args.length);
-  for (const arg of args) writer.bytes(arg);
+  for (const arg of args) writer.payload(arg);
 }
 
 /**

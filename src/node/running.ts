@@ -5,6 +5,7 @@
 import type { ErrorCode } from "../core/errors.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../core/ids.ts";
 import type { LogIndex } from "../core/machine.ts";
+import type { Bytes } from "../core/pieces.ts";
 import type { DiskError, World } from "../core/world.ts";
 import type { Operation } from "../data/batch.ts";
 import { freesSpace } from "../data/frees-space.ts";
@@ -197,7 +198,7 @@ export class Running {
     return this.#stopped;
   }
 
-  send(to: NodeId, frame: Uint8Array): boolean {
+  send(to: NodeId, frame: Bytes): boolean {
     this.loop.schedule();
     return this.host.transport.send(to, frame);
   }

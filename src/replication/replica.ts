@@ -2,6 +2,7 @@
 import type { GroupId, NodeId } from "../core/ids.ts";
 import type { Committed, Effect, LogIndex, Millis } from "../core/machine.ts";
 import type { OrderedVocabulary } from "../core/ordered.ts";
+import type { Bytes } from "../core/pieces.ts";
 import type { Clock, Logger, Random } from "../core/world.ts";
 import type { GossipOptions } from "../protocols/gossip/gossip.ts";
 import type { ShardRecords } from "../storage/state/records.ts";
@@ -35,7 +36,7 @@ export interface ReplicaHost {
   versionOf(node: NodeId): number;
   /** What the others get before each message of the group. */
   frameStart(group: GroupId, era?: number): Uint8Array;
-  send(to: NodeId, frame: Uint8Array): void;
+  send(to: NodeId, frame: Bytes): void;
   /** The replica has work for the end of this turn: `flushTurn` will be called. */
   schedule(replica: Replica): void;
   onLeaderChange(replica: OrderedReplica): void;

@@ -2,6 +2,8 @@
 import { expect, test } from "vitest";
 import { extent, seeds } from "../../test/extent.ts";
 import { type NodeId, nodeId } from "../core/ids.ts";
+import { Pieces } from "../core/pieces.ts";
+import { encodeAdminFrame } from "../node/requests/frames.ts";
 import { link } from "../transport/network-faults.ts";
 import { MeshTrial } from "./experiments/mesh-trial.ts";
 
@@ -41,6 +43,15 @@ test("every node is reached in a logarithmic number of hops, none of them a hub"
   expect(Math.max(...ways.map(({ length }) => length))).toBeLessThanOrEqual(Math.log2(NODES));
   const relays: NodeId[] = ways.flatMap((way) => way.slice(0, -1));
   expect(relays.filter((node) => trial.catalog.systemVoters.includes(node))).toEqual([]);
+});
+
+test("a frame in pieces is relayed as one", () => {
+  const { trial, to, sender, arrived } = farApart();
+  const frame = encodeAdminFrame("admin", 0, 7, null);
+  expect(sender.send(to, new Pieces([frame.slice(0, 1), frame.slice(1)]))).toBe(true);
+  sender.flush();
+  trial.pass(100);
+  expect(arrived()).toEqual([7]);
 });
 
 test("a relay that loses its power is bypassed before anybody has noticed, and nothing is lost", () => {

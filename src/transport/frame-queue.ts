@@ -1,3 +1,4 @@
+import { type Bytes, partsOf, Pieces } from "../core/pieces.ts";
 import { FRAME_HEADER_BYTES, HEADER_BYTES, KIND, writeHeader, writeU32 } from "./packet.ts";
 import type { DirectWriter } from "./direct-writer.ts";
 
@@ -26,7 +27,7 @@ export class FrameQueue {
   /** Where the packet being filled starts; -1: none is open. */
   #open = -1;
   /** Large frames, each with the position in the buffer before which everything comes first. */
-  #large: { readonly at: number; readonly frame: Uint8Array }[] = [];
+  #large: { readonly at: number; readonly parts: readonly Uint8Array[] }[] = [];
   #largeBytes = 0;
 
   /** Bytes that a flush would write. */
@@ -34,8 +35,8 @@ export class FrameQueue {
     return this.#length + this.#largeBytes;
   }
 
-  push(frame: Uint8Array): void {
-    if (frame.length >= LARGE_FRAME) {
+  push(frame: Bytes): void {
+    if (frame instanceof Pieces || frame.length >= LARGE_FRAME) {
       this.#pushLarge(frame);
       return;
     }
@@ -58,8 +59,8 @@ export class FrameQueue {
     } else {
       const pieces: Uint8Array[] = [];
       let at = 0;
-      for (const { at: until, frame } of this.#large) {
-        pieces.push(this.#buffer.subarray(at, until), frame);
+      for (const { at: until, parts } of this.#large) {
+        pieces.push(this.#buffer.subarray(at, until), ...parts);
         at = until;
       }
       if (at < this.#length) pieces.push(this.#buffer.subarray(at, this.#length));
@@ -78,14 +79,15 @@ export class FrameQueue {
   }
 
   /** A packet of its own: the header and the frame's length in the buffer, the frame itself beside it. */
-  #pushLarge(frame: Uint8Array): void {
+  #pushLarge(frame: Bytes): void {
+    const parts = partsOf(frame);
     this.#seal();
     const start = this.#length;
     this.#reserve(start + HEADER_BYTES + FRAME_HEADER_BYTES);
     writeU32(this.#buffer, start + HEADER_BYTES, frame.length);
-    writeHeader(this.#buffer, start, KIND.frames, FRAME_HEADER_BYTES, frame);
+    writeHeader(this.#buffer, start, KIND.frames, FRAME_HEADER_BYTES, parts);
     this.#length = start + HEADER_BYTES + FRAME_HEADER_BYTES;
-    this.#large.push({ at: this.#length, frame });
+    this.#large.push({ at: this.#length, parts });
     this.#largeBytes += frame.length;
   }
 

@@ -38,12 +38,14 @@ export function writeHeader(
   at: number,
   kind: number,
   bodyInTarget: number,
-  rest?: Uint8Array,
+  rest?: readonly Uint8Array[],
 ): void {
-  writeU32(target, at + 4, bodyInTarget + (rest?.length ?? 0));
+  let length = bodyInTarget;
+  if (rest !== undefined) for (const part of rest) length += part.length;
+  writeU32(target, at + 4, length);
   target[at + 8] = kind;
   let crc = crc32(target.subarray(at + 4, at + HEADER_BYTES + bodyInTarget));
-  if (rest !== undefined) crc = crc32(rest, crc);
+  if (rest !== undefined) for (const part of rest) crc = crc32(part, crc);
   writeU32(target, at, crc);
 }
 

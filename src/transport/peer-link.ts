@@ -11,6 +11,7 @@ import { invariant } from "../core/assert.ts";
 import { CodecError } from "../core/bytes.ts";
 import type { NodeId } from "../core/ids.ts";
 import type { Millis } from "../core/machine.ts";
+import type { Bytes } from "../core/pieces.ts";
 import type { Address, Clock, Logger, Peer, PeerIdentity, Random, TimerHandle } from "../core/world.ts";
 import { formatAddress } from "./address.ts";
 import { Connection, type ConnectionOwner } from "./connection.ts";
@@ -101,7 +102,7 @@ export class PeerLink implements ConnectionOwner {
   }
 
   /** False: not connected, or the queue is full; the frame was dropped. A queue that is empty takes any one frame. */
-  send(frame: Uint8Array): boolean {
+  send(frame: Bytes): boolean {
     if (this.#state !== "up") return false;
     const { maxFrameBytes, maxQueueBytes } = this.#host.options;
     invariant(

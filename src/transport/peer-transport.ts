@@ -4,6 +4,7 @@
  */
 import { invariant } from "../core/assert.ts";
 import type { NodeId } from "../core/ids.ts";
+import type { Bytes } from "../core/pieces.ts";
 import type { Address, Peer, PeerIdentity } from "../core/world.ts";
 import type { Hello, Incarnation } from "./handshake.ts";
 import { Lives } from "./lives.ts";
@@ -14,7 +15,7 @@ interface PeerEnd {
   /** The peer is listed with other addresses, perhaps. */
   list(peer: Peer): void;
   /** False: the frame was dropped. */
-  send(frame: Uint8Array): boolean;
+  send(frame: Bytes): boolean;
   flush(): void;
   /** The peer has connected to this node, or does so no more. */
   peerConnected(incarnation: Incarnation, address: Address | undefined): void;
@@ -108,7 +109,7 @@ export abstract class PeerTransport<Link extends PeerEnd, Accepted> {
     return this.links.get(peer)?.isUp ?? false;
   }
 
-  send(to: NodeId, frame: Uint8Array): boolean {
+  send(to: NodeId, frame: Bytes): boolean {
     const link = this.links.get(to);
     return link !== undefined && link.send(frame);
   }

@@ -3,6 +3,7 @@
  */
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { nodeId, type NodeId } from "../core/ids.ts";
+import { Pieces } from "../core/pieces.ts";
 import type { Address, Logger, Transport, TransportHandlers } from "../core/world.ts";
 import { isSameAddress } from "./whereabouts.ts";
 
@@ -142,6 +143,17 @@ export function transportAcceptance(name: string, open: () => Promise<TransportF
       expect(fromOne.every((frame, i) => frame.every((byte) => byte === i + 1))).toBe(true);
       expect(three.seen.texts()).toContain("2:from two");
       expect(two.seen.frames).toEqual([]);
+    });
+
+    it("delivers a frame that was sent in pieces as one, in its place", async () => {
+      const [one, two] = (await connected()) as [Endpoint, Endpoint];
+      const large = "x".repeat(40_000);
+      const frames = [["a"], ["b", large, "c", large], ["d", "e"], ["f"]];
+      for (const parts of frames)
+        one.transport.send(N2, parts.length > 1 ? new Pieces(parts.map(bytes)) : bytes(parts[0]!));
+      one.transport.flush();
+      await world.until(() => two.seen.frames.length === frames.length);
+      expect(two.seen.texts()).toEqual(frames.map((parts) => `1:${parts.join("")}`));
     });
 
     it("sends nothing before flush, and everything of a turn together", async () => {

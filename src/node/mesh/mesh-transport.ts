@@ -6,6 +6,7 @@
  */
 import { CodecError } from "../../core/bytes.ts";
 import { type NodeId, nodeId } from "../../core/ids.ts";
+import { type Bytes, joined, Pieces } from "../../core/pieces.ts";
 import type {
   Address,
   Peer,
@@ -141,13 +142,17 @@ export class MeshTransport implements Transport {
     return this.#links.versionOf(peer) || (this.isUp(peer) ? this.#witnesses.version : 0);
   }
 
-  send(to: NodeId, frame: Uint8Array): boolean {
+  send(to: NodeId, frame: Bytes): boolean {
     if (!this.#layout.isMember || !this.#layout.members.has(to)) return this.#links.send(to, frame);
     if (!this.isUp(to)) return false;
     // Also to neighbours: connections come and go with the catalog, and requests must keep their order meanwhile.
-    if (!toleratesLoss(frame)) return this.#circuitTo(to).send(frame);
+    if (!toleratesLoss(frame instanceof Pieces ? frame.parts[0]! : frame))
+      return this.#circuitTo(to).send(joined(frame));
     if (this.#linked.has(to)) return this.#links.send(to, frame);
-    return this.#route({ type: "routed", relays: 0, from: this.#self, to, segment: null, frame }, 0);
+    return this.#route(
+      { type: "routed", relays: 0, from: this.#self, to, segment: null, frame: joined(frame) },
+      0,
+    );
   }
 
   flush(): void {

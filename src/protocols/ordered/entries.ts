@@ -26,7 +26,7 @@ export function writeEntries(w: ByteWriter, entries: readonly LogEntry[]): void 
         w.varint(ticket.number);
         writeFlag(w, ticket.uniform);
       }
-      w.bytes(entry.command);
+      w.payload(entry.command);
     } else if (entry.kind === "noop") {
       w.u8(NOOP);
     } else {

@@ -2,6 +2,7 @@
 import { CodecError } from "../../core/bytes.ts";
 import { type GroupId, type NodeId, type WriteId, writeId } from "../../core/ids.ts";
 import type { Codec, Vocabulary } from "../../core/machine.ts";
+import type { Bytes } from "../../core/pieces.ts";
 import type { Logger } from "../../core/world.ts";
 import type { Persister, PersistSink } from "./persister.ts";
 import { encodeEra } from "../era.ts";
@@ -11,10 +12,13 @@ export interface OutletHost {
   readonly persister: Persister;
   readonly era?: number;
   frameStart(group: GroupId, era?: number): Uint8Array;
-  send(to: NodeId, frame: Uint8Array): void;
+  send(to: NodeId, frame: Bytes): void;
 }
 
-type AnyCodec = Pick<Codec<Vocabulary>, "encodeMessage" | "decodeMessage" | "encodeRecord">;
+type AnyCodec = Pick<
+  Codec<Vocabulary>,
+  "encodeMessage" | "decodeMessage" | "encodeRecord" | "encodeMessageInPieces" | "encodeRecordInPieces"
+>;
 
 export class Outlet {
   readonly #group: GroupId;
@@ -24,7 +28,7 @@ export class Outlet {
   readonly #sink: PersistSink;
   readonly #checkpointSink: PersistSink;
   /** What was sent last: most messages go to several peers, and are encoded once. */
-  #sent: { readonly message: unknown; readonly frame: Uint8Array } | null = null;
+  #sent: { readonly message: unknown; readonly frame: Bytes } | null = null;
 
   constructor(group: GroupId, host: OutletHost, codec: AnyCodec, onPersisted: (upTo: WriteId) => void) {
     this.#group = group;
@@ -50,7 +54,9 @@ export class Outlet {
   send(to: NodeId, message: unknown): void {
     let sent = this.#sent;
     if (sent === null || sent.message !== message) {
-      const frame = this.#codec.encodeMessage(message, this.#frameStart);
+      const frame =
+        this.#codec.encodeMessageInPieces?.(message, this.#frameStart) ??
+        this.#codec.encodeMessage(message, this.#frameStart);
       sent = this.#sent = { message, frame };
     }
     this.#host.send(to, sent.frame);
@@ -73,7 +79,9 @@ export class Outlet {
     this.#host.persister.add(this.#checkpointSink, writeId(0), encoded, true);
   }
 
-  #encoded(records: readonly unknown[]): Uint8Array[] {
-    return records.map((record) => this.#codec.encodeRecord(record));
+  #encoded(records: readonly unknown[]): Bytes[] {
+    return records.map(
+      (record) => this.#codec.encodeRecordInPieces?.(record) ?? this.#codec.encodeRecord(record),
+    );
   }
 }

@@ -3,12 +3,13 @@
  * sync, and each replica hears when its writes are durable.
  */
 import type { GroupId, WriteId } from "../../core/ids.ts";
+import type { Bytes } from "../../core/pieces.ts";
 import type { Clock, DiskError, Logger } from "../../core/world.ts";
 import type { LogRecord } from "../../storage/log/write-ahead-log.ts";
 
 /** The part of the write-ahead log that the persister uses. */
 export interface Appendable {
-  append(records: readonly LogRecord[], done: (error: DiskError | null) => void): void;
+  append(records: readonly LogRecord<Bytes>[], done: (error: DiskError | null) => void): void;
 }
 
 export interface PersistSink {
@@ -22,7 +23,7 @@ interface Write {
 }
 
 interface Batch {
-  readonly records: LogRecord[];
+  readonly records: LogRecord<Bytes>[];
   readonly writes: Write[];
   bytes: number;
 }
@@ -68,7 +69,7 @@ export class Persister {
   }
 
   /** `checkpoint`: these records describe the group completely; everything the log has of it before is superseded. */
-  add(sink: PersistSink, id: WriteId, records: readonly Uint8Array[], checkpoint = false): void {
+  add(sink: PersistSink, id: WriteId, records: readonly Bytes[], checkpoint = false): void {
     let first = checkpoint;
     for (const bytes of records) {
       this.#open.records.push({ group: sink.group, checkpoint: first, bytes });

@@ -7,6 +7,7 @@ import { ON_HEAP_BYTES } from "../../core/bytes.ts";
 import { Slabs } from "../../core/slabs.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
+import { type Bytes, joined } from "../../core/pieces.ts";
 import type { Address, Peer, Random, Transport, TransportHandlers } from "../../core/world.ts";
 import { formatAddress } from "../../transport/address.ts";
 import {
@@ -324,8 +325,9 @@ class SimulatedLink {
     if (this.#where.list(peer) && this.#state !== "up") this.#dialAnew();
   }
 
-  send(frame: Uint8Array): boolean {
+  send(bytes: Bytes): boolean {
     if (this.#state !== "up") return false;
+    const frame = joined(bytes);
     const { maxFrameBytes, maxQueueBytes } = this.#owner.wire.options;
     invariant(
       frame.length <= maxFrameBytes,

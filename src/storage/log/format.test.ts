@@ -2,6 +2,7 @@ import { crc32 } from "node:zlib";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { groupId } from "../../core/ids.ts";
+import { Pieces } from "../../core/pieces.ts";
 import {
   batchBytes,
   checksumSeed,
@@ -57,6 +58,20 @@ describe("the bytes on the disk do not change from version to version", () => {
       `${header} ${payload} 000000`.replaceAll(" ", ""),
     );
   });
+});
+
+test("records in pieces make the same batch", () => {
+  const place = { segment: 3, offset: 512, sequence: 17 };
+  const property = fc.property(fc.array(anyRecord, { minLength: 1, maxLength: 5 }), (batch) => {
+    const cut = batch.map((record) => {
+      const { bytes } = record;
+      return bytes.length < 8
+        ? record
+        : { ...record, bytes: new Pieces([bytes.slice(0, 7), bytes.slice(7)]) };
+    });
+    expect(hex(...encodeBatch(SEED, place, cut))).toBe(hex(...encodeBatch(SEED, place, batch)));
+  });
+  fc.assert(property, tries(100));
 });
 
 test("whatever is written into a batch is read from it, at its place only", () => {

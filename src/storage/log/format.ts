@@ -9,6 +9,7 @@
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { groupId } from "../../core/ids.ts";
 import type { GroupId } from "../../core/ids.ts";
+import { type Bytes, partsOf, Pieces } from "../../core/pieces.ts";
 import { crc32, crc32OfPart, uninitialized } from "../platform.ts";
 
 export const FORMAT_VERSION = 1;
@@ -33,14 +34,15 @@ const CHECKPOINT_FLAG = 1;
 /** Payloads above this size are handed to the disk as they are, smaller ones are copied together. */
 const COPY_LIMIT = 4096;
 
-export interface LogRecord {
+/** Who appends one may have its bytes in pieces. */
+export interface LogRecord<B extends Bytes = Uint8Array> {
   readonly group: GroupId;
   /**
    * The first record of a full description of its group: everything the log has of the group before it is superseded.
    * The whole description belongs into one append.
    */
   readonly checkpoint: boolean;
-  readonly bytes: Uint8Array;
+  readonly bytes: B;
 }
 
 /** What all checksums of a log start from. `instance`: 32 hex digits, the identity of the data directory. */
@@ -124,22 +126,29 @@ export interface BatchPlace {
 }
 
 /** Bytes that a batch takes in its segment, with the padding after it. */
-export function batchBytes(records: readonly LogRecord[]): number {
+export function batchBytes(records: readonly LogRecord<Bytes>[]): number {
   return align(BATCH_HEADER_BYTES + payloadBytes(records));
 }
 
-function payloadBytes(records: readonly LogRecord[]): number {
+function payloadBytes(records: readonly LogRecord<Bytes>[]): number {
   let bytes = records.length * RECORD_HEADER_BYTES;
   for (const record of records) bytes += record.bytes.length;
   return bytes;
 }
 
+const isCopied = (bytes: Bytes): bytes is Uint8Array =>
+  bytes.length <= COPY_LIMIT && !(bytes instanceof Pieces);
+
 /** The batch in pieces for one write. Large payloads are referred to, not copied. */
-export function encodeBatch(seed: number, place: BatchPlace, records: readonly LogRecord[]): Uint8Array[] {
+export function encodeBatch(
+  seed: number,
+  place: BatchPlace,
+  records: readonly LogRecord<Bytes>[],
+): Uint8Array[] {
   const payload = payloadBytes(records);
   const padding = align(BATCH_HEADER_BYTES + payload) - BATCH_HEADER_BYTES - payload;
   let copied = BATCH_HEADER_BYTES + padding + records.length * RECORD_HEADER_BYTES;
-  for (const { bytes } of records) if (bytes.length <= COPY_LIMIT) copied += bytes.length;
+  for (const { bytes } of records) if (isCopied(bytes)) copied += bytes.length;
 
   const buffer = uninitialized(copied);
   const pieces: Uint8Array[] = [];
@@ -158,13 +167,15 @@ export function encodeBatch(seed: number, place: BatchPlace, records: readonly L
     buffer[offset + 4] = checkpoint ? CHECKPOINT_FLAG : 0;
     putUint32(buffer, offset + 5, bytes.length);
     offset += RECORD_HEADER_BYTES;
-    if (bytes.length <= COPY_LIMIT) {
+    if (isCopied(bytes)) {
       buffer.set(bytes, offset);
       offset += bytes.length;
     } else {
       addCopied(offset);
-      pieces.push(bytes);
-      checksum = crc32(bytes, checksum);
+      for (const part of partsOf(bytes)) {
+        pieces.push(part);
+        checksum = crc32(part, checksum);
+      }
     }
   }
   for (let at = offset; at < copied; at++) buffer[at] = 0;

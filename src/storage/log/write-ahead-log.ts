@@ -11,6 +11,7 @@ import { DiskError } from "../../core/world.ts";
 import type { Clock, Disk, Done, TimerHandle } from "../../core/world.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
+import type { Bytes } from "../../core/pieces.ts";
 import { writeDurably } from "../disk/durable-file.ts";
 import {
   BATCH_HEADER_BYTES,
@@ -70,7 +71,7 @@ const ERASE_RETRY_MS = 1000;
 const MARK_AFTER_MS = 15;
 
 interface Append {
-  readonly records: readonly LogRecord[];
+  readonly records: readonly LogRecord<Bytes>[];
   readonly done: Done;
 }
 
@@ -192,7 +193,7 @@ export class WriteAheadLog {
    * With anything else: it is unknown whether they will be there, and the log has failed for good. Callbacks come in the
    * order of the appends. The bytes must not change until then.
    */
-  append(records: readonly LogRecord[], done: Done): void {
+  append(records: readonly LogRecord<Bytes>[], done: Done): void {
     if (this.#failure !== null || this.#closing !== null) {
       const error = this.#failure ?? new DiskError("io", this.#folder, "the log is closed");
       this.#options.clock.defer(() => done(error));
@@ -312,7 +313,7 @@ export class WriteAheadLog {
     return all;
   }
 
-  #place(batch: readonly Append[], records: readonly LogRecord[]): void {
+  #place(batch: readonly Append[], records: readonly LogRecord<Bytes>[]): void {
     const { position } = this.#current;
     const bytes = batchBytes(records);
     // One that was made when segments were larger is used up: on a full disk there may be no other.
@@ -331,7 +332,7 @@ export class WriteAheadLog {
     });
   }
 
-  #write(batch: readonly Append[], records: readonly LogRecord[], bytes: number): void {
+  #write(batch: readonly Append[], records: readonly LogRecord<Bytes>[], bytes: number): void {
     const segment = this.#current;
     const offset = segment.position;
     const place = { segment: segment.number, offset, sequence: this.#sequence };
@@ -389,7 +390,7 @@ export class WriteAheadLog {
    * A checkpoint counts only once there is a batch behind it: that the last batch of a log is damaged cannot be noticed,
    * and what it superseded must not be gone by then.
    */
-  #noteRecords(records: readonly LogRecord[], segment: number): void {
+  #noteRecords(records: readonly LogRecord<Bytes>[], segment: number): void {
     for (const group of this.#fresh) {
       if (!this.#dropped.has(group)) this.#retention.note(group, true, this.#freshSegment);
     }

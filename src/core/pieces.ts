@@ -1,0 +1,31 @@
+/**
+ * Bytes that do not lie side by side: a frame or a record that refers to its large payloads. A copy of these would cost more than its making:
+ * V8 marks its whole heap for every 64 MiB of array buffers that have lived for a moment.
+ */
+export class Pieces {
+  /** None is empty, and nobody changes them. */
+  readonly parts: readonly Uint8Array[];
+  readonly length: number;
+
+  constructor(parts: readonly Uint8Array[]) {
+    this.parts = parts;
+    this.length = parts.reduce((sum, part) => sum + part.length, 0);
+  }
+}
+
+export type Bytes = Uint8Array | Pieces;
+
+export const partsOf = (bytes: Bytes): readonly Uint8Array[] =>
+  bytes instanceof Pieces ? bytes.parts : [bytes];
+
+/** Side by side: pieces are copied. */
+export function joined(bytes: Bytes): Uint8Array {
+  if (!(bytes instanceof Pieces)) return bytes;
+  const whole = new Uint8Array(bytes.length);
+  let at = 0;
+  for (const part of bytes.parts) {
+    whole.set(part, at);
+    at += part.length;
+  }
+  return whole;
+}
