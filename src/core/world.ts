@@ -86,7 +86,7 @@ export interface Disk {
   /** Durable when done. Removing what is not there is no error. */
   remove(path: string, done: Done): void;
   /** As `remove`, without a sync: the file may be back after a power failure. */
-  discard?(path: string, done: Done): void;
+  discard(path: string, done: Done): void;
   /** Gives a file, or a folder with all that is in it, another path, where nothing is yet. Durable when done. Moving what is not there is no error. */
   move(from: string, to: string, done: Done): void;
   /** Removes a folder with all that is in it. Removing what is not there is no error. */

@@ -30,6 +30,7 @@ export function gateDisk(disk: Disk, clock: SimulatedClock, effect: Effect, writ
     readNow: (path) => disk.readNow(path),
     list: (folder, done) => disk.list(folder, gated(clock, done)),
     remove: (path, done) => effect() && disk.remove(path, gated(clock, done)),
+    discard: (path, done) => effect() && disk.discard(path, gated(clock, done)),
     move: (from, to, done) => effect() && disk.move(from, to, gated(clock, done)),
     removeFolder: (folder, done) => effect() && disk.removeFolder(folder, gated(clock, done)),
     free: (done) => disk.free(gated(clock, done)),

@@ -38,6 +38,20 @@ function survivors(world: SimulatedWorld, pieceBytes: number, pieces: number): s
 }
 
 describe("a power failure", () => {
+  test("a discarded file may be back, a removed one is not", async () => {
+    const outcomes = new Set<string>();
+    for (let seed = 0; seed < 20; seed++) {
+      const { disk, call } = simulatedWorld(seed);
+      for (const name of ["removed", "discarded"])
+        await call((done) => disk.replace(name, filled(1, 1), done));
+      await call((done) => disk.remove("removed", done));
+      await call((done) => disk.discard("discarded", done));
+      disk.crash("power");
+      outcomes.add(disk.paths().join());
+    }
+    expect(outcomes).toEqual(new Set(["", "discarded"]));
+  });
+
   test("what was synced is there, and each later write survives whole, torn, or not at all, for itself", async () => {
     const outcomes = new Set<string>();
     for (let seed = 0; seed < 400; seed++) {

@@ -34,6 +34,8 @@ export class SimulatedDisk implements Disk {
   readonly #openStore: SimulatedDiskOptions["openStore"];
   readonly #onFolderGone: (folder: string) => void;
   readonly #files = new Map<string, SimulatedContent>();
+  /** Removed since names were last synced. */
+  readonly #discarded = new Map<string, SimulatedContent>();
   readonly #crashListeners: ((kind: CrashKind) => void)[] = [];
 
   constructor(options: SimulatedDiskOptions) {
@@ -167,6 +169,16 @@ export class SimulatedDisk implements Disk {
     });
   }
 
+  discard(path: string, done: Done): void {
+    checkPath(path);
+    const take = (): void => {
+      const content = this.#files.get(path);
+      if (content !== undefined) this.#discarded.set(path, content);
+      this.#files.delete(path);
+    };
+    this.#changeNames("remove", done, { leave: take, check: () => null, finish: take, isSynced: false });
+  }
+
   move(from: string, to: string, done: Done): void {
     checkPath(from);
     checkPath(to);
@@ -237,6 +249,9 @@ export class SimulatedDisk implements Disk {
   crash(kind: CrashKind = "power"): void {
     this.#device.crash(kind);
     if (kind === "power") {
+      for (const [path, content] of this.#discarded)
+        if (!this.#files.has(path) && this.#device.random.next() < 0.5) this.#files.set(path, content);
+      this.#discarded.clear();
       for (const content of this.#files.values())
         content.powerFailure(this.#device.random, this.#device.faults);
     }
@@ -327,7 +342,7 @@ export class SimulatedDisk implements Disk {
   #changeNames<T>(
     name: "create" | "replace" | "remove",
     done: Done<T>,
-    operation: Underway & { check(): DiskError | null; finish(): T },
+    operation: Underway & { check(): DiskError | null; finish(): T; isSynced?: false },
   ): void {
     this.#device.began(operation);
     this.#device.after([this.#device.faults.writeLatency, this.#device.faults.syncLatency], () => {
@@ -338,6 +353,7 @@ export class SimulatedDisk implements Disk {
         done(error);
         return;
       }
+      if (operation.isSynced !== false) this.#discarded.clear();
       const value = operation.finish();
       if (!this.#device.crashesAt(`${name}-ended`)) done(null, value);
     });

@@ -153,6 +153,12 @@ export function describeDisk(name: string, makeWorld: () => TestWorld): void {
         expect(await call((done) => disk.list("folder", done))).toEqual([]);
       });
 
+      test("a discarded file is gone, also the second time", async () => {
+        await create("folder/file");
+        for (let i = 0; i < 2; i++) await call((done) => disk.discard("folder/file", done));
+        expect(await call((done) => disk.list("folder", done))).toEqual([]);
+      });
+
       test("a folder is moved with all that is in it, also twice; its name can be used again", async () => {
         for (const path of ["log/1", "log/sub/2", "logbook"]) {
           await call((done) => disk.replace(path, text(path), done));

@@ -152,11 +152,9 @@ describe("the real disk, on a device of its own", () => {
     });
   });
 
-  test("a file that is discarded is gone, also the second time; what cannot be is an error", async () => {
-    const disk = world.disk as NodeDisk;
-    writeFileSync(join(world.root, "file"), "x");
+  test("what cannot be discarded is an error", async () => {
+    const { disk } = world;
     mkdirSync(join(world.root, "folder"));
-    for (let i = 0; i < 2; i++) await world.call((done) => disk.discard("file", done));
     await expect(world.call((done) => disk.discard("folder", done))).rejects.toThrow("folder");
     expect(readdirSync(world.root)).toEqual(["folder"]);
   });

@@ -107,6 +107,7 @@ export function withDisk<W extends TestWorld>(world: W, replaced: (disk: Disk) =
     readNow: (...of) => disk.readNow(...of),
     list: (...of) => disk.list(...of),
     remove: (...of) => disk.remove(...of),
+    discard: (...of) => disk.discard(...of),
     move: (...of) => disk.move(...of),
     removeFolder: (...of) => disk.removeFolder(...of),
     free: (...of) => disk.free(...of),

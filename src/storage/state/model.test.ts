@@ -55,7 +55,7 @@ class Mortal {
       readAll: (path, done) => disk.readAll(path, this.#still(done)),
       readNow: (path) => disk.readNow(path),
       list: (folder, done) => disk.list(folder, this.#still(done)),
-      remove: (path, done) => disk.remove(path, this.#still(done)),
+      discard: (path, done) => disk.discard(path, this.#still(done)),
     };
   }
 

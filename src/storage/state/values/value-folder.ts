@@ -4,7 +4,7 @@ import { DiskError } from "../../../core/world.ts";
 import type { Clock, Disk, Done } from "../../../core/world.ts";
 import type { Reference } from "./reference.ts";
 
-export type ValueDisk = Pick<Disk, "write" | "readAll" | "readNow" | "list" | "remove" | "discard">;
+export type ValueDisk = Pick<Disk, "write" | "readAll" | "readNow" | "list" | "discard">;
 
 /** Beside the files of LevelDB, which does not touch what it does not know: whoever moves or copies the store takes them along. */
 const FOLDER = "state/values";
@@ -86,8 +86,7 @@ export class ValueFolder {
 
   /** Need not be durable: a file that is not on the list goes at the next start. */
   remove(file: number, done: Done): void {
-    if (this.#disk.discard === undefined) this.#disk.remove(pathOf(file), done);
-    else this.#disk.discard(pathOf(file), done);
+    this.#disk.discard(pathOf(file), done);
   }
 }
 
