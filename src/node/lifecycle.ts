@@ -354,7 +354,7 @@ export class Lifecycle {
     running.stop();
     this.#world.clock.defer(() => {
       this.#parts.transport.forgetIdentity();
-      running.state.close(() => running.log.close(() => done()));
+      running.closeStorage(done);
     });
   }
 
@@ -426,7 +426,7 @@ export class Lifecycle {
       this.#parts.channels.close();
       running.stop();
       this.#world.clock.defer(() => {
-        this.#parts.transport.close(() => running.state.close(() => running.log.close(() => done())));
+        this.#parts.transport.close(() => running.closeStorage(done));
       });
     });
   }

@@ -132,13 +132,13 @@ export class Running {
     this.log = log;
     this.state = state;
     this.sizes = sizes;
-    this.persister = new Persister(
-      log,
+    this.persister = new Persister(log, {
       clock,
       logger,
-      (work) => this.loop.turn(work),
-      (error) => host.storageFailed(error),
-    );
+      turn: (work) => this.loop.turn(work),
+      stateLag: () => state.lag,
+      onFailed: (error) => host.storageFailed(error),
+    });
     this.space = new DiskSpace(clock, disk, logger, {
       reserve: () => reserveOf(sizes, state.overlayBytes()),
       relieve: () => {
@@ -329,6 +329,14 @@ export class Running {
     if (lag === null) return;
     for (const { id } of table().catalog.nodes)
       if (id !== this.identity.node && this.isUp(id)) this.send(id, encodeLoadFrame(lag));
+  }
+
+  /** After `stop`. */
+  closeStorage(done: () => void): void {
+    this.state.close(() => {
+      this.persister.close();
+      this.log.close(() => done());
+    });
   }
 
   stop(): void {

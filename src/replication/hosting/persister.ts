@@ -1,8 +1,12 @@
 /**
  * Group commit: the records that all replicas of the node emit in one turn become one append to the shared log, with one
  * sync, and each replica hears when its writes are durable.
+ *
+ * The log takes large values faster than the state stores them. So while the state lags, each append is followed by a pause in proportion
+ * to its size: clients that wait for their answers slow down, instead of filling the memory until writes are refused.
  */
 import type { GroupId, WriteId } from "../../core/ids.ts";
+import type { Millis } from "../../core/machine.ts";
 import type { Bytes } from "../../core/pieces.ts";
 import type { Clock, DiskError, Logger } from "../../core/world.ts";
 import type { LogRecord } from "../../storage/log/write-ahead-log.ts";
@@ -10,6 +14,16 @@ import type { LogRecord } from "../../storage/log/write-ahead-log.ts";
 /** The part of the write-ahead log that the persister uses. */
 export interface Appendable {
   append(records: readonly LogRecord<Bytes>[], done: (error: DiskError | null) => void): void;
+}
+
+export interface PersisterHost {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Does work as a part of a turn, which ends with `flush`. */
+  turn(work: () => void): void;
+  /** As `StateStore.lag`. */
+  stateLag(): number;
+  onFailed(error: DiskError): void;
 }
 
 export interface PersistSink {
@@ -29,33 +43,28 @@ interface Batch {
 }
 
 const RETRY_FULL_MS = 250;
+/** At a lag of 1, the log takes 10 MiB a second. */
+const PAUSE_PER_BYTE: Millis = 100 / (1024 * 1024);
+/** Votes and small writes wait as well. */
+const LONGEST_PAUSE: Millis = 1000;
+/** A flush that ends meanwhile shortens the pause. */
+const PAUSE_STEP: Millis = 25;
 
 const emptyBatch = (): Batch => ({ records: [], writes: [], bytes: 0 });
 
 export class Persister {
   readonly #log: Appendable;
-  readonly #clock: Clock;
-  readonly #logger: Logger;
-  readonly #turn: (work: () => void) => void;
-  readonly #onFailed: (error: DiskError) => void;
+  readonly #host: PersisterHost;
   #open: Batch = emptyBatch();
   /** One append at a time: what comes meanwhile is the next one. So a refused batch never has a later one before it. */
   #inFlight: Batch | null = null;
   #state: "healthy" | "full" | "failed" = "healthy";
+  #isPaused = false;
+  #isClosed = false;
 
-  /** `turn`: does work as a part of a turn, which ends with `flush`. */
-  constructor(
-    log: Appendable,
-    clock: Clock,
-    logger: Logger,
-    turn: (work: () => void) => void,
-    onFailed: (error: DiskError) => void,
-  ) {
+  constructor(log: Appendable, host: PersisterHost) {
     this.#log = log;
-    this.#clock = clock;
-    this.#logger = logger;
-    this.#turn = turn;
-    this.#onFailed = onFailed;
+    this.#host = host;
   }
 
   /** The log has no room: nothing new should be accepted until it has. */
@@ -82,10 +91,16 @@ export class Persister {
   /** Ends the turn: everything added since the last append goes to the log as one batch, as soon as the log is free. */
   flush(): void {
     if (this.#inFlight !== null || this.#state !== "healthy" || this.#open.writes.length === 0) return;
-    this.#append();
+    if (!this.#isPaused) this.#append();
+  }
+
+  /** The log is about to be closed. What it has not been given yet was promised to nobody. */
+  close(): void {
+    this.#isClosed = true;
   }
 
   #append(): void {
+    if (this.#isClosed) return;
     const batch = this.#open;
     this.#open = emptyBatch();
     this.#inFlight = batch;
@@ -95,24 +110,36 @@ export class Persister {
       else if (error.kind === "full") this.#refused(batch, error);
       else {
         this.#state = "failed";
-        this.#onFailed(error);
+        this.#host.onFailed(error);
       }
     });
   }
 
   #succeeded(batch: Batch): void {
-    if (this.#state === "full") this.#logger.info({}, "the disk has free space again: accepting writes");
+    if (this.#state === "full") this.#host.logger.info({}, "the disk has free space again: accepting writes");
     this.#state = "healthy";
+    this.#pauseAfter(batch.bytes, 0);
     // What waited for this write leaves now. Records that came meanwhile follow at the turn's end, after its messages.
-    this.#turn(() => {
+    this.#host.turn(() => {
       for (const { sink, id } of batch.writes) sink.onPersisted(id);
+    });
+  }
+
+  #pauseAfter(bytes: number, waited: Millis): void {
+    const left = Math.min(LONGEST_PAUSE, bytes * PAUSE_PER_BYTE * this.#host.stateLag()) - waited;
+    this.#isPaused = left >= 1;
+    if (!this.#isPaused) return;
+    const step = Math.min(left, PAUSE_STEP);
+    this.#host.clock.setTimer(step, () => {
+      this.#pauseAfter(bytes, waited + step);
+      this.flush();
     });
   }
 
   /** Nothing of the batch was written: it goes back to the front and is tried again, together with what came since. */
   #refused(batch: Batch, error: DiskError): void {
     if (this.#state !== "full") {
-      this.#logger.warn(
+      this.#host.logger.warn(
         { problem: error.message },
         "the disk is full: refusing writes until there is free space",
       );
@@ -122,6 +149,6 @@ export class Persister {
     for (const write of this.#open.writes) batch.writes.push(write);
     batch.bytes += this.#open.bytes;
     this.#open = batch;
-    this.#clock.setTimer(RETRY_FULL_MS, () => this.#append());
+    this.#host.clock.setTimer(RETRY_FULL_MS, () => this.#append());
   }
 }

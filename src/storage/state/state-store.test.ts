@@ -608,6 +608,17 @@ test("a full disk loses nothing: reads go on, and the flush is done when there i
   expect(node.failure).toBeNull();
 });
 
+test("the store lags once more than four flushes wait for it", () => {
+  const node = new TestNode(1, { flushBytes: 10_000 });
+  const records = node.state.openGroup(G1);
+  apply(records, ["s", "a", "x".repeat(39_000)]);
+  expect(node.state.lag).toBe(0);
+  apply(records, ["s", "b", "x".repeat(40_000)]);
+  expect(node.state.lag).toBeCloseTo(1, 1);
+  node.flush();
+  expect(node.state.lag).toBe(0);
+});
+
 test("a disk that is nearly full is not filled up", () => {
   const node = new TestNode(1, { flushAge: 100, reserveBytes: 1000 });
   node.free = 1_000_000;

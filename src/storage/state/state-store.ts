@@ -51,6 +51,8 @@ export interface StateLimits {
 }
 
 const MiB = 1024 * 1024;
+/** In times `flushBytes`: one layer on its way and one that fills, with room for bursts. */
+const USUAL_FLUSHES = 4;
 
 export const STATE_LIMITS: StateLimits = {
   flushBytes: 8 * MiB,
@@ -274,6 +276,11 @@ export class StateStore {
   /** Memory of the changes that are not in the store yet. */
   overlayBytes(): number {
     return this.#flusher.overlayBytes + this.#flusher.flushingBytes;
+  }
+
+  /** 0 while the store keeps up; 1 when twice as much waits for it as may then, 2 at three times, and so on. */
+  get lag(): number {
+    return Math.max(0, this.overlayBytes() / (USUAL_FLUSHES * this.#limits.flushBytes) - 1);
   }
 
   /** The store does not keep up: take no more writes until it does. */
