@@ -214,11 +214,16 @@ describe("a store of LevelDB", () => {
     const table = await readFile(oneOf(names, /\.ldb$/));
     for (const leftover of leftovers) await writeFile(join(folder, leftover), table);
     // While it is written anew, such a table has no end.
+    const cutShort = async (): Promise<void> => {
+      for (const leftover of leftovers) await writeFile(join(folder, leftover), table.subarray(0, 100));
+    };
+    let cut: Promise<void> | undefined;
+    // It is called twice, as a store also opens by itself.
     const opening = vi
       .spyOn(ClassicLevel.prototype, "open")
       .mockImplementation(async function (this: ClassicLevel) {
+        await (cut ??= cutShort());
         opening.mockRestore();
-        for (const leftover of leftovers) await writeFile(join(folder, leftover), table.subarray(0, 100));
         await this.open();
       });
     const store = await new Promise<Store>((done, failed) => {
