@@ -15,6 +15,7 @@ import { ClassicLevel } from "classic-level";
 import type { Snapshot } from "classic-level";
 import { DiskError } from "../../core/world.ts";
 import type { Done, Store, StoreEntry, StoreOperation, StoreRange, StoreSnapshot } from "../../core/world.ts";
+import { mostOpenTables } from "../leveldb/open-tables.ts";
 import { Scrubber } from "../leveldb/scrubber.ts";
 import { TableWatch } from "../leveldb/table-watch.ts";
 import { findDamage, findTornList, noteDamage, tablesInUse } from "../leveldb/verify.ts";
@@ -31,13 +32,12 @@ export interface LevelOptions {
   /** LevelDB's write buffer; up to two of them are in memory. Larger ones make fewer, larger tables. */
   readonly writeBufferBytes: number;
   readonly maxFileBytes: number;
-  readonly maxOpenFiles: number;
   /** The system does not report changes of the tables: only reading them again and again finds damage while the store is open. */
   readonly onUnwatched: (error: Error) => void;
 }
 
 /**
- * Fit for some ten million records: fewer than a thousand table files, and a block cache that is not the whole memory.
+ * Fit for some ten million records, with a block cache that is not the whole memory.
  *
  * Files are small, because each is synced as a whole and the log's next sync waits behind it. The write buffer is not:
  * LevelDB counts every look-up that passes by a table without a hit, and soon merges that table downwards ("seek
@@ -48,7 +48,6 @@ export const LEVEL_DEFAULTS: LevelOptions = {
   cacheBytes: 32 * 1024 * 1024,
   writeBufferBytes: 16 * 1024 * 1024,
   maxFileBytes: 2 * 1024 * 1024,
-  maxOpenFiles: 1000,
   onUnwatched: () => undefined,
 };
 
@@ -103,7 +102,7 @@ async function openVerified(path: string, options: LevelOptions, tables: TableWa
     cacheSize: options.cacheBytes,
     writeBufferSize: Math.min(options.writeBufferBytes, Math.ceil((blocks * bsize) / BUFFER_SHARE)),
     maxFileSize: options.maxFileBytes,
-    maxOpenFiles: options.maxOpenFiles,
+    maxOpenFiles: await mostOpenTables(),
     // What looked like damage may be another process at work. LevelDB takes its lock before it refuses a store that exists, and changes nothing.
     ...(damage === null ? {} : { createIfMissing: false, errorIfExists: true }),
   });
