@@ -118,20 +118,21 @@ export class Persister {
   #succeeded(batch: Batch): void {
     if (this.#state === "full") this.#host.logger.info({}, "the disk has free space again: accepting writes");
     this.#state = "healthy";
-    this.#pauseAfter(batch.bytes, 0);
+    this.#pauseAfter(batch.bytes, this.#host.clock.now());
     // What waited for this write leaves now. Records that came meanwhile follow at the turn's end, after its messages.
     this.#host.turn(() => {
       for (const { sink, id } of batch.writes) sink.onPersisted(id);
     });
   }
 
-  #pauseAfter(bytes: number, waited: Millis): void {
-    const left = Math.min(LONGEST_PAUSE, bytes * PAUSE_PER_BYTE * this.#host.stateLag()) - waited;
+  #pauseAfter(bytes: number, since: Millis): void {
+    const { clock } = this.#host;
+    const left =
+      since + Math.min(LONGEST_PAUSE, bytes * PAUSE_PER_BYTE * this.#host.stateLag()) - clock.now();
     this.#isPaused = left >= 1;
     if (!this.#isPaused) return;
-    const step = Math.min(left, PAUSE_STEP);
-    this.#host.clock.setTimer(step, () => {
-      this.#pauseAfter(bytes, waited + step);
+    clock.setTimer(Math.min(left, PAUSE_STEP), () => {
+      this.#pauseAfter(bytes, since);
       this.flush();
     });
   }
