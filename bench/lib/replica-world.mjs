@@ -34,7 +34,8 @@ export function threeReplicas(sharedPulses, make) {
       pulses: sharedPulses(clock),
       crowd: { size: 1, count: () => 0 },
       frameStart: () => new Uint8Array(0),
-      send: (to, frame) => mail.push([id, to, frame]),
+      // A large frame comes in pieces, which a socket would join.
+      send: (to, frame) => mail.push([id, to, frame.parts ? Buffer.concat(frame.parts) : frame]),
       schedule: (replica) => dirty.add(replica),
       elections: { enter: (candidate) => candidate.campaign() },
       isUp: () => true,

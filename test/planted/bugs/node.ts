@@ -7,7 +7,7 @@ export const NODE_BUGS: readonly PlantedBug[] = [
     breaks: "The node tells its replicas that records are durable when it hands them to the log.",
     file: "src/replication/hosting/persister.ts",
     find: `this.#inFlight = batch;`,
-    replace: `this.#inFlight = batch;\n    for (const { sink, id } of batch.writes.splice(0)) this.#clock.defer(() => sink.onPersisted(id));`,
+    replace: `this.#inFlight = batch;\n    for (const { sink, id } of batch.writes.splice(0)) this.#host.clock.defer(() => sink.onPersisted(id));`,
     scenarios: ["power-failures"],
   },
   {
