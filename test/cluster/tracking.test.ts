@@ -85,8 +85,12 @@ test("node-redis' cache keeps nothing stale: with racing writes, its own, and a 
     for (let round = 0; round < 40; round++) {
       if (round === 20) await leader.signal("SIGKILL");
       await until(async () => (await other.call("SET", "n", "first")) === "+OK", "a leader");
-      await Promise.all([other.call("SET", "n", round), redis.get("n")]);
-      await until(async () => (await redis.get("n")) === `${round}`, "the new value");
+      // A write may fail while leaders change; only an acknowledged one has to be seen.
+      await until(
+        async () => (await Promise.all([other.call("SET", "n", round), redis.get("n")]))[0] === "+OK",
+        "the racing write",
+      );
+      await until(async () => (await redis.get("n")) === `${round}`, "the new value, which is acknowledged");
       await redis.set("n", "own");
       expect([await redis.get("n"), await redis.get("n")]).toEqual(["own", "own"]);
     }
