@@ -9,11 +9,17 @@ export class Pieces {
 
   constructor(parts: readonly Uint8Array[]) {
     this.parts = parts;
-    this.length = parts.reduce((sum, part) => sum + part.length, 0);
+    this.length = lengthOf(parts);
   }
 }
 
 export type Bytes = Uint8Array | Pieces;
+
+export function lengthOf(pieces: readonly Uint8Array[]): number {
+  let length = 0;
+  for (const piece of pieces) length += piece.length;
+  return length;
+}
 
 export const partsOf = (bytes: Bytes): readonly Uint8Array[] =>
   bytes instanceof Pieces ? bytes.parts : [bytes];

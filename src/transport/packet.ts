@@ -9,6 +9,7 @@
  * The body of a `frames` packet is a sequence of (u32 length, frame): one packet carries what one turn had for a peer.
  * Integers are big endian.
  */
+import { lengthOf } from "../core/pieces.ts";
 import { crc32 } from "node:zlib";
 import { CodecError } from "../core/bytes.ts";
 
@@ -40,9 +41,7 @@ export function writeHeader(
   bodyInTarget: number,
   rest?: readonly Uint8Array[],
 ): void {
-  let length = bodyInTarget;
-  if (rest !== undefined) for (const part of rest) length += part.length;
-  writeU32(target, at + 4, length);
+  writeU32(target, at + 4, bodyInTarget + (rest === undefined ? 0 : lengthOf(rest)));
   target[at + 8] = kind;
   let crc = crc32(target.subarray(at + 4, at + HEADER_BYTES + bodyInTarget));
   if (rest !== undefined) for (const part of rest) crc = crc32(part, crc);

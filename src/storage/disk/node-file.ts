@@ -2,12 +2,13 @@
 import * as fs from "node:fs";
 import { performance } from "node:perf_hooks";
 import { nextTick } from "node:process";
+import { lengthOf } from "../../core/pieces.ts";
 import { DiskError } from "../../core/world.ts";
 import type { Done } from "../../core/world.ts";
 import { diskError, syncError, syncOrFullError } from "./disk-errors.ts";
 import type { DurableFile } from "./durable-file.ts";
 import { OperationQueue } from "./operation-queue.ts";
-import { lengthOf, OWN_BYTES, WholeBlocks } from "./whole-blocks.ts";
+import { OWN_BYTES, WholeBlocks } from "./whole-blocks.ts";
 import { WritePace } from "./write-pace.ts";
 
 /**

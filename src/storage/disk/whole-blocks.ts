@@ -6,6 +6,7 @@
  *   │ content ░░▓▓▓▓▓▓▓0000│     ░ remembered   ▓ appended   0 zeros, as before
  *           └── written ───┘
  */
+import { lengthOf } from "../../core/pieces.ts";
 
 /** A multiple of the sector of nearly all disks. */
 export const BLOCK_BYTES = 4096;
@@ -84,10 +85,4 @@ export class WholeBlocks {
       at += piece.length;
     }
   }
-}
-
-export function lengthOf(pieces: readonly Uint8Array[]): number {
-  let length = 0;
-  for (const piece of pieces) length += piece.length;
-  return length;
 }

@@ -278,7 +278,7 @@ export class StateStore {
     return this.#flusher.overlayBytes + this.#flusher.flushingBytes;
   }
 
-  /** 0 while the store keeps up; 1 when twice as much waits for it as may then, 2 at three times, and so on. */
+  /** By how much more than usual waits for the store: 0 while it keeps up, 1 at twice the usual, 2 at three times. */
   get lag(): number {
     return Math.max(0, this.overlayBytes() / (USUAL_FLUSHES * this.#limits.flushBytes) - 1);
   }
