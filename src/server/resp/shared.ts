@@ -18,7 +18,7 @@ export class Shared {
 
   constructor(node: KvorumNode, log: Logger, options: Partial<RespOptions> = {}) {
     this.notifications = new Notifications(node, log);
-    this.tracking = new TrackingTable(node);
     this.options = { ...DEFAULT_OPTIONS, ...options };
+    this.tracking = new TrackingTable(node, this.options);
   }
 }

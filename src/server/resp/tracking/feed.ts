@@ -5,6 +5,7 @@ import type { KvorumNode, WatchHandle } from "../../../node/api.ts";
 
 interface FeedListener {
   changed(keys: readonly Uint8Array[]): void;
+  flushed(): void;
   anyMayHaveChanged(): void;
 }
 
@@ -71,7 +72,7 @@ export class Feed {
         onEvents: (events) => {
           const changes = events.flatMap((event) => event.changes);
           const keys = changes.flatMap((change) => (change.kind === "flush" ? [] : [change.key]));
-          if (keys.length < changes.length) this.#listener.anyMayHaveChanged();
+          if (keys.length < changes.length) this.#listener.flushed();
           else this.#listener.changed(keys);
         },
         onEnd: () => {

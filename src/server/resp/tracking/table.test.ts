@@ -5,6 +5,9 @@ import { type Cache, TrackingTable } from "./table.ts";
 
 const KEY = binaryBytes("k");
 
+/** Room to name three short keys. */
+const LIMITS = { maxSubscriberBytes: 2000 };
+
 async function tracked(mostBytes?: number) {
   const shard = { leader: 1 as number | null, listener: null as WatchListener | null };
   const node = {
@@ -16,21 +19,28 @@ async function tracked(mostBytes?: number) {
       return { close: () => (shard.listener = null) };
     },
   };
-  const table = new TrackingTable(node as unknown as KvorumNode, mostBytes);
-  const heard: (string | null)[] = [];
-  const cache: Cache = {
-    broadcast: () => [],
-    skips: () => false,
-    invalidate: (keys) => void heard.push(...(keys ?? [null])),
-  };
-  table.join(cache, false);
+  const table = new TrackingTable(node as unknown as KvorumNode, LIMITS, mostBytes);
+  const { cache, heard } = joined(table);
   shard.listener!.onStart(0);
   await new Promise((done) => void setImmediate(done));
   return { shard, table, cache, heard };
 }
 
+function joined(table: TrackingTable, keys = "", isBroadcast = false) {
+  const heard: (string | null)[] = [];
+  const cache: Cache = {
+    broadcast: () => [],
+    skips: () => false,
+    invalidate: (stale) => void heard.push(...(stale ?? [null])),
+  };
+  table.join(cache, isBroadcast);
+  for (const key of keys) table.remember(cache, key);
+  return { cache, heard };
+}
+
 test("a gap invalidates everything as it begins and as it ends, and no key is covered in between", async () => {
-  const { shard, table, heard } = await tracked();
+  const { shard, table } = await tracked();
+  const { heard } = joined(table, "", true);
   shard.listener!.onEnd("compacted", "", 9);
   expect(heard).toEqual([null]);
   table.follow();
@@ -41,12 +51,22 @@ test("a gap invalidates everything as it begins and as it ends, and no key is co
 });
 
 test("so does the loss of a leader, once", async () => {
-  const { shard, table, heard } = await tracked();
+  const { shard, table } = await tracked();
+  const { heard } = joined(table, "", true);
   table.follow();
   shard.leader = null;
   table.follow();
   table.follow();
   expect(heard).toEqual([null]);
+});
+
+test("in a gap, clients hear their own keys by name, as long as there is room for all of a client's", async () => {
+  const { shard, table } = await tracked();
+  const clients = ["ab", "bc", "", "a", "d"].map((keys) => joined(table, keys));
+  shard.leader = 2;
+  table.follow();
+  expect(clients.map(({ heard }) => heard)).toEqual([["a", "b"], [null], [], ["a"], [null]]);
+  expect([table.keys, table.items]).toEqual([0, 0]);
 });
 
 test("a full table invalidates its oldest keys, and the last client ends the watch", async () => {

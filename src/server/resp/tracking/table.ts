@@ -1,6 +1,7 @@
 /** Which clients of this node may have cached which keys. Nothing is watched while none of them tracks. */
 import { binaryString } from "../../../core/bytes.ts";
 import type { KvorumNode } from "../../../node/api.ts";
+import type { RespOptions } from "../options.ts";
 import { Feed } from "./feed.ts";
 
 /** Keys are binary strings. */
@@ -13,12 +14,17 @@ export interface Cache {
   invalidate(keys: readonly string[] | null): void;
 }
 
+type Limits = Pick<RespOptions, "maxSubscriberBytes">;
+
 const MOST_BYTES = 64 * 1024 * 1024;
-/** Of one key for one client. */
+/** Keys of this weight are named in one turn, perhaps during an election. */
+const MOST_NAMED_BYTES = 4 * 1024 * 1024;
+/** Of one key for one client; no less than the message that invalidates it. */
 const weightOf = (key: string): number => key.length + 256;
 
 export class TrackingTable {
   readonly #node: KvorumNode;
+  readonly #limits: Limits;
   readonly #mostBytes: number;
   readonly #keysOf = new Map<Cache, Set<string>>();
   readonly #broadcasts = new Set<Cache>();
@@ -28,8 +34,9 @@ export class TrackingTable {
   #mostKeys = 1_000_000;
   #feed: Feed | null = null;
 
-  constructor(node: KvorumNode, mostBytes = MOST_BYTES) {
+  constructor(node: KvorumNode, limits: Limits, mostBytes = MOST_BYTES) {
     this.#node = node;
+    this.#limits = limits;
     this.#mostBytes = mostBytes;
   }
 
@@ -115,11 +122,32 @@ export class TrackingTable {
       cache.invalidate([...new Set(cache.broadcast(keys).filter((key) => !cache.skips(key)))]);
   }
 
+  flushed(): void {
+    for (const cache of this.#forgetAll().keys()) cache.invalidate(null);
+  }
+
+  /**
+   * Names the keys where it can: before 6.4, node-redis does not apply "all keys" to a read under way, and keeps its reply for good.
+   * All clients share the room for names, since they may redirect to one, which too many would disconnect.
+   */
   anyMayHaveChanged(): void {
+    let room = Math.min(MOST_NAMED_BYTES, this.#limits.maxSubscriberBytes / 2);
+    for (const [cache, keys] of this.#forgetAll()) {
+      let weight = 0;
+      for (const key of keys) weight += weightOf(key);
+      const isNamed = weight <= room && !this.#broadcasts.has(cache);
+      if (isNamed) room -= weight;
+      cache.invalidate(isNamed ? [...keys] : null);
+    }
+  }
+
+  /** Returns what was remembered. */
+  #forgetAll(): ReadonlyMap<Cache, ReadonlySet<string>> {
+    const remembered = new Map(this.#keysOf);
+    for (const cache of remembered.keys()) this.#keysOf.set(cache, new Set());
     this.#readers.clear();
     this.#bytes = 0;
-    for (const keys of this.#keysOf.values()) keys.clear();
-    for (const cache of this.#keysOf.keys()) cache.invalidate(null);
+    return remembered;
   }
 
   /** Many at a time: finding the front of a Map takes longer with each deletion. */
