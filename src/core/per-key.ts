@@ -25,7 +25,7 @@ export interface Content extends Legacy {
 /** The change functions of CASPaxos. */
 export interface Interpreter<Command, Result> {
   isRead(command: Command): boolean;
-  /** Has no side effects, since it is repeated after a conflict. Returns `content` itself if nothing has changed. */
+  /** Has no side effects, since it is repeated after a conflict. Returns `content` itself if nothing has to be decided. */
   run(
     key: string,
     content: Content,

@@ -28,6 +28,7 @@ export const lastToken = (content: Content | undefined): number =>
 /** Keeps the header, and none of the indexes. */
 class OneKey implements RecordWriter {
   header: Header | undefined;
+  wasSet = false;
 
   constructor(header: Header | undefined) {
     this.header = header;
@@ -42,7 +43,9 @@ class OneKey implements RecordWriter {
   }
 
   put(space: string, _id: string, value: Uint8Array): void {
-    if (isKeySpace(space)) this.header = value;
+    if (!isKeySpace(space)) return;
+    this.header = value;
+    this.wasSet = true;
   }
 
   delete(space: string): void {
@@ -60,6 +63,9 @@ function bare(operation: Operation): Operation {
   const { envelope: _envelope, ...rest } = operation;
   return rest;
 }
+
+const asksVersion = (operation: Operation): boolean =>
+  callsOf(operation).some(({ spec }) => spec.name === ".version");
 
 const ignore = (): void => undefined;
 
@@ -106,8 +112,12 @@ export class KeyInterpreter implements Interpreter<Operation, Reply> {
     this.#state.version = content.version;
     const each = (run: (operation: Operation) => Reply): readonly Reply[] =>
       operations.map((operation) => this.#host.guard(operation, () => run(operation)));
-    if (content.due > wall && operations.every((operation) => this.isRead(operation)))
-      return { content, results: each((operation) => this.#perform(records, operation)) };
+    if (content.due > wall && operations.every((operation) => this.isRead(operation))) {
+      // The version of an absence is decided like a change. The floor alone differs between nodes, and rises with other keys.
+      const mustDecide = records.header === undefined && operations.some(asksVersion);
+      const results = each((operation) => this.#perform(records, operation));
+      return { content: mustDecide ? { ...content } : content, results };
+    }
 
     const receipts = new Receipts(content.session, reader);
     receipts.tidy(wall, true);
@@ -119,8 +129,9 @@ export class KeyInterpreter implements Interpreter<Operation, Reply> {
 
   #perform(records: OneKey, operation: Operation): Reply {
     const state = this.#state;
-    // An absent key always has the same version: nothing is kept that could tell that it came and went.
-    state.removals.fill(0);
+    // An absent key has the last version that was given out, so WATCH notices that it came and went.
+    const { version } = state;
+    state.noteRemovalOfAll();
     const batch = {
       time: state.logTime,
       seed: 0,
@@ -133,6 +144,7 @@ export class KeyInterpreter implements Interpreter<Operation, Reply> {
     let step = run.next();
     while (step.type === "pause") step = run.next();
     invariant(step.type === "done", "commands on strings load no ranges");
+    if (records.header === undefined && !draft.wasSet) state.version = version;
     records.header = draft.header;
     return step.replies[0]!;
   }

@@ -1,5 +1,6 @@
 /** Whole nodes with a paxos keyspace `p`, in virtual time. */
 import { expect, test } from "vitest";
+import { Failure } from "../../core/reply.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 import { MOST_RECEIPTS, SESSION_IDLE_MS } from "../../data/per-key/receipts.ts";
 import type { CallOptions } from "../../node/api.ts";
@@ -31,6 +32,17 @@ class PaxosStory extends Story {
     const asked = Array.from({ length: count }, (_, i) => this.ask(...command(i)));
     this.until("all answers", () => asked.every(({ done }) => done));
     return asked.map(({ answer }) => answer);
+  }
+
+  /** Sets `p:k` if it has this version. */
+  setsAt(host: string, version: unknown): boolean {
+    const call = commandCall("set", "p:k", "mine");
+    const replies: unknown[] = [];
+    const watched = [{ key: call.args[0]!, version: version as number }];
+    this.host(host).node!.transaction([call], watched, {}, (reply) => replies.push(reply));
+    this.until("the transaction", () => replies.length > 0);
+    expect(replies[0]).not.toBeInstanceOf(Failure);
+    return Array.isArray(replies[0]);
   }
 
   onShard(host: string, name: string, ...args: readonly string[]): unknown {
@@ -80,11 +92,36 @@ test("nothing is left of keys that were only read, deleted or expired, and versi
   const version = story.do("n1", ".version p:k") as number;
   story.do("n2", "del p:k");
   story.do("n3", "set p:never a xx");
+  story.do("n3", ".version p:watched");
   story.many(700, (i) => ["n2", `set p:${i} a px 100`]);
   story.pass(7000);
   expect(story.slots()).toEqual([0, 0, 0]);
   story.do("n3", "set p:k a");
   expect(story.do("n1", ".version p:k")).toBeGreaterThan(version);
+});
+
+test.each([
+  ["deleted", ["set p:k a", "del p:k"], 0],
+  ["expired", ["set p:k a px 10"], 100],
+  ["deleted and forgotten", ["set p:k a", "del p:k"], 12_000],
+])("a key that was watched while absent has changed if it was set and %s", (_, commands, wait) => {
+  const story = new PaxosStory();
+  const version = story.do("n1", ".version p:k");
+  for (const command of commands) story.do("n2", command);
+  story.pass(wait);
+  expect(story.setsAt("n1", version)).toBe(false);
+  expect(story.do("n3", "get p:k")).toBeNull();
+});
+
+test("it has not by commands that leave it absent, nor because other keys were forgotten", () => {
+  const story = new PaxosStory();
+  for (const command of ["set p:other a", "del p:other"]) story.do("n2", command);
+  story.pass(4000);
+  const version = story.do("n1", ".version p:k");
+  for (const command of ["del p:k", "set p:k a xx", "get p:k", ".version p:k"]) story.do("n2", command);
+  story.pass(3000);
+  expect(story.gauge("n1", "forgotten_total")).toBe(1);
+  expect(story.setsAt("n3", version)).toBe(true);
 });
 
 test("a node that was down catches up, and only then are deletions forgotten", () => {
