@@ -64,8 +64,8 @@ function bare(operation: Operation): Operation {
   return rest;
 }
 
-const asksVersion = (operation: Operation): boolean =>
-  callsOf(operation).some(({ spec }) => spec.name === ".version");
+const calls = (operation: Operation, name: string): boolean =>
+  callsOf(operation).some(({ spec }) => spec.name === name);
 
 const ignore = (): void => undefined;
 
@@ -114,7 +114,8 @@ export class KeyInterpreter implements Interpreter<Operation, Reply> {
       operations.map((operation) => this.#host.guard(operation, () => run(operation)));
     if (content.due > wall && operations.every((operation) => this.isRead(operation))) {
       // The version of an absence is decided like a change. The floor alone differs between nodes, and rises with other keys.
-      const mustDecide = records.header === undefined && operations.some(asksVersion);
+      const mustDecide =
+        records.header === undefined && operations.some((operation) => calls(operation, ".version"));
       const results = each((operation) => this.#perform(records, operation));
       return { content: mustDecide ? { ...content } : content, results };
     }
@@ -144,7 +145,9 @@ export class KeyInterpreter implements Interpreter<Operation, Reply> {
     let step = run.next();
     while (step.type === "pause") step = run.next();
     invariant(step.type === "done", "commands on strings load no ranges");
-    if (records.header === undefined && !draft.wasSet) state.version = version;
+    // What leaves the key absent is no change for WATCH. But a restore raises the floor of versions that way.
+    if (records.header === undefined && !draft.wasSet && !calls(operation, ".restore"))
+      state.version = version;
     records.header = draft.header;
     return step.replies[0]!;
   }
