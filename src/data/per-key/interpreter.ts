@@ -64,7 +64,7 @@ function bare(operation: Operation): Operation {
   return rest;
 }
 
-const calls = (operation: Operation, name: string): boolean =>
+const hasCall = (operation: Operation, name: string): boolean =>
   callsOf(operation).some(({ spec }) => spec.name === name);
 
 const ignore = (): void => undefined;
@@ -115,7 +115,7 @@ export class KeyInterpreter implements Interpreter<Operation, Reply> {
     if (content.due > wall && operations.every((operation) => this.isRead(operation))) {
       // The version of an absence is decided like a change. The floor alone differs between nodes, and rises with other keys.
       const mustDecide =
-        records.header === undefined && operations.some((operation) => calls(operation, ".version"));
+        records.header === undefined && operations.some((operation) => hasCall(operation, ".version"));
       const results = each((operation) => this.#perform(records, operation));
       return { content: mustDecide ? { ...content } : content, results };
     }
@@ -130,8 +130,8 @@ export class KeyInterpreter implements Interpreter<Operation, Reply> {
 
   #perform(records: OneKey, operation: Operation): Reply {
     const state = this.#state;
-    // An absent key has the last version that was given out, so WATCH notices that it came and went.
     const { version } = state;
+    // An absent key has the last version that was given out, so WATCH notices that it came and went.
     state.noteRemovalOfAll();
     const batch = {
       time: state.logTime,
@@ -146,7 +146,7 @@ export class KeyInterpreter implements Interpreter<Operation, Reply> {
     while (step.type === "pause") step = run.next();
     invariant(step.type === "done", "commands on strings load no ranges");
     // What leaves the key absent is no change for WATCH. But a restore raises the floor of versions that way.
-    if (records.header === undefined && !draft.wasSet && !calls(operation, ".restore"))
+    if (records.header === undefined && !draft.wasSet && !hasCall(operation, ".restore"))
       state.version = version;
     records.header = draft.header;
     return step.replies[0]!;

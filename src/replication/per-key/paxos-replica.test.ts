@@ -113,7 +113,7 @@ test.each([
   expect(story.do("n3", "get p:k")).toBeNull();
 });
 
-test("it has not by commands that leave it absent, nor because other keys were forgotten", () => {
+test("a watched key is not changed by commands that leave it absent, nor by forgetting other keys", () => {
   const story = new PaxosStory();
   for (const command of ["set p:other a", "del p:other"]) story.do("n2", command);
   story.pass(4000);
