@@ -1,16 +1,31 @@
-/** Planting takes minutes; that a bug has lost its place in the source, or never was caught, should be known in seconds. */
+/** Says within seconds, in every gate, that a bug has lost its place in the source or has no record. */
 import { expect, test } from "vitest";
 import { PLANTED_BUGS } from "./bugs.ts";
-import { recordOf } from "./catches.ts";
-import { patched } from "./harness.ts";
+import { readCatches } from "./catches.ts";
+import { locate } from "./locate.ts";
+import { sampleOf } from "./sample.ts";
+import { withSwitches } from "./schemata.ts";
+import { readSources } from "./sources.ts";
+import { checkSyntax } from "./syntax.ts";
 
-test.each(PLANTED_BUGS)("$name can be planted in $file, and was caught", (bug) => {
-  expect(patched(process.cwd(), bug)).toContain(bug.replace);
-  expect(recordOf(bug).seed).toBeGreaterThan(0);
+const SOURCES = readSources();
+
+test("every bug can be planted", () => {
+  const patched = withSwitches(PLANTED_BUGS, SOURCES);
+  expect(() => patched.forEach((text, path) => checkSyntax(path, text))).not.toThrow();
 });
 
-test("each has a name and a place of its own", () => {
-  const distinct = (of: (bug: (typeof PLANTED_BUGS)[number]) => string) => new Set(PLANTED_BUGS.map(of)).size;
-  expect(distinct(({ name }) => name)).toBe(PLANTED_BUGS.length);
-  expect(distinct((bug) => patched(process.cwd(), bug))).toBe(PLANTED_BUGS.length);
+test("every bug has a name and a change of its own", () => {
+  const changes = PLANTED_BUGS.map((bug) => {
+    const { source, start, end } = locate(bug, SOURCES);
+    return [source.path, start, end, bug.replace].join();
+  });
+  expect(new Set(changes).size).toBe(PLANTED_BUGS.length);
+  expect(new Set(PLANTED_BUGS.map(({ name }) => name)).size).toBe(PLANTED_BUGS.length);
+});
+
+test("every bug has a record, and the gate has a sample", () => {
+  const catches = readCatches();
+  expect(Object.keys(catches), "run `npm run planted`").toEqual(PLANTED_BUGS.map(({ name }) => name));
+  expect(sampleOf(PLANTED_BUGS, catches).length).toBeGreaterThan(5);
 });

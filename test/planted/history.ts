@@ -1,27 +1,20 @@
-/** One process that runs histories of a test build: what the harness starts. */
-import { runScenario, type ScenarioName } from "./scenarios.ts";
+/** What the tests and the process that runs their histories say to each other. */
+import type { ScenarioName } from "./scenarios.ts";
 
-export interface Run {
+export interface History {
   readonly scenario: ScenarioName;
   readonly seed: number;
-  readonly problems: readonly string[];
-  readonly milliseconds: number;
 }
 
-/** Runs the seeds in turn until one of them finds something; says of each what became of it, one line of JSON each. */
-export function runHistories(scenario: ScenarioName, seeds: readonly number[]): void {
-  for (const seed of seeds) {
-    const before = performance.now();
-    let problems: readonly string[];
-    try {
-      problems = runScenario(scenario, seed);
-    } catch (error) {
-      problems = [
-        `the simulation broke: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`,
-      ];
-    }
-    const run: Run = { scenario, seed, problems, milliseconds: Math.round(performance.now() - before) };
-    process.stdout.write(`${JSON.stringify(run)}\n`);
-    if (problems.length > 0) return;
-  }
+export interface Request extends History {
+  /** The name of the bug to switch on; null for the control, which has none. */
+  readonly bug: string | null;
 }
+
+export type Outcome =
+  /** `problems` is what the checkers found. */
+  | { readonly type: "judged"; readonly problems: readonly string[]; readonly cpuMs: number }
+  /** The bug's replacement names something that is not there. */
+  | { readonly type: "stale"; readonly error: string }
+  /** The history used up its processor time or memory. */
+  | { readonly type: "aborted"; readonly reason: string };

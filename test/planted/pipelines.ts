@@ -1,6 +1,7 @@
 /**
- * Histories of clients that pipeline through the RESP door of simulated nodes, its connections unchanged: several requests
- * at once on one connection, and as many replies, which belong to the requests by their order alone.
+ * Histories of clients that pipeline through the RESP door of simulated nodes, its connections unchanged:
+ * several requests at once on one connection, and as many replies, which belong to the requests by their
+ * order alone.
  */
 import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";

@@ -1,68 +1,75 @@
 /**
- * The checkers are proven: planted bugs are caught, and without them the same histories are clean. The gate plants one bug
- * for each checker, the soak all of them.
+ * The checkers are proven: planted bugs are caught, and without them the same histories are clean. The gate
+ * plants a sample, the soak all of them. All run in one process, which switches from bug to bug.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { extent, seeds } from "../extent.ts";
+import { fullOf } from "./brief.ts";
 import { PLANTED_BUGS } from "./bugs.ts";
-import { checkersOf, oneForEachChecker, recordOf } from "./catches.ts";
-import { runIn, TestBuilds } from "./harness.ts";
-import type { Run } from "./history.ts";
-import type { ScenarioName } from "./scenarios.ts";
+import { buildWorker } from "./build.ts";
+import { readCatches, recordOf } from "./catches.ts";
+import type { History } from "./history.ts";
+import { hunt, runControl, runWithBug } from "./hunt.ts";
+import { sampleOf } from "./sample.ts";
+import { readSources } from "./sources.ts";
+import { WorkerProcess } from "./worker-process.ts";
 
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-
-const BUGS = extent({ gate: oneForEachChecker(PLANTED_BUGS), soak: PLANTED_BUGS });
-/** A change elsewhere moves every history: a bug that escapes at its recorded seed is looked for at so many others. */
-const MORE_SEEDS = extent({ gate: 20, soak: 300 });
-/** So many histories take their time on a busy machine. */
-const LIMIT_MS = 1_800_000;
+const CATCHES = readCatches();
+const BUGS = extent({ gate: sampleOf(PLANTED_BUGS, CATCHES), soak: PLANTED_BUGS });
+/** A change of the node moves every history. A bug that its recorded seed misses gets so many others. */
+const MAX_FURTHER_SEEDS = 20;
 
 let folder: string;
-let builds: TestBuilds;
-let planted: ReadonlyMap<string, string>;
-beforeAll(() => {
+let runner: WorkerProcess | undefined;
+beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), "kvorum-planted-"));
-  builds = new TestBuilds(ROOT, folder);
-  planted = builds.plant(BUGS);
+  runner = new WorkerProcess(await buildWorker(BUGS, readSources(), folder));
 });
-afterAll(() => rmSync(folder, { recursive: true }));
-
-describe("planted bugs", () => {
-  test.concurrent.each(BUGS)(
-    "$name is caught",
-    async (bug) => {
-      const { scenario, seed } = recordOf(bug);
-      const others = seeds(MORE_SEEDS).filter((other) => other !== seed);
-      const runs = await runIn(planted.get(bug.name)!, scenario, [seed, ...others]);
-      const last = runs.at(-1)!;
-      expect(
-        last.problems,
-        `It escaped ${runs.length} histories of ${scenario}. npm run planted -- ${bug.name} looks further, and records it anew.`,
-      ).not.toEqual([]);
-    },
-    LIMIT_MS,
-  );
+afterAll(() => {
+  runner?.stop();
+  rmSync(folder, { recursive: true });
 });
 
-describe("without a bug", () => {
-  const histories = new Map<ScenarioName, Set<number>>();
-  for (const bug of BUGS) {
-    const { scenario, seed } = recordOf(bug);
-    histories.set(scenario, (histories.get(scenario) ?? new Set()).add(seed));
-  }
-  test.concurrent.each([...histories])(
-    "histories of %s are clean",
-    async (scenario, numbers) => {
-      const runs = await runIn(builds.plain, scenario, [...numbers]);
-      const dirty = runs.filter((run: Run) => run.problems.length > 0);
-      expect(dirty.map((run) => [run.seed, checkersOf(run.problems), run.problems])).toEqual([]);
-      expect(runs).toHaveLength(numbers.size);
-    },
-    LIMIT_MS,
-  );
+/** Bugs that have recorded the same history share its control. */
+const groups = new Map<string, { readonly history: History; readonly bugs: string[] }>();
+for (const { name } of BUGS) {
+  const history = recordOf(CATCHES, name);
+  const title = `${history.scenario}, seed ${history.seed}`;
+  if (!groups.has(title)) groups.set(title, { history, bugs: [] });
+  groups.get(title)!.bugs.push(name);
+}
+
+describe.each([...groups])("planted bugs in %s", (_, { history, bugs }) => {
+  // A hook, so that the control also runs when a filter chooses one bug.
+  afterAll(() => runControl(runner!, history));
+
+  test.each(bugs)("%s is caught", async (bug) => {
+    const isCaught = (await runWithBug(runner!, bug, history)) !== null || (await searchOn(bug, history));
+    expect(
+      isCaught,
+      `${bug} escaped its recorded seed and ${MAX_FURTHER_SEEDS} more; \`npm run planted\` searches further`,
+    ).toBe(true);
+  });
 });
+
+async function searchOn(bug: string, recorded: History): Promise<boolean> {
+  const scenario = fullOf(recorded.scenario);
+  const further = seeds(MAX_FURTHER_SEEDS + 1)
+    .filter((seed) => scenario !== recorded.scenario || seed !== recorded.seed)
+    .slice(0, MAX_FURTHER_SEEDS);
+  const found = await hunt(
+    runner!,
+    bug,
+    further.map((seed) => ({ scenario, seed })),
+  );
+  if (found === null) return false;
+  // Not through the console, whose output some reporters show only for tests that fail.
+  process.stderr.write(
+    `planted bug ${bug}: recorded seed ${recorded.seed} missed, caught by seed ${found.seed} ` +
+      `after ${further.indexOf(found.seed) + 1} more; run \`npm run planted\`\n`,
+  );
+  return true;
+}

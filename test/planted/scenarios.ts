@@ -1,6 +1,6 @@
 /**
- * Where planted bugs are caught: simulated histories as data. Each is made for a kind of bug: shorter than those of a
- * soak, with faults that come thick and fast.
+ * Where planted bugs are caught: simulated histories as data. Each is made for a kind of bug: shorter than
+ * those of a soak, with faults that come thick and fast.
  */
 import { FuzzCluster as ActiveFuzz } from "../../src/protocols/active/fuzz.testkit.ts";
 import { FuzzCluster as ChainFuzz } from "../../src/protocols/chain/fuzz.testkit.ts";
@@ -21,6 +21,7 @@ import { type SimulationOptions, simulate } from "../../src/sim/simulate.ts";
 import { SimulatedRandom } from "../../src/sim/simulated-random.ts";
 import { PaxosFuzz } from "../../src/protocols/paxos/fuzz.testkit.ts";
 import type { WorkloadName } from "../../src/sim/workloads/workloads.ts";
+import { BRIEF, BRIEF_SHARE, fullOf } from "./brief.ts";
 import { runPipelines } from "./pipelines.ts";
 import { runTwoLeaders, type TwoLeaders } from "./two-leaders.ts";
 
@@ -54,7 +55,7 @@ const SHORT_LOGS = { compactAtBytes: 800, compactForcedAtBytes: 1500, snapshotCh
 const SLOW_DISKS = { syncLatency: { min: 5, max: 60 } };
 const PARTITIONS = ["isolate", "halves", "one-way", "bridge", "ring"] as const satisfies FaultName[];
 const CRASHES = ["crash", "power-off", "blackout", "crash-at-boundary"] as const satisfies FaultName[];
-/** A leader that has lost its followers learns it late, and others are elected soon: there are two for a while. */
+/** A leader learns late that it has lost its followers, who soon elect another: there are two for a while. */
 const OVERLAP = { electionTimeoutMin: 150, electionTimeoutMax: 1000, heartbeatInterval: 50 };
 const USUAL = {
   nodes: 3,
@@ -138,7 +139,8 @@ const SCENARIOS = {
   "power-failures": {
     ...USUAL,
     meaning:
-      "power failures of all machines, which then come back at different times; slow disks that lose almost all that was not synced",
+      "power failures of all machines, which then come back at different times; " +
+      "slow disks that lose almost all that was not synced",
     clients: 8,
     duration: 7000,
     faults: ["blackout", "blackout", "power-off"],
@@ -308,7 +310,8 @@ const SCENARIOS = {
   "own-acks": {
     ...USUAL,
     meaning:
-      "a keyspace whose writes wait for the primary alone, unless they ask for all, as each of these does; partitions, crashes",
+      "a keyspace whose writes wait for the primary alone, unless they ask for all, " +
+      "as each of these does; partitions, crashes",
     replication: "primary",
     ack: "primary",
     callAck: "all",
@@ -471,6 +474,7 @@ const isTwoLeaders = (name: ScenarioName): name is TwoLeadersName => Object.hasO
 /** `raft`, `primary`, `chain`, `active`: the fuzzer of the protocol. */
 export type ScenarioName =
   | keyof typeof SCENARIOS
+  | `brief: ${keyof typeof SCENARIOS}`
   | TwoLeadersName
   | `story: ${MergingStory | DamageStory}`
   | "members"
@@ -496,16 +500,26 @@ const storyOf = (name: ScenarioName): MergingStory | DamageStory | null =>
 const isDamage = (story: MergingStory | DamageStory): story is DamageStory =>
   Object.hasOwn(DAMAGE_STORIES, story);
 
+/** The cheaper form of a scenario, if it has one. */
+export function briefOf(name: ScenarioName): ScenarioName | null {
+  return Object.hasOwn(SCENARIOS, name) ? (`${BRIEF}${name}` as ScenarioName) : null;
+}
+
+function scenarioOf(name: ScenarioName): Scenario {
+  const full: Scenario = SCENARIOS[fullOf(name) as keyof typeof SCENARIOS];
+  return name === fullOf(name) ? full : { ...full, duration: full.duration * BRIEF_SHARE };
+}
+
 export function describeScenario(name: ScenarioName): string {
   if (name === "proofs") return "the fuzzer of a ledger's proofs, against the definitions of RFC 6962";
   if (isFuzzer(name)) return "the fuzzer of the protocol alone, with the invariants of its specification";
   if (name === "members")
-    return "five nodes without clients, looked at while one dies, a link is cut one way, and one stands still";
+    return "five nodes without clients, while one dies, a link is cut one way, and one stands still";
   if (name === "pipelines")
     return "clients that pipeline through the RESP door of simulated nodes, on uneven links";
   const story = storyOf(name);
   if (story !== null) return (isDamage(story) ? DAMAGE_STORIES[story] : MERGING_STORIES[story]).meaning;
-  return isTwoLeaders(name) ? TWO_LEADERS[name].meaning : SCENARIOS[name as keyof typeof SCENARIOS].meaning;
+  return isTwoLeaders(name) ? TWO_LEADERS[name].meaning : scenarioOf(name).meaning;
 }
 
 /** Runs one history. What is wrong with it, in sentences. */
@@ -516,7 +530,7 @@ export function runScenario(name: ScenarioName, seed: number): readonly string[]
   if (isTwoLeaders(name)) return runTwoLeaders(TWO_LEADERS[name], seed);
   const story = storyOf(name);
   if (story !== null) return isDamage(story) ? tryDamageStory(story, seed) : tryMergingStory(story, seed);
-  const scenario: Scenario = SCENARIOS[name as keyof typeof SCENARIOS];
+  const scenario = scenarioOf(name);
   const {
     nodes,
     workload,

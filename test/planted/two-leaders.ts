@@ -1,6 +1,7 @@
 /**
- * Histories in which one shard has two leaders for a moment: its leader gets into trouble again and again, is read from all
- * the same, and meanwhile others write. What must not be is that it answers with what was overwritten.
+ * Histories in which one shard has two leaders for a moment: its leader gets into trouble again and again, is
+ * read from all the same, and meanwhile others write. What must not be is that it answers with what was
+ * overwritten.
  */
 import { ERRORS } from "../../src/core/errors.ts";
 import { Failure } from "../../src/core/reply.ts";

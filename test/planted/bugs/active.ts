@@ -1,14 +1,13 @@
 /** Bugs of active replication. */
 import type { PlantedBug } from "../bug.ts";
 
-const ACTIVE = "src/protocols/active";
 const scenarios = ["active"] as const;
 
 export const ACTIVE_BUGS: readonly PlantedBug[] = [
   {
     name: "executed-before-a-majority",
     breaks: "A uniform write is executed as soon as one disk has it.",
-    file: `${ACTIVE}/commit.ts`,
+    file: "commit.ts",
     find: " && !isUniform(r.log.at(index + 1))",
     replace: "",
     scenarios,
@@ -16,7 +15,7 @@ export const ACTIVE_BUGS: readonly PlantedBug[] = [
   {
     name: "first-answer-of-a-lone-member",
     breaks: "A member answers a write that has reached nobody else.",
-    file: `${ACTIVE}/commit.ts`,
+    file: "commit.ts",
     find: "Math.min(own, loggedByMajority(r))",
     replace: "own",
     scenarios,
@@ -24,7 +23,7 @@ export const ACTIVE_BUGS: readonly PlantedBug[] = [
   {
     name: "lasting-write-gets-first-answer",
     breaks: "A write that asks for a majority is answered like all others.",
-    file: `${ACTIVE}/front-end.ts`,
+    file: "front-end.ts",
     find: ' || ack !== "primary"',
     replace: "",
     scenarios,
@@ -32,7 +31,7 @@ export const ACTIVE_BUGS: readonly PlantedBug[] = [
   {
     name: "member-announces-before-sync",
     breaks: "A member tells the others that it has entries which are not durable yet.",
-    file: `${ACTIVE}/commit.ts`,
+    file: "commit.ts",
     find: "const match = r.out.durableIndex;",
     replace: "const match = r.log.lastIndex;",
     scenarios,
@@ -40,7 +39,7 @@ export const ACTIVE_BUGS: readonly PlantedBug[] = [
   {
     name: "second-answer-counts",
     breaks: "A front end passes on every answer, not only the first.",
-    file: `${ACTIVE}/open-requests.ts`,
+    file: "open-requests.ts",
     find: "open.isAnswered = true;",
     replace: "",
     scenarios,
@@ -48,7 +47,7 @@ export const ACTIVE_BUGS: readonly PlantedBug[] = [
   {
     name: "open-proposal-is-passed",
     breaks: "A request is delivered although an open one may still get a lower priority.",
-    file: `${ACTIVE}/agreed.ts`,
+    file: "agreed.ts",
     find: "return first.priority - 1;",
     replace: "return clock;",
     scenarios,
@@ -56,7 +55,7 @@ export const ACTIVE_BUGS: readonly PlantedBug[] = [
   {
     name: "priority-of-a-minority",
     breaks: "A priority is agreed before a majority has proposed one.",
-    file: `${ACTIVE}/agreed.ts`,
+    file: "agreed.ts",
     find: "if (poll.length * 2 <= this.#voices.length) return;",
     replace: "",
     scenarios,
@@ -64,7 +63,7 @@ export const ACTIVE_BUGS: readonly PlantedBug[] = [
   {
     name: "lowest-priority-is-agreed",
     breaks: "The lowest proposal becomes the priority.",
-    file: `${ACTIVE}/agreed.ts`,
+    file: "agreed.ts",
     find: "Math.max(this.#lastAgreed, ...poll)",
     replace: "Math.max(this.#lastAgreed, Math.min(...poll))",
     scenarios,
@@ -72,7 +71,7 @@ export const ACTIVE_BUGS: readonly PlantedBug[] = [
   {
     name: "restarted-member-keeps-its-term",
     breaks: "A member that has forgotten what it said goes on in the same multicast.",
-    file: `${ACTIVE}/terms.ts`,
+    file: "terms.ts",
     find: "if (term === r.forgottenTerm) {",
     replace: "if (term < 0) {",
     scenarios,
@@ -80,7 +79,7 @@ export const ACTIVE_BUGS: readonly PlantedBug[] = [
   {
     name: "first-member-skips-takeover",
     breaks: "The first member begins a term with its own log, though others may be ahead.",
-    file: `${ACTIVE}/terms.ts`,
+    file: "terms.ts",
     find: "if (view.epoch > r.epoch) r.reign = null;",
     replace: "",
     scenarios,
@@ -88,7 +87,7 @@ export const ACTIVE_BUGS: readonly PlantedBug[] = [
   {
     name: "read-skips-the-order",
     breaks: "Every member reads as if it were the sequencer.",
-    file: `${ACTIVE}/front-end.ts`,
+    file: "front-end.ts",
     find: 'if (r.reign !== null && r.options.order === "sequencer")',
     replace: "if (r.isMember)",
     scenarios,
@@ -96,7 +95,7 @@ export const ACTIVE_BUGS: readonly PlantedBug[] = [
   {
     name: "overtaken-write-is-executed",
     breaks: "A write that its front end has refused at a barrier is executed all the same.",
-    file: `${ACTIVE}/delivery.ts`,
+    file: "delivery.ts",
     find: "if (barriers < present.barriers &&",
     replace: "if (barriers < 0 &&",
     scenarios,
@@ -104,7 +103,7 @@ export const ACTIVE_BUGS: readonly PlantedBug[] = [
   {
     name: "fed-entries-are-appended-again",
     breaks: "A member appends from the order what it was fed already.",
-    file: `${ACTIVE}/delivery.ts`,
+    file: "delivery.ts",
     find: "if (lacking > 0) append(r, backlog.slice(-lacking));",
     replace: "append(r, [...backlog]);",
     scenarios,

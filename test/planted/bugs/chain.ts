@@ -1,14 +1,13 @@
 /** Bugs of chain replication. */
 import type { PlantedBug } from "../bug.ts";
 
-const CHAIN = "src/protocols/chain";
 const scenarios = ["chain"] as const;
 
 export const CHAIN_BUGS: readonly PlantedBug[] = [
   {
     name: "tail-commits-alone",
     breaks: "The tail commits what it has durably itself, whatever those before it have.",
-    file: `${CHAIN}/commit.ts`,
+    file: "commit.ts",
     find: `(r.view!.established ? r.held : r.commitIndex)`,
     replace: `(r.view!.established ? r.out.durableIndex : r.commitIndex)`,
     scenarios,
@@ -16,7 +15,7 @@ export const CHAIN_BUGS: readonly PlantedBug[] = [
   {
     name: "chain-commits-before-established",
     breaks: "A chain commits in a view that is not established yet.",
-    file: `${CHAIN}/commit.ts`,
+    file: "commit.ts",
     find: `(r.view!.established ? r.held : r.commitIndex)`,
     replace: `r.held`,
     scenarios,
@@ -24,7 +23,7 @@ export const CHAIN_BUGS: readonly PlantedBug[] = [
   {
     name: "own-disk-passed-over",
     breaks: "A member passes on what those before it have durably, and does not wait for its own disk.",
-    file: `${CHAIN}/link.ts`,
+    file: "link.ts",
     find: `return Math.min(this.heldBefore, index);`,
     replace: `return Math.min(this.heldBefore, this.log.lastIndex);`,
     scenarios,
@@ -32,7 +31,7 @@ export const CHAIN_BUGS: readonly PlantedBug[] = [
   {
     name: "dirty-read-served-as-clean",
     breaks: "A member with unfinished writes answers a read from its state, and does not ask the tail.",
-    file: `${CHAIN}/reads.ts`,
+    file: "reads.ts",
     find: `r.commitIndex === r.log.lastIndex ||`,
     replace: `r.commitIndex > 0 ||`,
     scenarios,
@@ -40,7 +39,7 @@ export const CHAIN_BUGS: readonly PlantedBug[] = [
   {
     name: "clean-read-before-linked",
     breaks: "A member whose log may lack something answers reads of keys that nothing in it changes.",
-    file: `${CHAIN}/reads.ts`,
+    file: "reads.ts",
     find: `clean === r.log.lastIndex && r.isMember && r.isLinked && r.view!.established`,
     replace: `clean === r.log.lastIndex && r.view !== null`,
     scenarios,
@@ -48,7 +47,7 @@ export const CHAIN_BUGS: readonly PlantedBug[] = [
   {
     name: "unfinished-write-overlooked",
     breaks: "A member reads a key from its state though an unfinished write changes it.",
-    file: "src/replication/log/unfinished.ts",
+    file: "unfinished.ts",
     find: `(this.#changes.get(key) ?? 0) <= applied`,
     replace: `(this.#changes.get(key) ?? 0) >= 0`,
     scenarios: ["chains"],
@@ -56,7 +55,7 @@ export const CHAIN_BUGS: readonly PlantedBug[] = [
   {
     name: "restarted-tail-knows-too-little",
     breaks: "A tail that has restarted says what is committed before it has learnt it again.",
-    file: `${CHAIN}/commit.ts`,
+    file: "commit.ts",
     find: `r.joinedAt !== null && r.commitIndex >= r.joinedAt`,
     replace: `r.joinedAt !== null`,
     scenarios,
@@ -64,7 +63,7 @@ export const CHAIN_BUGS: readonly PlantedBug[] = [
   {
     name: "chain-learner-not-counted",
     breaks: "After a learner was reported, entries are committed without it.",
-    file: `${CHAIN}/link.ts`,
+    file: "link.ts",
     find: `    for (const learner of this.tended.counted) index = Math.min(index, this.peers.get(learner)?.match ?? 0);
 `,
     replace: "",
@@ -73,7 +72,7 @@ export const CHAIN_BUGS: readonly PlantedBug[] = [
   {
     name: "chain-enters-earlier-view",
     breaks: "A member goes back to a view that it hears of late, and has left behind.",
-    file: `${CHAIN}/view.ts`,
+    file: "view.ts",
     find: `if (view.epoch < r.epoch) return;`,
     replace: `if (view.epoch < r.epoch - 1) return;`,
     scenarios,
@@ -81,7 +80,7 @@ export const CHAIN_BUGS: readonly PlantedBug[] = [
   {
     name: "earlier-head-is-heard",
     breaks: "A member goes on with what it was sent before the head restarted.",
-    file: `${CHAIN}/chain.ts`,
+    file: "chain.ts",
     find: `  if (m.term < r.term) return;
 `,
     replace: "",
@@ -90,7 +89,7 @@ export const CHAIN_BUGS: readonly PlantedBug[] = [
   {
     name: "restarted-member-is-not-told",
     breaks: "A member that restarts is not told again what those before it have durably.",
-    file: `${CHAIN}/commit.ts`,
+    file: "commit.ts",
     find: `  if (m.round > 0) r.repeats = true;
 `,
     replace: "",

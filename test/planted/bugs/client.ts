@@ -6,7 +6,7 @@ export const CLIENT_BUGS: readonly PlantedBug[] = [
     name: "read-ignores-the-session",
     breaks:
       "A sequential read is served by whatever the replica has applied, though the client has seen more.",
-    file: "src/replication/log/reads.ts",
+    file: "reads.ts",
     find: `const index = indexOf(request.atLeast);`,
     replace: `const index = 0 * indexOf(request.atLeast);`,
     scenarios: ["stale-reads"],
@@ -15,7 +15,7 @@ export const CLIENT_BUGS: readonly PlantedBug[] = [
     name: "staleness-unbounded",
     breaks:
       "A replica serves a stale read with a bound without asking when it last confirmed with its leader.",
-    file: "src/replication/log/ordered-replica.ts",
+    file: "ordered-replica.ts",
     find: `return this.#host.clock.now() - this.freshAt > maxStaleness;`,
     replace: `return this.#host.clock.now() - this.freshAt > maxStaleness + 60_000;`,
     scenarios: ["stale-reads"],
@@ -23,7 +23,7 @@ export const CLIENT_BUGS: readonly PlantedBug[] = [
   {
     name: "reads-renew-themselves",
     breaks: "A replica that has just served a stale read takes its state to be as fresh as that.",
-    file: "src/replication/log/reads.ts",
+    file: "reads.ts",
     find: `if (asked !== null && !clean) this.#freshAt = Math.max(this.#freshAt, asked);`,
     replace: `this.#freshAt = this.#host.clock.now() + 0 * (asked ?? 0);`,
     scenarios: ["stale-reads"],
@@ -31,7 +31,7 @@ export const CLIENT_BUGS: readonly PlantedBug[] = [
   {
     name: "client-forgets-what-it-saw",
     breaks: "The client does not note how far the log was from which an answer came.",
-    file: "src/client/machine/machine.ts",
+    file: "machine.ts",
     find: `if (seen !== null) call.lane.note(seen);`,
     replace: `if (seen !== null && call.spec.write) call.lane.note(0);`,
     scenarios: ["stale-reads"],
@@ -39,7 +39,7 @@ export const CLIENT_BUGS: readonly PlantedBug[] = [
   {
     name: "doubtful-write-in-a-new-session",
     breaks: "A write of unknown outcome whose session has expired is sent again under a new session.",
-    file: "src/client/machine/outcome.ts",
+    file: "outcome.ts",
     find: `if (repetition === "exactly-once" && othersUnresolved) {`,
     replace: `if (repetition === "exactly-once" && othersUnresolved && message === "") {`,
     scenarios: ["retries"],
@@ -47,7 +47,7 @@ export const CLIENT_BUGS: readonly PlantedBug[] = [
   {
     name: "lost-attempt-forgotten",
     breaks: "The client takes a write for refused although an earlier attempt of it may have been done.",
-    file: "src/client/machine/machine.ts",
+    file: "machine.ts",
     find: `if (!verdict.error.definite) call.lost++;`,
     replace: `if (!verdict.error.definite && call.spec.repetition === "read") call.lost++;`,
     scenarios: ["retries"],
@@ -55,7 +55,7 @@ export const CLIENT_BUGS: readonly PlantedBug[] = [
   {
     name: "repetition-gets-a-new-number",
     breaks: "The client numbers a write anew each time it sends it.",
-    file: "src/client/machine/machine.ts",
+    file: "machine.ts",
     find: `    const attempt = ++this.#lastAttempt;`,
     replace: `    if (call.session !== null && call.failures > 0) call.sequence = call.session.take();
     const attempt = ++this.#lastAttempt;`,

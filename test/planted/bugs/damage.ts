@@ -5,7 +5,7 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
   {
     name: "heals-without-asking",
     breaks: "A damaged node gives up what it has without asking whether the others have it.",
-    file: "src/node/cluster/healing.ts",
+    file: "healing.ts",
     find: `const missing = obstacle(answers);`,
     replace: `const missing = answers.length > 9 ? obstacle(answers) : null;`,
     scenarios: ["story: two-damaged"],
@@ -13,7 +13,7 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
   {
     name: "wrong-replica-serves-on",
     breaks: "A replica that was found to be wrong goes on answering until its node can heal.",
-    file: "src/node/wiring/cluster.ts",
+    file: "cluster.ts",
     find: `replica.fail(problem);`,
     replace: `world.log.debug({ group: replica.group }, "wrong");`,
     scenarios: ["story: still-needed"],
@@ -21,7 +21,7 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
   {
     name: "digest-skips-a-space",
     breaks: "What replicas compare leaves out the members of sets and the fields of hashes.",
-    file: "src/node/cluster/record-digest.ts",
+    file: "record-digest.ts",
     find: `this.#writer.binary(space);`,
     replace: `if (space.startsWith("e")) return;\n    this.#writer.binary(space);`,
     scenarios: ["story: lost-member"],

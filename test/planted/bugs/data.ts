@@ -6,15 +6,15 @@ export const DATA_BUGS: readonly PlantedBug[] = [
     name: "expiry-by-local-clock",
     breaks:
       "A read that meets a value which has expired by its node's clock does not wait until the log says so too.",
-    file: "src/data/apply.ts",
-    find: `context.early > 0 ? { type: "early", time: context.early } : { type: "done", reply };`,
-    replace: `context.early < 0 ? { type: "early", time: context.early } : { type: "done", reply };`,
+    file: "apply.ts",
+    find: `context.early > 0 ? { type: "early", time: context.early } : { type: "done", reply }`,
+    replace: `context.early < 0 ? { type: "early", time: context.early } : { type: "done", reply }`,
     scenarios: ["expiry"],
   },
   {
     name: "expiry-when-the-log-says-so",
     breaks: "A read shows values that have expired for as long as no log entry has a later time.",
-    file: "src/data/apply.ts",
+    file: "apply.ts",
     find: `context.beginRead(now);`,
     replace: `context.beginRead(0);`,
     scenarios: ["expiry-on-time"],
@@ -22,7 +22,7 @@ export const DATA_BUGS: readonly PlantedBug[] = [
   {
     name: "old-expiry-stays",
     breaks: "A value that is written without an expiry keeps that of the value it replaces.",
-    file: "src/data/keys.ts",
+    file: "keys.ts",
     find: `const header = newHeader(STRING, context.version, expiry, value.length);`,
     replace: `const kept = expiry === 0 && old !== undefined ? expireAt(old) : expiry;
   const header = newHeader(STRING, context.version, kept, value.length);`,
@@ -31,7 +31,7 @@ export const DATA_BUGS: readonly PlantedBug[] = [
   {
     name: "watch-not-checked",
     breaks: "EXEC does not look whether a watched key has changed: compare-and-set decides by a stale value.",
-    file: "src/data/apply.ts",
+    file: "apply.ts",
     find: `if (atStart && !this.#unchanged(operation.watched)) {`,
     replace: `if (atStart && !this.#unchanged(operation.watched.slice(1))) {`,
     scenarios: ["partitions"],
@@ -39,7 +39,7 @@ export const DATA_BUGS: readonly PlantedBug[] = [
   {
     name: "setnx-forgets-the-condition",
     breaks: "SETNX says that the key exists, and sets it all the same.",
-    file: "src/data/strings.ts",
+    file: "strings.ts",
     find: `if (findKeyToReplace(records, context, key) !== undefined) return 0;
   storeString(records, context, key, undefined, value, 0);
   return 1;`,
@@ -51,7 +51,7 @@ export const DATA_BUGS: readonly PlantedBug[] = [
   {
     name: "transaction-in-pieces",
     breaks: "The commands of a transaction are ordered one by one: others come between them.",
-    file: "src/node/requests/requests.ts",
+    file: "requests.ts",
     find: `if (groups.length === 1) this.#submit(groups[0]!, transaction, true, options, answered);`,
     replace: `const replies = [];
     const next = () => {
@@ -68,7 +68,7 @@ export const DATA_BUGS: readonly PlantedBug[] = [
   {
     name: "transaction-loses-its-end",
     breaks: "The last write of a longer transaction is not done.",
-    file: "src/data/apply.ts",
+    file: "apply.ts",
     find: `this.#collected.push(this.#reply);`,
     replace: `this.#collected.push(this.#reply);
       if (this.#collected.length === 3 && operation.calls[3]?.spec.access === "write") this.#collected.push(null);`,
@@ -77,7 +77,7 @@ export const DATA_BUGS: readonly PlantedBug[] = [
   {
     name: "repeat-done-again",
     breaks: "What a session sends again is done again: its replies are remembered and never looked for.",
-    file: "src/data/remembered.ts",
+    file: "remembered.ts",
     find: `return remembered === undefined ? undefined : decodeKept(remembered, 0);`,
     replace: `return remembered === undefined || sequence > 1 ? undefined : decodeKept(remembered, 0);`,
     scenarios: ["retries"],
@@ -85,7 +85,7 @@ export const DATA_BUGS: readonly PlantedBug[] = [
   {
     name: "acknowledged-done-again",
     breaks: "What a session has acknowledged is forgotten, and done again when a late repetition comes.",
-    file: "src/data/remembered.ts",
+    file: "remembered.ts",
     find: `if (sequence < acknowledged) return ACKNOWLEDGED;`,
     replace: `if (sequence < 0) return ACKNOWLEDGED;`,
     scenarios: ["retries"],
@@ -93,7 +93,7 @@ export const DATA_BUGS: readonly PlantedBug[] = [
   {
     name: "snapshot-without-replies",
     breaks: "A snapshot has the sessions and not the replies that they remember.",
-    file: "src/storage/state/snapshot-export.ts",
+    file: "snapshot-export.ts",
     find: `writer.add(space, idOf(key), value);`,
     replace: `if (!space.startsWith("r")) writer.add(space, idOf(key), value);`,
     scenarios: ["retries", "snapshots"],
@@ -101,7 +101,7 @@ export const DATA_BUGS: readonly PlantedBug[] = [
   {
     name: "watch-skips-an-event",
     breaks: "A watch that is resumed begins one event too late.",
-    file: "src/data/history.ts",
+    file: "history.ts",
     find: `if (event.revision <= revision) continue;`,
     replace: `if (event.revision <= revision + 1 && revision > 0) continue;`,
     scenarios: ["watching"],
@@ -109,7 +109,7 @@ export const DATA_BUGS: readonly PlantedBug[] = [
   {
     name: "compaction-unnoticed",
     breaks: "The history forgets its oldest events, and does not say so.",
-    file: "src/data/history.ts",
+    file: "history.ts",
     find: `this.#start = Math.max(this.#start, varintAt(bytes, this.#head + 4));`,
     replace: `varintAt(bytes, this.#head + 4);`,
     scenarios: ["watching"],
@@ -117,7 +117,7 @@ export const DATA_BUGS: readonly PlantedBug[] = [
   {
     name: "restored-history-is-whole",
     breaks: "After a restart or a snapshot, the empty history claims to know everything that ever happened.",
-    file: "src/data/shard-state.ts",
+    file: "shard-state.ts",
     find: `state.history.begin(state.version);`,
     replace: ``,
     scenarios: ["watching"],

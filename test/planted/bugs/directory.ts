@@ -5,7 +5,7 @@ export const DIRECTORY_BUGS: readonly PlantedBug[] = [
   {
     name: "move-does-not-wait-for-the-owner",
     breaks: "A move gives the key to its next owner before the old one has released it.",
-    file: "src/data/directory/tenures.ts",
+    file: "tenures.ts",
     find: `recall(directory, held, target?.lease);`,
     replace: `vacate(directory, held);`,
     scenarios: ["directory"],
@@ -13,7 +13,7 @@ export const DIRECTORY_BUGS: readonly PlantedBug[] = [
   {
     name: "successor-ends-the-old-lease",
     breaks: "A server that joins under a name in use takes the keys of a process that may still run.",
-    file: "src/data/directory/servers.ts",
+    file: "servers.ts",
     find: `setStatus(directory, old, "replaced");`,
     replace: `endLeases(directory, [old]);`,
     scenarios: ["directory"],
@@ -21,7 +21,7 @@ export const DIRECTORY_BUGS: readonly PlantedBug[] = [
   {
     name: "confirmed-state-is-handed-on",
     breaks: "The state that a dead server began with goes to the next owner as if it were current.",
-    file: "src/client/directory/server-lease.ts",
+    file: "server-lease.ts",
     find: `if (hasState || dueIn`,
     replace: `if (dueIn`,
     scenarios: ["directory"],
@@ -29,7 +29,7 @@ export const DIRECTORY_BUGS: readonly PlantedBug[] = [
   {
     name: "sharer-passes-the-fence",
     breaks: "An owner of a shared key can write.",
-    file: "src/data/directory/views.ts",
+    file: "views.ts",
     find: `if (tenure.owners === 1) return OK;`,
     replace: `if (tenure.owners >= 1) return OK;`,
     scenarios: ["directory"],
@@ -37,7 +37,7 @@ export const DIRECTORY_BUGS: readonly PlantedBug[] = [
   {
     name: "owner-trusts-its-timers",
     breaks: "After a pause an owner serves until its timers have caught up.",
-    file: "src/client/directory/member.ts",
+    file: "member.ts",
     find: `"held" && holding.lease.isHeld() ?`,
     replace: `"held" ?`,
     scenarios: ["directory"],

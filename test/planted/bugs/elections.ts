@@ -1,13 +1,11 @@
 /** Bugs of elections, terms and leases. */
 import type { PlantedBug } from "../bug.ts";
 
-const RAFT = "src/protocols/raft";
-
 export const ELECTION_BUGS: readonly PlantedBug[] = [
   {
     name: "vote-not-persisted",
     breaks: "A vote is forgotten by a restart, so that a node can vote twice in one term.",
-    file: `${RAFT}/replica.ts`,
+    file: "replica.ts",
     find: `this.out.recordState({ type: "hard-state", term, vote, life });`,
     replace: `this.out.recordState({ type: "hard-state", term, vote: null, life });`,
     scenarios: ["raft"],
@@ -15,7 +13,7 @@ export const ELECTION_BUGS: readonly PlantedBug[] = [
   {
     name: "vote-before-sync",
     breaks: "A vote is sent before it is durable.",
-    file: `${RAFT}/election.ts`,
+    file: "election.ts",
     find: `r.out.sendAfterState(from, { type: "vote-response", term: r.term, pre: false, granted });`,
     replace: `r.out.send(from, { type: "vote-response", term: r.term, pre: false, granted });`,
     scenarios: ["raft"],
@@ -23,7 +21,7 @@ export const ELECTION_BUGS: readonly PlantedBug[] = [
   {
     name: "two-votes-in-one-term",
     breaks: "A node votes for everybody who asks, as long as it hears no leader.",
-    file: `${RAFT}/election.ts`,
+    file: "election.ts",
     find: `const free = r.vote === from || (r.vote === null && r.leader === null);`,
     replace: `const free = r.leader === null;`,
     scenarios: ["elections", "raft"],
@@ -31,7 +29,7 @@ export const ELECTION_BUGS: readonly PlantedBug[] = [
   {
     name: "vote-without-log-check",
     breaks: "A vote is given to a candidate whose log lacks committed entries (5.4.1).",
-    file: "src/protocols/ordered/log.ts",
+    file: "log.ts",
     find: `return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.lastIndex);`,
     replace: `return lastTerm + lastIndex >= 0;`,
     scenarios: ["partitions"],
@@ -39,7 +37,7 @@ export const ELECTION_BUGS: readonly PlantedBug[] = [
   {
     name: "log-check-by-length",
     breaks: "The longer log counts as the more complete one, whatever its last term is.",
-    file: "src/protocols/ordered/log.ts",
+    file: "log.ts",
     find: `return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.lastIndex);`,
     replace: `return lastTerm >= 0 && lastIndex >= this.lastIndex;`,
     scenarios: ["raft", "elections"],
@@ -47,7 +45,7 @@ export const ELECTION_BUGS: readonly PlantedBug[] = [
   {
     name: "term-not-persisted",
     breaks: "A node that learns of a newer term answers in it before the term is durable.",
-    file: `${RAFT}/follower.ts`,
+    file: "follower.ts",
     find: `r.out.sendAfterState(from, {
     type: "heartbeat-response",`,
     replace: `r.out.send(from, {
@@ -57,7 +55,7 @@ export const ELECTION_BUGS: readonly PlantedBug[] = [
   {
     name: "stale-leader-accepted",
     breaks: "A message of a leader of an older term is taken as if it were of the present one.",
-    file: `${RAFT}/raft.ts`,
+    file: "raft.ts",
     find: `if (m.term < r.term) r.out.sendAfterState(from, { type: "stale-term", term: r.term });`,
     replace: `if (m.term < r.term && m.type === "append") onAppend(r, from, { ...m, term: r.term });`,
     scenarios: ["partitions"],
@@ -65,7 +63,7 @@ export const ELECTION_BUGS: readonly PlantedBug[] = [
   {
     name: "figure-8",
     breaks: "An entry of an earlier term is committed by counting replicas (5.4.2, figure 8).",
-    file: `${RAFT}/leader.ts`,
+    file: "leader.ts",
     find: `if (index <= r.commitIndex || r.log.termAt(index) !== r.term) return;`,
     replace: `if (index <= r.commitIndex) return;`,
     scenarios: ["raft"],
@@ -73,7 +71,7 @@ export const ELECTION_BUGS: readonly PlantedBug[] = [
   {
     name: "leader-serves-too-early",
     breaks: "A new leader answers reads before it has committed an entry of its own term (6.4).",
-    file: `${RAFT}/replica.ts`,
+    file: "replica.ts",
     find: `return this.lead !== null && this.commitIndex >= this.lead.termStart;`,
     replace: `return this.lead !== null;`,
     scenarios: ["partitions"],
@@ -81,7 +79,7 @@ export const ELECTION_BUGS: readonly PlantedBug[] = [
   {
     name: "read-index-not-confirmed",
     breaks: "A read is served without asking a quorum whether the leader is still one.",
-    file: `${RAFT}/reads.ts`,
+    file: "reads.ts",
     find: `if (batch === null || lead.confirmedRound < batch.round) return;`,
     replace: `if (batch === null) return;`,
     scenarios: ["cut-off-leader-without-lease"],
@@ -90,7 +88,7 @@ export const ELECTION_BUGS: readonly PlantedBug[] = [
     name: "lease-after-a-pause",
     breaks:
       "A lease is judged by unanswered rounds, not by the clock: a leader that was stopped serves by one that has run out.",
-    file: `${RAFT}/reads.ts`,
+    file: "reads.ts",
     find: `return r.now < until ? until : null;`,
     replace: `return lead.roundTimes.length < 4 ? Number.MAX_SAFE_INTEGER : null;`,
     scenarios: ["paused-leader"],
@@ -98,7 +96,7 @@ export const ELECTION_BUGS: readonly PlantedBug[] = [
   {
     name: "lease-too-long",
     breaks: "A lease lasts three election timeouts, though others may be elected after one.",
-    file: `${RAFT}/reads.ts`,
+    file: "reads.ts",
     find: `const end = lead.confirmedAt + r.options.electionTimeoutMin * (1 - r.options.maxClockDrift);`,
     replace: `const end = lead.confirmedAt + r.options.electionTimeoutMin * 3;`,
     scenarios: ["cut-off-leader"],
@@ -106,7 +104,7 @@ export const ELECTION_BUGS: readonly PlantedBug[] = [
   {
     name: "lease-from-the-answer",
     breaks: "A lease counts from when a quorum answered, not from when it was asked.",
-    file: `${RAFT}/replication.ts`,
+    file: "replication.ts",
     find: `lead.confirmedAt = lead.roundTimes[at]!;`,
     replace: `lead.confirmedAt = r.now;`,
     scenarios: ["cut-off-leader-far-away"],
@@ -114,7 +112,7 @@ export const ELECTION_BUGS: readonly PlantedBug[] = [
   {
     name: "lease-during-transfer",
     breaks: "A leader goes on serving by its lease while it hands its leadership over.",
-    file: `${RAFT}/reads.ts`,
+    file: "reads.ts",
     find: `const until = Math.min(end, lead.transfer?.readyAt ?? Infinity);`,
     replace: `const until = end;`,
     scenarios: ["raft"],
@@ -122,7 +120,7 @@ export const ELECTION_BUGS: readonly PlantedBug[] = [
   {
     name: "transfer-does-not-wait",
     breaks: "A leadership is handed over while leases that were promised still run.",
-    file: `${RAFT}/transfer.ts`,
+    file: "transfer.ts",
     find: `const readyAt = Math.max(r.now, lead.leasePromisedUntil);`,
     replace: `const readyAt = r.now;`,
     scenarios: ["raft"],
@@ -130,7 +128,7 @@ export const ELECTION_BUGS: readonly PlantedBug[] = [
   {
     name: "term-unchanged-by-campaign",
     breaks: "A candidate campaigns in the term that it is in already.",
-    file: `${RAFT}/election.ts`,
+    file: "election.ts",
     find: `r.selfVoteWrite = r.setHardState(r.term + 1, r.id);`,
     replace: `r.vote = null;\n  r.selfVoteWrite = r.setHardState(Math.max(r.term, 1), r.id);`,
     scenarios: ["partitions"],
@@ -138,7 +136,7 @@ export const ELECTION_BUGS: readonly PlantedBug[] = [
   {
     name: "minority-elects",
     breaks: "Half of the voters are enough to elect a leader and to commit.",
-    file: `${RAFT}/quorum.ts`,
+    file: "quorum.ts",
     find: `return Math.floor(count / 2) + 1;`,
     replace: `return Math.max(1, Math.floor(count / 2));`,
     scenarios: ["partitions", "partitions"],
@@ -146,7 +144,7 @@ export const ELECTION_BUGS: readonly PlantedBug[] = [
   {
     name: "lease-of-a-sleeper",
     breaks: "A leader that wakes up takes its lease for fresh, though it has heard nobody while it slept.",
-    file: `${RAFT}/sleep.ts`,
+    file: "sleep.ts",
     find: `for (const progress of lead.progress.values()) progress.lastHeard = r.now;`,
     replace: `for (const progress of lead.progress.values()) progress.lastHeard = lead.confirmedAt = r.now;`,
     scenarios: ["raft"],
@@ -154,7 +152,7 @@ export const ELECTION_BUGS: readonly PlantedBug[] = [
   {
     name: "sleeps-without-its-leader",
     breaks: "A follower that sleeps does not wake when the node of its leader is gone.",
-    file: `${RAFT}/raft.ts`,
+    file: "raft.ts",
     find: `else if (r.leader === input.peer && r.role === "follower") onLeaderUnreachable(r);`,
     replace: `else if (r.leader === input.peer && r.role === "follower" && !r.asleep) onLeaderUnreachable(r);`,
     scenarios: ["raft"],
@@ -162,7 +160,7 @@ export const ELECTION_BUGS: readonly PlantedBug[] = [
   {
     name: "sleeps-over-what-it-lacks",
     breaks: "A follower falls asleep although it does not have all that is committed.",
-    file: `${RAFT}/follower.ts`,
+    file: "follower.ts",
     find: `if (r.log.lastIndex !== m.commit || r.matchedIndex < m.commit || r.appliedIndex < m.commit) return;`,
     replace: `if (r.log.lastIndex > m.commit) return;`,
     scenarios: ["raft"],

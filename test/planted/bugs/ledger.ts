@@ -5,7 +5,7 @@ export const LEDGER_BUGS: readonly PlantedBug[] = [
   {
     name: "chain-skips-within-an-append",
     breaks: "Entries of one append are all bound to the entry before the first.",
-    file: "src/data/ledger/ledger.ts",
+    file: "ledger.ts",
     find: `const hash = entryHash(index, time, previous, data);`,
     replace: `const hash = entryHash(index, time, (previous = this.#last), data);`,
     scenarios: ["ledgers"],
@@ -13,7 +13,7 @@ export const LEDGER_BUGS: readonly PlantedBug[] = [
   {
     name: "append-at-a-later-size",
     breaks: "IFSIZE lets an append through although others have appended meanwhile.",
-    file: "src/data/ledger/commands.ts",
+    file: "commands.ts",
     find: `ifSize !== ledger.size`,
     replace: `ifSize > ledger.size`,
     scenarios: ["ledgers"],
@@ -21,7 +21,7 @@ export const LEDGER_BUGS: readonly PlantedBug[] = [
   {
     name: "append-tells-the-first-index",
     breaks: "An append of several entries answers the index of the first with the hash of the last.",
-    file: "src/data/ledger/commands.ts",
+    file: "commands.ts",
     find: `ledger.size + values.length - 1,`,
     replace: `ledger.size,`,
     scenarios: ["ledgers"],
@@ -29,7 +29,7 @@ export const LEDGER_BUGS: readonly PlantedBug[] = [
   {
     name: "time-is-not-hashed",
     breaks: "An entry's time can be changed unseen.",
-    file: "src/data/ledger/hashes.ts",
+    file: "hashes.ts",
     find: `writeU64(input, TIME_AT, time);`,
     replace: `writeU64(input, TIME_AT, 0);`,
     scenarios: ["proofs"],
@@ -37,7 +37,7 @@ export const LEDGER_BUGS: readonly PlantedBug[] = [
   {
     name: "nodes-hashed-as-leaves",
     breaks: "An inner node can pass for an entry.",
-    file: "src/data/ledger/hashes.ts",
+    file: "hashes.ts",
     find: `pair[0] = 1;`,
     replace: `pair[0] = 0;`,
     scenarios: ["proofs"],
@@ -45,7 +45,7 @@ export const LEDGER_BUGS: readonly PlantedBug[] = [
   {
     name: "any-past-is-consistent",
     breaks: "A consistency proof is not held against the earlier root.",
-    file: "src/data/ledger/merkle.ts",
+    file: "merkle.ts",
     find: `sameBytes(before, old.root) &&`,
     replace: `true &&`,
     scenarios: ["proofs"],
@@ -53,7 +53,7 @@ export const LEDGER_BUGS: readonly PlantedBug[] = [
   {
     name: "entry-beyond-the-head",
     breaks: "The root alone proves any entry past the end.",
-    file: "src/data/ledger/merkle.ts",
+    file: "merkle.ts",
     find: `to === from || to > tree.size`,
     replace: `to === from`,
     scenarios: ["proofs"],
@@ -61,7 +61,7 @@ export const LEDGER_BUGS: readonly PlantedBug[] = [
   {
     name: "stored-tree-is-not-checked",
     breaks: "A replica does not notice a damaged inner node.",
-    file: "src/data/ledger/ledger.ts",
+    file: "ledger.ts",
     find: `!sameHashes(addLeaf(peaks, index, last), hashes)`,
     replace: `!addLeaf(peaks, index, last)`,
     scenarios: ["proofs"],

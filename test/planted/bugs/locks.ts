@@ -5,7 +5,7 @@ export const LOCK_BUGS: readonly PlantedBug[] = [
   {
     name: "fence-takes-any-token",
     breaks: "A fence holds while anybody has the lock, whoever it is.",
-    file: "src/data/locks/commands.ts",
+    file: "commands.ts",
     find: `lock.holder(token) === undefined ? fenced`,
     replace: `lock.root.holders === 0 ? fenced`,
     scenarios: ["leases"],
@@ -13,15 +13,15 @@ export const LOCK_BUGS: readonly PlantedBug[] = [
   {
     name: "fence-is-no-guard",
     breaks: "A stale fence fails, and the write beside it is done all the same.",
-    file: "src/data/locks/commands.ts",
-    find: `guard: true,`,
-    replace: `guard: false,`,
+    file: "perform.ts",
+    find: `spec.guard`,
+    replace: `spec.guard && spec.name !== "lock.check"`,
     scenarios: ["leases"],
   },
   {
     name: "one-permit-too-many",
     breaks: "A semaphore admits one holder more than it has permits.",
-    file: "src/data/locks/lock.ts",
+    file: "lock.ts",
     find: `holders < permits &&`,
     replace: `holders < permits + Math.sign(permits - 1) &&`,
     scenarios: ["leases"],
@@ -29,7 +29,7 @@ export const LOCK_BUGS: readonly PlantedBug[] = [
   {
     name: "reader-joins-a-writer",
     breaks: "A shared claim is granted beside an exclusive holder.",
-    file: "src/data/locks/lock.ts",
+    file: "lock.ts",
     find: `this.#claim(first)!.permits === permits`,
     replace: `this.#claim(first)!.permits <= permits`,
     scenarios: ["leases"],
@@ -37,7 +37,7 @@ export const LOCK_BUGS: readonly PlantedBug[] = [
   {
     name: "waiter-loses-its-place",
     breaks: "A waiter who asks again goes to the end of the line.",
-    file: "src/data/locks/commands.ts",
+    file: "commands.ts",
     find: `let own = lock.claimOf(owner);`,
     replace: `let own = lock.claimOf(owner); if (own?.granted === 0) { lock.remove(own); own = undefined; }`,
     scenarios: ["leases"],
@@ -45,7 +45,7 @@ export const LOCK_BUGS: readonly PlantedBug[] = [
   {
     name: "renewal-extends-nothing",
     breaks: "A renewal is confirmed, and the lease ends when it would have.",
-    file: "src/data/locks/commands.ts",
+    file: "commands.ts",
     find: `lock.extend(own, ttl);`,
     replace: `void ttl;`,
     scenarios: ["leases"],
@@ -53,15 +53,15 @@ export const LOCK_BUGS: readonly PlantedBug[] = [
   {
     name: "grant-by-a-primary-alone",
     breaks: "A lock is granted before any backup knows it, and again after a failover.",
-    file: "src/data/locks/commands.ts",
-    find: `lasting: true,`,
-    replace: `lasting: false,`,
+    file: "batch.ts",
+    find: `? operation.spec.lasting`,
+    replace: `? operation.spec.lasting && operation.spec.event !== "g lock"`,
     scenarios: ["leases-of-a-primary"],
   },
   {
     name: "lease-counted-from-the-reply",
     breaks: "An owner counts its lease from the reply, however long that was under way.",
-    file: "src/client/locks/lease-keeper.ts",
+    file: "lease-keeper.ts",
     find: `this.#validUntil = sentAt + this.#trusted;`,
     replace: `this.#validUntil = clock.now() + this.#trusted;`,
     scenarios: ["leases"],
@@ -69,7 +69,7 @@ export const LOCK_BUGS: readonly PlantedBug[] = [
   {
     name: "lease-without-a-margin",
     breaks: "An owner relies on all of its lease, though its clock may be slow.",
-    file: "src/client/locks/lease-keeper.ts",
+    file: "lease-keeper.ts",
     find: `terms.margin ?? terms.ttl / 10`,
     replace: `terms.margin ?? 0`,
     scenarios: ["leases"],
@@ -77,7 +77,7 @@ export const LOCK_BUGS: readonly PlantedBug[] = [
   {
     name: "paused-owner-trusts-its-timers",
     breaks: "After a pause, an owner believes in its lease until a timer says otherwise.",
-    file: "src/client/locks/lease-keeper.ts",
+    file: "lease-keeper.ts",
     find: `this.#driver.clock.now() >= this.#validUntil`,
     replace: `this.#validUntil < 0`,
     scenarios: ["leases"],

@@ -5,7 +5,7 @@ export const MERGING_BUGS: readonly PlantedBug[] = [
   {
     name: "stamp-from-the-clock",
     breaks: "A write is stamped by the machine's clock alone: after a jump it stands below what was seen.",
-    file: "src/data/merging/meta.ts",
+    file: "meta.ts",
     find: `this.clock = tick(this.clock, now);`,
     replace: `this.clock = tick(clockOf(this.clock.node), now);`,
     scenarios: ["story: jumped-clock"],
@@ -13,7 +13,7 @@ export const MERGING_BUGS: readonly PlantedBug[] = [
   {
     name: "adopted-too-early",
     breaks: "A replica takes over what another one knows before it has got what the other has.",
-    file: "src/protocols/merging/anti-entropy.ts",
+    file: "anti-entropy.ts",
     find: `      session.context = message.context;
 `,
     replace: `      session.context = message.context;
@@ -24,7 +24,7 @@ export const MERGING_BUGS: readonly PlantedBug[] = [
   {
     name: "leaf-keeps-the-removed",
     breaks: "The leaf of the tree does not change when an item is removed.",
-    file: "src/data/merging/items.ts",
+    file: "items.ts",
     find: `      this.#noteInTree(held, NO_ENTRY);
 `,
     replace: "",
@@ -33,7 +33,7 @@ export const MERGING_BUGS: readonly PlantedBug[] = [
   {
     name: "sibling-lost",
     breaks: "Of two concurrent writes only one is kept.",
-    file: "src/data/merging/cells.ts",
+    file: "cells.ts",
     find: `writes: newestOfEach(register), counts`,
     replace: `writes: newestOfEach(register).slice(-1), counts`,
     scenarios: ["story: partition"],
@@ -41,7 +41,7 @@ export const MERGING_BUGS: readonly PlantedBug[] = [
   {
     name: "stored-before-durable",
     breaks: "A replica says that it has a write before that is durable and part of its state.",
-    file: "src/protocols/quorum/quorum.ts",
+    file: "quorum.ts",
     find: `    this.#storing.add(call);
 `,
     replace: `    this.#storing.add(call);
@@ -52,7 +52,7 @@ export const MERGING_BUGS: readonly PlantedBug[] = [
   {
     name: "life-reused",
     breaks: "A replica that is made anew gets the same name as the one that was there before.",
-    file: "src/replication/merging/open-merging.ts",
+    file: "open-merging.ts",
     find: `const life = Math.floor(host.random.next() * 2 ** 31);`,
     replace: `const life = Math.floor(host.random.next() * 1);`,
     scenarios: ["story: stand-in"],
@@ -60,7 +60,7 @@ export const MERGING_BUGS: readonly PlantedBug[] = [
   {
     name: "read-drops-the-answer",
     breaks: "A read that asked others is served without what they had besides.",
-    file: "src/protocols/quorum/reads.ts",
+    file: "reads.ts",
     find: `.filter((delta) => delta !== null);`,
     replace: `.filter((delta) => delta !== null && delta.length < 0) as Uint8Array[];`,
     scenarios: ["strict-quorums"],
@@ -68,7 +68,7 @@ export const MERGING_BUGS: readonly PlantedBug[] = [
   {
     name: "first-reply-kept",
     breaks: "A read for which something was merged is given the reply that it had before.",
-    file: "src/replication/merging/questions.ts",
+    file: "questions.ts",
     find: `    if (index > this.#parts.appliedIndex() && merged) {`,
     replace: `    merged = false;
     if (index > this.#parts.appliedIndex() && merged) {`,
@@ -77,7 +77,7 @@ export const MERGING_BUGS: readonly PlantedBug[] = [
   {
     name: "acknowledged-one-short",
     breaks: "A write is acknowledged when one replica fewer has it than was asked for.",
-    file: "src/protocols/quorum/writes.ts",
+    file: "writes.ts",
     find: `write.stored.size >= write.w) {`,
     replace: `write.stored.size + 1 >= write.w) {`,
     scenarios: ["strict-quorums"],
@@ -85,7 +85,7 @@ export const MERGING_BUGS: readonly PlantedBug[] = [
   {
     name: "held-back-counts",
     breaks: "What is held back for a holder counts as stored there.",
-    file: "src/protocols/quorum/writes.ts",
+    file: "writes.ts",
     find: `      stored: new Set(this.#countsItself ? [self] : []),`,
     replace: `      stored: new Set([self, ...this.#peers.spared(w - 1)]),`,
     scenarios: ["strict-quorums"],
@@ -93,7 +93,7 @@ export const MERGING_BUGS: readonly PlantedBug[] = [
   {
     name: "session-not-waited-for",
     breaks: "A replica serves a session that has seen more than it has.",
-    file: "src/replication/merging/reads.ts",
+    file: "reads.ts",
     find: `events.length === 0 || this.#state.summary.covers(events)) return false;`,
     replace: `events.length >= 0 || this.#state.summary.covers(events)) return false;`,
     scenarios: ["story: session"],
@@ -101,7 +101,7 @@ export const MERGING_BUGS: readonly PlantedBug[] = [
   {
     name: "subtotal-not-superseded",
     breaks: "A replica's older subtotal stays beside its newer one when it comes later, and counts again.",
-    file: "src/data/merging/cells.ts",
+    file: "cells.ts",
     find: `counts: newestOfEach(subtotals) };`,
     replace: `counts: subtotals };`,
     scenarios: ["gossip-counters", "strict-quorums"],
@@ -110,7 +110,7 @@ export const MERGING_BUGS: readonly PlantedBug[] = [
     name: "index-reused",
     breaks:
       "After a restart a replica numbers its entries from what its state has, not from what its log has.",
-    file: "src/protocols/merging/records.ts",
+    file: "records.ts",
     find: `const lastIndex = Math.max(applied, entries.at(-1)?.index ?? 0);`,
     replace: `const lastIndex = applied;`,
     scenarios: ["gossip-counters"],
@@ -119,7 +119,7 @@ export const MERGING_BUGS: readonly PlantedBug[] = [
     name: "dot-before-durable",
     breaks:
       "What was done here is told to others before it is durable here: after a crash the same event means another thing.",
-    file: "src/protocols/merging/replica.ts",
+    file: "replica.ts",
     find: `        effects.push({ type: "apply", entries: this.#handedOut, after: this.#lastWrite });`,
     replace: `        effects.push({ type: "apply", entries: this.#handedOut });`,
     scenarios: ["gossip-counters"],
@@ -127,7 +127,7 @@ export const MERGING_BUGS: readonly PlantedBug[] = [
   {
     name: "no-anti-entropy",
     breaks: "Replicas never compare what they have.",
-    file: "src/protocols/merging/anti-entropy.ts",
+    file: "anti-entropy.ts",
     find: `    if (!host.isHolder || peers.length === 0 || host.isFull) return;`,
     replace: `    if (peers.length >= 0) return;`,
     scenarios: ["story: lost-disk"],

@@ -5,7 +5,7 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
   {
     name: "inherited-twice",
     breaks: "E1: writes behind the seal are done twice.",
-    file: "src/node/replica-set.ts",
+    file: "replica-set.ts",
     find: `inherit(writes)`,
     replace: `inherit([...writes, ...writes])`,
     scenarios: ["migrating-appends"],
@@ -13,7 +13,7 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
   {
     name: "answered-behind-seal",
     breaks: "E1: writes behind the seal are taken for done.",
-    file: "src/node/replica-set.ts",
+    file: "replica-set.ts",
     find: `for (const request of writes) request.fail("not-leader");`,
     replace: `void 0;
     for (const request of writes) request.succeed(1, base);`,
@@ -22,7 +22,7 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
   {
     name: "sealed-before-flushed",
     breaks: "E4: a replica reports its seal while its state is in memory.",
-    file: "src/node/migration/participant.ts",
+    file: "participant.ts",
     find: `isMerging(to.replication) ? [] : own`,
     replace: `[]`,
     scenarios: ["migrating"],
@@ -30,7 +30,7 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
   {
     name: "era-not-logged",
     breaks: "E5: after a restart a replica takes its log for one of the era before.",
-    file: "src/replication/hosting/outlet.ts",
+    file: "outlet.ts",
     find: `if (era > 0) encoded.unshift(encodeEra(era));`,
     replace: ``,
     scenarios: ["migrating"],

@@ -5,7 +5,7 @@ export const NODE_BUGS: readonly PlantedBug[] = [
   {
     name: "persisted-before-append",
     breaks: "The node tells its replicas that records are durable when it hands them to the log.",
-    file: "src/replication/hosting/persister.ts",
+    file: "persister.ts",
     find: `this.#inFlight = batch;`,
     replace: `this.#inFlight = batch;\n    for (const { sink, id } of batch.writes.splice(0)) this.#host.clock.defer(() => sink.onPersisted(id));`,
     scenarios: ["power-failures"],
@@ -13,7 +13,7 @@ export const NODE_BUGS: readonly PlantedBug[] = [
   {
     name: "repeated-request-done-twice",
     breaks: "A forwarded write whose frame comes twice is done twice.",
-    file: "src/node/requests/seen-requests.ts",
+    file: "seen-requests.ts",
     find: `if (id <= seen.highest - WINDOW || ids.has(id)) return false;`,
     replace: `if (id <= seen.highest - WINDOW) return false;`,
     scenarios: ["lossy", "counters"],
@@ -21,7 +21,7 @@ export const NODE_BUGS: readonly PlantedBug[] = [
   {
     name: "retry-after-indefinite-failure",
     breaks: "A write of which nobody knows whether it was done is tried again: it may be done twice.",
-    file: "src/node/requests/router.ts",
+    file: "router.ts",
     find: `const isRepeatable = !request.write || request.operation.envelope !== undefined;`,
     replace: `const isRepeatable = true;`,
     scenarios: ["counters", "partitions"],
@@ -29,7 +29,7 @@ export const NODE_BUGS: readonly PlantedBug[] = [
   {
     name: "lost-leader-is-definite",
     breaks: "A write that was sent to a leader which then fell silent is answered as surely not done.",
-    file: "src/node/requests/router.ts",
+    file: "router.ts",
     find: `forward.request.fail(forward.request.exposed ? "unknown" : "not-leader");`,
     replace: `forward.request.fail("not-leader");`,
     scenarios: ["counters", "partitions"],
@@ -37,7 +37,7 @@ export const NODE_BUGS: readonly PlantedBug[] = [
   {
     name: "timeout-is-definite",
     breaks: "A write that ran out of time is answered as surely not done, though it may have been ordered.",
-    file: "src/node/requests/requests.ts",
+    file: "requests.ts",
     find: `request.giveUp(request.exposed ? "timeout" : request.behind ? "behind" : "no-leader", detail);`,
     replace: `request.giveUp("no-leader", detail);`,
     scenarios: ["partitions", "partitions"],
@@ -45,7 +45,7 @@ export const NODE_BUGS: readonly PlantedBug[] = [
   {
     name: "replies-shifted",
     breaks: "When commands of one batch are answered, each gets the reply of its neighbour.",
-    file: "src/replication/log/writes.ts",
+    file: "writes.ts",
     find: `request.succeed(replies[i]!, index)`,
     replace: `request.succeed(replies[(i + 1) % replies.length]!, index)`,
     scenarios: ["counters"],
@@ -53,7 +53,7 @@ export const NODE_BUGS: readonly PlantedBug[] = [
   {
     name: "acknowledged-when-proposed",
     breaks: "A write is answered as soon as the leader has proposed it.",
-    file: "src/replication/log/writes.ts",
+    file: "writes.ts",
     find: `this.#replica.step({ type: "propose", id, command, barrier, ...choice });`,
     replace: `this.#replica.step({ type: "propose", id, command, barrier, ...choice });
     for (const request of this.#proposals.get(id)?.requests ?? []) request.succeed(null);`,
@@ -63,7 +63,7 @@ export const NODE_BUGS: readonly PlantedBug[] = [
     name: "lost-disk-keeps-its-id",
     breaks:
       "A node that lost its disk gets its old identity again, and with it votes that it does not remember.",
-    file: "src/node/cluster/formation.ts",
+    file: "formation.ts",
     find: `? identity.members.find((candidate) => candidate.name === name && candidate.instance === instance)`,
     replace: `? identity.members.find((candidate) => candidate.name === name && instance.length > 0)`,
     scenarios: ["wipes"],
@@ -71,13 +71,13 @@ export const NODE_BUGS: readonly PlantedBug[] = [
   {
     name: "hash-differs-on-one-node",
     breaks: "One node computes the shard of a key by another function than the others.",
-    file: "src/node/requests/routing-table.ts",
-    find: `return keyspace.groups[shardOfKey(keyspace, key)]!;`,
-    replace: `const own = (globalThis as { plantedTables?: WeakMap<object, number>; plantedCount?: number });
-    own.plantedTables ??= new WeakMap();
-    let number = own.plantedTables.get(this);
-    if (number === undefined) own.plantedTables.set(this, (number = own.plantedCount = (own.plantedCount ?? 0) + 1));
-    return keyspace.groups[(shardOfKey(keyspace, key) + (number % 3 === 0 ? 1 : 0)) % keyspace.shards]!;`,
+    file: "lifecycle.ts",
+    find: `this.#state.table = new RoutingTable(catalog);`,
+    replace: `const table = (this.#state.table = new RoutingTable(catalog));
+    const groupOfKey = table.groupOfKey.bind(table);
+    if (this.#state.running?.identity.node === 3)
+      table.groupOfKey = (keyspace, key) =>
+        keyspace.groups[(keyspace.groups.indexOf(groupOfKey(keyspace, key)) + 1) % keyspace.shards]!;`,
     scenarios: ["partitions"],
   },
 ];

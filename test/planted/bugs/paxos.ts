@@ -1,14 +1,13 @@
 /** Bugs of CASPaxos. */
 import type { PlantedBug } from "../bug.ts";
 
-const PAXOS = "src/protocols/paxos";
 const scenarios = ["paxos"] as const;
 
 export const PAXOS_BUGS: readonly PlantedBug[] = [
   {
     name: "paxos-promise-broken",
     breaks: "An acceptor takes a ballot below the one that it has promised.",
-    file: `${PAXOS}/acceptor.ts`,
+    file: "acceptor.ts",
     find: `compare(ballot, slot.promised) < 0`,
     replace: `compare(ballot, slot.accepted) < 0`,
     scenarios,
@@ -16,7 +15,7 @@ export const PAXOS_BUGS: readonly PlantedBug[] = [
   {
     name: "paxos-answers-before-sync",
     breaks: "An acceptor answers before its disk has what it promised or accepted.",
-    file: `${PAXOS}/acceptor.ts`,
+    file: "acceptor.ts",
     find: `body.type !== "refused" && !journal.isDurable(question.key)`,
     replace: `false`,
     scenarios,
@@ -24,7 +23,7 @@ export const PAXOS_BUGS: readonly PlantedBug[] = [
   {
     name: "paxos-floor-ignored",
     breaks: "A late accept brings back a key that was forgotten.",
-    file: `${PAXOS}/acceptor.ts`,
+    file: "acceptor.ts",
     find: `!hasValue && ballot.round <= round`,
     replace: `false`,
     scenarios,
@@ -32,7 +31,7 @@ export const PAXOS_BUGS: readonly PlantedBug[] = [
   {
     name: "paxos-versions-start-over",
     breaks: "A key that was forgotten gets its old versions again.",
-    file: `${PAXOS}/acceptor.ts`,
+    file: "acceptor.ts",
     find: `slot.promised.round, version, session`,
     replace: `slot.promised.round, version: 0, session`,
     scenarios,
@@ -40,7 +39,7 @@ export const PAXOS_BUGS: readonly PlantedBug[] = [
   {
     name: "paxos-lowest-value-adopted",
     breaks: "A proposer builds on the value of the lowest ballot that it is told.",
-    file: `${PAXOS}/proposer.ts`,
+    file: "proposer.ts",
     find: `< 0 ? b : a));`,
     replace: `< 0 ? a : b));`,
     scenarios,
@@ -48,7 +47,7 @@ export const PAXOS_BUGS: readonly PlantedBug[] = [
   {
     name: "paxos-adopted-change-repeated",
     breaks: "A change that a rival has adopted is applied again by its own proposer.",
-    file: `${PAXOS}/proposer.ts`,
+    file: "proposer.ts",
     find: `round === mark?.round`,
     replace: `false`,
     scenarios: ["paxos-retries"],
@@ -56,7 +55,7 @@ export const PAXOS_BUGS: readonly PlantedBug[] = [
   {
     name: "paxos-horizon-ignored",
     breaks: "A change whose mark was forgotten is taken for one that never happened.",
-    file: `${PAXOS}/proposer.ts`,
+    file: "proposer.ts",
     find: `round <= before.horizon`,
     replace: `false`,
     scenarios,
@@ -64,7 +63,7 @@ export const PAXOS_BUGS: readonly PlantedBug[] = [
   {
     name: "paxos-undecided-value-read",
     breaks: "A read shows a value that only a minority has accepted.",
-    file: `${PAXOS}/proposer.ts`,
+    file: "proposer.ts",
     find: `!answers.every(({ accepted }) => isSame(accepted, answers[0]!.accepted))`,
     replace: `false`,
     scenarios,
@@ -72,7 +71,7 @@ export const PAXOS_BUGS: readonly PlantedBug[] = [
   {
     name: "paxos-prepare-skipped-after-loss",
     breaks: "A proposer skips the prepare although no quorum took its last accept.",
-    file: `${PAXOS}/proposer.ts`,
+    file: "proposer.ts",
     find: ` && !this.#undecided.has(key)`,
     replace: ``,
     scenarios,
@@ -80,7 +79,7 @@ export const PAXOS_BUGS: readonly PlantedBug[] = [
   {
     name: "paxos-expiry-not-agreed",
     breaks: "A read hides an expired key without deciding so: a node with a slower clock shows it again.",
-    file: `${PAXOS}/proposer.ts`,
+    file: "proposer.ts",
     find: `after.content !== content`,
     replace: `false`,
     scenarios: ["paxos-clocks"],
@@ -88,7 +87,7 @@ export const PAXOS_BUGS: readonly PlantedBug[] = [
   {
     name: "paxos-forgets-by-majority",
     breaks: "A deleted key is forgotten while an acceptor still has its old value.",
-    file: `${PAXOS}/sweep.ts`,
+    file: "sweep.ts",
     find: `"all"`,
     replace: `"quorum"`,
     scenarios,
@@ -96,7 +95,7 @@ export const PAXOS_BUGS: readonly PlantedBug[] = [
   {
     name: "paxos-move-without-new-majority",
     breaks: "During a move, the old acceptors decide alone.",
-    file: `${PAXOS}/site.ts`,
+    file: "site.ts",
     find: ` && (next === null || isMajority(next, counts))`,
     replace: ``,
     scenarios,
@@ -104,7 +103,7 @@ export const PAXOS_BUGS: readonly PlantedBug[] = [
   {
     name: "paxos-move-ends-early",
     breaks: "A move ends after the first page of keys.",
-    file: `${PAXOS}/walks.ts`,
+    file: "walks.ts",
     find: `page.next === null`,
     replace: `true`,
     scenarios,
@@ -112,7 +111,7 @@ export const PAXOS_BUGS: readonly PlantedBug[] = [
   {
     name: "paxos-old-epoch-answered",
     breaks: "Acceptors answer proposers that have not heard of a move.",
-    file: `${PAXOS}/paxos.ts`,
+    file: "paxos.ts",
     find: `epoch !== journal.acceptors.epoch`,
     replace: `false`,
     scenarios,
@@ -120,7 +119,7 @@ export const PAXOS_BUGS: readonly PlantedBug[] = [
   {
     name: "paxos-rejoins-with-old-slots",
     breaks: "A node that becomes an acceptor again keeps values whose deletion it has missed.",
-    file: `${PAXOS}/paxos.ts`,
+    file: "paxos.ts",
     find: `enter(acceptors, wasLeftOut)`,
     replace: `enter(acceptors, false)`,
     scenarios,
@@ -128,7 +127,7 @@ export const PAXOS_BUGS: readonly PlantedBug[] = [
   {
     name: "paxos-receipt-ignored",
     breaks: "A write that the typed client repeats is done again.",
-    file: "src/data/per-key/receipts.ts",
+    file: "receipts.ts",
     find: `kept !== undefined`,
     replace: `false`,
     scenarios: ["paxos-retries"],

@@ -5,7 +5,7 @@ export const POP_BUGS: readonly PlantedBug[] = [
   {
     name: "pop-repeated-without-session",
     breaks: "After an attempt with an unknown outcome a waiter pops again, and the first element is lost.",
-    file: "src/data/pops/commands.ts",
+    file: "commands.ts",
     find: `repeatable: false,`,
     replace: `repeatable: true,`,
     scenarios: ["list-pops"],
@@ -13,7 +13,7 @@ export const POP_BUGS: readonly PlantedBug[] = [
   {
     name: "deadline-drops-the-element",
     breaks: "A waiter whose time runs out during the attempt that pops is told that there was nothing.",
-    file: "src/node/requests/blocked-calls.ts",
+    file: "blocked-calls.ts",
     find: `last = reply;`,
     replace: `if (last === undefined || this.#clock.now() < deadline) last = reply;`,
     scenarios: ["sorted-set-pops"],

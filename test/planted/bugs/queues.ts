@@ -5,15 +5,15 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
   {
     name: "ack-guards-nothing",
     breaks: "A transaction commits its writes although its acknowledgement is refused.",
-    file: "src/data/queues/working.ts",
-    find: "    guard: true,\n    parse: readAck,",
-    replace: "    parse: readAck,",
+    file: "perform.ts",
+    find: `spec.guard`,
+    replace: `spec.guard && spec.name !== "queue.ack"`,
     scenarios: ["queues"],
   },
   {
     name: "any-receipt-will-do",
     breaks: "A stalled worker can settle a job that is leased to another one.",
-    file: "src/data/queues/working.ts",
+    file: "working.ts",
     find: " && job.token === token",
     replace: "",
     scenarios: ["queues"],
@@ -21,7 +21,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
   {
     name: "receipt-serves-twice",
     breaks: "Acknowledging a job that is completed succeeds once more.",
-    file: "src/data/queues/working.ts",
+    file: "working.ts",
     find: "      acknowledge(queue, leased(queue, receipt), result);",
     replace:
       '      if (queue.find(receipt[1])?.state !== "completed") acknowledge(queue, leased(queue, receipt), result);',
@@ -30,7 +30,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
   {
     name: "job-dies-with-its-worker",
     breaks: "A job whose lease ends is dropped.",
-    file: "src/data/queues/lifecycle.ts",
+    file: "lifecycle.ts",
     find: "endAttempt(queue, job, LEASE_ENDED, job.endsAt, dueAt);",
     replace: "remove(queue, job);",
     scenarios: ["queues"],
@@ -38,7 +38,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
   {
     name: "job-stays-leased",
     breaks: "The job of a dead worker is never handed out again.",
-    file: "src/data/queues/due.ts",
+    file: "due.ts",
     find: "left > 0 && active.least <= now",
     replace: "false",
     scenarios: ["queues"],
@@ -46,7 +46,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
   {
     name: "retry-loses-its-place",
     breaks: "A job that has failed goes to the end of its group.",
-    file: "src/data/queues/lifecycle.ts",
+    file: "lifecycle.ts",
     find: "  job.error = error;",
     replace: "  job.error = error; leaveGroup(queue, job);",
     scenarios: ["queues"],
@@ -54,7 +54,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
   {
     name: "group-never-moves-up",
     breaks: "The next job of a group stays blocked when the first is done.",
-    file: "src/data/queues/lifecycle.ts",
+    file: "lifecycle.ts",
     find: "if (previous === 0) reconsider(queue, follower);",
     replace: "if (previous < 0) reconsider(queue, follower);",
     scenarios: ["queues"],
@@ -62,7 +62,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
   {
     name: "idempotency-key-of-the-attempt",
     breaks: "Each attempt of a job has another idempotency key.",
-    file: "src/data/queues/working.ts",
+    file: "working.ts",
     find: "queue.idempotencyKeyOf(job)",
     replace: "queue.idempotencyKeyOf(job) + token",
     scenarios: ["queues"],

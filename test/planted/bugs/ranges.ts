@@ -5,7 +5,7 @@ export const RANGE_BUGS: readonly PlantedBug[] = [
   {
     name: "frozen-slice-takes-writes",
     breaks: "M3: a slice is written to while it is copied.",
-    file: "src/data/ranges/ownership.ts",
+    file: "ownership.ts",
     find: `this.owns(key) && !this.isInTransit(key)`,
     replace: `this.owns(key)`,
     scenarios: ["moving-registers"],
@@ -13,7 +13,7 @@ export const RANGE_BUGS: readonly PlantedBug[] = [
   {
     name: "old-owner-reads",
     breaks: "M1: a shard answers reads of keys that it has released.",
-    file: "src/data/apply.ts",
+    file: "apply.ts",
     find: `ownership.owns(binaryString(args[at]!))`,
     replace: `at >= 0`,
     scenarios: ["moving-registers"],
@@ -21,7 +21,7 @@ export const RANGE_BUGS: readonly PlantedBug[] = [
   {
     name: "old-owner-scans",
     breaks: "M1: a shard answers a scan of keys that it has released.",
-    file: "src/data/ranges/ownership.ts",
+    file: "ownership.ts",
     find: `span !== undefined && span.from <= from && to <= span.to`,
     replace: `true`,
     scenarios: ["moving-scans"],
@@ -29,7 +29,7 @@ export const RANGE_BUGS: readonly PlantedBug[] = [
   {
     name: "versions-fall-in-move",
     breaks: "M4: the target goes on with its own command numbers.",
-    file: "src/data/ranges/steps.ts",
+    file: "steps.ts",
     find: `Math.max(shard.version, follows.revision + 1)`,
     replace: `shard.version`,
     scenarios: ["moving-leases"],
@@ -37,7 +37,7 @@ export const RANGE_BUGS: readonly PlantedBug[] = [
   {
     name: "collection-moves-in-part",
     breaks: "Only the first parcel of a collection is copied.",
-    file: "src/node/ranges/mover.ts",
+    file: "mover.ts",
     find: `if (next !== null) open.push`,
     replace: `if (false) open.push`,
     scenarios: ["moving-sets"],
@@ -45,7 +45,7 @@ export const RANGE_BUGS: readonly PlantedBug[] = [
   {
     name: "idempotency-key-follows-data",
     breaks: "M5: an idempotency key is looked for where the data is now.",
-    file: "src/node/ranges/routing.ts",
+    file: "routing.ts",
     find: `decider = homeOf(table, decider, keys);`,
     replace: `decider = groups[0]!;`,
     scenarios: ["moving-retries"],
@@ -53,7 +53,7 @@ export const RANGE_BUGS: readonly PlantedBug[] = [
   {
     name: "moving-keys-count-twice",
     breaks: "M7: a shard counts the headers that it has.",
-    file: "src/data/shard-commands.ts",
+    file: "shard-commands.ts",
     find: `ownership.purged - ownership.imported`,
     replace: `0`,
     scenarios: ["moving-scans"],

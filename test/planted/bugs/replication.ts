@@ -1,13 +1,11 @@
 /** Bugs of replicating, committing and applying the log, and of the membership. */
 import type { PlantedBug } from "../bug.ts";
 
-const RAFT = "src/protocols/raft";
-
 export const REPLICATION_BUGS: readonly PlantedBug[] = [
   {
     name: "append-without-previous-check",
     breaks: "A follower appends entries without comparing the one before them.",
-    file: `${RAFT}/follower.ts`,
+    file: "follower.ts",
     find: `if (m.prevIndex >= r.commitIndex && log.termAt(m.prevIndex) !== m.prevTerm) {`,
     replace: `if (m.prevIndex > log.lastIndex) {`,
     scenarios: ["elections", "raft"],
@@ -15,7 +13,7 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   {
     name: "no-truncation-on-conflict",
     breaks: "A follower keeps its own entries where they contradict those of the leader.",
-    file: `${RAFT}/follower.ts`,
+    file: "follower.ts",
     find: `if (term === m.entries[at]!.term) continue;`,
     replace: `if (term !== undefined) continue;`,
     scenarios: ["elections", "partitions"],
@@ -23,7 +21,7 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   {
     name: "truncation-on-repetition",
     breaks: "An old append that comes late cuts off what came after it.",
-    file: `${RAFT}/follower.ts`,
+    file: "follower.ts",
     find: `if (term === m.entries[at]!.term) continue;`,
     replace: `if (term === m.entries[at]!.term && at < m.entries.length - 1) continue;`,
     scenarios: ["lossy", "raft"],
@@ -31,7 +29,7 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   {
     name: "ack-before-sync",
     breaks: "A follower acknowledges entries before they are durable.",
-    file: `${RAFT}/follower.ts`,
+    file: "follower.ts",
     find: `r.out.sendAfterLog(from, {`,
     replace: `r.out.sendAfterState(from, {`,
     scenarios: ["power-failures"],
@@ -39,7 +37,7 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   {
     name: "spared-for-good",
     breaks: "A follower that others make a majority without is never sent what was held back for it.",
-    file: `${RAFT}/sparing.ts`,
+    file: "sparing.ts",
     find: `    if (progress.spared && now - heldSince < NEARLY * r.options.spareDelay) lookSoon(r, lead);`,
     replace: `    if (progress.spared) lookSoon(r, lead);`,
     scenarios: ["raft"],
@@ -47,7 +45,7 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   {
     name: "spared-counts-as-told",
     breaks: "What is held back for a follower counts as stored there.",
-    file: `${RAFT}/leader.ts`,
+    file: "leader.ts",
     find: `id === r.id ? r.out.durableIndex : (lead.progress.get(id)?.match ?? 0),`,
     replace: `id === r.id || lead.progress.get(id)?.spared === true ? r.out.durableIndex : (lead.progress.get(id)?.match ?? 0),`,
     scenarios: ["raft"],
@@ -55,7 +53,7 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   {
     name: "commit-beyond-match",
     breaks: "A follower believes in the leader's commit index beyond the entries that are known to match.",
-    file: `${RAFT}/follower.ts`,
+    file: "follower.ts",
     find: `r.commitTo(Math.min(commit, r.matchedIndex));`,
     replace: `r.commitTo(Math.min(commit, r.log.lastIndex));`,
     scenarios: ["raft", "elections", "partitions"],
@@ -63,7 +61,7 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   {
     name: "match-before-answer",
     breaks: "A leader takes an append for stored as soon as it is sent.",
-    file: `${RAFT}/replication.ts`,
+    file: "replication.ts",
     find: `progress.next += entries.length;`,
     replace: `progress.next += entries.length;\n    progress.match = progress.next - 1;`,
     scenarios: ["power-failures", "partitions"],
@@ -71,7 +69,7 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   {
     name: "match-survives-the-term",
     breaks: "A follower goes on vouching under a new leader for what matched the log of the former one.",
-    file: `${RAFT}/roles.ts`,
+    file: "roles.ts",
     find: `if (newTerm || leader !== null) r.matchedIndex = r.commitIndex;`,
     replace: `if (r.matchedIndex < r.commitIndex) r.matchedIndex = r.commitIndex;`,
     scenarios: ["raft", "elections"],
@@ -79,7 +77,7 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   {
     name: "rejection-loses-commit",
     breaks: "A leader that backs up takes the hint of the follower for what it has stored.",
-    file: `${RAFT}/replication.ts`,
+    file: "replication.ts",
     find: `let next = Math.min(hintIndex, prevIndex);`,
     replace: `let next = Math.min(hintIndex, prevIndex);\n  progress.match = Math.max(progress.match, prevIndex - 1);`,
     scenarios: ["elections", "partitions"],
@@ -87,7 +85,7 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   {
     name: "apply-before-commit",
     breaks: "Entries are applied as soon as they are durable here, committed or not.",
-    file: "src/protocols/ordered/replica.ts",
+    file: "replica.ts",
     find: `const upTo = Math.min(this.commitIndex, this.out.durableIndex);`,
     replace: `const upTo = this.out.durableIndex;`,
     scenarios: ["partitions"],
@@ -95,7 +93,7 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   {
     name: "apply-skips-after-noop",
     breaks: "The entry behind a new leader's first one is passed over when entries are applied.",
-    file: "src/replication/log/apply-queue.ts",
+    file: "apply-queue.ts",
     find: `if (entry.index > this.#appliedIndex) this.#apply(entry);`,
     replace: `if (entry.index > this.#appliedIndex && !(entry.kind === "command" && this.#head === 2)) this.#apply(entry);`,
     scenarios: ["partitions"],
@@ -103,7 +101,7 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   {
     name: "entries-applied-twice",
     breaks: "After a restart, entries that the state has already are applied again.",
-    file: "src/replication/log/apply-queue.ts",
+    file: "apply-queue.ts",
     find: `if (entry.index > this.#appliedIndex) this.#apply(entry);`,
     replace: `if (entry.kind === "command") this.#applier.apply(entry.index, entry.command).next();\n      if (entry.index > this.#appliedIndex) this.#apply(entry);`,
     scenarios: ["counters"],
@@ -111,7 +109,7 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   {
     name: "reads-before-apply",
     breaks: "A read does not wait until the state has reached its index.",
-    file: "src/replication/log/reads.ts",
+    file: "reads.ts",
     find: `return index <= this.#queue.appliedIndex && logTime <= this.#applier.logTime;`,
     replace: `return index >= 0 && logTime <= this.#applier.logTime;`,
     scenarios: ["partitions"],
@@ -119,7 +117,7 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   {
     name: "follower-reads-its-own-index",
     breaks: "A follower serves a linearizable read from what it has applied, without asking the leader.",
-    file: `${RAFT}/reads.ts`,
+    file: "reads.ts",
     find: `r.out.emit({ type: "read-ready", ids: asked.ids, index: message.index });`,
     replace: `r.out.emit({ type: "read-ready", ids: asked.ids, index: 0 });`,
     scenarios: ["partitions"],
@@ -127,7 +125,7 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   {
     name: "joint-consensus-skipped",
     breaks: "A change of the voters takes effect at once: the old and the new majority need not overlap.",
-    file: `${RAFT}/membership.ts`,
+    file: "membership.ts",
     find: `const next = sameVoters ? wanted : configuration(voters, learners, now.voters);`,
     replace: `const next = wanted;`,
     scenarios: ["raft"],
@@ -135,7 +133,7 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   {
     name: "joint-counts-the-new-half",
     breaks: "While a configuration is joint, the majority of the new voters is enough.",
-    file: `${RAFT}/quorum.ts`,
+    file: "quorum.ts",
     find: `return Math.min(incoming, majorityValue(configuration.outgoing, valueOf));`,
     replace: `return incoming;`,
     scenarios: ["raft"],
@@ -143,7 +141,7 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   {
     name: "learner-counted",
     breaks: "Learners count when entries are committed.",
-    file: `${RAFT}/quorum.ts`,
+    file: "quorum.ts",
     find: `const incoming = majorityValue(configuration.voters, valueOf);`,
     replace: `const all = [...configuration.voters, ...configuration.learners].sort((a, b) => valueOf(b) - valueOf(a));\n  const incoming = majorityValue(all.slice(0, configuration.voters.length), valueOf);`,
     scenarios: ["raft"],
@@ -151,7 +149,7 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   {
     name: "joint-left-too-early",
     breaks: "The old voters are let go before the joint configuration is committed.",
-    file: `${RAFT}/membership.ts`,
+    file: "membership.ts",
     find: `if (!r.ready || !isJoint(r.configuration) || r.configurations.latestIndex > r.commitIndex) return;`,
     replace: `if (!isJoint(r.configuration)) return;`,
     scenarios: ["raft"],
@@ -159,7 +157,7 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   {
     name: "truncation-keeps-configuration",
     breaks: "A configuration stays in force although its entry was cut off the log.",
-    file: `${RAFT}/replica.ts`,
+    file: "replica.ts",
     find: `this.configurations.truncateFrom(index);`,
     replace: ``,
     scenarios: ["raft"],
@@ -167,7 +165,7 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   {
     name: "snapshot-without-configuration",
     breaks: "A snapshot carries the configuration of the sender's newest entry, not that of its own index.",
-    file: `${RAFT}/snapshot-sender.ts`,
+    file: "snapshot-sender.ts",
     find: `transfer.source = { snapshot, term, configuration: r.configurations.at(snapshot.index) };`,
     replace: `transfer.source = { snapshot, term: r.term, configuration: r.configurations.at(snapshot.index) };`,
     scenarios: ["snapshots", "raft"],

@@ -5,7 +5,7 @@ export const SCRIPT_BUGS: readonly PlantedBug[] = [
   {
     name: "stopped-script-keeps-writes",
     breaks: "A script that runs into a limit keeps what it has written.",
-    file: "src/data/scripts/commands.ts",
+    file: "commands.ts",
     find: `workspace.discard();`,
     replace: `yield* workspace.commit();`,
     scenarios: ["scripts"],
@@ -13,7 +13,7 @@ export const SCRIPT_BUGS: readonly PlantedBug[] = [
   {
     name: "script-seed-from-memory",
     breaks: "What a script draws depends on when its replica was started.",
-    file: "src/data/scripts/workspace.ts",
+    file: "workspace.ts",
     find: `Math.floor(context.random() * 2 ** 31)`,
     replace: `shard.version - shard.history.start`,
     scenarios: ["scripts"],
@@ -22,7 +22,7 @@ export const SCRIPT_BUGS: readonly PlantedBug[] = [
     name: "undeclared-keys-are-clean",
     breaks:
       "A replica of a chain answers a read although an unfinished script writes the key without declaring it.",
-    file: "src/replication/log/unfinished.ts",
+    file: "unfinished.ts",
     find: `if (call.spec.task !== undefined) this.#anything = index;`,
     replace: ``,
     scenarios: ["scripts-in-a-chain"],

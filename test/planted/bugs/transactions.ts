@@ -5,7 +5,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   {
     name: "prepared-lost-in-restart",
     breaks: "T1: a shard that is opened again has forgotten what it had prepared.",
-    file: "src/data/transactions/open.ts",
+    file: "open.ts",
     find: `writeNames(writer, [...this.#prepared.keys()]);`,
     replace: `writeNames(writer, []);`,
     scenarios: ["bank"],
@@ -13,7 +13,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   {
     name: "watched-keys-not-held",
     breaks: "T1: a transaction holds the keys that it writes, and not those that it watches.",
-    file: "src/data/transactions/holds.ts",
+    file: "holds.ts",
     find: `for (const { key } of watched) reads.push(binaryString(key));`,
     replace: `void watched;`,
     scenarios: ["lists"],
@@ -21,7 +21,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   {
     name: "later-keys-not-held",
     breaks: "T1: keys that a command will write after it has looked at them are held for reading only.",
-    file: "src/node/transactions/attempt.ts",
+    file: "attempt.ts",
     find: `(call.spec.access === "read" ? later.reads : later.writes).push(`,
     replace: `later.reads.push(`,
     scenarios: ["moves"],
@@ -29,7 +29,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   {
     name: "prepare-ignores-watched",
     breaks: "T6: a participant prepares though a watched key has changed.",
-    file: "src/data/transactions/participant.ts",
+    file: "participant.ts",
     find: `if (changed !== null) return [VERDICT.answered, changed];`,
     replace: `void changed;`,
     scenarios: ["bank"],
@@ -37,7 +37,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   {
     name: "inquiry-decides-nothing",
     breaks: "T2: an attempt can still commit after an inquiry was told that it has not.",
-    file: "src/data/transactions/decider.ts",
+    file: "decider.ts",
     find: `transactions.floor = Math.max(transactions.floor, stampOf(id));`,
     replace: `void id;`,
     scenarios: ["bank-with-resets"],
@@ -45,7 +45,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   {
     name: "recovery-always-aborts",
     breaks: "T2: recovery drops a prepared part whatever the decider says.",
-    file: "src/node/transactions/recovery.ts",
+    file: "recovery.ts",
     find: `else finish(outcome[0] === VERDICT.done);`,
     replace: `else finish(false);`,
     scenarios: ["bank"],
@@ -53,7 +53,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   {
     name: "lost-decision-taken-for-abort",
     breaks: "T3: a coordinator that gets no answer to its decide aborts without inquiring.",
-    file: "src/node/transactions/attempt.ts",
+    file: "attempt.ts",
     find: `if (!(answer instanceof Failure) || isDefinite(answer)) {`,
     replace: `if (answer !== undefined) {`,
     scenarios: ["bank-with-resets"],
@@ -61,7 +61,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   {
     name: "decision-forgotten-early",
     breaks: "T4: a decision is forgotten before all participants have finished.",
-    file: "src/node/transactions/coordinator.ts",
+    file: "coordinator.ts",
     find: `if (ending.type === "committed") {`,
     replace: `if (ending.type === "committed") { insist(shards, commit.decider, { type: "forget", ids: [id], orphaned: false }, () => undefined);`,
     scenarios: ["bank-with-losses"],
@@ -69,15 +69,15 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   {
     name: "decision-kept-for-ever",
     breaks: "T4: nobody forgets the decisions of a coordinator that has died.",
-    file: "src/node/transactions/recovery.ts",
-    find: `const KEEP_DECISION_MS = 5 * PATIENCE_MS;`,
-    replace: `const KEEP_DECISION_MS = Infinity;`,
+    file: "recovery.ts",
+    find: `this.#tend(committed, KEEP_DECISION_MS,`,
+    replace: `this.#tend(committed, Infinity,`,
     scenarios: ["bank"],
   },
   {
     name: "commit-not-remembered",
     breaks: "T5: the decider does not recognise a repeated commit.",
-    file: "src/data/transactions/decider.ts",
+    file: "decider.ts",
     find: `const earlier = receipt === null ? undefined : earlierReply(site, receipt);`,
     replace: `const earlier = undefined;`,
     scenarios: ["bank"],
@@ -85,7 +85,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   {
     name: "refusal-bypasses-decider",
     breaks: "T5: a repeated commit is told of the conflict that its first copy has caused.",
-    file: "src/node/transactions/attempt.ts",
+    file: "attempt.ts",
     find: `const receipt = this.#receipt(refusal, []);`,
     replace: `const receipt = null;`,
     scenarios: ["bank"],
@@ -93,7 +93,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   {
     name: "read-passes-held-keys",
     breaks: "T6: a read does not wait for a transaction that may have been acknowledged.",
-    file: "src/replication/log/reads.ts",
+    file: "reads.ts",
     find: `if (obstacles.length > 0) {`,
     replace: `if (obstacles.length < 0) {`,
     scenarios: ["lists"],
@@ -101,7 +101,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   {
     name: "step-acknowledged-by-primary",
     breaks: "T7: a step waits for no more replicas than any write of its keyspace.",
-    file: "src/data/batch.ts",
+    file: "batch.ts",
     find: `operation.step !== undefined || operation.calls.some(`,
     replace: `operation.calls.some(`,
     scenarios: ["bank-on-primaries"],

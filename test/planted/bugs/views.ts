@@ -5,7 +5,7 @@ export const VIEW_BUGS: readonly PlantedBug[] = [
   {
     name: "answers-without-a-lease",
     breaks: "A former primary goes on answering when its lease is over.",
-    file: "src/replication/log/ordered-replica.ts",
+    file: "ordered-replica.ts",
     find: `return !this.#protocol.hasViews || this.#host.clock.now() <= this.#host.leaseUntil(this.group);`,
     replace: `return true;`,
     scenarios: ["primaries", "primaries-far-away"],
@@ -13,7 +13,7 @@ export const VIEW_BUGS: readonly PlantedBug[] = [
   {
     name: "nodes-lease-from-the-answer",
     breaks: "A node counts its lease from when the answer came, not from when it asked.",
-    file: "src/node/views/leases.ts",
+    file: "leases.ts",
     find: `const until = asked + left * (1 - MAX_DRIFT);`,
     replace: `const until = asked + 300 + left;`,
     scenarios: ["primaries", "primaries-far-away"],
@@ -21,7 +21,7 @@ export const VIEW_BUGS: readonly PlantedBug[] = [
   {
     name: "answers-after-its-last-word",
     breaks: "A node says now and then that it answers nobody any more, and goes on answering.",
-    file: "src/node/views/leases.ts",
+    file: "leases.ts",
     find: `stops: this.#stops, idle }`,
     replace: `stops: this.#stops || id % 8 === 0, idle }`,
     scenarios: ["primaries-cut-off"],

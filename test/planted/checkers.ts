@@ -1,0 +1,52 @@
+/** Tells from the sentences of a history's problems which checkers have found them. */
+
+export const FUZZER = "the protocol's invariants";
+
+const CHECKERS: readonly (readonly [RegExp, string])[] = [
+  [/^story:/, "a story"],
+  [/^violated: not strictly serializable/, "strict serializability"],
+  [/^violated: not conserved/, "conservation"],
+  [/^transactions stay open/, "transactions that stay open"],
+  [/^violated: jobs:/, "what becomes of jobs"],
+  [/^violated: streams:/, "each entry delivered once"],
+  [/^violated: pops:/, "each element popped once"],
+  [/^violated: (a scan|\d+ keys were counted)/, "scans that miss nothing"],
+  [/^violated: ledgers:/, "one history for each ledger"],
+  [/^violated: leases:/, "what leases promise"],
+  [/^damage:/, "what becomes of damaged data"],
+  [/the nodes show different values/, "convergence"],
+  [/were acknowledged before it began/, "reads that see every acknowledged write"],
+  [/counted twice|increments of .* are lost/, "growth"],
+  [/and is there again|was added to .* and is lost|and nobody has added it/, "elements"],
+  [/^membership:/, "what nodes hold of each other"],
+  [/^violated: watchers:/, "what watchers were told"],
+  [/^violated: owners:/, "one owner for each key"],
+  [/is not linearizable/, "linearizability"],
+  [/has two leaders in term/, "election safety"],
+  [/^violated: logs of group/, "log matching"],
+  [/^violated: the leader of term/, "leader completeness"],
+  [/applied different entries/, "state-machine safety"],
+  [/^the replicas of group/, "equal replicas"],
+  [/stopped itself/, "the replica's own invariants"],
+  [/^the fuzzer/, FUZZER],
+  [/^the simulation broke/, "an exception"],
+  [/^thrown/, "an exception"],
+  [/no answer|not ready|healed|unanswered|succeed/, "liveness"],
+  [/^unknown/, "a checker that cannot decide"],
+  [/a session (does not|reads)|of a session|its session/, "session guarantees"],
+  [/a state from before a write/, "bounded staleness"],
+  [/lost|acknowledged|nobody wrote|last read/, "no lost writes"],
+  [/applied \d+ times|was (issued|refused|applied)/, "exactly-once"],
+  [/values that (live|expired)/, "expiry"],
+  [/token|lock/, "mutual exclusion"],
+  [/gauge|bound|limit/, "bounded memory"],
+];
+
+/** Which checker speaks in this sentence. */
+function checkerOf(problem: string): string {
+  return CHECKERS.find(([pattern]) => pattern.test(problem))?.[1] ?? "another";
+}
+
+export const checkersOf = (problems: readonly string[]): readonly string[] => [
+  ...new Set(problems.map(checkerOf)),
+];

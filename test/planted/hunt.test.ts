@@ -1,0 +1,41 @@
+import { expect, test } from "vitest";
+import type { History, Outcome, Request } from "./history.ts";
+import { hunt } from "./hunt.ts";
+import type { Runner } from "./worker-process.ts";
+
+const HISTORIES: readonly History[] = [1, 2, 3].map((seed) => ({ scenario: "raft", seed }));
+
+const judged = (isViolated: boolean): Outcome => ({
+  type: "judged",
+  problems: isViolated ? ["violated"] : [],
+  cpuMs: 1,
+});
+
+function runnerOf(outcomeOf: (request: Request) => Outcome, stop = (): void => undefined): Runner {
+  return { run: (request) => Promise.resolve(outcomeOf(request)), stop };
+}
+
+test("the first history that fails with the bug alone catches it", async () => {
+  const runner = runnerOf(({ bug, seed }) => judged(bug !== null && seed >= 2));
+  expect(await hunt(runner, "bug", HISTORIES)).toMatchObject({ seed: 2, problems: ["violated"] });
+});
+
+test("a history that fails without the bug is an error", async () => {
+  const runner = runnerOf(() => judged(true));
+  await expect(hunt(runner, "bug", HISTORIES)).rejects.toThrow("fails without any bug");
+});
+
+test("state that an earlier bug has corrupted catches nothing, and its process is replaced", async () => {
+  let isCorrupt = true;
+  const runner = runnerOf(
+    () => judged(isCorrupt),
+    () => (isCorrupt = false),
+  );
+  await expect(hunt(runner, "bug", HISTORIES)).rejects.toThrow("has left state");
+  expect(await hunt(runner, "bug", HISTORIES)).toBeNull();
+});
+
+test("a stale replacement is an error", async () => {
+  const runner = runnerOf(() => ({ type: "stale", error: "heir is not defined" }));
+  await expect(hunt(runner, "bug", HISTORIES)).rejects.toThrow("no longer fits the source");
+});

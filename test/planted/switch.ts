@@ -1,0 +1,19 @@
+/** What the patched functions of a test build consult. See schemata.ts. */
+
+export class BugSwitch {
+  /** The name of the bug that is switched on. */
+  active: string | null = null;
+  /** An exception which shows that the bug's replacement names something that is not there. */
+  staleName: Error | null = null;
+
+  /** Sees every exception that leaves a patched function, and returns it. */
+  note(error: unknown): unknown {
+    const isStale =
+      error instanceof ReferenceError ||
+      (error instanceof TypeError && error.message.endsWith("is not a function"));
+    if (isStale) this.staleName ??= error;
+    return error;
+  }
+}
+
+export const plantedBug = new BugSwitch();
