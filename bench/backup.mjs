@@ -2,6 +2,7 @@
  * How long backup and restore take, what a second run stores, what following costs, and how long a writer waits meanwhile.
  *
  *   npm run build && node bench/backup.mjs [--keys 100000] [--nodes 3] [--shards 8] [--hashes]
+ *                                          [--seconds 5] [--port 23710]
  */
 import { execFile, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
@@ -10,6 +11,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs, promisify } from "node:util";
 import { Redis } from "ioredis";
+import { atExit } from "./lib/cleanup.mjs";
 import { Cluster, sleep } from "./lib/cluster.mjs";
 
 const { values } = parseArgs({
@@ -17,11 +19,14 @@ const { values } = parseArgs({
     keys: { type: "string", default: "100000" },
     nodes: { type: "string", default: "3" },
     shards: { type: "string", default: "8" },
+    seconds: { type: "string", default: "5" },
+    port: { type: "string", default: "23710" },
     hashes: { type: "boolean", default: false },
   },
 });
 const MAIN = fileURLToPath(new URL("../dist/cli/main.js", import.meta.url));
-const PORT = 23_710;
+const PORT = Number(values.port);
+const SECONDS = Number(values.seconds);
 const BATCH = 1000;
 
 const cluster = new Cluster({
@@ -54,6 +59,7 @@ try {
     ],
     { stdio: ["ignore", "pipe", "inherit"] },
   );
+  atExit(() => follower.kill("SIGKILL"));
   const exit = once(follower, "exit");
   await Promise.race([once(follower.stdout, "data"), exit]);
   await write("writes while followed").finally(() => follower.kill());
@@ -84,10 +90,10 @@ async function fill(prefix, count) {
   }
 }
 
-/** Fifty writers for five seconds. */
+/** Fifty writers for `--seconds`. */
 async function write(title) {
   const times = [];
-  const end = performance.now() + 5000;
+  const end = performance.now() + 1000 * SECONDS;
   const writer = async () => {
     for (let sent = performance.now(); sent < end; sent = performance.now()) {
       await redis.set(`hot:${Math.floor(Math.random() * 100_000)}`, String(sent).padEnd(100));
@@ -98,13 +104,14 @@ async function write(title) {
   times.sort((a, b) => a - b);
   const at = (share) => times[Math.floor(share * (times.length - 1))].toFixed(1);
   console.log(
-    `${title}: ${Math.round(times.length / 5)}/s, p50 ${at(0.5)} ms, p99 ${at(0.99)} ms, slowest ${at(1)} ms\n`,
+    `${title}: ${Math.round(times.length / SECONDS)}/s, p50 ${at(0.5)} ms, p99 ${at(0.99)} ms, slowest ${at(1)} ms\n`,
   );
 }
 
 async function measure(title, ...args) {
   const start = performance.now();
   const run = promisify(execFile)(process.execPath, [MAIN, ...args, "--url", `127.0.0.1:${PORT}`]);
+  atExit(() => run.child.kill("SIGKILL"));
   let longest = 0;
   while ((await Promise.race([run, sleep(5)])) === undefined) {
     const sent = performance.now();

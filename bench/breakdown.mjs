@@ -7,14 +7,17 @@
  * nearest of our folders on its stack, calls of the system from there on their own. `waits` is an event loop with nothing to do; whoever
  * is put off the processor within a call of the system or in the middle of its work counts as working, so on a machine with fewer cores than
  * processes the figures contain waiting for one. The profiler itself costs about a tenth.
+ *
+ * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { parseArgs } from "node:util";
+import { temporaryFolder } from "./lib/cleanup.mjs";
 import { Cluster } from "./lib/cluster.mjs";
 import { generate } from "./lib/generator.mjs";
+import { unlessSmoke } from "./lib/smoke.mjs";
 import { table } from "./lib/table.mjs";
 
 const { values: flags } = parseArgs({
@@ -97,7 +100,7 @@ function spent(profile, from, to) {
 
 const monotonic = () => Number(process.hrtime.bigint() / 1000n);
 
-const profiles = mkdtempSync(join(tmpdir(), "kvorum-profiles-"));
+const profiles = temporaryFolder("kvorum-profiles-");
 const cluster = new Cluster({
   nodes: 3,
   port: Number(flags.port),
@@ -116,7 +119,7 @@ try {
   await generate({ ...shape, kind: "fill", clients: 8, pipeline: 16, setUp: true });
   // Until leaderships have come here, and the code is compiled.
   const many = { ...shape, kind: "write", clients: 64, pipeline: 1 };
-  for (let i = 0; i < 3; i++) await generate({ ...many, seconds: 6 });
+  for (let i = 0; i < unlessSmoke(3, 0); i++) await generate({ ...many, seconds: 6 });
   let from = 0;
   const { ops, perSecond, p50 } = await generate({
     ...shape,
@@ -148,5 +151,4 @@ try {
   }
 } finally {
   await cluster.stop();
-  rmSync(profiles, { recursive: true, force: true });
 }

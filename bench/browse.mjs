@@ -3,14 +3,12 @@
  *
  *   npm run build && node bench/browse.mjs [--keys 1000000] [--shards 8]
  */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { parseArgs } from "node:util";
 import { commandCall, succeeded } from "../dist/server/http/data/calls.js";
 import { defaultOptions } from "../dist/server/options.js";
 import { startServer } from "../dist/server/start-server.js";
+import { temporaryFolder } from "./lib/cleanup.mjs";
 
 const { values } = parseArgs({
   options: { keys: { type: "string", default: "1000000" }, shards: { type: "string", default: "8" } },
@@ -19,7 +17,7 @@ const BATCH = 20_000;
 const quiet = () => undefined;
 const keyOf = (i) => [`user:${i}:name`, `order:${i}`, `session:${i}`, `user:${i}:cart`][i % 4];
 
-const dataDir = mkdtempSync(join(tmpdir(), "kvorum-browse-"));
+const dataDir = temporaryFolder("kvorum-browse-");
 const options = defaultOptions({
   respPort: 0,
   httpPort: 0,
@@ -42,7 +40,6 @@ try {
   await measure("one key by its middle", "search?match=*:7776:*", Infinity);
 } finally {
   await server.close();
-  rmSync(dataDir, { recursive: true });
 }
 
 async function fill(node, count) {

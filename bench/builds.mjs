@@ -12,12 +12,15 @@
  *   --warm          seconds of writes before the first round (9); leaderships of hundreds of shards need minutes to follow them
  *   --spread        connections go to all three nodes instead of one
  *   --stall         about once a second one of the nodes that are not asked stands still for so many milliseconds
+ *
+ * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { parseArgs } from "node:util";
 import { resolve } from "node:path";
 import { sleep } from "./lib/cluster.mjs";
 import { generate } from "./lib/generator.mjs";
 import { median } from "./lib/micro.mjs";
+import { unlessSmoke } from "./lib/smoke.mjs";
 import { table, times } from "./lib/table.mjs";
 
 const { values: flags, positionals } = parseArgs({
@@ -71,7 +74,7 @@ for (const [i, { dist, shards }] of setups.entries()) {
   if (flags.replication !== undefined || flags.shards !== undefined) {
     const spec = { name: KEYSPACE, replication: flags.replication ?? "raft", shards };
     await cluster.admin({ type: "keyspace-create", spec });
-    await sleep(1000 + 5 * shards);
+    await sleep(unlessSmoke(1000 + 5 * shards, 0));
     shape.prefix = `${KEYSPACE}:`;
   }
   await generate({ ...shape, kind: "fill", clients: 8, pipeline: 16, setUp: true });

@@ -5,6 +5,8 @@
  *   npm run build && node bench/ceiling.mjs [--rounds 5] [--port 8500]
  *
  * Kvorum and Redis (AOF always, without WAIT) run three processes each. Figures are medians; ratios are taken within a round.
+ *
+ * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { execFileSync } from "node:child_process";
 import { parseArgs } from "node:util";
@@ -12,6 +14,7 @@ import { Cluster } from "./lib/cluster.mjs";
 import { median } from "./lib/micro.mjs";
 import { PEERS } from "./lib/peers.mjs";
 import { Processes } from "./lib/processes.mjs";
+import { unlessSmoke } from "./lib/smoke.mjs";
 import { table, times } from "./lib/table.mjs";
 
 const { values: flags } = parseArgs({
@@ -22,7 +25,7 @@ const redis = kvorum + 50;
 const bare = kvorum + 90;
 const VALUE = "x".repeat(100);
 /** Until the leadership has come to the node that is asked. */
-const WARM_UP_MS = 12_000;
+const WARM_UP_MS = unlessSmoke(12_000, 0);
 
 /** `redis-benchmark` begins with two CONFIG commands in one packet. */
 const BARE_SERVER = `
@@ -35,14 +38,15 @@ const BARE_SERVER = `
     new net.Socket({ handle, onread: { buffer, callback } }).on("error", () => {});
   }).listen(${bare}, "127.0.0.1");`;
 
-const SET = `-n 200000 -P 16 set k__rand_int__ ${VALUE}`;
-const GET = "-n 60000 get k__rand_int__";
+const requests = (count) => `-n ${unlessSmoke(count, 2048)}`;
+const SET = `${requests(200_000)} -P 16 set k__rand_int__ ${VALUE}`;
+const GET = `${requests(60_000)} get k__rand_int__`;
 const ROWS = [
   ["SET in pipelines of 16: Kvorum to Redis", SET, kvorum, redis],
   ["GET: Kvorum to Redis", GET, kvorum, redis],
   ["GET: bare Node to Redis", GET, bare, redis],
-  ["gossip INCR, 1 shard: Kvorum to bare Node", "-n 60000 incr g1:__rand_int__", kvorum, bare],
-  ["gossip INCR, 8 shards: Kvorum to bare Node", "-n 40000 incr g8:__rand_int__", kvorum, bare],
+  ["gossip INCR, 1 shard: Kvorum to bare Node", `${requests(60_000)} incr g1:__rand_int__`, kvorum, bare],
+  ["gossip INCR, 8 shards: Kvorum to bare Node", `${requests(40_000)} incr g8:__rand_int__`, kvorum, bare],
 ];
 
 function rate(port, load) {

@@ -3,6 +3,8 @@
  * pipeline of writes. Four connections keep 64 commands each under way. The rows are in `lib/command-rows.mjs`. Needs a build and `redis-server`.
  *
  *   node bench/commands.mjs [--only REGEX] [--seconds 2] [--nodes 3] [--no-redis] [--port 24300] [--profile FOLDER]
+ *
+ * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { parseArgs } from "node:util";
 import { Redis } from "ioredis";
@@ -10,6 +12,7 @@ import { Cluster, sleep } from "./lib/cluster.mjs";
 import { ROWS } from "./lib/command-rows.mjs";
 import { PEERS } from "./lib/peers.mjs";
 import { Processes } from "./lib/processes.mjs";
+import { IS_SMOKE, unlessSmoke } from "./lib/smoke.mjs";
 import { table, times } from "./lib/table.mjs";
 
 const { values: options } = parseArgs({
@@ -28,7 +31,7 @@ const DURATION_MS = 1000 * Number(options.seconds);
 const CONNECTIONS = 4;
 const DEPTH = 64;
 /** Commands after which V8 has compiled their path. */
-const WARM_UP = 50_000;
+const WARM_UP = unlessSmoke(50_000, 0);
 /** Kvorum writes to its store up to two seconds later, and that belongs to a write's cost. */
 const FLUSH_MS = 2100;
 
@@ -85,7 +88,7 @@ async function drive({ clients, waits }, { command, writes }, duration, atLeast 
 
 /** Until flushes and compactions are over. */
 async function settle(store) {
-  if (!store.flushes) return;
+  if (!store.flushes || IS_SMOKE) return;
   await sleep(FLUSH_MS);
   await until("the nodes are idle", async () => {
     const before = store.cpu();
@@ -105,7 +108,7 @@ async function measure(store, rows) {
     await drive(store, row, 0, store.flushes ? WARM_UP : 0);
     if (prepares || row.writes) await settle(store);
     const before = store.cpu();
-    const count = await drive(store, row, DURATION_MS);
+    const count = await drive(store, row, DURATION_MS, 1);
     if (row.writes) await settle(store);
     costs.push((store.cpu() - before) / count);
   }

@@ -1,10 +1,12 @@
 /**
  * What an open console costs the nodes of an idle cluster of three, in processor time.
  *
- *   npm run build && node bench/console.mjs [--shards 8] [--seconds 10] [--viewers 1] [--pages time,cluster] [--port 17800]
+ *   npm run build && node bench/console.mjs [--shards 8] [--seconds 12] [--viewers 1] [--pages time,cluster] [--port 17800]
  *
  * Viewers follow at the first node the topics that a page follows, and ask for their session as it does. Linux only.
  * Beside the mean stands the median of slices: one full garbage collection, which idle nodes have too, outweighs a short run.
+ *
+ * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { once } from "node:events";
 import { readdirSync, readFileSync } from "node:fs";
@@ -12,11 +14,12 @@ import { get } from "node:http";
 import { parseArgs } from "node:util";
 import { Cluster, sleep } from "./lib/cluster.mjs";
 import { median } from "./lib/micro.mjs";
+import { unlessSmoke } from "./lib/smoke.mjs";
 
 const TOPICS = { time: "nodes,history-1s", cluster: "cluster,events" };
-const WARM_UP_MS = 2000;
+const WARM_UP_MS = unlessSmoke(2000, 0);
 const SESSION_EVERY_MS = 5000;
-const SLICE_SECONDS = 4;
+const SLICE_SECONDS = unlessSmoke(4, 0.2);
 
 const { values } = parseArgs({
   options: {

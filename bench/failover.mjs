@@ -24,6 +24,7 @@ const { values, positionals } = parseArgs({
 const KILLS = Number(positionals[0] ?? 5);
 const HALF_MS = (Number(positionals[1] ?? 12) * 1000) / 2;
 const SHARDS = Number(values.shards);
+const MAX_PAUSE_MS = 60_000;
 
 /** A tag whose keys lie in the shard. */
 function tagOf(shard) {
@@ -65,10 +66,18 @@ async function write({ keyspace, shard, acks }) {
   for (const client of clients) client.disconnect();
 }
 
+/** A pause can be measured only once it is over, which may be later than the next start is due. */
+async function untilAllAcknowledge() {
+  const from = performance.now();
+  while (!shards.every(({ acks }) => acks.at(-1) > from)) {
+    if (performance.now() - from > MAX_PAUSE_MS) throw new Error("a shard takes no writes any more");
+    await sleep(10);
+  }
+}
+
 /** Milliseconds. Answers that were on their way at the kill still come, so the first one says nothing. */
 function longestPause(times, from) {
   const after = times.filter((time) => time > from);
-  if (after.length === 0) return Infinity;
   return Math.round(Math.max(...after.map((time, i) => time - (i === 0 ? from : after[i - 1]))));
 }
 
@@ -115,6 +124,7 @@ for (let kill = 1; kill <= KILLS; kill++) {
   const stopped = cluster.stopNode(node, values.signal);
   await sleep(HALF_MS);
   await stopped;
+  await untilAllAcknowledge();
   for (const shard of shards)
     (leads[most].includes(shard) ? shard.led : shard.followed).push(longestPause(shard.acks, at));
   const pauses = leads[most].map(({ keyspace, shard, led }) => `${keyspace}/${shard} ${led.at(-1)}`);

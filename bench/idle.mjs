@@ -6,12 +6,16 @@
  * For each number of shards: a new cluster, a keyspace that brings it to that number, a pause until all shards sleep, then the processor time of each
  * node over `seconds`, in percent of one core, beside an idle `redis-server` over the same seconds (if it is installed). Then one
  * node is killed with -9 and started again. `--load`: the same while 64 connections write to all shards.
+ *
+ * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { spawn } from "node:child_process";
 import { parseArgs } from "node:util";
+import { atExit } from "./lib/cleanup.mjs";
 import { Cluster, sleep, ticks } from "./lib/cluster.mjs";
 import { startLoad } from "./lib/load.mjs";
 import { locate } from "./lib/peers.mjs";
+import { unlessSmoke } from "./lib/smoke.mjs";
 
 const { values } = parseArgs({
   options: {
@@ -25,7 +29,7 @@ const seconds = Number(values.seconds);
 const port = Number(values.port);
 /** Of the keyspace that every cluster has. */
 const DEFAULT_SHARDS = 1;
-const PATIENCE_MS = 300_000;
+const ELECTIONS_TIMEOUT_MS = 300_000;
 /** Which node is killed. */
 const LOST = 1;
 
@@ -40,7 +44,7 @@ function startRedis() {
   }
   const flags = ["--port", `${port + 90}`, "--bind", "127.0.0.1", "--save", ""];
   const server = spawn("redis-server", flags, { stdio: "ignore" });
-  process.once("exit", () => server.kill());
+  atExit(() => server.kill());
   return server;
 }
 
@@ -70,7 +74,7 @@ async function measure(shards) {
       valueBytes: 100,
       keys: { from: 0, count: 100_000, order: "random", prefix },
     });
-    await sleep(10_000);
+    await sleep(unlessSmoke(10_000, 200));
     console.log(`${shards} shards under load: ${await countLed(cluster.nodes)} are led`);
     await lose(cluster, shards, "under load");
     load.stop();
@@ -124,7 +128,8 @@ async function untilLed(nodes, shards) {
   for (;;) {
     const led = await countLed(nodes);
     if (led === shards) return performance.now() - from;
-    if (performance.now() - from > PATIENCE_MS) throw new Error(`only ${led} of ${shards} shards are led`);
+    if (performance.now() - from > ELECTIONS_TIMEOUT_MS)
+      throw new Error(`only ${led} of ${shards} shards are led`);
     await sleep(100);
   }
 }

@@ -9,6 +9,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
+import { atExit } from "./lib/cleanup.mjs";
 import { Cluster } from "./lib/cluster.mjs";
 
 const MAIN = fileURLToPath(new URL("../dist/cli/main.js", import.meta.url));
@@ -38,7 +39,7 @@ const tell = (at, ...words) => execFileSync("redis-cli", ["-e", "-p", String(at)
 
 function start(program, args) {
   const child = spawn(program, args, { cwd: cluster.directory });
-  process.once("exit", () => child.kill());
+  atExit(() => child.kill("SIGKILL"));
   return child;
 }
 

@@ -6,12 +6,15 @@
  * Bytes are what /proc/PID/io has once nothing more is written, on one node; values are random, keys too: each is written twice on average.
  * Processor time is that of all nodes, with their background work, for 100 MiB of values; the sizes take turns, as a machine's speed varies.
  * `KVORUM_DIST` names the `dist` folder of another build.
+ *
+ * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { randomFillSync } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { parseArgs } from "node:util";
 import { Cluster, sleep } from "./lib/cluster.mjs";
+import { unlessSmoke } from "./lib/smoke.mjs";
 import { mib, table } from "./lib/table.mjs";
 
 const { values: flags } = parseArgs({
@@ -28,13 +31,13 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 const CLIENTS = 8;
 /** So long without a byte: the background work has ended. */
-const QUIET_MS = 6000;
+const QUIET_MS = unlessSmoke(6000, 100);
 const SMALL_PAUSE_MS = 3;
 const RETRY_MS = 20;
-const STORED_BYTES = 100 * MIB;
-const ROUNDS = 4;
+const STORED_BYTES = unlessSmoke(100 * MIB, MIB);
+const ROUNDS = unlessSmoke(4, 1);
 /** What was applied is flushed by then. */
-const FLUSHED_MS = 2500;
+const FLUSHED_MS = unlessSmoke(2500, 0);
 const wanted = flags.only.split(",");
 
 /** Random, so that it cannot be packed. Each value is another part of it. */

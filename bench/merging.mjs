@@ -5,6 +5,8 @@
  *
  * 64 connections ask one of three nodes, with `INCR` of 1,000 counters or `SADD` of new members to 1,000 sets, in a keyspace of 8 shards.
  * The keyspaces and the echo server take turns; ratios are to the echo server in the same round. CPU is that of all nodes together.
+ *
+ * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import process from "node:process";
 import { parseArgs } from "node:util";
@@ -12,6 +14,7 @@ import { Cluster, sleep } from "./lib/cluster.mjs";
 import { generate } from "./lib/generator.mjs";
 import { median } from "./lib/micro.mjs";
 import { Processes } from "./lib/processes.mjs";
+import { unlessSmoke } from "./lib/smoke.mjs";
 import { table, times } from "./lib/table.mjs";
 
 const { values: flags } = parseArgs({
@@ -59,7 +62,7 @@ for (const [name, write] of Object.entries(WRITES)) {
         pipeline: 1,
         prefix,
         ...write,
-        seconds: round === 0 ? 5 : Number(flags.seconds),
+        seconds: round === 0 ? unlessSmoke(5, 0.01) : Number(flags.seconds),
         warmSeconds: 0.3,
         onStart: () => (before = cpu()),
       });

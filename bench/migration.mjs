@@ -4,10 +4,13 @@
  * Last, the keyspace migrates to gossip: there the longest write may be one during the copy.
  *
  *   npm run build && node bench/migration.mjs [--rounds 3] [--keys 50000] [--port 24900]
+ *
+ * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { parseArgs } from "node:util";
 import { Redis } from "ioredis";
 import { Cluster, sleep } from "./lib/cluster.mjs";
+import { unlessSmoke } from "./lib/smoke.mjs";
 import { table } from "./lib/table.mjs";
 
 const { values: options } = parseArgs({
@@ -72,7 +75,7 @@ try {
     await connections[0].mset(
       Array.from({ length: 1000 }, (_, i) => [`m:${at + i}`, "x".repeat(100)]).flat(),
     );
-  await sleep(2500);
+  await sleep(unlessSmoke(2500, 0));
   for (let round = 0; round < Number(options.rounds); round++)
     for (const [at, to] of TOUR.entries()) {
       await measure(`${TOUR.at(at - 1)}: the leader moves`, moveLeader);

@@ -17,6 +17,8 @@
  * other protocols they share 8, as their libraries do. `CPU` is what the kernel counted for the three server processes
  * together, for each operation. The generator is written in JavaScript and takes its share of the machine: `generator busy` is how much of
  * its thread's time it worked, `its CPU` what an operation cost it. Near 100% it is what is measured; then take two.
+ *
+ * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
@@ -28,6 +30,7 @@ import { generate } from "./lib/generator.mjs";
 import { median } from "./lib/micro.mjs";
 import { locate, PEERS } from "./lib/peers.mjs";
 import { Processes } from "./lib/processes.mjs";
+import { unlessSmoke } from "./lib/smoke.mjs";
 import { mib, table, times } from "./lib/table.mjs";
 
 const { values: flags } = parseArgs({
@@ -50,11 +53,13 @@ const WARM_SECONDS = 0.5;
  * Of the servers, once after their start: V8 and the JVM compile what they run often, and Kvorum's leaderships move to
  * the node that is asked. Until there were so many writes and everything moved, or too often.
  */
-const WARM_UP = flags.quick
-  ? { seconds: 2, writes: 10_000, times: 3 }
-  : { seconds: 5, writes: 50_000, times: 8 };
+const WARM_UP = unlessSmoke(
+  flags.quick ? { seconds: 2, writes: 10_000, times: 3 } : { seconds: 5, writes: 50_000, times: 8 },
+  { seconds: 0.05, writes: 0, times: 1 },
+);
 const GENERATORS = Number(flags.generators);
 const PORT = Number(flags.port);
+const PORTS_PER_STORE = 30;
 const KEYS = Number(flags.keys);
 const VALUE = "x".repeat(100);
 const READY_SECONDS = 60;
@@ -129,28 +134,25 @@ const KVORUM = {
   missing: () => null,
 };
 const CANDIDATES = {
-  kvorum: { ...KVORUM, title: "Kvorum", open: () => kvorum(1, PORT) },
-  "kvorum-all": { ...KVORUM, title: "Kvorum, all nodes", open: () => kvorum(3, PORT + 30) },
-  "kvorum-fresh": { ...KVORUM, title: "Kvorum, fresh", open: () => kvorum(1, PORT + 60) },
+  kvorum: { ...KVORUM, title: "Kvorum", open: (port) => kvorum(1, port) },
+  "kvorum-all": { ...KVORUM, title: "Kvorum, all nodes", open: (port) => kvorum(3, port) },
+  "kvorum-fresh": { ...KVORUM, title: "Kvorum, fresh", open: (port) => kvorum(1, port) },
   quorum: {
     ...KVORUM,
     title: "Kvorum, quorum",
     promise: "fsync on two of three before the answer; concurrent writes are merged",
     reads: "of two of three",
-    open: () => kvorum(1, PORT + 90, "quorum"),
+    open: (port) => kvorum(1, port, "quorum"),
   },
   gossip: {
     ...KVORUM,
     title: "Kvorum, gossip",
     promise: "fsync on the asked node before the answer; concurrent writes are merged",
     reads: "of the asked node, may be stale",
-    open: () => kvorum(1, PORT + 120, "gossip"),
+    open: (port) => kvorum(1, port, "gossip"),
   },
   ...Object.fromEntries(
-    Object.entries(PEERS).map(([name, peer], i) => [
-      name,
-      { ...peer, open: () => other(name, PORT + 150 + 30 * i) },
-    ]),
+    Object.entries(PEERS).map(([name, peer]) => [name, { ...peer, open: (port) => other(name, port) }]),
   ),
 };
 
@@ -211,7 +213,7 @@ async function measured({ shape, store }, load, seconds = SECONDS) {
 
 /** A store that runs, has all keys and is warm. */
 async function prepare(name) {
-  const store = CANDIDATES[name].open();
+  const store = CANDIDATES[name].open(PORT + PORTS_PER_STORE * names.indexOf(name));
   const shape = { ...store.load, ports: store.ports, keys: KEYS, value: VALUE };
   try {
     await store.start();

@@ -1,6 +1,14 @@
-/** `node bench/playground-replay.mjs`: the playground without drawing, with 7 nodes and five writes a virtual second. Needs `npm run build`. */
+/**
+ * `node bench/playground-replay.mjs`: the playground without drawing, with 7 nodes and five writes
+ * a virtual second. Needs `npm run build`.
+ *
+ * `--smoke` only shows that the program works: see lib/smoke.mjs.
+ */
 import { REPLICATIONS } from "../dist/core/replications.js";
 import { Playground } from "../dist/playground/playground.js";
+import { unlessSmoke } from "./lib/smoke.mjs";
+
+const FRAMES = unlessSmoke(600, 20);
 
 function milliseconds(work) {
   const start = performance.now();
@@ -18,12 +26,12 @@ for (const protocol of REPLICATIONS) {
   const start = milliseconds(
     () => (playground = new Playground({ setup: { protocol, nodes: 7, seed: 1 }, actions })),
   );
-  const frames = Array.from({ length: 600 }, () => milliseconds(() => playground.advance(1000 / 60)));
+  const frames = Array.from({ length: FRAMES }, () => milliseconds(() => playground.advance(1000 / 60)));
   const judge = milliseconds(() => playground.judge());
   playground.advance(-100);
   rows[protocol] = {
     "start, ms": start,
-    "frame in real time, p99": frames.sort((a, b) => a - b)[594],
+    "frame in real time, p99": frames.sort((a, b) => a - b)[Math.floor(0.99 * FRAMES)],
     judge,
     "branch after 10 s": milliseconds(() => playground.act({ type: "crash", node: "n1" })),
   };

@@ -6,14 +6,14 @@
  * CPU is that of the page's main thread: simulation, React, layout and paint. At 60 frames a second it may take 16.7 ms.
  */
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { statSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
 import { chromium } from "playwright-core";
 import { REPLICATIONS } from "../dist/core/replications.js";
 import { encodeHistory } from "../dist/playground/link.js";
+import { temporaryFolder } from "./lib/cleanup.mjs";
 import { table } from "./lib/table.mjs";
 
 const DEFAULTS = { nodes: "7", seconds: "4", speed: "1:10", protocols: REPLICATIONS.join() };
@@ -82,7 +82,7 @@ const browser = await chromium.launch({
   executablePath: process.env.KVORUM_CHROMIUM ?? "/usr/bin/chromium",
   args: ["--disable-gpu", "--disable-quic", "--disable-background-networking", "--disable-component-update"],
 });
-const folder = mkdtempSync(join(tmpdir(), "kvorum-playground-"));
+const folder = temporaryFolder("kvorum-playground-");
 try {
   execFileSync(process.execPath, [dist("cli/main.js"), "playground", "--out", folder]);
   const rows = [];
@@ -96,5 +96,4 @@ try {
   );
 } finally {
   await browser.close();
-  rmSync(folder, { recursive: true });
 }

@@ -11,26 +11,30 @@
  * Printed for each: operations per second; processor time of all node processes per operation; of how many processors they made use; how
  * often the log was synced. Load generator and nodes share the processors, so operations per second only show the gain where there are
  * some left. The time per operation is what adding processes costs.
+ *
+ * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { execFile, spawn } from "node:child_process";
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { atExit, temporaryFolder } from "./lib/cleanup.mjs";
+import { ENVIRONMENT, sleep } from "./lib/cluster.mjs";
+import { unlessSmoke } from "./lib/smoke.mjs";
 
 const [PROCESSES = 2, ROUNDS = 3, SECONDS = 4, BASE = 17_500] = process.argv.slice(2).map(Number);
 const MAIN = fileURLToPath(new URL("../dist/cli/main.js", import.meta.url));
 const TICKS_PER_SECOND = 100;
 const CONNECTIONS = 64;
-const CALIBRATION = 50_000;
-const sleep = (ms) => new Promise((done) => setTimeout(done, ms));
+const PIPELINE = 16;
+const CALIBRATION = unlessSmoke(50_000, 4096);
 const run = promisify(execFile);
 
 class Machine {
   constructor(processes) {
     this.processes = processes;
-    this.directory = mkdtempSync(join(tmpdir(), "kvorum-bench-processes-"));
+    this.directory = temporaryFolder("kvorum-bench-processes-");
   }
 
   async start() {
@@ -42,7 +46,12 @@ class Machine {
     };
     const ports = { "http-port": BASE + 1, "peer-port": BASE + 2, "cluster-port": BASE + 3 };
     const args = Object.entries({ ...flags, ...ports }).map(([name, value]) => `--${name}=${value}`);
-    this.child = spawn(process.execPath, [MAIN, "serve", ...args], { stdio: ["ignore", "pipe", "inherit"] });
+    this.child = spawn(process.execPath, [MAIN, "serve", ...args], {
+      stdio: ["ignore", "pipe", "inherit"],
+      env: ENVIRONMENT,
+    });
+    this.gone = new Promise((done) => this.child.once("exit", done));
+    atExit(() => this.child.kill("SIGKILL"));
     let said = "";
     this.child.stdout.on("data", (text) => (said += text));
     const wanted = this.processes === 1 ? "is ready" : "processes are ready";
@@ -79,9 +88,8 @@ class Machine {
   }
 
   async stop() {
-    const gone = new Promise((done) => this.child.once("exit", done));
     this.child.kill("SIGTERM");
-    await gone;
+    await this.gone;
     rmSync(this.directory, { recursive: true, force: true });
   }
 }
@@ -99,7 +107,7 @@ async function benchmark({ port, cluster, connections }, requests) {
     "-c",
     String(connections),
     "-P",
-    "16",
+    String(PIPELINE),
     "--csv",
   ];
   const { stdout } = await run("redis-benchmark", [
@@ -114,7 +122,10 @@ async function benchmark({ port, cluster, connections }, requests) {
 }
 
 async function measure(machine, load) {
-  const requests = Math.round((await benchmark(load, CALIBRATION)) * SECONDS);
+  const requests = Math.max(
+    load.connections * PIPELINE,
+    Math.round((await benchmark(load, CALIBRATION)) * SECONDS),
+  );
   const [cpu, syncs, before] = [machine.cpu, await machine.total("log_syncs_total"), performance.now()];
   const rate = await benchmark(load, requests);
   const seconds = (performance.now() - before) / 1000;

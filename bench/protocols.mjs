@@ -5,11 +5,14 @@
  *
  * `--nodes 1,3,5`: clusters of these sizes, with a replica on each node. Connections go to all nodes in turn. Figures are medians; ratios are to the
  * first protocol in the same round. CPU is that of all nodes together.
+ *
+ * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { parseArgs } from "node:util";
 import { Cluster, sleep } from "./lib/cluster.mjs";
 import { generate } from "./lib/generator.mjs";
 import { median } from "./lib/micro.mjs";
+import { IS_SMOKE } from "./lib/smoke.mjs";
 import { table, times } from "./lib/table.mjs";
 
 const KEYSPACES = {
@@ -23,12 +26,13 @@ const KEYSPACES = {
   "active, order agreed": { replication: "active", order: "agreed" },
   paxos: { replication: "paxos" },
 };
-const LOADS = {
+const ALL_LOADS = {
   writes: { kind: "write" },
   "writes, 1 connection": { kind: "write", clients: 1 },
   reads: { kind: "read" },
   "reads beside writes": { kind: "read", beside: 8 },
 };
+const LOADS = IS_SMOKE ? Object.fromEntries(Object.entries(ALL_LOADS).slice(-1)) : ALL_LOADS;
 const MEASURES = { "a second": "perSecond", "p50 µs": "p50", "p99 µs": "p99", "CPU µs": "cpu" };
 
 const { values: flags } = parseArgs({
@@ -73,7 +77,7 @@ async function measureCluster(nodes) {
   await sleep(1000);
   for (const shape of shapes.values()) {
     await generate({ ...shape, kind: "fill", clients: 8, pipeline: 16, setUp: true });
-    await generate({ ...shape, kind: "write", clients: 64, pipeline: 1, seconds: 2 });
+    if (!IS_SMOKE) await generate({ ...shape, kind: "write", clients: 64, pipeline: 1, seconds: 2 });
   }
   const results = Object.fromEntries(
     Object.keys(LOADS).map((load) => [load, Object.fromEntries(names.map((name) => [name, []]))]),

@@ -1,6 +1,8 @@
 /**
  * `node bench/proxy.mjs [--seconds 1] [--rounds 3]`: `kvorum proxy` and nginx, one process each, in front of the same `node:http` service,
  * which does no work. Needs nginx and wrk. They take turns, and each figure is the median of the rounds.
+ *
+ * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";
@@ -8,7 +10,9 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs, promisify } from "node:util";
 import { Cluster, sleep } from "./lib/cluster.mjs";
+import { locate } from "./lib/peers.mjs";
 import { Processes } from "./lib/processes.mjs";
+import { unlessSmoke } from "./lib/smoke.mjs";
 import { table } from "./lib/table.mjs";
 
 const text = (value) => ({ type: "string", default: value });
@@ -16,12 +20,17 @@ const { values } = parseArgs({ options: { seconds: text("1"), rounds: text("3"),
 const port = Number(values.port);
 const ports = { direct: port + 3, nginx: port + 4, kvorum: port + 5 };
 const KEYS = 1000;
-const LOADS = [
+const ALL_LOADS = [
   { name: "GET 100 B", connections: 1, size: 100, body: 0 },
   { name: "GET 100 B", connections: 32, size: 100, body: 0 },
   { name: "POST 1 KiB", connections: 32, size: 100, body: 1024 },
   { name: "GET 64 KiB", connections: 32, size: 65_536, body: 0 },
 ];
+/** wrk runs for a second at least, so `--smoke` takes one load only. */
+const LOADS = unlessSmoke(
+  ALL_LOADS,
+  ALL_LOADS.filter(({ body }) => body > 0),
+);
 
 const SERVICE = `
 const bytes = Buffer.alloc(65536, "x");
@@ -97,13 +106,22 @@ async function measure(way, { connections, size, body }) {
 try {
   await cluster.start();
   await start("direct", [process.execPath, "-e", SERVICE]);
-  await start("nginx", ["nginx", "-e", "stderr", "-p", cluster.directory, "-c", file("nginx.conf", NGINX)]);
+  await start("nginx", [
+    locate("nginx") ?? "nginx",
+    "-e",
+    "stderr",
+    "-p",
+    cluster.directory,
+    "-c",
+    file("nginx.conf", NGINX),
+  ]);
   const main = fileURLToPath(new URL("../dist/cli/main.js", import.meta.url));
   const flags = `--key path:/rooms/:key --listen ${ports.kvorum} --backend ${urlOf("direct")} --url 127.0.0.1:${port + 1}`;
   await start("kvorum", [process.execPath, main, "proxy", "rooms", ...flags.split(" ")]);
   // Assigns the keys, and warms up the compilers.
-  for (let count = 0; count < 100_000;)
-    for (const load of LOADS.slice(1)) count += (await measure("kvorum", load)).count;
+  for (let count = 0; count < unlessSmoke(100_000, 1);)
+    for (const load of LOADS.filter(({ connections }) => connections > 1))
+      count += (await measure("kvorum", load)).count;
   const rows = [];
   for (const load of LOADS) {
     const runs = { direct: [], nginx: [], kvorum: [] };

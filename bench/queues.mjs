@@ -4,10 +4,13 @@
  * `bullmq3` is BullMQ on three nodes of Kvorum, connected to the first.
  *
  *   node bench/queues.mjs [--only bullmq,bullmq3,1,3,depth] [--seconds 2] [--depth 1000000] [--port 24100] [--profile FOLDER]
+ *
+ * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { parseArgs } from "node:util";
 import { sleep } from "./lib/cluster.mjs";
 import { startBullmq, startKvorum } from "./lib/job-queues.mjs";
+import { unlessSmoke } from "./lib/smoke.mjs";
 import { table } from "./lib/table.mjs";
 
 const { values: options } = parseArgs({
@@ -22,7 +25,9 @@ const { values: options } = parseArgs({
 const DURATION_MS = Number(options.seconds) * 1000;
 const PORT = Number(options.port);
 const NODE_FLAGS = options.profile === undefined ? [] : ["--cpu-prof", `--cpu-prof-dir=${options.profile}`];
-const WARM_UP_SAMPLES = 2000;
+const WARM_UP_SAMPLES = unlessSmoke(2000, 1);
+const SAMPLES = unlessSmoke(500, 10);
+const MAX_JOBS = unlessSmoke(Infinity, 1000);
 const DATA = { text: "x".repeat(89) };
 const THOUSAND = Array.from({ length: 1000 }, () => DATA);
 
@@ -54,7 +59,8 @@ async function fill(jobs, count) {
 }
 
 /** Until `count` jobs are completed or the time is over. */
-async function worked(store, name, { count, concurrency, handler = nothing }) {
+async function worked(store, name, { count: wanted, concurrency, handler = nothing }) {
+  const count = Math.min(wanted, MAX_JOBS);
   const jobs = store.open(name);
   await fill(jobs, count);
   let stop;
@@ -82,7 +88,7 @@ async function latency(store) {
     () => completed(),
   );
   await sleep(200);
-  while (times.length < WARM_UP_SAMPLES + 500) {
+  while (times.length < WARM_UP_SAMPLES + SAMPLES) {
     await Promise.all([
       new Promise((resolve) => (completed = resolve)),
       jobs.add({ ...DATA, at: performance.now() }),
@@ -131,7 +137,13 @@ async function atDepth(depth) {
   // The store is still merging what the filling wrote.
   await sleep(4 * DURATION_MS);
   const before = completed;
-  const figure = await measured(store, () => sleep(4 * DURATION_MS).then(() => completed - before));
+  const figure = await measured(store, async () => {
+    // Costs are for each job, so at least one has to be completed.
+    for (;;) {
+      await sleep(4 * DURATION_MS);
+      if (completed > before) return completed - before;
+    }
+  });
   await stop();
   await Promise.all(refills);
   await store.stop();

@@ -17,11 +17,14 @@
  * Then, with all keys there, writes come at a fixed rate (`--rate`: a half of what the machine can do, or the figures are of queues) (timed from when each was due) while nothing else happens, while
  * large values force flushes, compactions and log checkpoints, while a keyspace of 200,000 keys is dropped and purged, and
  * (three nodes) while a node that lost its directory receives snapshots.
+ *
+ * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { mkdirSync, rmSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { Cluster, sleep } from "./lib/cluster.mjs";
 import { load, startLoad } from "./lib/load.mjs";
+import { unlessSmoke } from "./lib/smoke.mjs";
 import { mib, table, times } from "./lib/table.mjs";
 
 const { values: flags } = parseArgs({
@@ -64,16 +67,19 @@ const cluster = new Cluster({ nodes, port: Number(flags.port), flags: serving, n
 /** Has as many keys as the first step, always: what the machine does meanwhile, it does to both. */
 const reference = new Cluster({ nodes, port: Number(flags.port) + 50, flags: serving });
 const first = cluster.nodes[0];
-const ROUNDS = 3;
+const SETTLE_SLICE_MS = unlessSmoke(400, 20);
+const WARM_SECONDS = unlessSmoke(3, 0.1);
+const DROPPED_KEYS = unlessSmoke(200_000, 1000);
+const ROUNDS = unlessSmoke(3, 1);
 
 /** Until the nodes do nothing of their own any more, or a minute has passed. Gives the seconds. */
 async function settle(of = cluster) {
   const from = performance.now();
   let quiet = 0;
-  while (quiet < 3 && performance.now() - from < 60_000) {
+  while (quiet < 3 && performance.now() - from < unlessSmoke(60_000, 1)) {
     const before = of.cpuOfAll().all;
-    await sleep(400);
-    const busy = (of.cpuOfAll().all - before) / 400_000 / nodes;
+    await sleep(SETTLE_SLICE_MS);
+    const busy = (of.cpuOfAll().all - before) / (1000 * SETTLE_SLICE_MS) / nodes;
     quiet = busy < 0.1 && (await of.metric(of.nodes[0], "kvorum_overlay_bytes")) < 4096 ? quiet + 1 : 0;
   }
   return (performance.now() - from) / 1000;
@@ -129,8 +135,8 @@ async function compared(size, options) {
 
 /** Until the leaderships have come to the node that is asked, or half a minute has passed. */
 async function warm(size, of) {
-  for (let rounds = 0; rounds < 10; rounds++) {
-    await measured({ connections: CONNECTIONS, seconds: 3, keys: { count: size } }, of);
+  for (let rounds = 0; rounds < unlessSmoke(10, 1); rounds++) {
+    await measured({ connections: CONNECTIONS, seconds: WARM_SECONDS, keys: { count: size } }, of);
     const { replicas } = await of.status(of.nodes[0]);
     const here = replicas.filter(({ keyspace }) => keyspace === "default");
     if (here.every(({ role }) => role === "leader")) return;
@@ -183,7 +189,7 @@ async function under(name, size, work) {
 
 async function background(size) {
   // After the restart everything is cold.
-  await measured({ keys: { count: size }, connections: CONNECTIONS, seconds: 3 });
+  await measured({ keys: { count: size }, connections: CONNECTIONS, seconds: WARM_SECONDS });
   await settle();
   const results = [];
   const next = async (name, work) => {
@@ -206,9 +212,9 @@ async function background(size) {
   });
   await cluster.admin({ type: "keyspace-create", spec: { name: "gone" } });
   await sleep(1000);
-  const gone = { from: 0, count: 200_000, order: "sequential", prefix: "gone:" };
+  const gone = { from: 0, count: DROPPED_KEYS, order: "sequential", prefix: "gone:" };
   checked(await load({ ports: [first.port], ...LOADING, count: gone.count, keys: gone }));
-  await next("a keyspace of 200,000 keys is dropped", async () => {
+  await next(`a keyspace of ${count(DROPPED_KEYS)} keys is dropped`, async () => {
     await cluster.admin({ type: "keyspace-drop", name: "gone" });
     await settleUnderLoad();
   });
@@ -223,7 +229,7 @@ async function background(size) {
 /** The rate alone keeps a node busy; what it does of its own is over when that is all. */
 async function settleUnderLoad() {
   let least = Infinity;
-  for (let same = 0, i = 0; same < 5 && i < 60; i++) {
+  for (let same = 0, i = 0; same < 5 && i < unlessSmoke(60, 1); i++) {
     const before = cluster.cpuOfAll().all;
     await sleep(500);
     const used = cluster.cpuOfAll().all - before;

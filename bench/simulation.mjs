@@ -10,15 +10,18 @@
  *   campaign  what `kvorum sim` draws from each seed: any workload, mix of faults and number of nodes
  *
  * Each is first run for ten seconds of processor time. Until then V8's compiling costs more than the simulation.
+ *
+ * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import { unlessSmoke } from "./lib/smoke.mjs";
 
 const SEEDS = Number(process.argv[2] ?? 20);
 const DIST = resolve(process.argv[3] ?? fileURLToPath(new URL("../dist", import.meta.url)));
 const ONLY = process.argv[4];
-const SECONDS = 20;
-const WARM_UP_SECONDS = 10;
+const SECONDS = unlessSmoke(20, 2);
+const WARM_UP_SECONDS = unlessSmoke(10, 0);
 
 const load = (path) => import(pathToFileURL(`${DIST}/sim/${path}`).href);
 const { simulate } = await load("simulate.js");

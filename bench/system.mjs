@@ -8,11 +8,14 @@
  *
  * A small closed-loop client in a thread of its own asks one node, as a plain Redis client does. CPU is what the kernel
  * counted for all nodes together (/proc/PID/stat), for each operation.
+ *
+ * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 import { Cluster, sleep } from "./lib/cluster.mjs";
 import { load } from "./lib/load.mjs";
+import { unlessSmoke } from "./lib/smoke.mjs";
 import { table, times } from "./lib/table.mjs";
 
 const { values: flags } = parseArgs({
@@ -27,13 +30,13 @@ const { values: flags } = parseArgs({
 });
 const SECONDS = Number(flags.seconds ?? (flags.quick ? 1.5 : 4));
 const ROUNDS = Number(flags.rounds ?? (flags.quick ? 1 : 2));
-const KEYS = 1000;
+const KEYS = unlessSmoke(1000, 20);
 const say = (line) => {
   if (!flags.json) console.log(line);
 };
 
 const DEFAULT = { nodes: 3, connections: 64, value: 100, shards: 8, reads: 0 };
-const SWEEPS = flags.quick
+const ALL_SWEEPS = flags.quick
   ? { nodes: [1, 5], connections: [1, 256], value: [16, 65_536], shards: [1, 64], reads: [0.5, 1] }
   : {
       nodes: [1, 5],
@@ -42,6 +45,13 @@ const SWEEPS = flags.quick
       shards: [1, 2, 32, 64],
       reads: [0.5, 0.9, 1],
     };
+const SWEEPS = unlessSmoke(ALL_SWEEPS, {
+  nodes: [1],
+  connections: [1],
+  value: [16],
+  shards: [1],
+  reads: [0.5],
+});
 
 const clusters = new Map();
 

@@ -5,10 +5,13 @@
  *
  * Writes leave at a steady rate, whether or not earlier ones are answered. A stall is SIGSTOP for 50 ms, a tenth of the time; a slow disk takes 20 ms longer
  * for a sync. Clients are at the leader (the sequencer), except where that stalls. For a p99.9 that is more than the maximum, give --seconds 10.
+ *
+ * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { parseArgs } from "node:util";
 import { Redis } from "ioredis";
 import { Cluster, sleep } from "./lib/cluster.mjs";
+import { unlessSmoke } from "./lib/smoke.mjs";
 import { table } from "./lib/table.mjs";
 
 const KEYSPACES = [
@@ -58,7 +61,8 @@ const clients = new Map(
   ]),
 );
 await sleep(1000);
-for (const { name } of KEYSPACES) await Promise.all(cluster.nodes.map((node) => write(node, name, 1.5)));
+for (const { name } of KEYSPACES)
+  await Promise.all(cluster.nodes.map((node) => write(node, name, unlessSmoke(1.5, 0.01))));
 
 const rows = [];
 for (const [title, trouble] of Object.entries(TROUBLES)) {
@@ -73,7 +77,7 @@ await cluster.stop();
 async function measure(keyspace, { begin, at, client = "leader" }) {
   const byRole = await rolesOf(keyspace);
   // Wakes the shard, and the leases.
-  await write(byRole[client][0], keyspace, 0.1);
+  await write(byRole[client][0], keyspace, unlessSmoke(0.1, 0.01));
   const end = begin?.(byRole[at]);
   const latencies = await write(byRole[client][0], keyspace, Number(flags.seconds));
   end?.();

@@ -6,6 +6,8 @@
  *
  * Collections are read cold, after they have been flushed to the store, and written by one command. Of several nodes one is asked that
  * does not lead the shard, so that everything is forwarded.
+ *
+ * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { once } from "node:events";
 import { createConnection } from "node:net";
@@ -13,6 +15,7 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { Redis } from "ioredis";
 import { Cluster, sleep } from "./lib/cluster.mjs";
+import { unlessSmoke } from "./lib/smoke.mjs";
 
 const { values } = parseArgs({
   options: {
@@ -130,7 +133,7 @@ const rows = [];
 for (const command of COMMANDS.filter(isNeeded)) {
   const [name, ...args] = command;
   // What was written reaches the store, and reading it costs what it costs later.
-  await sleep(1500);
+  await sleep(unlessSmoke(1500, 0));
   const at = await chosen();
   await longest();
   const begun = performance.now();

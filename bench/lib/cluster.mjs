@@ -3,15 +3,17 @@
  * with everything they wrote when the benchmark ends.
  */
 import { spawn } from "node:child_process";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { atExit, temporaryFolder } from "./cleanup.mjs";
+import { unlessSmoke } from "./smoke.mjs";
 
 const dist = process.env["KVORUM_DIST"] ?? fileURLToPath(new URL("../../dist", import.meta.url));
 const MAIN = join(dist, "cli/main.js");
 /** Without what is meant for this process: a node takes variables of that prefix for its options. */
-const ENVIRONMENT = Object.fromEntries(
+export const ENVIRONMENT = Object.fromEntries(
   Object.entries(process.env).filter(([name]) => !name.startsWith("KVORUM_")),
 );
 /** Clock ticks of /proc/PID/stat: 100 a second on every Linux that Node runs on. */
@@ -23,19 +25,16 @@ export const sleep = (milliseconds) => new Promise((done) => setTimeout(done, mi
 export class Cluster {
   /** Nodes take three ports each, from `port` on, ten apart. `nodeFlags`: for the runtime, such as --cpu-prof; `ipc`: they take messages. */
   constructor({ nodes, port, flags = [], nodeFlags = [], ipc = false, parent = tmpdir() }) {
-    this.directory = mkdtempSync(join(parent, "kvorum-bench-"));
+    this.directory = temporaryFolder("kvorum-bench-", parent);
     this.flags = flags;
     this.nodeFlags = nodeFlags;
     this.stdio = ["ignore", "ignore", "inherit", ...(ipc ? ["ipc"] : [])];
     this.basePort = port;
     this.nodes = Array.from({ length: nodes }, (_, i) => this.#node(i));
     this.initial = this.nodes.map(({ name, port: at }) => `${name}=127.0.0.1:${at + 2}`).join(",");
-    this.killAll = () => {
+    atExit(() => {
       for (const node of this.nodes) node.process?.kill("SIGKILL");
-      rmSync(this.directory, { recursive: true, force: true });
-    };
-    process.once("exit", this.killAll);
-    for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
+    });
   }
 
   #node(i) {
@@ -109,7 +108,7 @@ export class Cluster {
       ).length;
       if (awake === 0) return performance.now() - from;
       if (performance.now() - from > seconds * 1000) throw new Error(`${awake} replicas do not fall asleep`);
-      await sleep(2000);
+      await sleep(unlessSmoke(2000, 100));
     }
   }
 
@@ -140,7 +139,6 @@ export class Cluster {
   async stop() {
     await Promise.all(this.nodes.map((node) => this.stopNode(node)));
     rmSync(this.directory, { recursive: true, force: true });
-    process.removeListener("exit", this.killAll);
   }
 
   /** Microseconds of processor time since the start: of the whole process, and of its event loop alone. */

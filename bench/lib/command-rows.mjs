@@ -2,6 +2,7 @@
  * What `bench/commands.mjs` measures. `command(nth)` gives the words of one call. `prepare()` gives commands that run first, once for all
  * rows that share it. `small` is the title of the same row on a small collection.
  */
+import { unlessSmoke } from "./smoke.mjs";
 const VALUE = "x".repeat(16);
 const below = (bound) => Math.floor(Math.random() * bound);
 const many = (length, make) => Array.from({ length }, (_, i) => make(i)).flat();
@@ -79,5 +80,5 @@ export const ROWS = [
     command: () => ["XADD", "stream", "MAXLEN", "~", 10_000, "*", "field", VALUE],
   },
   ...sortedSetRows(3),
-  ...sortedSetRows(6),
+  ...sortedSetRows(unlessSmoke(6, 4)),
 ];

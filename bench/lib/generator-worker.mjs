@@ -45,7 +45,8 @@ await told();
 
 let filled = 0;
 let busy = clients;
-const deadline = performance.now() + (warmSeconds + seconds) * 1000;
+/** Set when the warm-up ends, so that a stall cannot end the load before anything is counted. */
+let deadline = Infinity;
 /** What counts, from its start on. */
 let counted;
 
@@ -113,8 +114,15 @@ function finish() {
   process.disconnect();
 }
 
-count();
-if (warmSeconds > 0) setTimeout(count, warmSeconds * 1000);
+function measure() {
+  count();
+  deadline = performance.now() + seconds * 1000;
+}
+
+if (warmSeconds > 0) {
+  count();
+  setTimeout(measure, warmSeconds * 1000);
+} else measure();
 for (const connection of connections) connection.onAnswer = answered;
 for (let i = 0; i < clients; i++) go({ connection: connections[i % connections.length], left: 0, since: 0 });
 for (const connection of connections) connection.flush();

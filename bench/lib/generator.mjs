@@ -1,11 +1,15 @@
 /** Load on any of the stores that Kvorum is compared with, from processes of its own. */
 import { fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
+import { atExit } from "./cleanup.mjs";
 import { Histogram } from "./histogram.mjs";
+import { unlessSmoke } from "./smoke.mjs";
 
 const WORKER = fileURLToPath(new URL("./generator-worker.mjs", import.meta.url));
 
-const PATIENCE_SECONDS = 15;
+/** How long a generator may run beyond its load before it is killed. */
+const GRACE_SECONDS = 15;
+const MAX_WARM_SECONDS = unlessSmoke(Infinity, 0.01);
 
 /**
  * Runs one load to its end.
@@ -27,17 +31,18 @@ const PATIENCE_SECONDS = 15;
  * when a request fails, and when there is no end long after there should be one.
  */
 export async function generate({ generators = 1, clients, onStart = () => undefined, ...options }) {
+  const warmSeconds = Math.min(options.warmSeconds ?? 0, MAX_WARM_SECONDS);
   const count = Math.min(generators, clients);
   const workers = Array.from({ length: count }, (_, i) => {
     const share = Math.floor(clients / count) + (i < clients % count ? 1 : 0);
-    return start({ ...options, clients: share });
+    return start({ ...options, warmSeconds, clients: share });
   });
   try {
     const all = (name) => Promise.all(workers.map((worker) => worker.until(name)));
     await all("connected");
     for (const worker of workers) worker.go();
     await all("counting");
-    if (options.warmSeconds > 0) await all("counting");
+    if (warmSeconds > 0) await all("counting");
     onStart();
     return merged(await all("result"));
   } finally {
@@ -48,6 +53,7 @@ export async function generate({ generators = 1, clients, onStart = () => undefi
 /** What a generator says comes one after the other; `until` takes the next. */
 function start(options) {
   const child = fork(WORKER, { stdio: ["ignore", "inherit", "pipe", "ipc"] });
+  const cancelKill = atExit(() => child.kill("SIGKILL"));
   const said = [];
   let waiting = null;
   let ended = null;
@@ -65,7 +71,7 @@ function start(options) {
     wake();
   });
   const { seconds = 0, warmSeconds = 0 } = options;
-  const patience = setTimeout(() => child.kill("SIGKILL"), (seconds + warmSeconds + PATIENCE_SECONDS) * 1000);
+  const timeout = setTimeout(() => child.kill("SIGKILL"), (seconds + warmSeconds + GRACE_SECONDS) * 1000);
   const until = async (name) => {
     while (said.length === 0) {
       if (ended !== null) throw ended;
@@ -78,7 +84,8 @@ function start(options) {
     return message;
   };
   const kill = () => {
-    clearTimeout(patience);
+    clearTimeout(timeout);
+    cancelKill();
     child.kill("SIGKILL");
   };
   child.send(options);

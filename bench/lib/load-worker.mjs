@@ -58,7 +58,8 @@ const countError = (error) => {
 
 const started = performance.now();
 const deadline = started + seconds * 1000;
-const mayGoOn = () => !stopping && sent < count && performance.now() < deadline;
+/** One request is always sent: a short load may be over before its connections are open. */
+const mayGoOn = () => sent === 0 || (!stopping && sent < count && performance.now() < deadline);
 let open = connections;
 
 function finish() {

@@ -5,6 +5,7 @@
 import { join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
+import { unlessSmoke } from "./smoke.mjs";
 import { table } from "./table.mjs";
 
 const DIST = process.env["KVORUM_DIST"] ?? fileURLToPath(new URL("../../dist", import.meta.url));
@@ -12,8 +13,8 @@ const DIST = process.env["KVORUM_DIST"] ?? fileURLToPath(new URL("../../dist", i
 /** A module of the build. */
 export const part = (file) => import(join(DIST, file));
 
-const ROUNDS = 9;
-const ROUND_MS = 60;
+const ROUNDS = unlessSmoke(9, 1);
+const ROUND_MS = unlessSmoke(60, 2);
 
 /**
  * Cases are `{ name, each, work }`, where one call of `work` does `each` operations. Gives `{ name, us }` for every one of

@@ -1,29 +1,20 @@
 /** Processes of one store, in a folder that is gone with them when they stop. */
 import { spawn } from "node:child_process";
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { closeSync, openSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import process from "node:process";
-import { sleep, ticks } from "./cluster.mjs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { atExit, temporaryFolder } from "./cleanup.mjs";
+import { ticks } from "./cluster.mjs";
 
-const PATIENCE_MS = 5000;
-
-/** Without a listener a signal ends the process at once, and what it has started stays. */
-function endOnSignals() {
-  for (const signal of ["SIGINT", "SIGTERM"]) {
-    if (process.listenerCount(signal) === 0) process.once(signal, () => process.exit(1));
-  }
-}
+const STOP_TIMEOUT_MS = 5000;
 
 export class Processes {
   #children = [];
-  #directory = mkdtempSync(join(tmpdir(), "kvorum-peers-"));
-  #onExit = () => this.#end("SIGKILL");
+  #directory = temporaryFolder("kvorum-peers-");
 
   /** `commands(directory)`: of each process the program and its arguments. */
   start(commands) {
-    process.once("exit", this.#onExit);
-    endOnSignals();
+    atExit(() => this.#kill());
     for (const [i, [program, ...args]] of commands(this.#directory).entries()) {
       const output = openSync(this.#logOf(i), "w");
       this.#children.push(spawn(program, args, { stdio: ["ignore", output, output], cwd: this.#directory }));
@@ -50,13 +41,12 @@ export class Processes {
       .filter((child) => child.exitCode === null && child.signalCode === null)
       .map((child) => new Promise((done) => child.once("exit", done)));
     for (const child of this.#children) child.kill("SIGTERM");
-    await Promise.race([Promise.all(gone), sleep(PATIENCE_MS)]);
-    this.#end("SIGKILL");
-    process.removeListener("exit", this.#onExit);
+    await Promise.race([Promise.all(gone), sleep(STOP_TIMEOUT_MS, undefined, { ref: false })]);
+    this.#kill();
+    rmSync(this.#directory, { recursive: true, force: true });
   }
 
-  #end(signal) {
-    for (const child of this.#children) child.kill(signal);
-    rmSync(this.#directory, { recursive: true, force: true });
+  #kill() {
+    for (const child of this.#children) child.kill("SIGKILL");
   }
 }

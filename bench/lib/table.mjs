@@ -9,6 +9,7 @@ export function table(header, rows) {
     .join("\n");
 }
 
-export const times = (factor) => `${factor.toFixed(2)}x`;
+/** A ratio to zero has no value. Short runs have them: /proc counts processor time in ticks of 10 ms. */
+export const times = (factor) => (Number.isFinite(factor) ? `${factor.toFixed(2)}x` : "-");
 
 export const mib = (bytes) => (bytes / 2 ** 20).toFixed(bytes < 10 * 2 ** 20 ? 1 : 0);

@@ -7,6 +7,8 @@
  * Microseconds for each; what a line means is said at the top of the file that it is from. All but `log` and `sync` is processor time. `--against` measures
  * a second build (its `dist`) in turn with the first and adds its figures and the ratio of the two, which is what to go by:
  * figures drift with the machine. With `--rounds` more than 1: the medians of so many.
+ *
+ * `--smoke` only shows that the program works: see ../lib/smoke.mjs.
  */
 import { execFileSync } from "node:child_process";
 import { tmpdir } from "node:os";
@@ -14,6 +16,7 @@ import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { median } from "../lib/micro.mjs";
+import { unlessSmoke } from "../lib/smoke.mjs";
 import { table, times } from "../lib/table.mjs";
 
 const { values: flags } = parseArgs({
@@ -24,13 +27,17 @@ const { values: flags } = parseArgs({
     json: { type: "boolean", default: false },
   },
 });
-const LOG_SECONDS = "0.3";
-const REPLICA_ROUNDS = "3000";
+const LOG_SECONDS = unlessSmoke("0.3", "0.01");
+const REPLICA_ROUNDS = unlessSmoke("3000", "1");
+const ARGUMENTS = {
+  log: [tmpdir(), LOG_SECONDS],
+  sync: [tmpdir(), LOG_SECONDS],
+  replica: [REPLICA_ROUNDS],
+};
 
 function run(part, dist) {
   const file = fileURLToPath(new URL(`${part}.mjs`, import.meta.url));
-  const of =
-    { log: [tmpdir(), LOG_SECONDS], sync: [tmpdir(), LOG_SECONDS], replica: [REPLICA_ROUNDS] }[part] ?? [];
+  const of = [...(ARGUMENTS[part] ?? []), ...unlessSmoke([], ["--smoke"])];
   const env = dist === undefined ? process.env : { ...process.env, KVORUM_DIST: dist };
   // A process for each, as what one has made the compiler believe would slow the next.
   return JSON.parse(execFileSync(process.execPath, [file, ...of, "--json"], { env, encoding: "utf8" }));

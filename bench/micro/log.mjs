@@ -6,18 +6,25 @@
  * Compares a write within which the kernel syncs (O_DSYNC: one trip through the thread pool) with a write and then an
  * fdatasync (two trips), one append at a time and many; with an idle event loop and with one that is busy, where each
  * trip also waits for the work of a turn.
+ *
+ * `--smoke` only shows that the program works: see ../lib/smoke.mjs.
  */
-import { mkdtempSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
+import { temporaryFolder } from "../lib/cleanup.mjs";
+import { unlessSmoke } from "../lib/smoke.mjs";
 
 const dist = process.env["KVORUM_DIST"] ?? new URL("../../dist", import.meta.url).pathname;
 const { NodeDisk } = await import(join(dist, "storage/disk/node-disk.js"));
 const { openLog } = await import(join(dist, "storage/log/write-ahead-log.js"));
+const { NodeClock } = await import(join(dist, "world/node-clock.js"));
 
 const json = process.argv.includes("--json");
-const [parent = tmpdir(), seconds = "2"] = process.argv.slice(2).filter((each) => each !== "--json");
+const [parent = tmpdir(), seconds = unlessSmoke("2", "0.01")] = process.argv
+  .slice(2)
+  .filter((each) => each !== "--json");
 const milliseconds = Number(seconds) * 1000;
 
 /** Hides the durable write of files, so that the log falls back to a write and a sync. */
@@ -48,11 +55,10 @@ function spin(duration) {
 }
 
 async function measure({ trips, clients, bytes, busy }) {
-  const root = mkdtempSync(join(parent, "kvorum-bench-"));
+  const root = temporaryFolder("kvorum-bench-", parent);
   const real = new NodeDisk(root, { openStore: () => undefined });
   const disk = trips === 1 ? real : twoTrips(real);
-  const clock = { defer: setImmediate, setTimer: (delay, fire) => setTimeout(fire, delay) };
-  const options = { clock, instance: "0".repeat(32), onPressure: () => undefined };
+  const options = { clock: new NodeClock(), instance: "0".repeat(32), onPressure: () => undefined };
   const log = await new Promise((done, failed) => {
     openLog(
       disk,
@@ -76,7 +82,7 @@ async function measure({ trips, clients, bytes, busy }) {
     new Promise((done, failed) => {
       const next = () => {
         const start = performance.now();
-        if (start > end) {
+        if (start > end && latencies.length > 0) {
           done();
           return;
         }

@@ -8,10 +8,13 @@
  * of three whole replicas under gossip and under quorums, without sockets and disks, until all three have them: microseconds
  * of an operation for all three together. The best of several rounds, as others use the machine too. And how often a batch of a quorum
  * makes one of them append to its log and sync, and one of them send a frame.
+ *
+ * `--smoke` only shows that the program works: see ../lib/smoke.mjs.
  */
 import { join } from "node:path";
 import process from "node:process";
 import { threeReplicas } from "../lib/replica-world.mjs";
+import { unlessSmoke } from "../lib/smoke.mjs";
 
 const dist = process.env["KVORUM_DIST"] ?? new URL("../../dist", import.meta.url).pathname;
 const load = (file) => import(join(dist, file));
@@ -25,7 +28,7 @@ const rounds = Number(process.argv[2] ?? 7);
 const parts = process.argv[3] === undefined ? ["state", "replicas"] : [process.argv[3]];
 
 const OPERATIONS = Number(process.argv[5] ?? 30);
-const BATCHES = Math.ceil(12_000 / OPERATIONS);
+const BATCHES = Math.ceil(unlessSmoke(12_000, 300) / OPERATIONS);
 
 const FLUSH_BYTES = 8 << 20;
 

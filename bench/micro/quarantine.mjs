@@ -6,9 +6,7 @@
  * Microseconds of processor time for all that quarantine does at a leader, with the real watchdog, around commands that do nothing. In the
  * second half a GET and a SET of a similar key are quarantined.
  */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { temporaryFolder } from "../lib/cleanup.mjs";
 import { measure, part, report } from "../lib/micro.mjs";
 
 const { BatchBuilder, decodeBatch } = await part("data/batch.js");
@@ -22,7 +20,7 @@ const { NodeClock } = await part("world/node-clock.js");
 
 const BATCH = 30;
 const DONE = { type: "done" };
-const directory = mkdtempSync(join(tmpdir(), "kvorum-quarantine-"));
+const directory = temporaryFolder("kvorum-quarantine-");
 
 const operationOf = (name, i) => ({
   kind: "command",
@@ -91,4 +89,3 @@ report(
   "a command",
   measure([...casesOf("nothing quarantined", []), ...casesOf("its like quarantined", ["get", "set"])]),
 );
-rmSync(directory, { recursive: true });

@@ -6,10 +6,13 @@
  *
  * Prints microseconds of processor time for an entry (all three replicas together), for entries of several sizes, and what
  * an operation more in an entry costs. The applier counts only: what commands cost is in apply.mjs.
+ *
+ * `--smoke` only shows that the program works: see ../lib/smoke.mjs.
  */
 import { join } from "node:path";
 import process from "node:process";
 import { threeReplicas } from "../lib/replica-world.mjs";
+import { unlessSmoke } from "../lib/smoke.mjs";
 
 const dist = process.env["KVORUM_DIST"] ?? new URL("../../dist", import.meta.url).pathname;
 const load = (file) => import(join(dist, file));
@@ -25,7 +28,7 @@ const { findCommand } = await load("data/commands.js");
 const { OK } = await load("core/reply.js");
 
 const json = process.argv.includes("--json");
-const [count = "20000"] = process.argv.slice(2).filter((each) => each !== "--json");
+const [count = unlessSmoke("20000", "1")] = process.argv.slice(2).filter((each) => each !== "--json");
 const rounds = Number(count);
 
 function group() {
@@ -85,7 +88,7 @@ function measure(operations) {
       }
     }
   };
-  const count = Math.max(200, Math.round(rounds / Math.sqrt(operations)));
+  const count = Math.max(unlessSmoke(200, 10), Math.round(rounds / Math.sqrt(operations)));
   work(count);
   answered = 0;
   const before = process.cpuUsage();

@@ -5,11 +5,14 @@
  *
  * Processor time and log bytes of a call, beside those of only the records that it writes: what a follower would get if the leader alone ran scripts.
  * With `--limits`: scripts that never end. How long each holds the event loop at a time, and its shard in all.
+ *
+ * `--smoke` only shows that the program works: see ../lib/smoke.mjs.
  */
 import { createHash } from "node:crypto";
 import process from "node:process";
 import { measure, part, pool } from "../lib/micro.mjs";
 import { Records } from "../lib/records.mjs";
+import { unlessSmoke } from "../lib/smoke.mjs";
 import { table } from "../lib/table.mjs";
 
 const { ShardMachine } = await part("data/apply.js");
@@ -18,7 +21,7 @@ const { findCommand } = await part("data/commands.js");
 const { encodeScope } = await part("data/scripts/scope.js");
 
 const BATCH = 30;
-const WARM_UP = 2000;
+const WARM_UP = unlessSmoke(2000, 1);
 const SCOPE = encodeScope({
   keyspace: "",
   others: [],

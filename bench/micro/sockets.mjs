@@ -8,12 +8,15 @@
  *   frugal sockets    src/transport/frugal-socket.ts: all read into one buffer
  *
  * Processor time of the server for each request, the median of rounds in which the two take turns.
+ *
+ * `--smoke` only shows that the program works: see ../lib/smoke.mjs.
  */
 import { fork } from "node:child_process";
 import { connect, createServer } from "node:net";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { median, part, report } from "../lib/micro.mjs";
+import { unlessSmoke } from "../lib/smoke.mjs";
 
 const CONNECTIONS = 64;
 const ROUNDS = 5;
@@ -33,10 +36,12 @@ async function serve(kind) {
   });
   server.listen(0, "127.0.0.1", () => process.send({ port: server.address().port }));
   process.on("message", () => process.send(process.cpuUsage()));
+  // A listening server would outlive a parent that is killed.
+  process.once("disconnect", () => process.exit());
 }
 
 async function main() {
-  const [seconds = "1"] = process.argv.slice(2).filter((word) => !word.startsWith("--"));
+  const [seconds = unlessSmoke("1", "0.05")] = process.argv.slice(2).filter((word) => !word.startsWith("--"));
   const servers = KINDS.map((kind) => fork(fileURLToPath(import.meta.url), [kind]));
   try {
     const ports = (await Promise.all(servers.map(answer))).map(({ port }) => port);

@@ -5,15 +5,17 @@
  *
  * Microseconds of processor time for a command on a random one of KEYS keys (10,000) with 100 random bytes, in batches of 30: what a follower
  * does for SET, and the state's answer to GET. Of the event loop (Linux only), and of all threads, which includes LevelDB's merges and the collector.
+ *
+ * `--smoke` only shows that the program works: see ../lib/smoke.mjs.
  */
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readFileSync } from "node:fs";
 import process from "node:process";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
+import { temporaryFolder } from "../lib/cleanup.mjs";
 import { part, report } from "../lib/micro.mjs";
+import { unlessSmoke } from "../lib/smoke.mjs";
 
 const { ShardMachine } = await part("data/apply.js");
 const { BatchBuilder, decodeBatch } = await part("data/batch.js");
@@ -25,13 +27,16 @@ const { StateStore } = await part("storage/state/state-store.js");
 const { NodeClock } = await part("world/node-clock.js");
 const { createNodeRandom } = await part("world/node-random.js");
 
-const [KEYS = 10_000, OPERATIONS = 600_000] = process.argv.slice(2).map(Number).filter(Number.isFinite);
+const [KEYS = unlessSmoke(10_000, 300), OPERATIONS = unlessSmoke(600_000, 300)] = process.argv
+  .slice(2)
+  .map(Number)
+  .filter(Number.isFinite);
 const BATCH = 30;
 /** The store is not to fall further behind than it does under clients. */
 const BACKLOG_BYTES = 24 * 1024 * 1024;
 const [SET, GET] = [findCommand("set"), findCommand("get")];
 
-const folder = mkdtempSync(join(tmpdir(), "kvorum-micro-"));
+const folder = temporaryFolder("kvorum-micro-");
 const disk = new NodeDisk(folder, { openStore: openLevelStore });
 const state = await promisify(StateStore.open)({
   store: await promisify(disk.openStore).call(disk, "state"),
@@ -99,13 +104,12 @@ async function run(name, operations, batch) {
   ];
 }
 
-await run("load", Math.max(KEYS, 100_000), () => write(() => written % KEYS));
-await run("warm up", 30_000, read);
+await run("load", Math.max(KEYS, unlessSmoke(100_000, 0)), () => write(() => written % KEYS));
+await run("warm up", unlessSmoke(30_000, BATCH), read);
 const results = [
   ...(await run("SET", OPERATIONS, () => write(anyKey))),
   ...(await run("GET", OPERATIONS, read)),
   ...(await run("both in turn", OPERATIONS, (nth) => (nth % 2 === 0 ? write(anyKey) : read()))),
 ];
 await promisify(state.close).call(state);
-rmSync(folder, { recursive: true });
 report("a command", results);

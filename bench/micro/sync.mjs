@@ -10,34 +10,36 @@
  *
  * With an idle event loop, and with one whose turns take 0.3 ms, so that whoever answers also waits for a turn. CPU is that of the whole
  * process, for each write. What a node does: src/storage/disk/write-pace.ts.
+ *
+ * `--smoke` only shows that the program works: see ../lib/smoke.mjs.
  */
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { Worker, isMainThread, parentPort, workerData } from "node:worker_threads";
+import { temporaryFolder } from "../lib/cleanup.mjs";
+import { unlessSmoke } from "../lib/smoke.mjs";
 
 const SIZE = 8 * 1024 * 1024;
 const BYTES = 200;
 const { O_DSYNC, O_RDWR } = fs.constants;
 
 async function main() {
-  const [parent = tmpdir(), seconds = "1"] = process.argv.slice(2).filter((word) => !word.startsWith("--"));
+  const [parent = tmpdir(), seconds = unlessSmoke("1", "0.01")] = process.argv
+    .slice(2)
+    .filter((word) => !word.startsWith("--"));
   const json = process.argv.includes("--json");
-  const folder = fs.mkdtempSync(join(parent, "kvorum-bench-"));
+  const folder = temporaryFolder("kvorum-bench-", parent);
   const path = join(folder, "log");
   fs.writeFileSync(path, new Uint8Array(SIZE), { flush: true });
   const results = [];
-  try {
-    for (const busy of [0, 0.3]) {
-      for (const [name, open] of WAYS) {
-        const way = open(path);
-        results.push({ ...(await measure(way, busy, Number(seconds) * 1000)), name, busy });
-        way.close();
-      }
+  for (const busy of [0, 0.3]) {
+    for (const [name, open] of WAYS) {
+      const way = open(path);
+      results.push({ ...(await measure(way, busy, Number(seconds) * 1000)), name, busy });
+      way.close();
     }
-  } finally {
-    fs.rmSync(folder, { recursive: true });
   }
   if (json) {
     const lines = results.map(({ name, busy, median }) => ({

@@ -1,0 +1,4 @@
+import { RUNS } from "./programs.testkit.ts";
+import { testRuns } from "./smoke.testkit.ts";
+
+testRuns(RUNS.micro);
