@@ -1,28 +1,77 @@
-import { defineConfig } from "vitest/config";
-import { PATIENCE_MS } from "./test/patience.ts";
-import { plainExports } from "./test/plain-exports.ts";
+/** One project for each kind of test. scripts/test.mjs chooses what runs; `npx vitest run PATH` runs any file. */
+import { availableParallelism } from "node:os";
+import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
+import { extent } from "./test/extent.ts";
+import { ROOT, testFiles } from "./test/runner/imports.ts";
+import { type Kind, KINDS, kindOf } from "./test/runner/kinds.ts";
+import { plainExports } from "./test/runner/plain-exports.ts";
+import { ResultsReporter } from "./test/runner/reporter.ts";
+import { SAMPLE } from "./test/runner/sample.ts";
+import { LongestFirst } from "./test/runner/sequencer.ts";
+import { shareOf } from "./test/runner/shares.ts";
+import { WAIT_LIMIT_MS } from "./test/timeout.ts";
+
+const { TEST_SAMPLE, TEST_SHARE, TEST_RESULTS } = process.env;
+
+const files = TEST_SHARE === undefined ? testFiles() : shareOf(testFiles(), Number(TEST_SHARE));
+const filesByKind = new Map<Kind, string[]>(KINDS.map((kind) => [kind, []]));
+for (const file of files) {
+  const kind = kindOf(file);
+  if (TEST_SAMPLE === undefined || kind === "unit" || SAMPLE.includes(file))
+    filesByKind.get(kind)!.push(file);
+}
+
+/** Each worker loads the sources anew, so more of them than this gain nothing. */
+const cores = Math.min(8, availableParallelism());
+
+/** Only a test that hangs ends here. */
+const TEST_LIMIT_MS = extent({ gate: 180_000, soak: 600_000 });
+
+/**
+ * Most code of a test runs too briefly to repay V8's full optimising (src/sim/light-optimising.ts), and simulations make much
+ * garbage. Measured in Node 20, where these save a sixth of the processor time.
+ */
+const V8_FLAGS = process.versions.node.startsWith("20.")
+  ? [
+      "--max-inlined-bytecode-size-cumulative=150",
+      "--no-turbo-loop-peeling",
+      "--min-semi-space-size=32",
+      "--max-semi-space-size=32",
+    ]
+  : [];
+
+function project(kind: Kind, groupOrder: number): TestProjectInlineConfiguration {
+  const startsNodes = kind === "processes" || kind === "release";
+  return {
+    extends: true,
+    test: {
+      name: kind,
+      include: filesByKind.get(kind)!,
+      sequence: { groupOrder },
+      maxWorkers: Math.max(2, cores),
+      globalSetup: startsNodes ? ["test/runner/bundle.ts"] : [],
+    },
+  };
+}
 
 export default defineConfig({
   plugins: [plainExports],
   // The package's own name, as the examples import it: its sources, as everywhere else in the tests.
-  resolve: {
-    alias: {
-      "kvorum/client": new URL("src/client/index.ts", import.meta.url).pathname,
-      kvorum: new URL("src/index.ts", import.meta.url).pathname,
-    },
-  },
+  resolve: { alias: { "kvorum/client": `${ROOT}src/client/index.ts`, kvorum: `${ROOT}src/index.ts` } },
   test: {
-    include: ["src/**/*.test.ts", "test/**/*.test.ts", "console/src/**/*.test.ts"],
-    // Only what hangs ends here: no test may fail because the machine is slow or busy.
-    testTimeout: 600_000,
-    hookTimeout: 600_000,
-    expect: { poll: { timeout: PATIENCE_MS } },
+    projects: KINDS.map(project),
+    sequence: { sequencer: LongestFirst },
+    ...(TEST_RESULTS !== undefined && { reporters: ["default", new ResultsReporter(TEST_RESULTS)] }),
+    testTimeout: TEST_LIMIT_MS,
+    hookTimeout: TEST_LIMIT_MS,
+    expect: { poll: { timeout: WAIT_LIMIT_MS } },
     // The summary of a run shows only an assertion's message: it should hold the values.
     chaiConfig: { truncateThreshold: 300 },
     pool: "forks",
-    // More than there are cores on small machines: many tests wait for processes.
-    maxWorkers: 4,
-    // Half of all processor time went into starting a process for each file, and loading the same modules there.
+    execArgv: V8_FLAGS,
+    // A process for each file would spend half of all processor time on loading the same modules.
     isolate: false,
+    // Otherwise each project compiles the sources anew.
+    experimental: { fsModuleCache: true },
   },
 });

@@ -117,7 +117,9 @@ export function build(root) {
   const tsc = join(root, "node_modules/.bin/tsc");
   const run = (program, ...args) =>
     spawnSync(program, args, { cwd: root, stdio: ["ignore", "inherit", "inherit"] }).status === 0;
-  if (!run(tsc, "-p", "tsconfig.build.json") || !run(process.execPath, "console/build.mjs")) return false;
+  // Types are checked by `npm test`, with those of the tests; checking them here too would triple the build's time.
+  if (!run(tsc, "-p", "tsconfig.build.json", "--noCheck", "--checkers", "1")) return false;
+  if (!run(process.execPath, "console/build.mjs")) return false;
   writeCommonJsTypes(join(root, "dist"));
   // npx does this only when it first links a folder, so not for a `dist` that is made anew.
   chmodSync(join(root, "dist/cli/main.js"), 0o755);

@@ -1,90 +1,152 @@
 /**
- * `npm test`: the gate, in minutes. `npm run soak`: the whole of what the gate takes a sample of (test/extent.ts).
- * `npm test -- --all`, for CI: both, but a file that has run whole in the soak is not sampled again.
- * They read only: they change no source, and say at the end how much passed. Every step runs, also after one that failed.
- * Arguments go to vitest: npm test -- src/storage, npm run soak -- -t "planted bugs".
+ * Runs checks and tests (docs/TESTING.md). Every step runs, also after one that failed.
+ *
+ *   npm test                      the gate: the checks, all unit tests, and a sample of each other kind
+ *   npm test -- src/storage       the checks, and all files that match; further arguments go to vitest
+ *   npm test -- --ci              the checks, every file, and the commit's share of the soak; a missing program is a failure
+ *   npm run soak                  every file, each with all its cases; arguments go to vitest
+ *   npm run soak -- --share 7     one share of it
+ *   npm run soak -- --record      also writes down how long its files took, by which the shares are dealt
+ *
+ * @typedef {import("./test-summary.mjs").Step} Step
  */
-import { spawnSync } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join, relative } from "node:path";
-import { ensure, ROOT } from "./ensure.mjs";
-import { countTests, failureLines, lastLine } from "./test-count.mjs";
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { availableParallelism } from "node:os";
+import { join } from "node:path";
+import { ensure, fail, ROOT } from "./ensure.mjs";
+import { summarize } from "./test-summary.mjs";
 
-ensure();
-
-const temporary = mkdtempSync(join(tmpdir(), "kvorum-test-"));
-const [first, ...others] = process.argv.slice(2);
-const mode = first === "--soak" ? "soak" : first === "--all" ? "all" : "gate";
-const only = mode === "gate" ? process.argv.slice(2) : others;
-
+/** The longest first. Each checker of tsc repeats much of the others' work, so the checks get one each and run side by side. */
 const CHECKS = [
-  ["types", "tsc", ["-p", "tsconfig.json", "--noEmit"]],
-  ["types of what must run anywhere", "tsc", ["-p", "tsconfig.pure.json", "--noEmit"]],
-  ["types of the console", "tsc", ["-p", "console"]],
-  ["lint, with the layering rules", "oxlint", []],
-  ["format", "oxfmt", ["--check"]],
-  ["dead code", "knip", ["--no-progress"]],
+  ["types", "tsc", "-p", "tsconfig.json", "--checkers", "1"],
+  ["dead code", "knip", "--no-progress"],
+  ["types of the console", "tsc", "-p", "console", "--checkers", "1"],
+  ["lint, with the layering rules", "oxlint"],
+  ["format", "oxfmt", "--check"],
+  ["types of what must run anywhere", "tsc", "-p", "tsconfig.pure.json", "--checkers", "1"],
 ];
-const TITLES = {
-  gate: "The gate: checks, and a sample of every kind of test. The whole of them: npm run soak",
-  soak: "The soak: all that the gate takes a sample of; many minutes.",
-  all: "The checks, the soak, and the tests that are not part of it.",
-};
-const checks = mode === "soak" ? [] : CHECKS;
-console.log(TITLES[mode]);
+const RESULTS = join(ROOT, "test-results");
+const SOAK_SECONDS = join(ROOT, "test/runner/soak-seconds.json");
+const MIN_RECORDED_SECONDS = 6;
 
-const total = { passed: 0, failed: 0, skipped: 0 };
-const broken = [];
-const failures = [];
+const args = process.argv.slice(2);
+const isSoak = takeFlag("--soak");
+const isCi = takeFlag("--ci");
+const records = takeFlag("--record");
+const share = takeShare();
+if (!isSoak && (records || share !== undefined))
+  fail("--record and --share are options of the soak", "Run npm run soak -- --share 7.");
 
-try {
-  for (const [heading, tool, args] of checks) {
-    const ok = step(heading, tool, args);
-    total[ok ? "passed" : "failed"]++;
-    if (!ok) broken.push(heading);
-  }
-  // One after the other: tests of real clusters should not have to share the machine with more simulations.
-  const soaked =
-    mode === "gate" ? [] : runTests("soak", ["related", "--run", "test/extent.ts"], { KVORUM_SOAK: "1" });
-  if (mode !== "soak") runTests("tests", ["run", ...soaked.map((file) => `--exclude=${file}`)]);
-} finally {
-  rmSync(temporary, { recursive: true, force: true });
+/** @type {Step[]} */
+const steps = [];
+await step("install and build", async () => (ensure(), { ok: true }));
+mkdirSync(RESULTS, { recursive: true });
+if (isSoak) {
+  const { files } = await soak(share);
+  if (records) recordSeconds(files);
+} else {
+  await checks();
+  await tests("tests", isCi || args.length > 0 ? {} : { TEST_SAMPLE: "1" });
+  if (isCi) await soak(shareOfCommit());
 }
 
-console.log("");
-for (const line of failures) console.log(line);
-if (broken.length > 0) console.log(`failed: ${broken.join(", ")}`);
-console.log(lastLine(total));
-process.exitCode = total.failed > 0 ? 1 : 0;
+writeFileSync(join(RESULTS, "last-run.json"), `${JSON.stringify(steps, null, 2)}\n`);
+const { lines, failed } = summarize(steps, { root: ROOT, skipsFail: isCi });
+console.log(
+  `\n── ${Math.round(process.uptime())} s in all; test-results/last-run.json has every file's time`,
+);
+console.log(lines.join("\n"));
+process.exitCode = failed > 0 ? 1 : 0;
 
-/** Returns the files that it ran. */
-function runTests(heading, args, env) {
-  const report = join(temporary, `${heading}.json`);
-  const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${report}`];
-  const ok = step(heading, "vitest", [...args, ...only, ...reporters], env);
-  const results = existsSync(report) ? JSON.parse(readFileSync(report, "utf8")) : null;
-  failures.push(...failureLines(results, ROOT));
-  const counts = countTests(results, ok);
-  for (const kind of ["passed", "failed", "skipped"]) total[kind] += counts[kind];
-  if (counts.failed > 0) broken.push(heading);
-  return (results?.testResults ?? []).map(({ name }) => relative(ROOT, name));
+/** @type {(flag: string) => boolean} */
+function takeFlag(flag) {
+  const at = args.indexOf(flag);
+  if (at >= 0) args.splice(at, 1);
+  return at >= 0;
 }
 
-/** Shows a tool's own output below a heading. */
-function step(heading, tool, args, env = {}) {
-  console.log(`\n── ${heading}`);
+/** @type {() => string | undefined} */
+function takeShare() {
+  const at = args.findIndex((arg) => /^--share(=|$)/.test(arg));
+  if (at < 0) return undefined;
+  const number = args.splice(at, 1)[0].split("=")[1] ?? args.splice(at, 1)[0] ?? "";
+  if (!/^\d+$/.test(number))
+    fail(`--share takes a whole number, not "${number}"`, "CI prints the one it used.");
+  return number;
+}
+
+/** The same commit gets the same share. Outside of a git repository there is no commit, and the first share runs. */
+function shareOfCommit() {
+  const { status, stdout } = spawnSync("git", ["rev-parse", "HEAD"], { cwd: ROOT, encoding: "utf8" });
+  return status === 0 ? String(Number.parseInt(stdout.slice(0, 4), 16)) : "0";
+}
+
+/** @type {(name: string, work: () => Promise<Omit<Step, "name" | "seconds">>) => Promise<Step>} */
+async function step(name, work) {
   const before = performance.now();
-  const program = join(ROOT, "node_modules/.bin", tool);
-  const result = spawnSync(program, args, {
+  const outcome = await work();
+  const done = { name, seconds: Math.round(performance.now() - before) / 1000, ...outcome };
+  steps.push(done);
+  console.log(`── ${name}: ${done.ok ? "ok" : "FAILED"}, ${done.seconds.toFixed(1)} s`);
+  return done;
+}
+
+/** @type {(tool: string, args: string[], env: object, output: "pipe" | "inherit") => Promise<boolean>} */
+async function run(tool, toolArgs, env, output) {
+  const child = spawn(join(ROOT, "node_modules/.bin", tool), toolArgs, {
     cwd: ROOT,
     env: { ...process.env, ...env },
-    stdio: ["ignore", "inherit", "inherit"],
+    stdio: ["ignore", output, output],
   });
-  const seconds = ((performance.now() - before) / 1000).toFixed(1);
-  const ok = result.status === 0;
-  const why =
-    result.error?.message ?? (result.signal === null ? `exit code ${result.status}` : result.signal);
-  console.log(`   ${ok ? "ok" : `FAILED (${why})`}, ${seconds} s`);
-  return ok;
+  // Held back, so that the findings of checks that run side by side do not mix.
+  const said = [];
+  for (const stream of [child.stdout, child.stderr]) stream?.on("data", (chunk) => said.push(chunk));
+  const [code, signal] = await once(child, "close");
+  process.stdout.write(Buffer.concat(said));
+  if (signal !== null) console.log(`${tool} was ended by ${signal}`);
+  return code === 0;
+}
+
+async function checks() {
+  const waiting = [...CHECKS];
+  async function work() {
+    for (let check = waiting.shift(); check !== undefined; check = waiting.shift()) {
+      const [name, tool, ...toolArgs] = check;
+      // tsc is a Go program: collecting its garbage less often saves it a fifth of its time.
+      await step(name, async () => ({ ok: await run(tool, toolArgs, { GOGC: "400" }, "pipe") }));
+    }
+  }
+  await Promise.all(Array.from({ length: availableParallelism() }, work));
+}
+
+/** `env` is read by vitest.config.ts and test/extent.ts. @type {(name: string, env: object, repeat?: string) => Promise<Step>} */
+function tests(name, env, repeat) {
+  return step(name, async () => {
+    const results = join(RESULTS, `${process.pid}.json`);
+    const ok = await run("vitest", ["run", ...args], { ...env, TEST_RESULTS: results }, "inherit");
+    const files = existsSync(results) ? JSON.parse(readFileSync(results, "utf8")) : [];
+    rmSync(results, { force: true });
+    return { ok, files, repeat };
+  });
+}
+
+/** @type {(share: string | undefined) => Promise<Step>} */
+function soak(number) {
+  if (number === undefined) return tests("the soak", { KVORUM_SOAK: "1" });
+  const repeat = `npm run soak -- --share ${number}`;
+  console.log(`\nA share of the soak: ${repeat}`);
+  return tests("the share of the soak", { KVORUM_SOAK: "1", TEST_SHARE: number }, repeat);
+}
+
+/** Files that did not run, or not whole, keep their times. @type {(files: Step["files"]) => void} */
+function recordSeconds(files) {
+  const recorded = JSON.parse(readFileSync(SOAK_SECONDS, "utf8"));
+  for (const { file, seconds, skipped, failures } of files)
+    if (skipped === 0 && failures.length === 0) recorded[file] = Math.round(seconds);
+  const kept = Object.entries(recorded)
+    .filter(([file, seconds]) => seconds >= MIN_RECORDED_SECONDS && existsSync(join(ROOT, file)))
+    .sort(([a], [b]) => (a < b ? -1 : 1));
+  writeFileSync(SOAK_SECONDS, `${JSON.stringify(Object.fromEntries(kept), null, 2)}\n`);
 }

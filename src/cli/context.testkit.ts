@@ -1,7 +1,7 @@
 /** A process for the command line to run in: what it prints is kept, signals come from the test. */
 import { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
-import { PATIENCE_MS } from "../../test/patience.ts";
+import { WAIT_LIMIT_MS } from "../../test/timeout.ts";
 import { createLogger } from "../server/logger.ts";
 import type { CliContext, Output } from "./context.ts";
 import { runCli } from "./program.ts";
@@ -54,7 +54,7 @@ export function fakeProcess(
     run: (...args) => runCli(args, context),
     signal: (signal) => handlers.forEach((handle) => handle(signal)),
     async printed(pattern) {
-      const deadline = performance.now() + PATIENCE_MS;
+      const deadline = performance.now() + WAIT_LIMIT_MS;
       for (;;) {
         const match = pattern.exec(out());
         if (match !== null) return match;

@@ -5,7 +5,7 @@ import { createNodeRandom } from "../world/node-random.ts";
 import type { TcpOptions } from "./options.ts";
 import type { SocketFactory } from "./sockets.ts";
 import { createTcpNetwork, type TcpTransport } from "./tcp-network.ts";
-import { PATIENCE_MS } from "../../test/patience.ts";
+import { WAIT_LIMIT_MS } from "../../test/timeout.ts";
 import { Recorder, RecordingLog, type Endpoint, type TransportFixture } from "./transport.testkit.ts";
 
 const LOOPBACK: Address = { host: "127.0.0.1", port: 0 };
@@ -74,7 +74,7 @@ export class TcpWorld implements TransportFixture {
   }
 
   async until(condition: () => boolean): Promise<void> {
-    const deadline = performance.now() + PATIENCE_MS;
+    const deadline = performance.now() + WAIT_LIMIT_MS;
     while (!condition()) {
       if (performance.now() > deadline) throw new Error(`never: ${condition.toString()}`);
       await this.pass(2);

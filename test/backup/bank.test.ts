@@ -14,7 +14,7 @@ import { stringValue } from "../../src/data/header.ts";
 import type { KeyspaceDeclaration } from "../../src/node/api.ts";
 import { sleep, TestCluster, type TestNode, until } from "../cluster/cluster.testkit.ts";
 import { extent } from "../extent.ts";
-import { PATIENCE_MS } from "../patience.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 
 const BANKS: readonly KeyspaceDeclaration[] = [
   { name: "ranged", placement: "range", shards: 2 },
@@ -101,7 +101,7 @@ test("every backup and every moment after it balances, and is restored as it was
   const retries: string[] = [];
   const supervision = {
     signal: new AbortController().signal,
-    patience: PATIENCE_MS,
+    patience: WAIT_LIMIT_MS,
     onRetry: (reason: string) => void retries.push(reason),
     onProgress() {},
   };

@@ -25,7 +25,7 @@ import { linkTo, type Piece } from "../../src/data/backup/pieces.ts";
 import { newCollectionHeader, SET } from "../../src/data/header.ts";
 import { createNode } from "../../src/embedded/create-node.ts";
 import { Restores } from "../../src/server/backup/restores.ts";
-import { PATIENCE_MS } from "../patience.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 
 const page = readFileSync(new URL("../../docs/BACKUP.md", import.meta.url), "utf8");
 const [taking, restoring, streaming, scheduling, inUse, following] = [
@@ -49,7 +49,7 @@ async function start() {
     httpPort: 0,
     limits: { requestTimeout: 60_000 },
   });
-  await node.ready(PATIENCE_MS);
+  await node.ready(WAIT_LIMIT_MS);
   const redis = new Redis(`redis://${node.addresses.resp}`);
   closers.push(
     () => redis.disconnect(),

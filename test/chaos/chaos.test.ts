@@ -3,7 +3,6 @@ import { execFile, spawn } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { ChaosFault } from "../../src/chaos/faults.ts";
 import { whyNoNamespaces } from "../../src/chaos/network.ts";
@@ -11,11 +10,10 @@ import { runChaos, type ChaosOptions, type ChaosResult } from "../../src/chaos/r
 import { exitCodeOf, judgeChaos } from "../../src/chaos/verdict.ts";
 import type { Ordering } from "../../src/core/replications.ts";
 import { extent, seeds } from "../extent.ts";
-import { PATIENCE_MS } from "../patience.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 import { parseHistory } from "../../src/sim/history/parse.ts";
 import { WORKLOADS } from "../../src/sim/workloads/workloads.ts";
-
-const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
+import { MAIN } from "../runner/bundle.ts";
 
 let directory: string;
 
@@ -35,7 +33,7 @@ async function chaos(changes: Partial<ChaosOptions>): Promise<ChaosResult & { re
     replication: "raft",
     faults: ["kill", "pause", "restart"],
     clients: 8,
-    patience: { milliseconds: PATIENCE_MS, acknowledged: 201 },
+    patience: { milliseconds: WAIT_LIMIT_MS, acknowledged: 201 },
     directory: join(directory, "cluster"),
     namespaces: false,
     self: [process.execPath, MAIN],
@@ -177,7 +175,7 @@ describe("wrong options", () => {
 
 function kvorum(...args: readonly string[]): Promise<{ code: number; stdout: string; stderr: string }> {
   return new Promise((resolve) => {
-    execFile(process.execPath, [MAIN, ...args], { timeout: PATIENCE_MS }, (error, stdout, stderr) =>
+    execFile(process.execPath, [MAIN, ...args], { timeout: WAIT_LIMIT_MS }, (error, stdout, stderr) =>
       resolve({ code: error === null ? 0 : Number(error.code), stdout, stderr }),
     );
   });

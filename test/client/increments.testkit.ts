@@ -3,7 +3,7 @@ import { connect, counter, type Database, type Delivery } from "../../src/client
 import { SimulatedRandom } from "../../src/sim/simulated-random.ts";
 import { sleep, TestCluster, until } from "../cluster/cluster.testkit.ts";
 import { RoughProxy } from "./rough-proxy.testkit.ts";
-import { PATIENCE_MS } from "../patience.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 
 export interface IncrementOptions {
   readonly delivery: Delivery;
@@ -68,15 +68,15 @@ export class RoughCluster {
   }
 
   async increment({ delivery, increments, kills, name }: IncrementOptions): Promise<IncrementReport> {
-    const direct = await connect(this.#url, { keyspaces, ensure: true, openTimeout: PATIENCE_MS });
+    const direct = await connect(this.#url, { keyspaces, ensure: true, openTimeout: WAIT_LIMIT_MS });
     const proxyOf = new Map(
       this.#cluster.nodes.map(({ ports }, i) => [ports.resp, this.#proxies[i]!.port] as const),
     );
     const db = await connect(this.#url, {
       keyspaces,
       delivery,
-      timeout: PATIENCE_MS,
-      openTimeout: PATIENCE_MS,
+      timeout: WAIT_LIMIT_MS,
+      openTimeout: WAIT_LIMIT_MS,
       route: ({ host, port }) => ({ host, port: proxyOf.get(port)! }),
     });
     const keys = PAGES.map((page) => `${name}:${page}`);
@@ -160,6 +160,6 @@ async function valuesOf(
   keys: readonly string[],
 ): Promise<ReadonlyMap<string, number>> {
   const values = new Map<string, number>();
-  for (const key of keys) values.set(key, await db.hits.get(key, { timeout: PATIENCE_MS }));
+  for (const key of keys) values.set(key, await db.hits.get(key, { timeout: WAIT_LIMIT_MS }));
   return values;
 }

@@ -11,7 +11,7 @@ import { defaultOptions, type ServerOptions } from "../../src/server/options.ts"
 import { memoryLog, TestClient } from "../../src/server/resp/client.testkit.ts";
 import { Passwords } from "../../src/server/security/password.ts";
 import { type RunningServer, startServer } from "../../src/server/start-server.ts";
-import { PATIENCE_MS } from "../patience.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 
 const PASSWORD = "a long password";
 const BASIC = { authorization: `Basic ${btoa(`ada:${PASSWORD}`)}` };
@@ -81,8 +81,8 @@ test("a node without the current users is not open, and calls no right password 
     user: "ada",
     password: PASSWORD,
     keyspaces: {},
-    openTimeout: PATIENCE_MS,
-    connectTimeout: PATIENCE_MS,
+    openTimeout: WAIT_LIMIT_MS,
+    connectTimeout: WAIT_LIMIT_MS,
   };
   const clients = Promise.all([
     connect(`kvorum://${joiner.addresses.resp}`, login),

@@ -7,11 +7,7 @@ import { createCluster } from "redis";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { connect, counter } from "../../src/client/index.ts";
 import { sleep, TestCluster, type TestNode, until } from "./cluster.testkit.ts";
-
-const hasTools = ["redis-cli", "redis-benchmark"].every(
-  (tool) => spawnSync(tool, ["--version"]).status === 0,
-);
-if (!hasTools) console.warn("SKIPPED: redis-cli and redis-benchmark are not installed.");
+import { lacks } from "../requirements.ts";
 
 const KEYS = Array.from({ length: 30 }, (_, i) => `k${i}`);
 
@@ -207,20 +203,23 @@ test("the typed client goes to the leaders too, and follows them after one reque
   expect(await hit()).toBeLessThanOrEqual(shardList.length);
 });
 
-test.skipIf(!hasTools)("redis-cli -c follows redirects, redis-benchmark --cluster finds all leaders", () => {
-  const run = (tool: string, args: readonly string[], input = ""): string => {
-    const port = String(nodes[0]!.ports.cluster);
-    const { status, stdout } = spawnSync(tool, ["-p", port, ...args], { input, encoding: "utf8" });
-    expect(status).toBe(0);
-    return stdout;
-  };
-  const commands = KEYS.map((key) => `set text-${key} x\nget text-${key}\n`).join("");
-  expect(run("redis-cli", ["-c"], commands).match(/^x$/gm)).toHaveLength(KEYS.length);
-  const report = run("redis-benchmark", ["--cluster", "-n", "100", "-c", "6", "-t", "set,get", "-q"]);
-  // On a busy machine leaderships may only just have moved.
-  expect(report).toMatch(/Cluster has [23] master nodes/);
-  expect(report.match(/requests per second/g)).toHaveLength(2);
-});
+test.skipIf(lacks("redis-cli", "redis-benchmark"))(
+  "redis-cli -c follows redirects, redis-benchmark --cluster finds all leaders",
+  () => {
+    const run = (tool: string, args: readonly string[], input = ""): string => {
+      const port = String(nodes[0]!.ports.cluster);
+      const { status, stdout } = spawnSync(tool, ["-p", port, ...args], { input, encoding: "utf8" });
+      expect(status).toBe(0);
+      return stdout;
+    };
+    const commands = KEYS.map((key) => `set text-${key} x\nget text-${key}\n`).join("");
+    expect(run("redis-cli", ["-c"], commands).match(/^x$/gm)).toHaveLength(KEYS.length);
+    const report = run("redis-benchmark", ["--cluster", "-n", "100", "-c", "6", "-t", "set,get", "-q"]);
+    // On a busy machine leaderships may only just have moved.
+    expect(report).toMatch(/Cluster has [23] master nodes/);
+    expect(report.match(/requests per second/g)).toHaveLength(2);
+  },
+);
 
 /** The ioredis client as docs/REDIS.md recommends it, at our ports. */
 function recommended(): Cluster {

@@ -3,14 +3,12 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { createWriteStream, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { Redis } from "ioredis";
 import { freePorts } from "../../src/chaos/free-ports.ts";
 import { redundancyMissing } from "../../src/chaos/redundancy.ts";
-import { PATIENCE_MS } from "../patience.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 import type { AdminRequest, AdminResult, NodeStatus } from "../../src/node/api.ts";
-
-export const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
+import { MAIN } from "../runner/bundle.ts";
 
 export interface Ports {
   readonly resp: number;
@@ -226,9 +224,9 @@ export class TestCluster {
 
 /** Waits for what surely comes, on slow and busy machines too. */
 export async function until(condition: () => Promise<boolean>, what: string): Promise<void> {
-  const deadline = performance.now() + PATIENCE_MS;
+  const deadline = performance.now() + WAIT_LIMIT_MS;
   while (!(await condition())) {
-    if (performance.now() > deadline) throw new Error(`waited ${PATIENCE_MS} ms for ${what}`);
+    if (performance.now() > deadline) throw new Error(`waited ${WAIT_LIMIT_MS} ms for ${what}`);
     await sleep(100);
   }
 }

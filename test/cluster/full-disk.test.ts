@@ -7,6 +7,7 @@ import type { Store } from "../../src/core/world.ts";
 import { openLevelStore } from "../../src/storage/state/level-store.ts";
 import { call } from "../../src/storage/state/world.testkit.ts";
 import { TestCluster, type TestNode, until } from "./cluster.testkit.ts";
+import { missing } from "../requirements.ts";
 
 const MIB = 1024 * 1024;
 
@@ -40,7 +41,7 @@ function fillVolume(): void {
 }
 
 test("a store whose write failed on a full volume takes writes again once it was opened anew, and has lost nothing", async (context) => {
-  if (!isMounted) context.skip("a volume cannot be mounted here");
+  context.skip(missing("the right to mount a volume", !isMounted));
   const folder = join(node.directory, "store");
   mkdirSync(folder);
   const value = new Uint8Array(MIB).fill(7);
@@ -64,7 +65,7 @@ test("a store whose write failed on a full volume takes writes again once it was
 const problem = async (): Promise<string | undefined> => (await node.status())?.obstacle?.problem;
 
 test("a node goes on by itself when a full volume has room again, and has everything that it acknowledged", async (context) => {
-  if (!isMounted) context.skip("a volume cannot be mounted here");
+  context.skip(missing("the right to mount a volume", !isMounted));
   node.start();
   await cluster.untilReady();
   const redis = node.client();

@@ -4,6 +4,7 @@ import { type Socket, connect } from "node:net";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { extent } from "../extent.ts";
 import { TestCluster, until } from "./cluster.testkit.ts";
+import { missing } from "../requirements.ts";
 
 const CLIENTS = extent({ gate: 1_000, soak: 10_000 });
 /** Opened at a time, so that the server's queue of new connections does not overflow. */
@@ -20,10 +21,6 @@ function fileLimit(): number {
   return typeof hard === "number" ? hard : Number.POSITIVE_INFINITY;
 }
 
-const limit = fileLimit();
-if (limit < NEEDED)
-  console.warn(`SKIPPED: ${CLIENTS} idle connections need ${NEEDED} open files; the limit is ${limit}.`);
-
 let cluster: TestCluster;
 const sockets: Socket[] = [];
 
@@ -38,7 +35,7 @@ afterEach(async () => {
   await cluster.end();
 });
 
-test.skipIf(limit < NEEDED)(
+test.skipIf(missing(`a limit of ${NEEDED} open files`, fileLimit() < NEEDED))(
   "given many idle connections, then another client is served as ever, and each idle one when it speaks",
   async () => {
     const [node] = cluster.nodes;

@@ -3,7 +3,7 @@ import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { connect, type Database, ephemeral, lock, register } from "../../src/client/index.ts";
-import { PATIENCE_MS } from "../patience.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 import { sleep, TestCluster } from "./cluster.testkit.ts";
 
 const LEASE_MS = 1500;
@@ -23,7 +23,7 @@ beforeAll(async () => {
   cluster.start();
   await cluster.untilReady();
   url = `kvorum://${cluster.nodes.map(({ ports }) => `127.0.0.1:${ports.resp}`).join(",")}`;
-  db = await connect(url, { keyspaces, ensure: true, timeout: PATIENCE_MS, openTimeout: PATIENCE_MS });
+  db = await connect(url, { keyspaces, ensure: true, timeout: WAIT_LIMIT_MS, openTimeout: WAIT_LIMIT_MS });
   return () => db.close();
 });
 afterAll(() => cluster.end());

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { connect, counter } from "../../src/client/index.ts";
-import { PATIENCE_MS } from "../patience.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 import { TestCluster } from "./cluster.testkit.ts";
 
 const page = readFileSync(new URL("../../docs/MIGRATION.md", import.meta.url), "utf8");
@@ -21,13 +21,13 @@ test("the page's commands, and what becomes of typed clients", async () => {
   };
   // A command that a stalled process lets time out may be repeated.
   const says = async (line: string | undefined, words: RegExp): Promise<void> => {
-    await expect.poll(() => cli(line!), { timeout: PATIENCE_MS }).toMatch(words);
+    await expect.poll(() => cli(line!), { timeout: WAIT_LIMIT_MS }).toMatch(words);
   };
   const open = () =>
     connect(`kvorum://127.0.0.1:${ports.resp}`, {
       keyspaces: { carts: counter() },
-      timeout: PATIENCE_MS,
-      openTimeout: PATIENCE_MS,
+      timeout: WAIT_LIMIT_MS,
+      openTimeout: WAIT_LIMIT_MS,
     });
   const [create, chain, primary, gossip, describe, cancel] = page.match(/^kvorum .*/gm)!;
 

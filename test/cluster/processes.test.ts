@@ -3,14 +3,12 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { freePorts } from "../../src/chaos/free-ports.ts";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { until } from "./cluster.testkit.ts";
-
-const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
+import { MAIN } from "../runner/bundle.ts";
 
 /** A supervisor and what it prints. */
 class Machine {

@@ -1,12 +1,10 @@
 /** Publish/subscribe over three nodes, with the clients that people use. */
-import { spawn, spawnSync } from "node:child_process";
+import { spawn } from "node:child_process";
 import { Cluster, Redis } from "ioredis";
 import { createClient } from "redis";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { TestCluster, type TestNode, until } from "./cluster.testkit.ts";
-
-const hasCli = spawnSync("redis-cli", ["--version"]).status === 0;
-if (!hasCli) console.warn("SKIPPED: redis-cli is not installed.");
+import { lacks } from "../requirements.ts";
 
 let cluster: TestCluster;
 let nodes: readonly TestNode[];
@@ -63,7 +61,7 @@ test.each([2, 3] as const)(
   },
 );
 
-test.skipIf(!hasCli)("redis-cli subscribes, and hears", async () => {
+test.skipIf(lacks("redis-cli"))("redis-cli subscribes, and hears", async () => {
   const cli = spawn("redis-cli", ["-p", String(nodes[1]!.ports.resp), "subscribe", "causal:a"]);
   let shown = "";
   cli.stdout.on("data", (chunk: Buffer) => (shown += chunk.toString()));

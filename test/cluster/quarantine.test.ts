@@ -1,14 +1,12 @@
 /** Killers in real processes, and faults that only look like them. */
 import { execFile } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { extent } from "../extent.ts";
 import { sleep, TestCluster, type TestNode, until } from "./cluster.testkit.ts";
 import { Witness } from "../../src/quarantine/witness.ts";
-
-const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
+import { MAIN, UNBUNDLED_MAIN } from "../runner/bundle.ts";
 
 let cluster: TestCluster;
 let tally: string;
@@ -19,6 +17,7 @@ beforeAll(async () => {
   writeFileSync(tally, "");
   const killer = new URL(`killer.testkit.mjs?tally=${encodeURIComponent(tally)}`, import.meta.url);
   for (const node of cluster.nodes) {
+    node.main = UNBUNDLED_MAIN;
     node.execArgv = ["--import", killer.href, "--max-old-space-size=192"];
     node.args = [...node.args, "--quarantine-stall-after=500ms", "--quarantine-end-after=800ms"];
   }

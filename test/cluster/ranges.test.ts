@@ -5,12 +5,12 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { connect, counter, register } from "../../src/client/index.ts";
 import type { ScannedPage } from "../../src/server/http/data/ranges.ts";
-import { PATIENCE_MS } from "../patience.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 import { TestCluster, until } from "./cluster.testkit.ts";
 
 const page = readFileSync(new URL("../../docs/RANGES.md", import.meta.url), "utf8");
 const blockOf = (language: string): string => page.split(`\`\`\`${language}\n`)[1]!.split("\n```")[0]!;
-const PATIENT = { ensure: true, timeout: PATIENCE_MS, openTimeout: PATIENCE_MS } as const;
+const PATIENT = { ensure: true, timeout: WAIT_LIMIT_MS, openTimeout: WAIT_LIMIT_MS } as const;
 
 let cluster: TestCluster;
 let http: string;

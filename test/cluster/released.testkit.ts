@@ -8,7 +8,7 @@ import { ROOT } from "../scripts/readme.testkit.ts";
 /** Kvorum 0.1.0. */
 const COMMIT = "69cbc4f";
 
-export const NO_RELEASE = `this clone lacks the released commit ${COMMIT}: git fetch --unshallow`;
+export const RELEASE_IN_HISTORY = `the released commit ${COMMIT} (git fetch --unshallow)`;
 
 export const hasRelease = (): boolean =>
   spawnSync("git", ["cat-file", "-e", `${COMMIT}^{commit}`], { cwd: ROOT }).status === 0;

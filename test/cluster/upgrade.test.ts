@@ -7,8 +7,10 @@ import { Redis } from "ioredis";
 import { expect, onTestFailed, onTestFinished, test } from "vitest";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { extent } from "../extent.ts";
-import { MAIN, sleep, TestCluster, type TestNode, until } from "./cluster.testkit.ts";
-import { buildRelease, hasRelease, NO_RELEASE } from "./released.testkit.ts";
+import { sleep, TestCluster, type TestNode, until } from "./cluster.testkit.ts";
+import { buildRelease, hasRelease, RELEASE_IN_HISTORY } from "./released.testkit.ts";
+import { missing } from "../requirements.ts";
+import { MAIN } from "../runner/bundle.ts";
 
 /** The protocols of the release, each with a keyspace of that name. */
 const PROTOCOLS = ["raft", "gossip", "quorum"] as const;
@@ -108,7 +110,7 @@ async function answers(node: TestNode, command: Words, expected: RegExp): Promis
 test.runIf(extent({ gate: false, soak: true }))(
   "the release is upgraded node by node, and back until the last one",
   async ({ skip }) => {
-    skip(!hasRelease(), NO_RELEASE);
+    skip(missing(RELEASE_IN_HISTORY, !hasRelease()));
     const folder = mkdtempSync(join(tmpdir(), "kvorum-release-"));
     onTestFinished(() => rmSync(folder, { recursive: true }));
     const released = buildRelease(folder);

@@ -1,16 +1,9 @@
 /** A real browser for the tests of one file. A test fails if a page throws, violates its policy or asks another origin. */
-import { existsSync } from "node:fs";
-import { delimiter, join } from "node:path";
 import axe from "axe-core";
 import { type Browser, chromium, type Page } from "playwright-core";
 import { afterAll, expect, onTestFinished, TestRunner } from "vitest";
-import { PATIENCE_MS } from "../patience.ts";
-
-const executablePath =
-  process.env["KVORUM_CHROMIUM"] ??
-  ["chromium", "chromium-browser", "google-chrome"]
-    .flatMap((name) => (process.env["PATH"] ?? "").split(delimiter).map((folder) => join(folder, name)))
-    .find((path) => existsSync(path));
+import { WAIT_LIMIT_MS } from "../timeout.ts";
+import { lacks, pathOf } from "../requirements.ts";
 
 const FLAGS = [
   "--disable-gpu",
@@ -22,7 +15,7 @@ const FLAGS = [
 ];
 
 /** Shorter while one writes a test, so that a wrong locator fails soon. */
-const TIMEOUT_MS = Number(process.env["KVORUM_BROWSER_TIMEOUT"] ?? PATIENCE_MS);
+const TIMEOUT_MS = Number(process.env["KVORUM_BROWSER_TIMEOUT"] ?? WAIT_LIMIT_MS);
 
 export const PHONE = { width: 390, height: 844 };
 export const DESKTOP = { width: 1280, height: 800 };
@@ -37,9 +30,8 @@ export function useBrowser(): (url: string, visit?: Visit) => Promise<Page> {
   let browser: Promise<Browser> | undefined;
   afterAll(async () => (await browser)?.close());
   return async (url, { phone = false, dark = false } = {}) => {
-    if (executablePath === undefined)
-      return TestRunner.getCurrentTest()!.context.skip("no chromium on the PATH or in KVORUM_CHROMIUM");
-    browser ??= chromium.launch({ executablePath, args: FLAGS, timeout: PATIENCE_MS });
+    if (lacks("chromium")) return TestRunner.getCurrentTest()!.context.skip();
+    browser ??= chromium.launch({ executablePath: pathOf("chromium"), args: FLAGS, timeout: WAIT_LIMIT_MS });
     const page = await (
       await browser
     ).newPage({
@@ -52,13 +44,13 @@ export function useBrowser(): (url: string, visit?: Visit) => Promise<Page> {
     // A stalled machine must not look like a node that is gone.
     await page.addInitScript((ms) => {
       AbortSignal.timeout = AbortSignal.timeout.bind(AbortSignal, ms);
-    }, PATIENCE_MS);
+    }, WAIT_LIMIT_MS);
     const faults = watch(page);
     onTestFinished(async () => {
       await page.close();
       expect(faults).toEqual([]);
     });
-    await page.goto(url, { timeout: PATIENCE_MS });
+    await page.goto(url, { timeout: WAIT_LIMIT_MS });
     return page;
   };
 }

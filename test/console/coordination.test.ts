@@ -5,7 +5,7 @@ import { attemptId } from "../../src/data/transactions/steps.ts";
 import { Requests } from "../../src/node/requests/requests.ts";
 import { commandCall } from "../../src/server/http/data/calls.ts";
 import { extent } from "../extent.ts";
-import { PATIENCE_MS } from "../patience.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 import { accessibilityProblems, unlock, useBrowser } from "./browser.testkit.ts";
 import { type ServedNode, serveNode } from "./node.testkit.ts";
 
@@ -185,7 +185,7 @@ test("a transaction whose coordinator hangs is listed with its keys, and settlin
   const later = { reads: ["shop:price"], writes: [] };
   const step = { type: "prepare", id, waits: false, decider: decider!, patience: HOUR_MS, later } as const;
   const part = { kind: "transaction", watched: [], calls: [commandCall("incr", "shop:tea")], step } as const;
-  await new Promise((done) => shards.send(group!, part, shards.clock.now() + PATIENCE_MS, undefined, done));
+  await new Promise((done) => shards.send(group!, part, shards.clock.now() + WAIT_LIMIT_MS, undefined, done));
   await visit("transactions");
   await follow(id);
   await see("shop:tea write");

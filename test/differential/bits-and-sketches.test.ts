@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { both, command, integer, key, listOf, member, orElse, value, word } from "./commands.testkit.ts";
 import { compareFamily } from "./family.testkit.ts";
-import { redisIsInstalled } from "./redis.testkit.ts";
+import { lacks } from "../requirements.ts";
 
 const field = both(
   word("i1", "u1", "i5", "u2", "i8", "u8", "u13", "i32", "u33", "i63", "u63", "i64", "u64", "i0", "I8"),
@@ -46,7 +46,7 @@ compareFamily("HyperLogLog", {
   changes: ["pfadd a{t} x", "pfadd a{t} x", "pfmerge b{t} a{t}", "pfadd c{t}"],
 });
 
-test.skipIf(!redisIsInstalled())("sketches have Redis' counts and bytes as they grow", () =>
+test.skipIf(lacks("redis-server"))("sketches have Redis' counts and bytes as they grow", () =>
   expect(
     compare([
       ...Array.from({ length: 60 }, (_, round) => [

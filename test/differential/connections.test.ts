@@ -6,12 +6,13 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { publicCommands } from "../../src/data/commands.ts";
 import { createNode, type EmbeddedNode } from "../../src/index.ts";
 import { TestClient, type Wire } from "../../src/server/resp/client.testkit.ts";
-import { redisIsInstalled, type RunningRedis, startRedis } from "./redis.testkit.ts";
+import { type RunningRedis, startRedis } from "./redis.testkit.ts";
+import { lacks } from "../requirements.ts";
 
 const send = (client: TestClient, ...lines: string[]): Promise<readonly Wire[]> =>
   client.pipeline(...lines.map((line) => line.split(" ")));
 
-describe.skipIf(!redisIsInstalled())("beside Redis", () => {
+describe.skipIf(lacks("redis-server"))("beside Redis", () => {
   let directory: string;
   let redis: RunningRedis;
   let kvorum: EmbeddedNode;

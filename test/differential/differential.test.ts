@@ -14,14 +14,15 @@ import { FakeNode } from "../../src/server/resp/fake-node.testkit.ts";
 import { tries } from "../extent.ts";
 import { CHANGES, type Command, CONVERSATION, KEYS, sequences, stateOf } from "./commands.testkit.ts";
 import { differences } from "./comparison.testkit.ts";
-import { redisIsInstalled, startRedis, type RunningRedis } from "./redis.testkit.ts";
+import { startRedis, type RunningRedis } from "./redis.testkit.ts";
+import { lacks } from "../requirements.ts";
 
 const LENGTH = 120;
 const ADDRESS = process.env.DIFFERENTIAL_ADDRESS;
 
 const VERSIONS = ["2", "3"] as const;
 
-describe.skipIf(!redisIsInstalled())("as Redis", () => {
+describe.skipIf(lacks("redis-server"))("as Redis", () => {
   let redis: RunningRedis;
   let kvorum: Pick<RunningServer, "connect" | "close">;
 

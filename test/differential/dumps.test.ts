@@ -9,7 +9,8 @@ import type { TestClient } from "../../src/server/resp/client.testkit.ts";
 import { tries } from "../extent.ts";
 import { both, command, key, listOf, orElse, word } from "./commands.testkit.ts";
 import { compareFamily } from "./family.testkit.ts";
-import { redisIsInstalled, type RunningRedis, startRedis } from "./redis.testkit.ts";
+import { type RunningRedis, startRedis } from "./redis.testkit.ts";
+import { lacks } from "../requirements.ts";
 
 function sealed(body: string): string {
   const writer = new ByteWriter();
@@ -58,7 +59,7 @@ const check = compareFamily("RESTORE", {
   ),
 });
 
-test.skipIf(!redisIsInstalled())("a group in a dump of Redis 6 gets its count of entries read", () =>
+test.skipIf(lacks("redis-server"))("a group in a dump of Redis 6 gets its count of entries read", () =>
   check([
     // No entries, the last id 5-0, and the group g at 5-0.
     ["RESTORE", "k", "0", sealed("\x0f\0\0\x05\0\x01\x01g\x05\0\0\0")],
@@ -87,7 +88,7 @@ const CASES: readonly (readonly [write: string, values: readonly string[], read:
   ),
 ];
 
-describe.skipIf(!redisIsInstalled())("dumps of Redis", () => {
+describe.skipIf(lacks("redis-server"))("dumps of Redis", () => {
   let server: RunningRedis;
   let redis: TestClient;
   beforeAll(async () => {

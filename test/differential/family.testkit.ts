@@ -19,8 +19,9 @@ import {
   word,
 } from "./commands.testkit.ts";
 import { differences } from "./comparison.testkit.ts";
-import { redisIsInstalled, startRedis, type RunningRedis } from "./redis.testkit.ts";
+import { startRedis, type RunningRedis } from "./redis.testkit.ts";
 import { inScript } from "./scripts.testkit.ts";
+import { lacks } from "../requirements.ts";
 
 export interface Family {
   /** Over `KEYS`. None may block, also with a word more or less. */
@@ -86,7 +87,7 @@ export function compareFamily(
     expect(differences(commands, theirs!, ours!, family.comparable)).toEqual([]);
   }
 
-  if (redisIsInstalled()) {
+  if (!lacks("redis-server")) {
     beforeAll(async () => {
       directory = await mkdtemp(join(tmpdir(), "kvorum-family-"));
       redis = await startRedis();
@@ -106,7 +107,7 @@ export function compareFamily(
     });
   }
 
-  describe.skipIf(!redisIsInstalled()).each([
+  describe.skipIf(lacks("redis-server")).each([
     ["in one shard", tagged, 0],
     ["over several shards", untagged, 10],
   ])(`${name} as in Redis, %s`, (_where, place, seed) => {
@@ -132,7 +133,7 @@ export function compareFamily(
     });
   });
 
-  test.skipIf(!redisIsInstalled())(`${name} as in Redis, called by a script`, async () => {
+  test.skipIf(lacks("redis-server"))(`${name} as in Redis, called by a script`, async () => {
     const both = await connectBoth();
     await fc.assert(
       fc.asyncProperty(fc.array(family.commands, { maxLength: 120, size: "max" }), async (generated) => {

@@ -1,22 +1,11 @@
 /** Debian's redis-server as the other side of a comparison: started on a free loopback port, without persistence. */
 import { spawn, type ChildProcess } from "node:child_process";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePorts } from "../../src/chaos/free-ports.ts";
 import { TestClient } from "../../src/server/resp/client.testkit.ts";
-
-const PROGRAM = process.env["REDIS_SERVER"] ?? "/usr/bin/redis-server";
-
-/** Says loudly what is not compared when there is no Redis on this machine. */
-export function redisIsInstalled(): boolean {
-  if (existsSync(PROGRAM)) return true;
-  console.warn(
-    `\n!!! ${PROGRAM} is missing: replies are NOT compared with Redis.\n` +
-      "!!! Install it: apt-get install --no-install-recommends redis-server\n",
-  );
-  return false;
-}
+import { pathOf } from "../requirements.ts";
 
 export interface RunningRedis {
   readonly address: string;
@@ -39,7 +28,7 @@ export async function startRedis(more: Readonly<Record<string, string>> = {}): P
   };
   const args = Object.entries(settings).flatMap(([name, value]) => [`--${name}`, value]);
   // SORT ALPHA goes by the locale.
-  const child = spawn(PROGRAM, args, { stdio: "ignore", env: { LC_ALL: "C" } });
+  const child = spawn(pathOf("redis-server"), args, { stdio: "ignore", env: { LC_ALL: "C" } });
   const address = `127.0.0.1:${port}`;
   await answering(address, child);
   return {

@@ -11,13 +11,14 @@ import { TestClient, type Wire } from "../../src/server/resp/client.testkit.ts";
 import { tries } from "../extent.ts";
 import { type Command, KEYS, sequences, stateOf } from "./commands.testkit.ts";
 import { differences } from "./comparison.testkit.ts";
-import { redisIsInstalled, type RunningRedis, startRedis } from "./redis.testkit.ts";
+import { type RunningRedis, startRedis } from "./redis.testkit.ts";
 import { CALLS, inScript, LIBRARIES, SCRIPTS } from "./scripts.testkit.ts";
+import { lacks } from "../requirements.ts";
 
 const ECHO = "return {KEYS, ARGV, redis.call('incr', 'calls')}";
 const SHA = createHash("sha1").update(ECHO).digest("hex");
 
-describe.skipIf(!redisIsInstalled()).each(["2", "3"])("scripts in RESP%s", (version) => {
+describe.skipIf(lacks("redis-server")).each(["2", "3"])("scripts in RESP%s", (version) => {
   let directory: string;
   let redis: RunningRedis;
   let kvorum: EmbeddedNode;

@@ -11,7 +11,8 @@ import { tries } from "../extent.ts";
 import { CHANGES, entangled, KEYS, sequences, stateOf } from "./commands.testkit.ts";
 import { differences } from "./comparison.testkit.ts";
 import { eventsByKey, untagged } from "./family.testkit.ts";
-import { redisIsInstalled, startRedis, type RunningRedis } from "./redis.testkit.ts";
+import { startRedis, type RunningRedis } from "./redis.testkit.ts";
+import { lacks } from "../requirements.ts";
 
 const SHARDS = 4;
 
@@ -20,7 +21,7 @@ test("without their tag the keys lie in all shards, and two of them share one", 
   expect([new Set(shards).size, shards.length]).toEqual([SHARDS, SHARDS + 1]);
 });
 
-describe.skipIf(!redisIsInstalled())("over several shards as in Redis", () => {
+describe.skipIf(lacks("redis-server"))("over several shards as in Redis", () => {
   let directory: string;
   let redis: RunningRedis;
   let kvorum: EmbeddedNode;

@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { test } from "vitest";
 import { both, command, key, listOf, orElse, word } from "./commands.testkit.ts";
 import { compareFamily } from "./family.testkit.ts";
-import { redisIsInstalled } from "./redis.testkit.ts";
+import { lacks } from "../requirements.ts";
 
 const number = fc.integer({ min: -3, max: 12 }).map(String);
 // No 1e999: after a number out of range, Redis 7.0 also refuses sound ones in later SORTs.
@@ -37,7 +37,7 @@ const DATA = [
 ];
 
 test
-  .skipIf(!redisIsInstalled())
+  .skipIf(lacks("redis-server"))
   .each([
     "BY price{t}*",
     "BY price{t}* ALPHA DESC",

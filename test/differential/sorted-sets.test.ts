@@ -16,7 +16,7 @@ import {
   word,
 } from "./commands.testkit.ts";
 import { compareFamily, mostly } from "./family.testkit.ts";
-import { redisIsInstalled } from "./redis.testkit.ts";
+import { lacks } from "../requirements.ts";
 
 const small = fc.integer({ min: -4, max: 6 }).map(String);
 const odd = word(
@@ -168,7 +168,7 @@ compareFamily("sorted sets whose scores are equal", {
   state,
 });
 
-describe.skipIf(!redisIsInstalled())("as in Redis", () => {
+describe.skipIf(lacks("redis-server"))("as in Redis", () => {
   const [a, b, c] = KEYS;
 
   test.each(["2", "3"])("scores of any size are ordered and printed, in RESP%s", async (version) => {

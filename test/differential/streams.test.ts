@@ -13,7 +13,7 @@ import {
   word,
 } from "./commands.testkit.ts";
 import { compareFamily, mostly } from "./family.testkit.ts";
-import { redisIsInstalled } from "./redis.testkit.ts";
+import { lacks } from "../requirements.ts";
 
 const MAX = "18446744073709551615";
 const key = mostly(word("a{t}", "a{t}", "a{t}", "b{t}"), anyKey);
@@ -178,26 +178,28 @@ const check = compareFamily("streams", {
 
 const lines = (...texts: readonly string[]): Command[] => texts.map((line) => line.split(" "));
 
-test.skipIf(!redisIsInstalled())("a stream of many pages is trimmed, delivered and claimed as in Redis", () =>
-  check([
-    ...Array.from({ length: 2500 }, (_, i) => ["XADD", "a", `${i + 1}`, "f", "v"]),
-    ...lines(
-      "XGROUP CREATE a g 0",
-      "XREADGROUP GROUP g ann COUNT 2200 STREAMS a >",
-      "XTRIM a MAXLEN 2470",
-      "XTRIM a MAXLEN ~ 2350",
-      "XTRIM a MINID ~ 777 LIMIT 250",
-      "XAUTOCLAIM a g bob 9999999 500 COUNT 3",
-      "XAUTOCLAIM a g bob 0 - COUNT 1500",
-      "XREVRANGE a 1700 (400",
-      "RENAME a b",
-      "XGROUP DELCONSUMER b g bob",
-      "XINFO STREAM b FULL COUNT 0",
-    ),
-  ]),
+test.skipIf(lacks("redis-server"))(
+  "a stream of many pages is trimmed, delivered and claimed as in Redis",
+  () =>
+    check([
+      ...Array.from({ length: 2500 }, (_, i) => ["XADD", "a", `${i + 1}`, "f", "v"]),
+      ...lines(
+        "XGROUP CREATE a g 0",
+        "XREADGROUP GROUP g ann COUNT 2200 STREAMS a >",
+        "XTRIM a MAXLEN 2470",
+        "XTRIM a MAXLEN ~ 2350",
+        "XTRIM a MINID ~ 777 LIMIT 250",
+        "XAUTOCLAIM a g bob 9999999 500 COUNT 3",
+        "XAUTOCLAIM a g bob 0 - COUNT 1500",
+        "XREVRANGE a 1700 (400",
+        "RENAME a b",
+        "XGROUP DELCONSUMER b g bob",
+        "XINFO STREAM b FULL COUNT 0",
+      ),
+    ]),
 );
 
-test.skipIf(!redisIsInstalled()).each(["2", "3"])(
+test.skipIf(lacks("redis-server")).each(["2", "3"])(
   "reads that may wait, and reads by scripts, in RESP%s",
   (version) =>
     check(

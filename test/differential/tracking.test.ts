@@ -3,7 +3,7 @@ import { test } from "vitest";
 import { tries } from "../extent.ts";
 import { both, command, listOf, orElse, word } from "./commands.testkit.ts";
 import { compareFamily } from "./family.testkit.ts";
-import { redisIsInstalled } from "./redis.testkit.ts";
+import { lacks } from "../requirements.ts";
 
 const option = orElse(
   word("BCAST", "optin", "OPTOUT", "NOLOOP"),
@@ -23,7 +23,7 @@ const compare = compareFamily("tracking that is off", {
 });
 
 // Invalidations come at other moments than Redis': test/cluster/tracking.test.ts has those.
-test.skipIf(!redisIsInstalled()).each(["2", "3"])("settings of tracking in RESP%s", (version) => {
+test.skipIf(lacks("redis-server")).each(["2", "3"])("settings of tracking in RESP%s", (version) => {
   const commands = fc.oneof(
     command("CLIENT", word("TRACKING"), word("ON", "on", "OFF"), listOf(option, 0, 3)),
     command("CLIENT", word("CACHING"), word("YES", "no", "x")),

@@ -6,7 +6,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createNode, type EmbeddedNode } from "../../src/index.ts";
 import { TestClient, type Wire } from "../../src/server/resp/client.testkit.ts";
-import { redisIsInstalled, startRedis, type RunningRedis } from "./redis.testkit.ts";
+import { startRedis, type RunningRedis } from "./redis.testkit.ts";
+import { lacks } from "../requirements.ts";
 
 /** In the shard of `x`, and so many that every class of removed keys has some. */
 const OTHERS = Array.from({ length: 400 }, (_, i) => `{x}${i}`);
@@ -53,7 +54,7 @@ const STORIES: readonly (readonly [string, string])[] = [
 ];
 const PAUSE_MS = 60;
 
-describe.skipIf(!redisIsInstalled())("WATCH as in Redis", () => {
+describe.skipIf(lacks("redis-server"))("WATCH as in Redis", () => {
   let directory: string;
   let redis: RunningRedis;
   let kvorum: EmbeddedNode;

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { createNode, NotMineError, type Owner } from "../../src/index.ts";
 import { sleep } from "../cluster/cluster.testkit.ts";
-import { PATIENCE_MS } from "../patience.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 
 const SHORT_TTL_MS = 1500;
 /** No machine is so slow that these run out. */
@@ -24,7 +24,7 @@ test("a drain loses no visit, and no owner acts after its successor", async () =
   });
   onTestFinished(() => node.close().then(() => rmSync(folder, { recursive: true })));
   const rooms = (
-    await node.connect({ keyspaces: {}, timeout: PATIENCE_MS, openTimeout: PATIENCE_MS })
+    await node.connect({ keyspaces: {}, timeout: WAIT_LIMIT_MS, openTimeout: WAIT_LIMIT_MS })
   ).directory("rooms");
 
   async function start(ttl: number) {
@@ -47,7 +47,7 @@ test("a drain loses no visit, and no owner acts after its successor", async () =
   }
 
   const visit = (key: string): Promise<number> =>
-    rooms.route(key, ({ url }) => send(url, key), { timeout: PATIENCE_MS, unreachable: () => true });
+    rooms.route(key, ({ url }) => send(url, key), { timeout: WAIT_LIMIT_MS, unreachable: () => true });
   const keys = ["a", "b", "c", "d", "e", "f"];
   /** Answers the counts that each key's visitor saw. */
   async function underLoad(fault: () => Promise<unknown>): Promise<number[][]> {

@@ -8,10 +8,10 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { redisIsInstalled } from "../differential/redis.testkit.ts";
 import { extent } from "../extent.ts";
-import { PATIENCE_MS } from "../patience.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 import { kvorumStore, redisStore, type Store } from "./stores.testkit.ts";
+import { lacks } from "../requirements.ts";
 
 const here = (path: string): string => join(import.meta.dirname, path);
 const PAGE = here("../../docs/PACKAGES.md");
@@ -24,7 +24,7 @@ let redis: Store | undefined;
 beforeAll(async () => {
   await promisify(execFile)(process.execPath, [here("install.mjs")]);
   kvorum = await kvorumStore();
-  if (redisIsInstalled()) redis = await redisStore();
+  if (!lacks("redis-server")) redis = await redisStore();
 });
 
 afterAll(() => Promise.all([kvorum?.close(), redis?.close()]));
@@ -43,7 +43,7 @@ async function run(
   const child = fork(here("run.mjs"), [file, part, ...ports], {
     execArgv: [],
     silent: true,
-    timeout: PATIENCE_MS,
+    timeout: WAIT_LIMIT_MS,
   });
   let output = "";
   for (const stream of [child.stdout!, child.stderr!])

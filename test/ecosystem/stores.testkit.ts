@@ -5,7 +5,7 @@ import { pipeline } from "node:stream";
 import { TestClient } from "../../src/server/resp/client.testkit.ts";
 import { TestCluster, type TestNode, until } from "../cluster/cluster.testkit.ts";
 import { startRedis } from "../differential/redis.testkit.ts";
-import { PATIENCE_MS } from "../patience.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 
 export interface Store {
   /** Empties the store, and answers two ports: the first leads to the leader, the second to a follower. */
@@ -62,7 +62,7 @@ export async function kvorumStore(): Promise<Store> {
     node.args = [
       ...node.args,
       "--default-shards=1",
-      `--limits-request-timeout=${PATIENCE_MS}ms`,
+      `--limits-request-timeout=${WAIT_LIMIT_MS}ms`,
       "--raft-election-timeout-min=1s",
       "--raft-election-timeout-max=2s",
     ];

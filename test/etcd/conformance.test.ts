@@ -3,14 +3,15 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { map, queue, register, set } from "../../src/client/index.ts";
 import { within } from "../../src/etcd/messages.ts";
-import { type EtcdMember, LACKS_ETCD, Scene, type Site, take } from "./etcd.testkit.ts";
+import { type EtcdMember, Scene, type Site, take } from "./etcd.testkit.ts";
+import { lacks } from "../requirements.ts";
 
 const scene = new Scene();
 let etcd: EtcdMember;
 let sites: Record<"raft" | "etcd", readonly [Site, Site]>;
 
 beforeAll(async () => {
-  if (LACKS_ETCD) return;
+  if (lacks("etcd")) return;
   // etcd gives up on a request after two election timeouts and 5 s, which a busy machine must not reach.
   [etcd] = await scene.etcd(1, ["--election-timeout=10000"]);
   const raft = await scene.site({}, "raft");
@@ -22,7 +23,7 @@ afterAll(() => scene.end());
 
 const numbers = (length: number): number[] => Array.from({ length }, (_, i) => i);
 
-describe.skipIf(LACKS_ETCD).each(["raft", "etcd"] as const)("%s", (replication) => {
+describe.skipIf(lacks("etcd")).each(["raft", "etcd"] as const)("%s", (replication) => {
   test("registers have versions that grow, also after a deletion", async () => {
     const [{ db: a }, { db: b }] = sites[replication];
     expect([await a.flags.add("mode", "blue"), await b.flags.add("mode", "red")]).toEqual([true, false]);
@@ -140,7 +141,7 @@ describe.skipIf(LACKS_ETCD).each(["raft", "etcd"] as const)("%s", (replication) 
   });
 });
 
-describe.skipIf(LACKS_ETCD)("etcd alone", () => {
+describe.skipIf(lacks("etcd"))("etcd alone", () => {
   test("what it cannot do does not compile, and is refused with the reason", async () => {
     const [{ db, redis }] = sites.etcd;
     // @ts-expect-error There are no collections.

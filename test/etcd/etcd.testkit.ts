@@ -1,5 +1,5 @@
 /** Debian's etcd on free loopback ports, and nodes in this process that use it. */
-import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -14,10 +14,7 @@ import { counter, lock, register } from "../../src/client/index.ts";
 import { createNode } from "../../src/embedded/create-node.ts";
 import type { NodeSettings } from "../../src/embedded/node-settings.ts";
 import type { TxnResponse } from "../../src/etcd/messages.ts";
-import { PATIENCE_MS } from "../patience.ts";
-
-export const LACKS_ETCD = spawnSync("etcd", ["--version"]).status !== 0;
-if (LACKS_ETCD) console.warn("etcd is not installed, so its tests are skipped: ./scripts/debian-packages.sh");
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 
 export class EtcdMember {
   readonly url: string;
@@ -55,7 +52,7 @@ export class EtcdMember {
   }
 
   async ready(): Promise<void> {
-    await vi.waitFor(() => this.revision(), { timeout: PATIENCE_MS });
+    await vi.waitFor(() => this.revision(), { timeout: WAIT_LIMIT_MS });
   }
 }
 
@@ -114,16 +111,16 @@ export class Scene {
       dataDir: this.directory(),
       respPort: 0,
       httpPort: 0,
-      etcd: { timeout: PATIENCE_MS, ...etcd },
-      limits: { requestTimeout: PATIENCE_MS },
+      etcd: { timeout: WAIT_LIMIT_MS, ...etcd },
+      limits: { requestTimeout: WAIT_LIMIT_MS },
       storage: { logSegmentBytes: 1024 * 1024 },
     });
     this.#undo.push(() => node.close());
     const db = await node.connect({
       keyspaces: keyspacesOf(replication),
       ensure: true,
-      timeout: PATIENCE_MS,
-      openTimeout: PATIENCE_MS,
+      timeout: WAIT_LIMIT_MS,
+      openTimeout: WAIT_LIMIT_MS,
     });
     const redis = new Redis(`redis://${node.addresses.resp}`);
     this.#undo.push(() => redis.disconnect());

@@ -12,7 +12,8 @@ import { checkLinearizability } from "../../src/sim/checkers/linearizability.ts"
 import { MODELS } from "../../src/sim/checkers/models.ts";
 import type { HistoryValue, Operation } from "../../src/sim/history/event.ts";
 import { extent } from "../extent.ts";
-import { LACKS_ETCD, Scene, type Site, take } from "./etcd.testkit.ts";
+import { Scene, type Site, take } from "./etcd.testkit.ts";
+import { lacks } from "../requirements.ts";
 
 const scene = new Scene();
 afterEach(() => scene.end());
@@ -56,7 +57,7 @@ class Recorder {
   }
 }
 
-describe.skipIf(LACKS_ETCD)("etcd", () => {
+describe.skipIf(lacks("etcd"))("etcd", () => {
   test("while its members are killed, a register is linearizable, a counter exact, and a watch complete", async () => {
     const members = await scene.etcd(3);
     const open = () => scene.site({ endpoints: members.map(({ url }) => url) });

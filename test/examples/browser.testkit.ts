@@ -1,5 +1,5 @@
 /** What a page in a browser does: requests that are repeated, under one key, until there is an answer. */
-import { PATIENCE_MS } from "../patience.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 import { sleep } from "../cluster/cluster.testkit.ts";
 
 export interface Answer {
@@ -24,7 +24,7 @@ export async function ask(method: string, url: string, body?: unknown, key?: str
 
 /** Asks one address after the other until one has done it. Answers how often it had to ask. */
 export async function insist(urls: readonly string[], body: unknown, key: string): Promise<number> {
-  const deadline = performance.now() + PATIENCE_MS;
+  const deadline = performance.now() + WAIT_LIMIT_MS;
   for (let attempt = 1; performance.now() < deadline; attempt++) {
     const answer = await ask("POST", urls[attempt % urls.length]!, body, key).catch(() => null);
     if (answer?.status === 200) return attempt;

@@ -11,9 +11,9 @@ import type { ServerState } from "../../examples/editor/site.ts";
 import { Postgres } from "../../examples/shop/postgres.ts";
 import type { Books } from "../../examples/shop/books.ts";
 import { until } from "../cluster/cluster.testkit.ts";
-import { postgresIsInstalled } from "../postgres/stores.testkit.ts";
 import { ask } from "./browser.testkit.ts";
 import { Typist } from "./typist.testkit.ts";
+import { lacks } from "../requirements.ts";
 
 const SCRIPT = fileURLToPath(new URL("../../scripts/example.mjs", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "kvorum-example-"));
@@ -49,7 +49,7 @@ test("npm run example starts a cluster and the site, says where, and takes both 
   expect(run.output).toContain("stopped; the data stays");
 });
 
-test.skipIf(!postgresIsInstalled())(
+test.skipIf(lacks("postgresql"))(
   "the shop's books balance after every kind of kill, and show a double charge",
   async () => {
     const postgres = await Postgres.create();

@@ -1,15 +1,14 @@
 /** Generated scripts on our engine and on Debian's lua5.1 or redis-server: results and error messages must be the same. */
 import { execFileSync } from "node:child_process";
-import { existsSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { evaluate } from "../../src/lua/lua.testkit.ts";
-import { redisIsInstalled, type RunningRedis, startRedis } from "../differential/redis.testkit.ts";
+import { type RunningRedis, startRedis } from "../differential/redis.testkit.ts";
 import { extent, seeds } from "../extent.ts";
 import { elementary, type Generator, OF_REDIS, STANDARD } from "./calls.testkit.ts";
 import { Dice, quote } from "./dice.testkit.ts";
 import { literal, program, syntaxError } from "./programs.testkit.ts";
+import { lacks, pathOf } from "../requirements.ts";
 
-const LUA = "/usr/bin/lua5.1";
 const SEEDS = seeds(extent({ gate: 3, soak: 50 }));
 const CASES = 100;
 
@@ -62,17 +61,9 @@ async function differences(
   return found.slice(0, 5);
 }
 
-function luaIsInstalled(): boolean {
-  if (existsSync(LUA)) return true;
-  console.warn(
-    `\n!!! ${LUA} is missing: the engine is NOT compared with Lua.\n!!! Install it: ./scripts/debian-packages.sh\n`,
-  );
-  return false;
-}
-
-describe.skipIf(!luaIsInstalled())("as lua5.1", () => {
+describe.skipIf(lacks("lua5.1"))("as lua5.1", () => {
   const lua: Engine = (script) =>
-    execFileSync(LUA, ["-"], {
+    execFileSync(pathOf("lua5.1"), ["-"], {
       input: `io.write((function() ${script} end)())`,
       encoding: "latin1",
       maxBuffer: 1 << 26,
@@ -92,7 +83,7 @@ describe.skipIf(!luaIsInstalled())("as lua5.1", () => {
   });
 });
 
-describe.skipIf(!redisIsInstalled())("as Redis", () => {
+describe.skipIf(lacks("redis-server"))("as Redis", () => {
   let redis: RunningRedis;
   beforeAll(async () => void (redis = await startRedis()));
   afterAll(() => redis.close());

@@ -28,11 +28,6 @@ export const RULES = (parse(shipped("kvorum.rules.yml")) as { groups: { rules: R
 );
 export const DASHBOARD = JSON.parse(shipped("kvorum.dashboard.json")) as Dashboard;
 
-export const HAS_PROMETHEUS =
-  spawnSync("sh", ["-c", "command -v prometheus && command -v promtool"]).status === 0;
-if (!HAS_PROMETHEUS)
-  console.warn("Skipping the tests of deploy/monitoring: ./scripts/debian-packages.sh installs prometheus.");
-
 export function copyOfFiles(): string {
   const folder = mkdtempSync(join(tmpdir(), "kvorum-monitoring-"));
   cpSync(FOLDER, folder, { recursive: true });

@@ -3,7 +3,8 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { ROOT } from "../scripts/readme.testkit.ts";
-import { copyOfFiles, found, HAS_PROMETHEUS, promtool, RULES } from "./files.testkit.ts";
+import { copyOfFiles, found, promtool, RULES } from "./files.testkit.ts";
+import { lacks } from "../requirements.ts";
 
 /** A number stays; a text is in promtool's notation, with a value each minute. `quiet` defaults to `firing`. */
 type Series = readonly [name: string, firing: number | string, quiet?: number | string];
@@ -115,11 +116,14 @@ test("every alert has a case, advice, and a place in the manual", () => {
   }
 });
 
-test.skipIf(!HAS_PROMETHEUS)("each alert fires, with the labels that its text names, and stays quiet", () => {
-  const folder = copyOfFiles();
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  const file = join(folder, "tests.yml");
-  const tests = CASES.flatMap((each) => [scenario(each, true), scenario(each, false)]);
-  writeFileSync(file, JSON.stringify({ rule_files: ["kvorum.rules.yml"], tests }));
-  expect(promtool(["test", "rules", file])).toBe("");
-});
+test.skipIf(lacks("prometheus", "promtool"))(
+  "each alert fires, with the labels that its text names, and stays quiet",
+  () => {
+    const folder = copyOfFiles();
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const file = join(folder, "tests.yml");
+    const tests = CASES.flatMap((each) => [scenario(each, true), scenario(each, false)]);
+    writeFileSync(file, JSON.stringify({ rule_files: ["kvorum.rules.yml"], tests }));
+    expect(promtool(["test", "rules", file])).toBe("");
+  },
+);

@@ -13,9 +13,10 @@ import { memoryLog } from "../../src/server/resp/client.testkit.ts";
 import { FULL_ACCESS } from "../../src/server/security/access.ts";
 import { type RunningServer, startServer } from "../../src/server/start-server.ts";
 import { commandCall } from "../../src/sim/workloads/workload.ts";
-import { PATIENCE_MS } from "../patience.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 import { blocksOf, commandsOf, ROOT } from "../scripts/readme.testkit.ts";
-import { copyOfFiles, DASHBOARD, found, HAS_PROMETHEUS, promtool, RULES, shipped } from "./files.testkit.ts";
+import { copyOfFiles, DASHBOARD, found, promtool, RULES, shipped } from "./files.testkit.ts";
+import { lacks } from "../requirements.ts";
 
 const host = "127.0.0.1";
 const [setUp] = blocksOf(readFileSync(join(ROOT, "docs/MONITORING.md"), "utf8"));
@@ -97,9 +98,11 @@ async function expectRealSeries(expression: string, mentioned: readonly string[]
 }
 
 const run = (name: string, ...args: string[]): Promise<unknown> =>
-  new Promise((done) => servers[0]!.node.execute(commandCall(name, ...args), { timeout: PATIENCE_MS }, done));
+  new Promise((done) =>
+    servers[0]!.node.execute(commandCall(name, ...args), { timeout: WAIT_LIMIT_MS }, done),
+  );
 
-describe.skipIf(!HAS_PROMETHEUS)("in Prometheus", () => {
+describe.skipIf(lacks("prometheus", "promtool"))("in Prometheus", () => {
   beforeAll(async () => {
     folder = copyOfFiles();
     const [port, ...peers] = await freePorts(3);
@@ -112,7 +115,7 @@ describe.skipIf(!HAS_PROMETHEUS)("in Prometheus", () => {
     expect(configuration).not.toContain("10.0.0.");
     writeFileSync(join(folder, "prometheus.yml"), configuration);
     const [token, check, start] = commandsOf(setUp!.code);
-    await vi.waitUntil(async () => (await type(token!)) === 0, { timeout: PATIENCE_MS });
+    await vi.waitUntil(async () => (await type(token!)) === 0, { timeout: WAIT_LIMIT_MS });
     expect(await type(check!)).toBe(0);
     const [program, ...args] = start!.split(" ");
     prometheus = spawn(program!, [...args, `--web.listen-address=${address}`], {
@@ -120,7 +123,7 @@ describe.skipIf(!HAS_PROMETHEUS)("in Prometheus", () => {
       stdio: "ignore",
     });
     await vi.waitUntil(async () => !((await run("queue.add", "jobs", "x")) instanceof Failure), {
-      timeout: PATIENCE_MS,
+      timeout: WAIT_LIMIT_MS,
     });
     await vi.waitUntil(
       () =>
@@ -128,7 +131,7 @@ describe.skipIf(!HAS_PROMETHEUS)("in Prometheus", () => {
           ({ length }) => length === 2,
           () => false,
         ),
-      { timeout: PATIENCE_MS, interval: 250 },
+      { timeout: WAIT_LIMIT_MS, interval: 250 },
     );
     // An error, after the first scrape.
     await run("get", "jobs");

@@ -6,7 +6,8 @@ import { deferred } from "../../src/client/queues/gathered.ts";
 import type { Destination } from "../../src/postgres/delivery.ts";
 import { Fences, Inbox, Outbox, type RelayOptions } from "../../src/postgres/index.ts";
 import { extent } from "../extent.ts";
-import { postgresIsInstalled, range, useStores } from "./stores.testkit.ts";
+import { range, useStores } from "./stores.testkit.ts";
+import { lacks } from "../requirements.ts";
 
 const NEVER = 86_400_000;
 
@@ -43,7 +44,7 @@ function stalling(pool: Pool, at: number) {
   return { pool: { query } as Pool, stalled: stalled.promise, resume: resumed.resolve };
 }
 
-describe.skipIf(!postgresIsInstalled())("the outbox", () => {
+describe.skipIf(lacks("postgresql"))("the outbox", () => {
   const stores = useStores();
 
   async function given(settings?: string) {

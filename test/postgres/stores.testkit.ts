@@ -1,16 +1,10 @@
 /** A real PostgreSQL and a real node for a file of tests; a schema and a queue of its own for each test. */
 import { Pool, type PoolClient } from "pg";
 import { afterAll, beforeAll, onTestFinished } from "vitest";
-import { findPostgres, NO_POSTGRES, Postgres } from "../../examples/shop/postgres.ts";
+import { Postgres } from "../../examples/shop/postgres.ts";
 import { connect, type Keyspaces, queue } from "../../src/client/index.ts";
 import { TestCluster } from "../cluster/cluster.testkit.ts";
-import { PATIENCE_MS } from "../patience.ts";
-
-export function postgresIsInstalled(): boolean {
-  if (findPostgres() !== undefined) return true;
-  console.warn(`\n!!! kvorum/postgres and the shop are NOT tested.\n!!! ${NO_POSTGRES}\n`);
-  return false;
-}
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 
 /** The queue forgets a completed job at once, so that its ids hide no duplicate. */
 const jobs = queue({ defaults: { keep: 0, backoff: 0, attempts: 1000 } });
@@ -41,8 +35,8 @@ export function useStores() {
       const db = await connect(url, {
         keyspaces,
         ensure: true,
-        timeout: PATIENCE_MS,
-        openTimeout: PATIENCE_MS,
+        timeout: WAIT_LIMIT_MS,
+        openTimeout: WAIT_LIMIT_MS,
       });
       onTestFinished(() => db.close());
       return db;

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { failureReply } from "../../src/data/failures.ts";
 import { QUEUES, survey } from "../../src/server/http/survey.ts";
-import { PATIENCE_MS } from "../patience.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 import { as, served } from "./served.testkit.ts";
 
 const { ask, cli, grant, node } = served();
@@ -49,7 +49,7 @@ test("metrics cover every ordered protocol, for those who may see the keyspace",
 test("a survey is bounded, and says what it has left out", async () => {
   for (const key of ["{default}1", "{default}2"]) await ask(`POST ${key}/jobs`, { data: "" });
   await expect
-    .poll(() => survey(QUEUES, node(), { keys: 3, milliseconds: PATIENCE_MS }))
+    .poll(() => survey(QUEUES, node(), { keys: 3, milliseconds: WAIT_LIMIT_MS }))
     .toMatchObject({
       keys: [{ keyspace: "jobs" }, { keyspace: "first" }, { keyspace: "links" }],
       incomplete: new Set(["jobs"]),

@@ -11,7 +11,6 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { freePorts } from "../../src/chaos/free-ports.ts";
 import { RESTART_EXIT_CODE } from "../../src/server/restart.ts";
-import { MAIN } from "../cluster/cluster.testkit.ts";
 import { extent } from "../extent.ts";
 import { blocksOf, commandsOf, ROOT, run } from "./readme.testkit.ts";
 import {
@@ -22,6 +21,7 @@ import {
   podContainers,
   type Probe,
 } from "./recipes.testkit.ts";
+import { MAIN } from "../runner/bundle.ts";
 
 const BLOCKS = blocksOf(readFileSync(join(ROOT, "docs/DEPLOY.md"), "utf8"));
 const PRELOAD = ["--import", new URL("hosts.testkit.mjs", import.meta.url).href];

@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { describe, expect, test } from "vitest";
-import { ROOT } from "./readme.testkit.ts";
+import { ROOT } from "../runner/imports.ts";
 
 const PAGES = [
   "README.md",

@@ -6,9 +6,9 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { freePorts } from "../../src/chaos/free-ports.ts";
 import { blocksOf, commandsOf, ROOT, run } from "./readme.testkit.ts";
+import { MAIN } from "../runner/bundle.ts";
 
 const PAGE = readFileSync(join(ROOT, "docs/DEPLOY.md"), "utf8");
-const MAIN = join(ROOT, "dist/cli/main.js");
 const blocks = blocksOf(PAGE);
 const [prepare, start, use] = blocks.filter(({ language }) => language === "sh");
 const yaml = blocks.find(({ language }) => language === "yaml")!.code;

@@ -22,6 +22,7 @@ import {
   runTypeScript,
   withPorts,
 } from "./readme.testkit.ts";
+import { MAIN } from "../runner/bundle.ts";
 
 const PAGES = [
   "README.md",
@@ -35,7 +36,6 @@ const PAGES = [
   name,
   page: readFileSync(join(ROOT, name), "utf8"),
 }));
-const MAIN = join(ROOT, "dist/cli/main.js");
 const { scripts } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as { scripts: object };
 
 /** Commands that are not typed here, and why. */

@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { PATIENCE_MS } from "../patience.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 
 export const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -93,7 +93,7 @@ export function run(
     cwd,
     env: { ...process.env, ...env },
     encoding: "utf8",
-    timeout: PATIENCE_MS,
+    timeout: WAIT_LIMIT_MS,
   });
   if (status === 0) return stdout;
   throw new Error(`${program} ${args.join(" ")}: ${error?.message ?? status}\n${stdout}${stderr}`);

@@ -1,4 +1,4 @@
-/** What `npm start` and `npm test` do before and after the work itself, in a project made for the test. */
+/** What `npm start` and `npm test` do before the work itself, in a project made for the test. */
 import { existsSync, mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -17,16 +17,10 @@ interface Ensure {
   }): void;
   ensureBuilt: Ensure["ensure"];
 }
-interface Count {
-  countTests(report: object | null, ok: boolean): { passed: number; failed: number; skipped: number };
-  failureLines(report: object | null, root: string): string[];
-  lastLine(total: { passed: number; failed: number; skipped: number }): string;
-}
 
 const script = (name: string) => import(new URL(`../../scripts/${name}`, import.meta.url).href);
 const { nodeProblem, installProblem, buildProblem, fingerprint, removeOrphans, ensure, ensureBuilt } =
   (await script("ensure.mjs")) as Ensure;
-const { countTests, failureLines, lastLine } = (await script("test-count.mjs")) as Count;
 
 let root: string;
 beforeEach(() => {
@@ -146,55 +140,5 @@ describe("ensure", () => {
     rmSync(join(root, "node_modules"), { recursive: true });
     expect(run(ensureBuilt).done).toEqual(["build"]);
     expect(run().done).toEqual(["install"]);
-  });
-});
-
-describe("the count at the end of npm test", () => {
-  const file = (status: string, ...tests: string[]) => ({
-    status,
-    assertionResults: tests.map((test) => ({ status: test })),
-  });
-
-  it("is vitest's own when all went well", () => {
-    const report = {
-      numPassedTests: 7,
-      numFailedTests: 0,
-      numPendingTests: 1,
-      numTodoTests: 1,
-      testResults: [file("passed", "passed")],
-    };
-    expect(countTests(report, true)).toEqual({ passed: 7, failed: 0, skipped: 2 });
-  });
-
-  it("counts a file that could not be loaded, an error outside of tests, and a crash", () => {
-    const broken = {
-      numPassedTests: 1,
-      numFailedTests: 1,
-      testResults: [file("failed", "failed"), file("failed")],
-    };
-    expect(countTests(broken, false)).toEqual({ passed: 1, failed: 2, skipped: 0 });
-    const unhandled = { numPassedTests: 3, numFailedTests: 0, testResults: [file("passed", "passed")] };
-    expect(countTests(unhandled, false)).toEqual({ passed: 3, failed: 1, skipped: 0 });
-    expect(countTests(null, false)).toEqual({ passed: 0, failed: 1, skipped: 0 });
-  });
-
-  it("reads exactly so", () => {
-    expect(lastLine({ passed: 3, failed: 0, skipped: 0 })).toBe("3 passed, 0 failed");
-    expect(lastLine({ passed: 3, failed: 1, skipped: 2 })).toBe("3 passed, 1 failed, 2 skipped");
-  });
-
-  it("failures are named in a line each, also those of a whole file", () => {
-    const assertionResults = [
-      { status: "passed", title: "adds" },
-      { status: "failed", title: "divides", failureMessages: ["Error: by zero\n  at /r/a.ts:3"] },
-    ];
-    const testResults = [
-      { name: "/r/a.ts", status: "failed", message: "", assertionResults },
-      { name: "/r/b.ts", status: "failed", message: "no such module", assertionResults: [] },
-    ];
-    expect(failureLines({ testResults }, "/r")).toEqual([
-      "failed: a.ts > divides: Error: by zero at a.ts:3",
-      "failed: b.ts: no such module",
-    ]);
   });
 });

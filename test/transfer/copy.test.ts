@@ -3,8 +3,9 @@ import { gunzipSync, gzipSync } from "node:zlib";
 import type { Redis } from "ioredis";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../src/chaos/free-ports.ts";
-import { redisIsInstalled, startRedis } from "../differential/redis.testkit.ts";
+import { startRedis } from "../differential/redis.testkit.ts";
 import { contents, FAR, LIBRARY, numbered, PASSWORD, Stage } from "./stage.testkit.ts";
+import { lacks } from "../requirements.ts";
 
 /** Every type, with `count` elements of `width` bytes. */
 async function fill(redis: Redis, count: number, width: number): Promise<void> {
@@ -41,7 +42,7 @@ async function fill(redis: Redis, count: number, width: number): Promise<void> {
 const rdb = (version: string, body: string): Buffer =>
   Buffer.from(`REDIS${version}${body}\xff${"\0".repeat(8)}`, "latin1");
 
-describe.skipIf(!redisIsInstalled())("import and export", () => {
+describe.skipIf(lacks("redis-server"))("import and export", () => {
   const stage = new Stage();
   const saved = async (): Promise<Buffer> => {
     await stage.redis.save();

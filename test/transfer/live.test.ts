@@ -3,8 +3,9 @@ import { existsSync } from "node:fs";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import { redisIsInstalled, startRedis } from "../differential/redis.testkit.ts";
+import { startRedis } from "../differential/redis.testkit.ts";
 import { contents, FAR, numbered, Stage, type Started } from "./stage.testkit.ts";
+import { lacks } from "../requirements.ts";
 
 /** A way to Redis on which a reply is lost with its connection if `cuts` says so of the request. */
 async function unreliable(url: () => string, cuts: (request: string) => boolean): Promise<string> {
@@ -26,7 +27,7 @@ async function unreliable(url: () => string, cuts: (request: string) => boolean)
   return `redis://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
 }
 
-describe.skipIf(!redisIsInstalled())("a live import", () => {
+describe.skipIf(lacks("redis-server"))("a live import", () => {
   const stage = new Stage();
   const line = (words: string): string => `import ${words} --state ${stage.path("state")}`;
   const notify = (flags: string): Promise<unknown> =>

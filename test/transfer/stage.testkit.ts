@@ -10,7 +10,7 @@ import { defaultOptions } from "../../src/server/options.ts";
 import { memoryLog } from "../../src/server/resp/client.testkit.ts";
 import { type RunningServer, startServer } from "../../src/server/start-server.ts";
 import { type RunningRedis, startRedis } from "../differential/redis.testkit.ts";
-import { PATIENCE_MS } from "../patience.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 
 export const PASSWORD = "correct-horse-battery";
 export const FAR = 4_102_444_800_000;
@@ -89,7 +89,7 @@ export class Stage {
     const options = defaultOptions({ respPort: 0, httpPort: 0, peerPort: 0, dataDir: this.path("data") });
     const tls = { ...options.tls, ca: this.path("ca"), cert: this.path("cert"), key: this.path("key") };
     this.#node = await startServer(
-      { ...options, tls, limits: { ...options.limits, requestTimeout: PATIENCE_MS } },
+      { ...options, tls, limits: { ...options.limits, requestTimeout: WAIT_LIMIT_MS } },
       memoryLog().log,
       "test",
     );
@@ -103,11 +103,11 @@ export class Stage {
     this.kvorum = new Redis(`rediss://root:${PASSWORD}@${resp}`, {
       tls: { ca: material.ca },
       protocol: 2,
-      connectTimeout: PATIENCE_MS,
+      connectTimeout: WAIT_LIMIT_MS,
     });
     this.#server = await startRedis({ dir: this.#folder });
     this.url = `redis://${this.#server.address}`;
-    this.redis = new Redis(this.url, { protocol: 2, connectTimeout: PATIENCE_MS });
+    this.redis = new Redis(this.url, { protocol: 2, connectTimeout: WAIT_LIMIT_MS });
   }
 }
 

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, expect, test, vi } from "vitest";
-import { PATIENCE_MS } from "../../../test/patience.ts";
+import { WAIT_LIMIT_MS } from "../../../test/timeout.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { parseAddress } from "../../server/notation.ts";
 import { fakeProcess } from "../context.testkit.ts";
@@ -24,14 +24,14 @@ test("a command is repeated through an election, overload and a cut, but not aft
     ":1\r\n",
     "-NOPERM x\r\n",
   );
-  const link = new Link("Kvorum", () => connectResp(parseAddress(address)!, PATIENCE_MS), report);
+  const link = new Link("Kvorum", () => connectResp(parseAddress(address)!, WAIT_LIMIT_MS), report);
   expect(await link.call("DEL", "a")).toBe(1);
   await expect(link.call("DEL", "a")).rejects.toThrow("Kvorum refuses DEL: NOPERM x");
 });
 
 test("a pipeline goes on with the unit in which it failed", async () => {
   const { address, received } = await resp(":1\r\n:2\r\n-TIMEOUT x\r\n", ":3\r\n:4\r\n");
-  const link = new Link("Kvorum", () => connectResp(parseAddress(address)!, PATIENCE_MS), report);
+  const link = new Link("Kvorum", () => connectResp(parseAddress(address)!, WAIT_LIMIT_MS), report);
   expect(await link.each([["a"], ["b"], ["c"]], (failed) => failed - 1)).toEqual([1, 3, 4]);
   expect(received().match(/[abc]/g)?.join("")).toBe("abcbc");
 });
@@ -69,7 +69,7 @@ test("a subscriber may hear nothing for longer than a reply may take", async () 
     const opened = await connectResp(parseAddress(address)!, timeout);
     await opened.callAll([["PING"]]);
     return opened;
-  }, PATIENCE_MS);
+  }, WAIT_LIMIT_MS);
   await sleep(3 * timeout);
   expect(connection.open).toBe(true);
 });

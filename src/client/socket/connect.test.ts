@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { createNode, type EmbeddedNode } from "../../embedded/create-node.ts";
-import { PATIENCE_MS } from "../../../test/patience.ts";
+import { WAIT_LIMIT_MS } from "../../../test/timeout.ts";
 import { counter, KvorumError, register, set } from "../index.ts";
 import { parseTarget } from "./address.ts";
 import { connect } from "./connect.ts";
@@ -153,9 +153,9 @@ describe("connecting", () => {
 
   test("what no frame can hold is refused, and the connection and what is on it stay", async () => {
     const db = await connect(`kvorum://${node.addresses.resp}`, SCHEMA);
-    const other = db.hits.increment("beside", 1, { timeout: PATIENCE_MS });
+    const other = db.hits.increment("beside", 1, { timeout: WAIT_LIMIT_MS });
     const large = "x".repeat(52 * 1024 * 1024);
-    const error = await errorOf(db.notes.set("large", large, { timeout: PATIENCE_MS }));
+    const error = await errorOf(db.notes.set("large", large, { timeout: WAIT_LIMIT_MS }));
     expect(error).toMatchObject({ code: "too-large", definite: true });
     expect(await other).toBe(1);
     expect(await db.hits.increment("beside")).toBe(2);

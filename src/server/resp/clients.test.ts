@@ -1,12 +1,12 @@
 /** The clients people use, as they are, against the server: their handshakes, pipelines, transactions, scans. */
 import { execFile, spawn } from "node:child_process";
-import { existsSync } from "node:fs";
 import { promisify } from "node:util";
 import { Redis } from "ioredis";
 import { createClient } from "redis";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { startServer, type RunningServer } from "./client.testkit.ts";
 import { FakeNode } from "./fake-node.testkit.ts";
+import { lacks } from "../../../test/requirements.ts";
 
 let running: RunningServer;
 
@@ -129,7 +129,7 @@ describe.each([2, 3] as const)("node-redis, RESP%i", (RESP) => {
   });
 });
 
-describe.skipIf(!hasRedisCli())("redis-cli", () => {
+describe.skipIf(lacks("redis-cli"))("redis-cli", () => {
   const cli = async (...args: string[]): Promise<string> => {
     const { stdout } = await promisify(execFile)("redis-cli", ["-p", String(running.port), ...args]);
     return stdout.trim();
@@ -175,9 +175,3 @@ describe.skipIf(!hasRedisCli())("redis-cli", () => {
     expect(await cli("dbsize")).toBe("2000");
   });
 });
-
-function hasRedisCli(): boolean {
-  if (existsSync("/usr/bin/redis-cli")) return true;
-  console.warn("\n!!! redis-cli is missing: it is NOT tried against the server.\n");
-  return false;
-}

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { PATIENCE_MS } from "../../../test/patience.ts";
+import { WAIT_LIMIT_MS } from "../../../test/timeout.ts";
 import { TestAuthority } from "../../cli/certs/certs.testkit.ts";
 import { connect, counter } from "../../client/index.ts";
 import { defaultOptions } from "../options.ts";
@@ -54,8 +54,8 @@ async function collector(script: (number | "hang" | "reset")[] = [], tls?: https
     new Exporter(
       {
         ...settingsOf({ OTEL_EXPORTER_OTLP_ENDPOINT: url })!,
-        timeout: PATIENCE_MS,
-        delay: PATIENCE_MS,
+        timeout: WAIT_LIMIT_MS,
+        delay: WAIT_LIMIT_MS,
         ...changes,
       },
       { ...memoryLog().log, warn },
@@ -80,7 +80,7 @@ test("batches go out over mutual TLS, with headers and compressed; the rest at t
   const tls = { ca: Buffer.from(ca), cert: Buffer.from(cert), key: Buffer.from(key) };
   const exporter = stage.exporter({ tls, gzip: true, batchSize: 2, headers: { token: "t" }, resource: {} });
   for (let i = 0; i < 5; i++) exporter.add(SPAN);
-  await exporter.close(PATIENCE_MS);
+  await exporter.close(WAIT_LIMIT_MS);
   expect(exporter.counters).toEqual({ exported: 5, dropped: 0 });
   const last = stage.received[2]!;
   expect(last).toMatchObject({
@@ -94,7 +94,7 @@ test("passing failures are tried again; refusals are not, and are logged once", 
   const stage = await collector([503, 200, "reset", 200, 401, 401]);
   const exporter = stage.exporter({ batchSize: 1 });
   for (let i = 0; i < 4; i++) exporter.add(SPAN);
-  await exporter.close(PATIENCE_MS);
+  await exporter.close(WAIT_LIMIT_MS);
   expect(exporter.counters).toEqual({ exported: 2, dropped: 2 });
   expect(stage.warn.mock.calls).toEqual([[{ collector: stage.url, problem: "HTTP 401" }, "dropping spans"]]);
 });
@@ -168,8 +168,8 @@ test("a node continues the traces of HTTP callers, and of typed clients once all
     const db = await connect(`kvorum://${server.addresses.resp}`, {
       keyspaces: { hits: counter({ shards: 1 }) },
       ensure: true,
-      timeout: PATIENCE_MS,
-      openTimeout: PATIENCE_MS,
+      timeout: WAIT_LIMIT_MS,
+      openTimeout: WAIT_LIMIT_MS,
       traceparent: () => `00-${SPAN.traceId}-${(takesTraces ? "a" : "b").repeat(16)}-01`,
     });
     await db.hits.get("secret").finally(() => db.close());

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { PATIENCE_MS } from "../../../../test/patience.ts";
+import { WAIT_LIMIT_MS } from "../../../../test/timeout.ts";
 import { as, PASSWORD, served } from "../../../../test/queues/served.testkit.ts";
 
 const { ask } = served();
@@ -72,7 +72,7 @@ test("a wait ends with its time, and leaves no client behind", async () => {
     error: { code: "timeout" },
   });
   await expect
-    .poll(async () => (await run("CLIENT LIST")).text.match(/name=http/g), { timeout: PATIENCE_MS })
+    .poll(async () => (await run("CLIENT LIST")).text.match(/name=http/g), { timeout: WAIT_LIMIT_MS })
     .toHaveLength(1);
   await run("RPUSH empty x");
   expect(await run("LLEN empty")).toMatchObject({ reply: { integer: 1 } });

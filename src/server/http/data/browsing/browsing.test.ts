@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, test, vi } from "vitest";
 import { as, served } from "../../../../../test/queues/served.testkit.ts";
-import { PATIENCE_MS } from "../../../../../test/patience.ts";
+import { WAIT_LIMIT_MS } from "../../../../../test/timeout.ts";
 import type { Reply } from "../../../../core/reply.ts";
 import { commandCall } from "../calls.ts";
 import { type JsonBytes, jsonOf } from "../inputs.ts";
@@ -20,7 +20,7 @@ interface Contents {
 }
 
 const run = (...words: Parameters<typeof commandCall>): Promise<Reply> =>
-  new Promise((done) => node().execute(commandCall(...words), { timeout: PATIENCE_MS }, done));
+  new Promise((done) => node().execute(commandCall(...words), { timeout: WAIT_LIMIT_MS }, done));
 
 async function get<T>(path: string): Promise<T & { readonly cursor: string | null }> {
   const { status, text } = await ask(`GET /v1/keyspaces/${path}${path.includes("?") ? "&" : "?"}timeout=25s`);

@@ -1,0 +1,74 @@
+/**
+ * The last lines of a run of tests: what was slowest, what was skipped and what failed, whose details have scrolled away by then.
+ *
+ * @typedef {import("../test/runner/reporter.ts").FileResult} FileResult
+ * @typedef {object} Step
+ * @property {string} name
+ * @property {number} seconds
+ * @property {boolean} ok
+ * @property {readonly FileResult[]} [files] Of a step that runs tests; empty if vitest ended without results.
+ * @property {string} [repeat] The command that runs the step again.
+ */
+
+const SLOWEST = 10;
+const MAX_FAILURE_CHARACTERS = 400;
+
+/**
+ * @param {readonly Step[]} steps
+ * @param {{ root: string, skipsFail: boolean }} settings With `skipsFail`, each thing that skipped tests lack is a failure.
+ * @returns {{ lines: string[], failed: number }} The last line is exactly `N passed, N failed`, and `, N skipped` if there are any.
+ */
+export function summarize(steps, { root, skipsFail }) {
+  const files = steps.flatMap((step) => step.files ?? []);
+  const missing = missingLines(files);
+  const failures = [...steps.flatMap(failuresOf), ...(skipsFail ? missing : [])].map(
+    (text) =>
+      `failed: ${text.replaceAll(`${root}/`, "").replace(/\s+/g, " ").slice(0, MAX_FAILURE_CHARACTERS)}`,
+  );
+  const passed = steps.filter((step) => step.ok && step.files === undefined).length + sum(files, "passed");
+  const skipped = sum(files, "skipped");
+  const lines = [
+    ...slowestLines(steps, files),
+    ...(skipsFail ? [] : missing.map((line) => `skipped: ${line}`)),
+    ...(missing.length > 0
+      ? ["On Debian, ./scripts/debian-packages.sh installs the programs that tests need."]
+      : []),
+    ...failures,
+    ...steps
+      .filter((step) => step.repeat !== undefined)
+      .map((step) => `To repeat ${step.name}: ${step.repeat}`),
+    `${passed} passed, ${failures.length} failed${skipped > 0 ? `, ${skipped} skipped` : ""}`,
+  ];
+  return { lines, failed: failures.length };
+}
+
+/** @type {(step: Step) => string[]} */
+function failuresOf({ name, ok, files = [] }) {
+  const named = files.flatMap(({ file, failures }) => failures.map((failure) => `${file} > ${failure}`));
+  // A check, or tests that ended badly without one of them failing: an unhandled error, a crash.
+  return ok || named.length > 0 ? named : [name];
+}
+
+/** @type {(files: readonly FileResult[]) => string[]} */
+function missingLines(files) {
+  return [...new Set(files.flatMap((file) => file.missing))].map((what) => {
+    const lacking = files.filter((file) => file.missing.includes(what));
+    const names = [...new Set(lacking.map(({ file }) => file))].join(", ");
+    return `${sum(lacking, "skipped")} tests lack ${what}: ${names}`;
+  });
+}
+
+/** @type {(steps: readonly Step[], files: readonly FileResult[]) => string[]} */
+function slowestLines(steps, files) {
+  const row = (seconds, name) => `${seconds.toFixed(1).padStart(8)} s  ${name}`;
+  const slowest = files.toSorted((a, b) => b.seconds - a.seconds).slice(0, SLOWEST);
+  return [
+    "Steps:",
+    ...steps.map(({ seconds, name }) => row(seconds, name)),
+    "The slowest files:",
+    ...slowest.map(({ seconds, file, kind }) => row(seconds, `${file} (${kind})`)),
+  ];
+}
+
+/** @type {(files: readonly FileResult[], count: "passed" | "skipped") => number} */
+const sum = (files, count) => files.reduce((total, file) => total + file[count], 0);

@@ -1,0 +1,46 @@
+/**
+ * The built command line as a bundle, for tests that start nodes. A node loads some 1,700 modules, which takes three times the
+ * processor time of loading the same code from a few files, and tests start hundreds of nodes.
+ */
+import { createHash } from "node:crypto";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import type { Plugin } from "rolldown";
+import { ROOT } from "./imports.ts";
+
+/** The command line as users get it: for tests of what is shipped, and those that patch one of its modules. */
+export const UNBUNDLED_MAIN = join(ROOT, "dist/cli/main.js");
+
+const FOLDER = join(ROOT, "node_modules/.cache/kvorum-bundle");
+export const MAIN = join(FOLDER, "main.mjs");
+
+/** Modules find the console, package.json and workers from where they are. The entry starts further nodes, so it stays the bundle. */
+const keepUrls: Plugin = {
+  name: "keep-urls",
+  transform: {
+    filter: { code: "import.meta.url" },
+    handler: (code, id) =>
+      id === UNBUNDLED_MAIN
+        ? null
+        : code.replaceAll("import.meta.url", JSON.stringify(pathToFileURL(id).href)),
+  },
+};
+
+/** Vitest's global setup: bundles `dist`, unless that has been done since it was built. */
+export async function setup(): Promise<void> {
+  const inputs = [join(ROOT, "dist/.build-stamp.json"), import.meta.filename].map((path) =>
+    readFileSync(path),
+  );
+  const stamp = join(FOLDER, createHash("sha256").update(Buffer.concat(inputs)).digest("hex"));
+  if (existsSync(stamp)) return;
+  const { build } = await import("rolldown");
+  await build({
+    input: UNBUNDLED_MAIN,
+    platform: "node",
+    external: ["classic-level"],
+    plugins: [keepUrls],
+    output: { dir: FOLDER, cleanDir: true, entryFileNames: "main.mjs", chunkFileNames: "[name]-[hash].mjs" },
+  });
+  writeFileSync(stamp, "");
+}

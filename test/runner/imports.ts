@@ -1,0 +1,33 @@
+/** The test files, and what each of them imports, directly or through testkits. */
+import { readdirSync, readFileSync } from "node:fs";
+import { posix } from "node:path";
+import { fileURLToPath } from "node:url";
+
+export const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+
+const FOLDERS = ["src", "test", "console/src"];
+
+/** Paths from the root, sorted, with forward slashes. */
+export function testFiles(): string[] {
+  return FOLDERS.flatMap(filesIn).sort();
+}
+
+function filesIn(folder: string): string[] {
+  return readdirSync(ROOT + folder, { withFileTypes: true }).flatMap((entry) => {
+    const path = `${folder}/${entry.name}`;
+    if (entry.isDirectory()) return entry.name === "node_modules" ? [] : filesIn(path);
+    return path.endsWith(".test.ts") ? [path] : [];
+  });
+}
+
+/** Packages by their names and modules by their paths from the root. Imports of types run nothing, and are left out. */
+export function importsOf(file: string, found = new Set<string>()): Set<string> {
+  const source = readFileSync(ROOT + file, "utf8");
+  for (const [, specifier] of source.matchAll(/^import (?!type )[^";]*"([^"]+)";$/gm)) {
+    const name = specifier!.startsWith(".") ? posix.join(posix.dirname(file), specifier!) : specifier!;
+    if (found.has(name)) continue;
+    found.add(name);
+    if (name.endsWith(".testkit.ts")) importsOf(name, found);
+  }
+  return found;
+}

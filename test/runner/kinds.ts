@@ -1,0 +1,24 @@
+/** The four kinds of tests. A file's kind follows from what it starts, so that a cluster cannot slip in among the unit tests. */
+import { importsOf } from "./imports.ts";
+
+/** In the order in which they run, one after the other: simulations would starve real nodes of processor time. */
+export const KINDS = ["unit", "simulation", "processes", "release"] as const;
+export type Kind = (typeof KINDS)[number];
+
+/** Installs, npm packages, browsers, upgrades. */
+const RELEASE_FOLDERS = /^test\/(package|ecosystem|examples)\//;
+const STARTS_RELEASE = /^playwright-core$|\/released\.testkit\.ts$/;
+/** Real nodes, in processes of their own or in that of the test, and other programs. */
+const STARTS_PROCESSES = /^node:child_process$|^src\/index\.ts$|\/(start-server|create-node)\.ts$/;
+/** Whole clusters in virtual time, and the protocols' fuzzers. */
+const STARTS_SIMULATION =
+  /\/(simulate|simulated-cluster|campaign|playground)\.ts$|^src\/protocols\/.*\/fuzz\.testkit\.ts$|\/experiments\//;
+
+export function kindOf(file: string): Kind {
+  const imports = [...importsOf(file)];
+  const starts = (pattern: RegExp): boolean => imports.some((name) => pattern.test(name));
+  if (RELEASE_FOLDERS.test(file) || starts(STARTS_RELEASE)) return "release";
+  if (file === "test/planted/planted.test.ts") return "simulation";
+  if (starts(STARTS_PROCESSES)) return "processes";
+  return starts(STARTS_SIMULATION) ? "simulation" : "unit";
+}

@@ -1,0 +1,37 @@
+/** The soak is too long for CI, which takes one share of it with each commit. */
+import { readFileSync } from "node:fs";
+import { importsOf, ROOT } from "./imports.ts";
+
+/** Seconds of one worker, of which two or more run side by side. As the soak grows, there are more shares, not longer ones. */
+const SHARE_SECONDS = 360;
+/** For files that are too short or too new to be recorded. */
+const DEFAULT_SECONDS = 3;
+
+/** `npm run soak -- --record` writes them. */
+const RECORDED = JSON.parse(readFileSync(`${ROOT}test/runner/soak-seconds.json`, "utf8")) as Readonly<
+  Record<string, number>
+>;
+
+export const soakSeconds = (file: string): number => RECORDED[file] ?? DEFAULT_SECONDS;
+
+/** Whether the soak runs more of this file than other runs do. */
+export const growsInSoak = (file: string): boolean => importsOf(file).has("test/extent.ts");
+
+/** Deals the files into shares of about equal length: the longest first, each to the shortest share. */
+export function deal(files: readonly string[], seconds = soakSeconds): string[][] {
+  const total = files.reduce((sum, file) => sum + seconds(file), 0);
+  const count = Math.max(1, Math.ceil(total / SHARE_SECONDS));
+  const shares = Array.from({ length: count }, () => ({ files: [] as string[], seconds: 0 }));
+  for (const file of files.toSorted((a, b) => seconds(b) - seconds(a))) {
+    const shortest = shares.reduce((best, share) => (share.seconds < best.seconds ? share : best));
+    shortest.files.push(file);
+    shortest.seconds += seconds(file);
+  }
+  return shares.map((share) => share.files);
+}
+
+/** Any whole number names a share, so that CI can go by the commit without knowing how many there are. */
+export function shareOf(files: readonly string[], number: number): string[] {
+  const shares = deal(files.filter(growsInSoak));
+  return shares[number % shares.length]!;
+}
