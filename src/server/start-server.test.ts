@@ -3,7 +3,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { NodeDisk } from "../storage/disk/node-disk.ts";
 import { defaultOptions } from "./options.ts";
 import { memoryLog, TestClient } from "./resp/client.testkit.ts";
 import { METRIC_HELP } from "./http/metric-help.ts";
@@ -33,6 +34,22 @@ test("a node that stops closes all doors at once, and answers what is under way"
   await once(client, "close");
   expect(received).toBeGreaterThan(3 * size);
   await closed;
+  rmSync(directory, { recursive: true });
+});
+
+test("a node that has stopped writes to its directory no more", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-stop-"));
+  const replace = vi.spyOn(NodeDisk.prototype, "replace");
+  onTestFinished(() => replace.mockRestore());
+  const ports = { respPort: 0, httpPort: 0, peerPort: 0 };
+  const server = await startServer(defaultOptions({ ...ports, dataDir: directory }), memoryLog().log, "test");
+  await new Promise<void>((resolve) => server.node.whenReady(resolve));
+  // As on a slow disk: these writes, one after the other, outlast the closing of log and store.
+  const disk = replace.mock.contexts[0] as NodeDisk;
+  const outcomes: unknown[] = [];
+  for (let i = 0; i < 100; i++) disk.replace("file", new Uint8Array(1), (error) => outcomes.push(error));
+  await server.close();
+  expect(outcomes).toEqual(Array.from({ length: 100 }, () => null));
   rmSync(directory, { recursive: true });
 });
 

@@ -87,20 +87,23 @@ export async function startServer(
     const clock = new NodeClock();
     undo.push(async () => clock.release());
     const random = createNodeRandom();
+    const disk = new NodeDisk(directory, {
+      openStore: (path, done) =>
+        openLevelStore(path, done, {
+          onUnwatched: ({ message }) =>
+            log.warn(
+              { problem: message },
+              "the system does not report changes of the stored tables: damage is found when they are read through",
+            ),
+        }),
+    });
+    // A node that stops waits for its log and its store, but may still be writing a small file such as its identity.
+    undo.push(() => new Promise((done) => disk.whenReplaced(done)));
     const world: World = {
       clock,
       random,
       log,
-      disk: new NodeDisk(directory, {
-        openStore: (path, done) =>
-          openLevelStore(path, done, {
-            onUnwatched: ({ message }) =>
-              log.warn(
-                { problem: message },
-                "the system does not report changes of the stored tables: damage is found when they are read through",
-              ),
-          }),
-      }),
+      disk,
       network: createTcpNetwork({ clock, random, log, sockets: dev?.cable.carry(sockets) ?? sockets }),
     };
     const held = new HeldPorts(options.host);

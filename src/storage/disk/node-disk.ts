@@ -94,6 +94,16 @@ export class NodeDisk implements Disk {
     });
   }
 
+  /** Calls `done` once no `replace` is under way, so that the directory can be left to another process. */
+  whenReplaced(done: () => void): void {
+    const busy = [...this.#replacing.values()].find((queue) => !queue.idle);
+    if (busy === undefined) return done();
+    busy.run((next) => {
+      next();
+      this.whenReplaced(done);
+    });
+  }
+
   readAll(path: string, done: Done<Uint8Array>): void {
     const full = this.#resolve(path);
     fs.readFile(full, (cause, bytes) => {
