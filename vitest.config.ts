@@ -41,7 +41,7 @@ const V8_FLAGS = process.versions.node.startsWith("20.")
   : [];
 
 function project(kind: Kind, groupOrder: number): TestProjectInlineConfiguration {
-  const startsNodes = kind === "processes" || kind === "release";
+  const startsNodes = kind !== "unit" && kind !== "simulation";
   return {
     extends: true,
     test: {
@@ -68,6 +68,8 @@ export default defineConfig({
     // The summary of a run shows only an assertion's message: it should hold the values.
     chaiConfig: { truncateThreshold: 300 },
     pool: "forks",
+    // For the tests that run tsc, as in scripts/test.mjs.
+    env: { GOGC: "400" },
     execArgv: V8_FLAGS,
     // A process for each file would spend half of all processor time on loading the same modules.
     isolate: false,

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs Debian packages that Kvorum is compared with, without starting what they install. By default those that tests
-# compare with; without them those tests skip, and say so.
+# need (test/requirements.ts).
 #   ./scripts/debian-packages.sh [PACKAGE...]
 #   redis-server, redis-tools   the differential test; redis-cli against a node
 #   lua5.1                      the comparison of the Lua engine
@@ -8,9 +8,11 @@
 #   postgresql                  kvorum/postgres and the shop example
 #   etcd-server                 keyspaces in etcd
 #   chromium                    the console and the playground
+#   nginx-light, wrk, procps    the runs of the benchmarks
+#   iproute2                    partitions between network namespaces
 set -eu
 packages=("$@")
-[ $# -gt 0 ] || packages=(redis-server redis-tools lua5.1 postgresql etcd-server chromium prometheus)
+[ $# -gt 0 ] || packages=(redis-server redis-tools lua5.1 postgresql etcd-server chromium prometheus nginx-light wrk procps iproute2)
 missing=()
 for package in "${packages[@]}"; do
   dpkg-query -W -f='${Status}' "$package" 2>/dev/null | grep -q "install ok installed" || missing+=("$package")

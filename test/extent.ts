@@ -1,10 +1,10 @@
 /**
- * How much of the tests runs, decided here alone. `npm test`, the gate, takes a sample and is done in minutes;
- * `npm run soak` runs the whole, which is every test file that imports this one. Both try the same cases each time.
+ * How many of its cases a test runs: a few in the gate and in CI, all of them in `npm run soak`. Both try the same cases each time.
+ * The shares of the soak consist of the test files that import this one.
  */
 const SOAKS = process.env["KVORUM_SOAK"] !== undefined;
 
-/** What `npm test` takes, and what `npm run soak` takes. CI runs only the latter, so it has to cover the former. */
+/** What `npm test` takes, and what `npm run soak` takes. */
 export function extent<T>({ gate, soak }: { readonly gate: T; readonly soak: T }): T {
   return SOAKS ? soak : gate;
 }

@@ -16,7 +16,8 @@ declare module "vitest" {
 }
 
 function onPath(...names: readonly string[]): string | undefined {
-  const folders = (process.env["PATH"] ?? "").split(delimiter);
+  // Debian puts servers where only root's PATH looks.
+  const folders = [...(process.env["PATH"] ?? "").split(delimiter), "/usr/sbin"];
   return names.flatMap((name) => folders.map((folder) => join(folder, name))).find(existsSync);
 }
 

@@ -4,12 +4,11 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Reply } from "../../src/core/reply.ts";
 import { feignSibling } from "../../src/server/http/data/browsing/sibling.testkit.ts";
 import { commandCall } from "../../src/server/http/data/calls.ts";
-import { extent } from "../extent.ts";
+import { soakTest } from "../soak.testkit.ts";
 import { accessibilityProblems, unlock, useBrowser } from "./browser.testkit.ts";
 import { type ServedNode, serveNode } from "./node.testkit.ts";
 
 const open = useBrowser();
-const SOAKS = extent({ gate: false, soak: true });
 let node: ServedNode;
 
 const MARKUP = '<img src="x" onerror="document.title=1">';
@@ -128,7 +127,7 @@ test("any bytes are a key or a value, and markup stays text", async () => {
   await expect.poll(() => run("exists", "..")).toBe(0);
 });
 
-test.runIf(SOAKS)("every collection is created, edited and emptied, on a phone", async () => {
+soakTest("every collection is created, edited and emptied, on a phone", async () => {
   const page = await open(`${node.url}/#/data?q=none`, { phone: true });
   await unlock(page);
   const cases = [
@@ -155,7 +154,7 @@ test.runIf(SOAKS)("every collection is created, edited and emptied, on a phone",
   expect(await accessibilityProblems(page)).toEqual([]);
 });
 
-test.runIf(SOAKS)("a keyspace is created, its siblings are resolved, and it is dropped", async () => {
+soakTest("a keyspace is created, its siblings are resolved, and it is dropped", async () => {
   const page = await open(`${node.url}/#/keyspaces`);
   await unlock(page);
   await press(page, "New keyspace");
@@ -178,7 +177,7 @@ test.runIf(SOAKS)("a keyspace is created, its siblings are resolved, and it is d
   await expect.poll(() => node.server.node.keyspaces().length).toBe(1);
 });
 
-test.runIf(SOAKS)("a count is stopped and goes on where it was; a ledger leads to its page", async () => {
+soakTest("a count is stopped and goes on where it was; a ledger leads to its page", async () => {
   await run("ledger.append", "audit", "first");
   const page = await open(`${node.url}/#/data?key=audit&q=audit`);
   expect(await page.getByRole("link", { name: "Open the ledger" }).getAttribute("href")).toBe(

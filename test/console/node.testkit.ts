@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { defaultOptions, type ServerOptions } from "../../src/server/options.ts";
 import { memoryLog, TestClient } from "../../src/server/resp/client.testkit.ts";
 import { type RunningServer, startServer } from "../../src/server/start-server.ts";
-import { WAIT_LIMIT_MS } from "../timeout.ts";
 
 export interface ServedNode {
   /** Without a slash at the end. */
@@ -17,8 +16,7 @@ export interface ServedNode {
 
 export async function serveNode(changes: Partial<ServerOptions> = {}): Promise<ServedNode> {
   const dataDir = mkdtempSync(join(tmpdir(), "kvorum-console-"));
-  const limits = { ...defaultOptions().limits, requestTimeout: WAIT_LIMIT_MS };
-  const options = defaultOptions({ respPort: 0, httpPort: 0, peerPort: 0, dataDir, limits, ...changes });
+  const options = defaultOptions({ respPort: 0, httpPort: 0, peerPort: 0, dataDir, ...changes });
   const server = await startServer(options, memoryLog().log, "test");
   await new Promise<void>((resolve) => server.node.whenReady(resolve));
   const redis = await TestClient.connect(server.addresses.resp!);

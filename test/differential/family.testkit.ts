@@ -95,7 +95,6 @@ export function compareFamily(
         dataDir: join(directory, "n1"),
         respPort: 0,
         defaultShards: 4,
-        limits: { requestTimeout: 120_000 },
       });
       await kvorum.ready();
     });

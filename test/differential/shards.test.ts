@@ -33,7 +33,6 @@ describe.skipIf(lacks("redis-server"))("over several shards as in Redis", () => 
       dataDir: join(directory, "n1"),
       respPort: 0,
       defaultShards: SHARDS,
-      limits: { requestTimeout: 120_000 },
     });
     await kvorum.ready();
   });

@@ -32,12 +32,7 @@ afterAll(() => Promise.all([kvorum?.close(), redis?.close()]));
 type Message = { readonly kill: true } | { readonly passed: readonly string[] };
 
 /** Answers the names of the uses if all have passed, and otherwise throws with the output. */
-async function run(
-  name: string,
-  part: "uses" | "failover",
-  store: Store,
-  retries = 2,
-): Promise<readonly string[]> {
+async function run(name: string, part: "uses" | "failover", store: Store): Promise<readonly string[]> {
   const file = name.replace("@", "").replace("/", "-");
   const ports = (await store.prepare()).map(String);
   const child = fork(here("run.mjs"), [file, part, ...ports], {
@@ -57,9 +52,6 @@ async function run(
     }
   }
   if (passed !== undefined) return passed;
-  // An unplanned election may fail any command. It never excuses a lost job (a hang) or a broken promise in a failover.
-  const excusable = part === "uses" || !(child.killed || output.includes("AssertionError"));
-  if (retries > 0 && excusable && (await store.wasDisturbed())) return run(name, part, store, retries - 1);
   throw new Error(
     `${name} ${child.killed ? "hangs" : "fails"} on ${store === kvorum ? "Kvorum" : "Redis"}:\n${output}`,
   );

@@ -5,14 +5,11 @@ import { pipeline } from "node:stream";
 import { TestClient } from "../../src/server/resp/client.testkit.ts";
 import { TestCluster, type TestNode, until } from "../cluster/cluster.testkit.ts";
 import { startRedis } from "../differential/redis.testkit.ts";
-import { WAIT_LIMIT_MS } from "../timeout.ts";
 
 export interface Store {
   /** Empties the store, and answers two ports: the first leads to the leader, the second to a follower. */
   prepare(): Promise<readonly number[]>;
   killLeader(): Promise<void>;
-  /** Whether there was an election since `prepare` that no kill called for, as on a machine that stalls. */
-  wasDisturbed(): Promise<boolean>;
   close(): Promise<void>;
 }
 
@@ -47,7 +44,6 @@ export async function redisStore(): Promise<Store> {
   return {
     prepare: () => empty(port).then(() => [balancer.port, port]),
     killLeader: () => Promise.reject(new Error("A single Redis has no failover.")),
-    wasDisturbed: () => Promise.resolve(false),
     close() {
       balancer.close();
       return redis.close();
@@ -57,16 +53,15 @@ export async function redisStore(): Promise<Store> {
 
 export async function kvorumStore(): Promise<Store> {
   const cluster = await TestCluster.create(3);
-  // One shard, as users have it by default, and timeouts for a busy machine.
+  // One shard, as users have it by default. Most packages do not repeat a command that an election fails, and three nodes that share
+  // two cores with a package as it loads can miss heartbeats for longer than the default election timeout.
   for (const node of cluster.nodes)
     node.args = [
       ...node.args,
       "--default-shards=1",
-      `--limits-request-timeout=${WAIT_LIMIT_MS}ms`,
       "--raft-election-timeout-min=1s",
       "--raft-election-timeout-max=2s",
     ];
-  let plannedTerm = 0;
   let leaderFirst: readonly TestNode[] = [];
   const balancers = await Promise.all(
     [0, 1].map((i) => startBalancer(() => leaderFirst[leaderFirst[i]!.isRunning ? i : 2]!.ports.resp)),
@@ -75,17 +70,14 @@ export async function kvorumStore(): Promise<Store> {
     async prepare() {
       for (const node of cluster.nodes) if (!node.isRunning) node.start();
       await cluster.untilReady();
-      const { leader, term } = await leadership(cluster);
-      plannedTerm = term;
+      const leader = await leaderOf(cluster);
       leaderFirst = [leader, ...cluster.nodes.filter((node) => node !== leader)];
       await empty(leader.ports.resp);
       return balancers.map(({ port }) => port);
     },
     async killLeader() {
-      plannedTerm++;
-      await (await leadership(cluster)).leader.signal("SIGKILL");
+      await (await leaderOf(cluster)).signal("SIGKILL");
     },
-    wasDisturbed: async () => (await leadership(cluster)).term > plannedTerm,
     close() {
       for (const balancer of balancers) balancer.close();
       return cluster.end();
@@ -94,16 +86,15 @@ export async function kvorumStore(): Promise<Store> {
 }
 
 /** Waits until all running nodes are in one term, and one of them leads. */
-async function leadership({ nodes }: TestCluster): Promise<{ leader: TestNode; term: number }> {
+async function leaderOf({ nodes }: TestCluster): Promise<TestNode> {
   const running = nodes.filter((node) => node.isRunning);
   let leader: TestNode | undefined;
-  let term = 0;
   await until(async () => {
     const states = await Promise.all(running.map((node) => node.status()));
     const replicas = states.map((state) => state?.replicas.find(({ keyspace }) => keyspace === "default"));
     leader = running.find((_, i) => replicas[i]?.role === "leader");
-    term = replicas[0]?.term ?? 0;
+    const term = replicas[0]?.term ?? 0;
     return leader !== undefined && replicas.every((replica) => replica?.term === term);
   }, "a leader");
-  return { leader: leader!, term };
+  return leader!;
 }

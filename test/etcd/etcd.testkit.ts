@@ -111,6 +111,7 @@ export class Scene {
       dataDir: this.directory(),
       respPort: 0,
       httpPort: 0,
+      // Tests kill members of etcd, whose elections take seconds and may fail once: calls wait for them.
       etcd: { timeout: WAIT_LIMIT_MS, ...etcd },
       limits: { requestTimeout: WAIT_LIMIT_MS },
       storage: { logSegmentBytes: 1024 * 1024 },

@@ -10,7 +10,7 @@ import { MOST_BYTES } from "../../examples/editor/protocol.ts";
 import type { ServerState } from "../../examples/editor/site.ts";
 import { Postgres } from "../../examples/shop/postgres.ts";
 import type { Books } from "../../examples/shop/books.ts";
-import { until } from "../cluster/cluster.testkit.ts";
+import { TestCluster, until } from "../cluster/cluster.testkit.ts";
 import { ask } from "./browser.testkit.ts";
 import { Typist } from "./typist.testkit.ts";
 import { lacks } from "../requirements.ts";
@@ -20,10 +20,11 @@ const directory = mkdtempSync(join(tmpdir(), "kvorum-example-"));
 
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-function example(...args: string[]) {
-  const { KVORUM_URL: _url, PORT: _port, ...env } = process.env;
+/** Without `url` the example starts a cluster of its own. */
+function example(args: readonly string[], url = "") {
+  const { PORT: _port, ...env } = process.env;
   const child = spawn(process.execPath, [SCRIPT, ...args], {
-    env: { ...env, KVORUM_EXAMPLE_DIR: join(directory, "data") },
+    env: { ...env, KVORUM_URL: url, KVORUM_EXAMPLE_DIR: join(directory, "data") },
     stdio: ["ignore", "pipe", "pipe"],
   });
   const run = { child, output: "", code: undefined as number | null | undefined };
@@ -34,7 +35,7 @@ function example(...args: string[]) {
 }
 
 test("npm run example starts a cluster and the site, says where, and takes both along when it ends", async () => {
-  const run = example("microblog");
+  const run = example(["microblog"]);
   const address = () => /the microblog: (http:\S+)/.exec(run.output)?.[1];
   try {
     await until(async () => address() !== undefined || run.code !== undefined, "the example's address");
@@ -54,7 +55,7 @@ test.skipIf(lacks("postgresql"))(
   async () => {
     const postgres = await Postgres.create();
     onTestFinished(() => postgres.close());
-    const run = example("shop", "--postgres", postgres.url);
+    const run = example(["shop", "--postgres", postgres.url]);
     const address = () => /the shop: (http:\S+)/.exec(run.output)?.[1];
     const books = async () => (await ask("GET", `${address()}/api/books`)).body as unknown as Books;
     const order = (body: object, key: string) => ask("POST", `${address()}/api/orders`, body, key);
@@ -89,7 +90,11 @@ test.skipIf(lacks("postgresql"))(
 );
 
 test("the editor keeps every letter and chat line once, through a kill, a drain and a cut", async () => {
-  const run = example("editor");
+  const cluster = await TestCluster.create(1);
+  onTestFinished(() => cluster.end());
+  cluster.start();
+  await cluster.untilReady();
+  const run = example(["editor"], cluster.url);
   onTestFinished(async () => {
     run.child.kill("SIGTERM");
     await until(async () => run.code !== undefined, "the editor to end");
@@ -147,7 +152,7 @@ test("the editor keeps every letter and chat line once, through a kill, a drain 
 });
 
 test("an unknown example is refused with the list of those that there are", async () => {
-  const run = example("blog");
+  const run = example(["blog"]);
   await until(async () => run.code !== undefined, "the answer");
   expect(run.code).toBe(1);
   expect(run.output).toContain("npm run example editor | likes | microblog | shop");

@@ -33,10 +33,9 @@ async function startNodes(ports: readonly number[]): Promise<void> {
   const adminPasswordFile = join(folder, "admin.password");
   writeFileSync(adminPasswordFile, "a long test password", { mode: 0o600 });
   const initial = ports.map((port, i) => ({ name: `n${i + 1}`, host, port }));
-  const limits = { ...defaultOptions().limits, requestTimeout: 60_000 };
   for (const { name, port } of initial) {
     const own = { name, dataDir: join(folder, name), respPort: 0, httpPort: 0, peerPort: port };
-    const options = defaultOptions({ ...own, initial, tls, adminPasswordFile, limits });
+    const options = defaultOptions({ ...own, initial, tls, adminPasswordFile });
     servers.push(await startServer(options, memoryLog().log, "test"));
   }
   for (const { administered } of servers) await administered;

@@ -77,6 +77,8 @@ const MODERN: readonly Settings[] = [
   ["nodenext", "nodenext", "commonjs"],
   ["esnext", "bundler", "module"],
 ];
+/** The first two read the two sets of declarations, for `import` and for `require`. */
+const SETTINGS = extent({ gate: MODERN.slice(0, 2), soak: MODERN });
 
 /** The client's types need neither those of Node.js nor those of browsers. */
 async function compiles(tsc: string, all: readonly Settings[], client = "kvorum/client"): Promise<void> {
@@ -143,7 +145,7 @@ test("the package can be imported, required and compiled against, and has what u
     if (!/^(\.|pg$|@types$)/.test(name)) symlinkSync(join(ROOT, "node_modules", name), join(installed, name));
   }
   await runs();
-  await compiles(join(ROOT, "node_modules/.bin/tsc"), MODERN);
+  await compiles(join(ROOT, "node_modules/.bin/tsc"), SETTINGS);
   const { version } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as { version: string };
   const kvorum = "node_modules/kvorum/dist/cli/main.js";
   expect((await run("node", kvorum, "--version")).stdout).toContain(version);
@@ -174,12 +176,9 @@ test("the client is also a package of its own, which needs no other", async () =
   expect((await run("node", "client.mjs", address)).stdout).toBe("1\n");
   expect((await run("node", "client.cjs", address)).stdout).toBe("2\n");
   await server.close();
-  await compiles(join(ROOT, "node_modules/.bin/tsc"), MODERN, "kvorum-client");
+  await compiles(join(ROOT, "node_modules/.bin/tsc"), SETTINGS, "kvorum-client");
   expect(readFileSync(join(client, "browser.js"), "utf8")).not.toMatch(/from "node:/);
 });
-
-/** Only what hangs ends here: on a busy machine, building from a git URL alone takes eight minutes. */
-const INSTALL_LIMIT_MS = 1_800_000;
 
 const SOURCES = {
   "a file": pack,
@@ -217,5 +216,4 @@ test.each(extent<(keyof typeof SOURCES)[]>({ gate: [], soak: ["a file", "a git U
     await compiles(tsc, [...MODERN, ["commonjs", "node", "commonjs"]]);
     await worksWithPostgres(tsc, [...MODERN, ["commonjs", "node", "commonjs"]]);
   },
-  INSTALL_LIMIT_MS,
 );

@@ -21,7 +21,7 @@ function countSteps(sql) {
 
 const pool = new Pool({ connectionString: sqlUrl });
 const keyspaces = { jobs: queue({ defaults: { keep: 0 } }) };
-const jobs = (await connect(url, { keyspaces, openTimeout: 600_000 })).jobs.named(name);
+const jobs = (await connect(url, { keyspaces })).jobs.named(name);
 
 if (role === "relay") {
   countSteps(pool);

@@ -1,10 +1,13 @@
-/** The four kinds of tests. A file's kind follows from what it starts, so that a cluster cannot slip in among the unit tests. */
+/** The kinds of tests. A file's kind follows from what it starts, so that a cluster cannot slip in among the unit tests. */
 import { importsOf } from "./imports.ts";
 
 /** In the order in which they run, one after the other: simulations would starve real nodes of processor time. */
-export const KINDS = ["unit", "simulation", "processes", "release"] as const;
+export const KINDS = ["unit", "simulation", "alone", "processes", "release"] as const;
 export type Kind = (typeof KINDS)[number];
 
+/** Real processes with default timeouts, which get the machine to themselves. */
+const ALONE = "test/cluster/defaults.test.ts";
+const PLANTED_BUGS = "test/planted/planted.test.ts";
 /** Installs, npm packages, browsers, upgrades. */
 const RELEASE_FOLDERS = /^test\/(package|ecosystem|examples)\//;
 const STARTS_RELEASE = /^playwright-core$|\/released\.testkit\.ts$/;
@@ -15,10 +18,11 @@ const STARTS_SIMULATION =
   /\/(simulate|simulated-cluster|campaign|playground)\.ts$|^src\/protocols\/.*\/fuzz\.testkit\.ts$|\/experiments\//;
 
 export function kindOf(file: string): Kind {
+  if (file === ALONE) return "alone";
+  if (file === PLANTED_BUGS) return "simulation";
   const imports = [...importsOf(file)];
   const starts = (pattern: RegExp): boolean => imports.some((name) => pattern.test(name));
   if (RELEASE_FOLDERS.test(file) || starts(STARTS_RELEASE)) return "release";
-  if (file === "test/planted/planted.test.ts") return "simulation";
   if (starts(STARTS_PROCESSES)) return "processes";
   return starts(STARTS_SIMULATION) ? "simulation" : "unit";
 }

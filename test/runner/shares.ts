@@ -8,11 +8,11 @@ const SHARE_SECONDS = 360;
 const DEFAULT_SECONDS = 3;
 
 /** `npm run soak -- --record` writes them. */
-const RECORDED = JSON.parse(readFileSync(`${ROOT}test/runner/soak-seconds.json`, "utf8")) as Readonly<
-  Record<string, number>
->;
+export const RECORDED_SECONDS = JSON.parse(
+  readFileSync(`${ROOT}test/runner/soak-seconds.json`, "utf8"),
+) as Readonly<Record<string, number>>;
 
-export const soakSeconds = (file: string): number => RECORDED[file] ?? DEFAULT_SECONDS;
+export const soakSeconds = (file: string): number => RECORDED_SECONDS[file] ?? DEFAULT_SECONDS;
 
 /** Whether the soak runs more of this file than other runs do. */
 export const growsInSoak = (file: string): boolean => importsOf(file).has("test/extent.ts");

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { freePorts } from "../../src/chaos/free-ports.ts";
 import { RESTART_EXIT_CODE } from "../../src/server/restart.ts";
-import { extent } from "../extent.ts";
+import { soakTest } from "../soak.testkit.ts";
 import { blocksOf, commandsOf, ROOT, run } from "./readme.testkit.ts";
 import {
   composeContainers,
@@ -21,6 +21,7 @@ import {
   podContainers,
   type Probe,
 } from "./recipes.testkit.ts";
+import { missing } from "../requirements.ts";
 import { MAIN } from "../runner/bundle.ts";
 
 const BLOCKS = blocksOf(readFileSync(join(ROOT, "docs/DEPLOY.md"), "utf8"));
@@ -126,7 +127,7 @@ afterEach(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-describe.runIf(process.platform === "linux")("the recipe for", () => {
+describe.skipIf(missing("Linux", process.platform !== "linux"))("the recipe for", () => {
   test("Compose founds a cluster that becomes healthy and stops cleanly", async () => {
     prepare("docker compose up");
     const [first, ...others] = composeContainers();
@@ -141,30 +142,27 @@ describe.runIf(process.platform === "linux")("the recipe for", () => {
     expect(await stopAll(all)).toEqual([0, 0, 0]);
   });
 
-  test.runIf(extent({ gate: false, soak: true }))(
-    "Kubernetes spares a waiting pod, and survives new addresses and a rolling restart",
-    async () => {
-      prepare("kubectl create namespace");
-      const containers = podContainers("kvorum", "kvorum-certs/pods");
-      const pod = (ordinal: number, subnet: number): Instance =>
-        new Instance(containers[ordinal]!, `127.0.${subnet}.${ordinal + 1}`);
-      const alone = pod(0, 1);
-      await expect.poll(() => alone.probe(POD.startupProbe)).toBe(200);
-      await expect.poll(() => alone.probe(POD.livenessProbe)).toBe(200);
-      await expect.poll(() => alone.probe(POD.readinessProbe)).toBe(503);
-      const founders = [alone, pod(1, 1), pod(2, 1)];
-      await untilReady(founders);
-      await alone.expect("set greeting hello", /^0 OK/);
-      expect(await stopAll(founders)).toEqual([0, 0, 0]);
+  soakTest("Kubernetes spares a waiting pod, and survives new addresses and a rolling restart", async () => {
+    prepare("kubectl create namespace");
+    const containers = podContainers("kvorum", "kvorum-certs/pods");
+    const pod = (ordinal: number, subnet: number): Instance =>
+      new Instance(containers[ordinal]!, `127.0.${subnet}.${ordinal + 1}`);
+    const alone = pod(0, 1);
+    await expect.poll(() => alone.probe(POD.startupProbe)).toBe(200);
+    await expect.poll(() => alone.probe(POD.livenessProbe)).toBe(200);
+    await expect.poll(() => alone.probe(POD.readinessProbe)).toBe(503);
+    const founders = [alone, pod(1, 1), pod(2, 1)];
+    await untilReady(founders);
+    await alone.expect("set greeting hello", /^0 OK/);
+    expect(await stopAll(founders)).toEqual([0, 0, 0]);
 
-      const moved = [pod(0, 2), pod(1, 2)];
-      await untilReady(moved);
-      await moved[0]!.expect("node restart kvorum-1 --timeout 0", /^4 .*needs kvorum-1 while .*kvorum-2/s);
-      moved.push(pod(2, 2));
-      await untilReady(moved);
-      await moved[0]!.expect("node restart --rolling", /^0 (ok {2}kvorum-\d restarted.*\n){3}/);
-      expect(moved.map(({ restarts }) => restarts)).not.toContain(0);
-      await moved[2]!.expect("get greeting", /^0 "?hello/);
-    },
-  );
+    const moved = [pod(0, 2), pod(1, 2)];
+    await untilReady(moved);
+    await moved[0]!.expect("node restart kvorum-1 --timeout 0", /^4 .*needs kvorum-1 while .*kvorum-2/s);
+    moved.push(pod(2, 2));
+    await untilReady(moved);
+    await moved[0]!.expect("node restart --rolling", /^0 (ok {2}kvorum-\d restarted.*\n){3}/);
+    expect(moved.map(({ restarts }) => restarts)).not.toContain(0);
+    await moved[2]!.expect("get greeting", /^0 "?hello/);
+  });
 });

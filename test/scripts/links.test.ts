@@ -46,7 +46,8 @@ describe.each(PAGES)("%s", (page) => {
     expect(dead).toEqual([]);
   });
 
-  test.skipIf(FOR_DEVELOPERS.test(page))("links to nothing that the package lacks", () => {
+  if (FOR_DEVELOPERS.test(page)) return;
+  test("links to nothing that the package lacks", () => {
     const packed = /^(deploy\/.+|docs\/[^/]+\.md|README\.md|CHANGELOG\.md|LICENSE)$/;
     const outside = links.filter((link) => {
       const [path] = link.split("#");

@@ -87,7 +87,7 @@ test("three machines found a cluster with TLS and a login", async () => {
       return false; // The nodes have yet to find each other, and to make the administrator.
     }
   };
-  await expect.poll(isServing, { timeout: 120_000, interval: 500 }).toBe(true);
+  await expect.poll(isServing, { interval: 500 }).toBe(true);
   for (const command of commands) expect(type(command, env)).not.toBe("");
   expect(type("kvorum keyspace list", env)).toContain("users");
 });

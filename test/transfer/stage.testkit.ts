@@ -88,11 +88,7 @@ export class Stage {
       writeFileSync(this.path(name), text, { mode: 0o600 });
     const options = defaultOptions({ respPort: 0, httpPort: 0, peerPort: 0, dataDir: this.path("data") });
     const tls = { ...options.tls, ca: this.path("ca"), cert: this.path("cert"), key: this.path("key") };
-    this.#node = await startServer(
-      { ...options, tls, limits: { ...options.limits, requestTimeout: WAIT_LIMIT_MS } },
-      memoryLog().log,
-      "test",
-    );
+    this.#node = await startServer({ ...options, tls }, memoryLog().log, "test");
     await new Promise<void>((resolve) => this.#node.node.whenReady(resolve));
     const { resp, http } = this.#node.addresses;
     this.#env = { KVORUM_ADDRESS: `${resp}`, KVORUM_URL: `https://${http}`, KVORUM_CA: tls.ca };

@@ -42,9 +42,7 @@ const doctor = (...args: string[]): Promise<Result> =>
   kvorum("doctor", "--ignore=disk-low,node-slow", ...args);
 
 const serve = (directory: string, port = 0): string[] => [
-  ..."serve --name=n1 --resp-port=0 --http-port=0 --storage-log-segment-bytes=1MiB --limits-request-timeout=60s".split(
-    " ",
-  ),
+  ..."serve --name=n1 --resp-port=0 --http-port=0 --storage-log-segment-bytes=1MiB".split(" "),
   `--peer-port=${port}`,
   `--data-dir=${directory}`,
 ];

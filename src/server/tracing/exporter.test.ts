@@ -151,8 +151,7 @@ test("a node continues the traces of HTTP callers, and of typed clients once all
   const dataDir = mkdtempSync(join(tmpdir(), "kvorum-tracing-"));
   vi.stubEnv("OTEL_EXPORTER_OTLP_PROTOCOL", "http/json").stubEnv("OTEL_BSP_SCHEDULE_DELAY", "20");
   const tracing = { enabled: true, endpoint: url, sampleOneIn: 1e9 };
-  const limits = { ...defaultOptions().limits, requestTimeout: 60_000 };
-  const options = defaultOptions({ respPort: 0, httpPort: 0, peerPort: 0, dataDir, tracing, limits });
+  const options = defaultOptions({ respPort: 0, httpPort: 0, peerPort: 0, dataDir, tracing });
   const server = await startServer(options, memoryLog().log, "test").finally(() => vi.unstubAllEnvs());
   onTestFinished(() => server.close().then(() => rmSync(dataDir, { recursive: true })));
   await new Promise<void>((done) => server.node.whenReady(done));

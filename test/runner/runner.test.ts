@@ -1,0 +1,46 @@
+import { describe, expect, test } from "vitest";
+import { testFiles } from "./imports.ts";
+import { kindOf } from "./kinds.ts";
+import { SAMPLE } from "./sample.ts";
+import { deal, growsInSoak, RECORDED_SECONDS, shareOf } from "./shares.ts";
+
+const FILES = testFiles();
+
+test.each([
+  ["src/core/bytes.test.ts", "unit"],
+  // Through a testkit.
+  ["src/sim/simulate-chain.test.ts", "simulation"],
+  ["src/protocols/raft/fuzz.test.ts", "simulation"],
+  ["src/embedded/create-node.test.ts", "processes"],
+  ["test/cluster/failures.test.ts", "processes"],
+  ["test/cluster/defaults.test.ts", "alone"],
+  ["test/console/frame.test.ts", "release"],
+])("%s is of kind %s", (file, kind) => expect(kindOf(file)).toBe(kind));
+
+test("the sample and the recorded times name files that exist", () => {
+  const named = [...SAMPLE, ...Object.keys(RECORDED_SECONDS)];
+  expect(named.filter((file) => !FILES.includes(file))).toEqual([]);
+});
+
+test("the sample has every kind but the unit tests, which all run", () => {
+  expect(new Set(SAMPLE.map(kindOf))).toEqual(new Set(["simulation", "alone", "processes", "release"]));
+});
+
+describe("shares of the soak", () => {
+  test("are about equally long, and more of them when the soak grows", () => {
+    const seconds = Number;
+    expect(deal(["100", "200", "50"], seconds)).toEqual([["200", "100", "50"]]);
+    expect(deal(["100", "200", "50", "300", "40"], seconds)).toEqual([
+      ["300", "50"],
+      ["200", "100", "40"],
+    ]);
+  });
+
+  test("of successive numbers have every file that grows in the soak once", () => {
+    const growing = FILES.filter(growsInSoak);
+    const taken = deal(growing).flatMap((_, i) => shareOf(growing, 1000 + i));
+    expect(taken.sort()).toEqual(growing);
+    expect(growing).toContain("test/planted/planted.test.ts");
+    expect(growing).not.toContain("src/core/slabs.test.ts");
+  });
+});
