@@ -25,8 +25,8 @@ export interface ChaosClusterSettings {
 const POLL_MS = 50;
 const CREATE_ATTEMPTS = 10;
 const ASK_TIMEOUT_MS = 2000;
-/** As long as a start may take: both wait for the disk. */
-const STOP_PATIENCE_MS = 60_000;
+/** A node that has not ended so long after SIGTERM is killed, and reported as a problem. */
+const STOP_TIMEOUT_MS = 20_000;
 
 export class ChaosCluster {
   readonly #processes: readonly NodeProcess[];
@@ -95,7 +95,7 @@ export class ChaosCluster {
 
   /** False: it had to be killed, as SIGTERM did not end it in time. */
   async stop(number: number): Promise<boolean> {
-    return this.#process(number).stop(STOP_PATIENCE_MS);
+    return this.#process(number).stop(STOP_TIMEOUT_MS);
   }
 
   /** The last lines of its log. */

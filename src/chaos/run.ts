@@ -8,7 +8,6 @@ import { hostOf, type DevNode } from "../cli/dev/layout.ts";
 import { connectFirst } from "../cli/resp/resp-client.ts";
 import { Failure } from "../core/reply.ts";
 import type { HistoryEvent } from "../sim/history/event.ts";
-import { pairOperations } from "../sim/history/pair.ts";
 import { formatHistory } from "../sim/history/write.ts";
 import type { Judgement } from "../sim/judge.ts";
 import { WORKLOADS, type WorkloadName } from "../sim/workloads/workloads.ts";
@@ -20,14 +19,7 @@ import { ChaosNemesis } from "./nemesis.ts";
 import { NodeNetwork } from "./network.ts";
 import { LOOPBACK } from "./place.ts";
 import { drawChaosSchedule } from "./schedule.ts";
-import {
-  acknowledgedBefore,
-  exitCodeOf,
-  judgeChaos,
-  judgeLastReads,
-  longestGap,
-  type Gap,
-} from "./verdict.ts";
+import { acknowledgedBefore, exitCodeOf, judgeChaos, longestGap, type Gap } from "./verdict.ts";
 
 export interface ChaosOptions {
   readonly seed: number;
@@ -47,11 +39,8 @@ export interface ChaosOptions {
   readonly namespaces: boolean;
   readonly self: readonly [program: string, ...args: string[]];
   readonly env: Readonly<Record<string, string | undefined>>;
-  /**
-   * For machines that stall. For up to `milliseconds` each, clients go on until so many operations are `acknowledged`, the cluster may heal,
-   * and the last reads are repeated until a whole round is in time. All rounds are checked for safety.
-   */
-  readonly patience?: { readonly milliseconds: number; readonly acknowledged: number };
+  /** Clients go on after `seconds`, for up to a minute, until so many operations are acknowledged. */
+  readonly minAcknowledged?: number;
   /** Ends the run: everything is killed and taken away, and it rejects. */
   readonly signal?: AbortSignal;
   /** What happens, as it happens: when (milliseconds of the history), what, where. */
@@ -76,9 +65,10 @@ const SHARDS = 4;
 /** A slow machine may need minutes; a node that does not run ends the waiting at once. */
 const START_LIMIT_MS = 600_000;
 const HEAL_LIMIT_MS = 60_000;
+const OVERTIME_LIMIT_MS = 60_000;
 /** Longer than any request of a node takes, and than a node is paused: late answers are seen, too. */
 const REPLY_TIMEOUT_MS = 12_000;
-const REPEAT_MS = 250;
+const POLL_MS = 250;
 const HELLO_TIMEOUT_MS = 1000;
 /** A node that is ready lets a client connect within this time. */
 const CONNECT_LIMIT_MS = 5000;
@@ -117,7 +107,7 @@ async function observe(
   network: NodeNetwork | null,
   problems: string[],
 ): Promise<ChaosResult> {
-  const { seed, nodes, signal, tell, patience = { milliseconds: 0, acknowledged: 0 } } = options;
+  const { seed, nodes, signal, tell, minAcknowledged = 0 } = options;
   cluster.startAll();
   const missing = await cluster.untilWhole(START_LIMIT_MS, signal);
   if (missing !== null) throw new Error(`the cluster did not start: ${[...problems, missing].join("; ")}`);
@@ -138,20 +128,17 @@ async function observe(
     say("PROBLEM", "", sentence);
   };
   const nemesis = new ChaosNemesis({ cluster, network, schedule, now, tell: say, onProblem });
-  const repeatUntil = async (succeeds: () => boolean | Promise<boolean>): Promise<void> => {
-    const deadline = now() + patience.milliseconds;
-    while (!(await succeeds()) && now() < deadline) {
-      if (signal?.aborted === true) return;
-      await sleep(REPEAT_MS);
-    }
-  };
 
   clients.start();
   signal?.addEventListener("abort", () => nemesis.heal(), { once: true });
   const struck = nemesis.run();
   await sleep(duration, undefined, signal === undefined ? {} : { signal }).catch(() => undefined);
   await nemesis.untilEachHasStruck();
-  await repeatUntil(() => acknowledgedBefore(clients.events, Infinity) >= patience.acknowledged);
+  const deadline = now() + OVERTIME_LIMIT_MS;
+  while (acknowledgedBefore(clients.events, Infinity) < minAcknowledged && now() < deadline) {
+    if (signal?.aborted === true) break;
+    await sleep(POLL_MS);
+  }
   const endedAt = now();
   nemesis.heal();
   await struck;
@@ -165,25 +152,17 @@ async function observe(
   // Clients go on for a moment: the way back must not need silence.
   await sleep(1000);
   await clients.stop();
-  const healLimit = Math.max(HEAL_LIMIT_MS, patience.milliseconds);
-  const lost = await cluster.untilWhole(healLimit, signal);
+  const lost = await cluster.untilWhole(HEAL_LIMIT_MS, signal);
   let recoveredAt: number | null = null;
   if (lost === null) {
     say("", "", "all nodes are ready, all shards have all replicas");
     if (workload.settle !== undefined) await sleep(workload.settle, undefined, signal ? { signal } : {});
-    const unreached = new Set<string>();
-    await repeatUntil(async () => {
-      unreached.clear();
-      recoveredAt = now();
-      for (const door of doors) {
-        const lastReads = workload.keys.map(workload.lastRead);
-        const reached = await clients.inTurn(door, lastReads, CONNECT_LIMIT_MS);
-        if (!reached) unreached.add(door.name);
-      }
-      return unreached.size === 0 && judgeLastReads(pairOperations(clients.events), recoveredAt).ok !== false;
-    });
-    for (const name of unreached) onProblem(`${name} is ready and lets no client connect`);
-  } else onProblem(`${healLimit / 1000} s after all faults had ended: ${lost}`);
+    recoveredAt = now();
+    for (const door of doors) {
+      const reached = await clients.inTurn(door, workload.keys.map(workload.lastRead), CONNECT_LIMIT_MS);
+      if (!reached) onProblem(`${door.name} is ready and lets no client connect`);
+    }
+  } else onProblem(`${HEAL_LIMIT_MS / 1000} s after all faults had ended: ${lost}`);
   problems.push(...(await stoppedReplicas(cluster)));
   await cluster.close();
 

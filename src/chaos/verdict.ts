@@ -41,7 +41,7 @@ export function judgeChaos(observation: ChaosObservation): readonly Judgement[] 
   return judgements;
 }
 
-export function judgeLastReads(operations: readonly Operation[], recoveredAt: number): Verdict {
+function judgeLastReads(operations: readonly Operation[], recoveredAt: number): Verdict {
   const healedAt = recoveredAt - ANSWER_LIMIT_MS;
   return checkLiveness(operations, { healedAt, within: ANSWER_LIMIT_MS, endedAt: Infinity });
 }

@@ -18,13 +18,37 @@ export interface Ports {
   readonly cluster: number;
 }
 
+export interface ClusterOptions {
+  /** Opens the ports for cluster-aware clients. */
+  readonly clusterPorts?: boolean;
+  /** Of the default keyspace. */
+  readonly shards?: number;
+  /** Further options of every node. */
+  readonly args?: readonly string[];
+  /** For long runs under load: V8 optimises the nodes, as it does for users. */
+  readonly optimised?: boolean;
+  /** Nodes get names, directories and ports only, as a new user's do. */
+  readonly defaults?: boolean;
+}
+
+/** Several, so that every node leads some. */
+const SHARDS = 8;
+
+/**
+ * Options of Node for a node that lives too briefly to repay V8's optimising compiler: without it, the start and the first
+ * thousand writes take a third less processor time.
+ */
+export const SHORT_LIVED: readonly string[] = ["--no-opt"];
+
 export class TestNode {
   readonly name: string;
   ports: Ports;
   readonly directory: string;
   args: readonly string[];
+  /** What the kit chooses for the node. `args` override it. */
+  presets: readonly string[] = [];
   /** Options of Node itself. */
-  execArgv: readonly string[] = [];
+  execArgv: readonly string[] = SHORT_LIVED;
   /** Which version runs. */
   main = MAIN;
   #process: ChildProcess | null = null;
@@ -53,10 +77,7 @@ export class TestNode {
         `--resp-port=${resp}`,
         `--http-port=${http}`,
         `--peer-port=${peer}`,
-        // Several, so that every node leads some.
-        "--default-shards=8",
-        // On a busy machine an election can outlast the default.
-        "--limits-request-timeout=30s",
+        ...this.presets,
         ...this.args,
       ],
       // The last release refuses variables that it does not know.
@@ -120,25 +141,38 @@ export class TestNode {
     redis.on("error", () => undefined);
     return redis;
   }
+
+  /** Such a client, once it is connected. */
+  async connected(): Promise<Redis> {
+    const redis = this.client();
+    await new Promise((done) => void redis.once("ready", done));
+    return redis;
+  }
 }
 
 export class TestCluster {
   readonly nodes: TestNode[] = [];
   readonly #directory = mkdtempSync(join(tmpdir(), "kvorum-cluster-"));
+  readonly #options: ClusterOptions;
 
-  static async create(size: number, { clusterPorts = false } = {}): Promise<TestCluster> {
-    const cluster = new TestCluster();
+  private constructor(options: ClusterOptions) {
+    this.#options = options;
+  }
+
+  static async create(size: number, options: ClusterOptions = {}): Promise<TestCluster> {
+    const cluster = new TestCluster(options);
     const ports = await portsOf(size);
     const initial = ports.map(({ peer }, i) => `n${i + 1}=127.0.0.1:${peer}`).join(",");
     ports.forEach((own, i) => {
-      const more = clusterPorts ? [`--cluster-port=${own.cluster}`] : [];
+      const more = options.clusterPorts === true ? [`--cluster-port=${own.cluster}`] : [];
       cluster.#add(`n${i + 1}`, own, ["--initial", initial, ...more]);
     });
     return cluster;
   }
 
+  /** Starts the nodes that do not run. */
   start(): void {
-    for (const node of this.nodes) node.start();
+    for (const node of this.nodes) if (!node.isRunning) node.start();
   }
 
   /** For the typed client. */
@@ -149,7 +183,6 @@ export class TestCluster {
   /** With -9; resolves when all are ready again. */
   async killAndRestart(nodes: readonly TestNode[]): Promise<void> {
     await Promise.all(nodes.map((node) => node.signal("SIGKILL")));
-    await sleep(200);
     for (const node of nodes) node.start();
     await this.untilReady();
   }
@@ -177,26 +210,45 @@ export class TestCluster {
 
   #add(name: string, ports: Ports, args: readonly string[]): TestNode {
     const node = new TestNode(name, ports, join(this.#directory, name), args);
+    const { shards = SHARDS, args: common = [], optimised = false, defaults = false } = this.#options;
+    if (defaults || optimised) node.execArgv = [];
+    if (!defaults) node.presets = [`--default-shards=${shards}`, ...common];
     this.nodes.push(node);
     return node;
   }
 
+  /** Until each node that runs has been ready. It asks one node at a time, to leave the processor to them. */
   async untilReady(): Promise<void> {
-    await until(async () => {
-      const states = await Promise.all(
-        this.nodes.filter((node) => node.isRunning).map((node) => node.status()),
-      );
-      if (states.length === 0) throw new Error("all nodes have ended");
-      return states.every((state) => state?.ready === true);
-    }, "all nodes to be ready");
+    for (const node of this.nodes) {
+      const isDone = async (): Promise<boolean> => !node.isRunning || (await node.status())?.ready === true;
+      await until(isDone, `${node.name} to be ready`);
+    }
+    if (!this.nodes.some((node) => node.isRunning)) throw new Error("all nodes have ended");
   }
 
   /** Until the cluster can spare a node again. */
   async untilWhole(): Promise<void> {
     await until(async () => {
       const states = await Promise.all(this.nodes.map((node) => node.status()));
-      return states.every((state) => state !== null) && redundancyMissing(states) === null;
+      return (
+        states.every((state): state is NodeStatus => state?.ready === true) &&
+        redundancyMissing(states) === null
+      );
     }, "all shards to have all replicas");
+  }
+
+  /** The node that leads the first shard of a keyspace. Waits for the end of an election. */
+  async leaderOf(keyspace: string): Promise<TestNode> {
+    let leader: TestNode | undefined;
+    await until(async () => {
+      const states = await Promise.all(this.nodes.map((node) => node.status()));
+      leader = this.nodes.find((_, i) => {
+        const shard = states[i]?.keyspaces.find(({ name }) => name === keyspace)?.shardList[0];
+        return shard !== undefined && shard.leader === states[i]?.id;
+      });
+      return leader !== undefined;
+    }, `a leader of ${keyspace}`);
+    return leader!;
   }
 
   /** The node that leads most shards right now. */

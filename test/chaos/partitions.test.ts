@@ -1,0 +1,18 @@
+/** Real processes in network namespaces: needs Linux, root and `ip`. */
+import { existsSync } from "node:fs";
+import { expect, test } from "vitest";
+import { whyNoNamespaces } from "../../src/chaos/network.ts";
+import { extent } from "../extent.ts";
+import { missing } from "../requirements.ts";
+import { chaos, problemsOf } from "./chaos.testkit.ts";
+
+test.skipIf(missing("network namespaces", whyNoNamespaces() !== null))(
+  "when nodes are cut off from each other, then everything holds and no namespace is left",
+  async () => {
+    const seconds = extent({ gate: 7, soak: 60 });
+    const run = await chaos({ seed: 5, faults: ["partition"], namespaces: true, seconds });
+    expect(problemsOf(run)).toEqual([]);
+    expect(run.struck.get("partition")).toBeGreaterThan(0);
+    expect(existsSync(`/run/netns/kvorum-chaos-${process.pid}-n1`)).toBe(false);
+  },
+);
