@@ -1,40 +1,48 @@
 /** What the product promises, tried on real processes: kill -9, stopped processes, lost directories, moving members. */
 import { rmSync } from "node:fs";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { extent } from "../extent.ts";
 import { TestCluster, sleep, until } from "./cluster.testkit.ts";
 import { Writers } from "./writers.testkit.ts";
 
+const SHARDS = extent({ gate: 3, soak: 8 });
+
 describe("a cluster of three processes", () => {
   let cluster: TestCluster;
 
+  beforeAll(async () => {
+    cluster = await TestCluster.create(3, { shards: SHARDS });
+  });
+
+  // The tests share the cluster; only the last one changes its members.
   beforeEach(async () => {
-    cluster = await TestCluster.create(3);
     cluster.start();
-    await cluster.untilReady();
+    await cluster.untilWhole();
   });
 
-  afterEach(() => cluster.end());
+  afterAll(() => cluster.end());
 
-  test("given writers on every node, when leaders are killed with -9 one after the other, then every acknowledged write is there", async () => {
-    const writers = new Writers(cluster, 8);
-    for (let kill = 0; kill < 3; kill++) {
-      const sofar = writers.acknowledged.length;
-      await until(async () => writers.acknowledged.length > sofar + 100, "writes");
-      const victim = await cluster.busiestLeader();
-      await victim.signal("SIGKILL");
-      const before = writers.acknowledged.length;
-      await until(async () => writers.acknowledged.length > before + 50, "writes to go on");
-      victim.start();
-      await cluster.untilReady();
-    }
-    await writers.stop();
-    for (const node of cluster.nodes) expect(await writers.missing(node)).toEqual([]);
-  });
+  // In the gate, defaults.test.ts kills a leader.
+  test.each(extent({ gate: [], soak: [3] }))(
+    "given writers on every node, when %i leaders are killed in turn, then every acknowledged write is there",
+    async (kills) => {
+      const writers = new Writers(cluster, 8);
+      for (let kill = 0; kill < kills; kill++) {
+        await writers.untilMore(100);
+        const victim = await cluster.busiestLeader();
+        await victim.signal("SIGKILL");
+        await writers.untilMore(50);
+        victim.start();
+        await writers.pacedDuring(cluster.untilReady());
+      }
+      await writers.stop();
+      for (const node of cluster.nodes) expect(await writers.missing(node)).toEqual([]);
+    },
+  );
 
   test("given writers, when all three are killed at once and start again, then everything acknowledged is there", async () => {
     const writers = new Writers(cluster, 8);
-    await until(async () => writers.acknowledged.length > 300, "writes");
+    await writers.untilMore(300);
     await Promise.all(cluster.nodes.map((node) => node.signal("SIGKILL")));
     await writers.stop();
     cluster.start();
@@ -54,11 +62,11 @@ describe("a cluster of three processes", () => {
     await leader.signal("SIGSTOP");
     // Asked while it is stopped: answered only when it goes on, and by then the value is another one.
     const reads = keys.map((key) => stale.get(key));
-    await sleep(1000);
     for (const key of keys) {
       await until(async () => (await fresh.set(key, "new").catch(() => null)) === "OK", `a write of ${key}`);
     }
-    await sleep(extent({ gate: 2000, soak: 9000 }));
+    // In the soak the stop outlasts the timeouts of requests and of membership as well.
+    await sleep(extent({ gate: 1000, soak: 10_000 }));
     await leader.signal("SIGCONT");
     const values = await Promise.allSettled(reads);
     const answered = values.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
@@ -71,13 +79,12 @@ describe("a cluster of three processes", () => {
 
   test("given a node whose directory was deleted, when it starts again under load, then it gets everything back", async () => {
     const writers = new Writers(cluster, 6);
-    await until(async () => writers.acknowledged.length > 200, "writes");
+    await writers.untilMore(200);
     const victim = cluster.nodes[2]!;
     await victim.signal("SIGKILL");
     rmSync(victim.directory, { recursive: true });
     victim.start();
-    await cluster.untilReady();
-    await cluster.untilWhole();
+    await writers.pacedDuring(cluster.untilWhole());
     await writers.stop();
     // Whatever is acknowledged survives without the two others' memory of it: only the new directory and one more are up.
     await cluster.nodes[0]!.signal("SIGKILL");
@@ -87,19 +94,20 @@ describe("a cluster of three processes", () => {
 
   test("given load, when a fourth node joins and the first is removed, then its shards move and nothing is lost", async () => {
     const writers = new Writers(cluster, 6);
-    await until(async () => writers.acknowledged.length > 100, "writes");
+    await writers.untilMore(100);
     const fourth = await cluster.join("n4");
-    await cluster.untilReady();
+    await writers.pacedDuring(cluster.untilReady());
     const [first, second] = cluster.nodes;
     expect(await second!.admin({ type: "node-remove", node: "n1" })).toMatchObject({ ok: true });
-    await until(async () => {
+    const gone = until(async () => {
       const status = await second!.status();
       return status !== null && !status.nodes.some((node) => node.name === "n1");
     }, "the first node to be gone");
+    await writers.pacedDuring(gone);
     await first!.signal("SIGTERM");
     await writers.stop();
     const status = await fourth.status();
-    expect(status?.replicas.filter((replica) => replica.keyspace === "default")).toHaveLength(8);
+    expect(status?.replicas.filter((replica) => replica.keyspace === "default")).toHaveLength(SHARDS);
     expect(await writers.missing(fourth)).toEqual([]);
   });
 });

@@ -1,78 +1,73 @@
 /** Clients that write under failures and remember exactly what was acknowledged. */
-import type { Redis } from "ioredis";
-import { type TestCluster, type TestNode, sleep } from "./cluster.testkit.ts";
+import { randomUUID } from "node:crypto";
+import { onTestFinished } from "vitest";
+import { sleep, type TestCluster, type TestNode, until } from "./cluster.testkit.ts";
 
-/** Each writer counts upwards under keys of its own: key `w<writer>:<n>` has the value `<n>`. */
+/** Between two writes of a writer, after an error or while the test waits for something else. */
+const PAUSE_MS = 50;
+const KEYS_PER_READ = 500;
+
+/** Each writer counts upwards under keys of its own, and each key is its own value. They end with the test. */
 export class Writers {
-  readonly acknowledged: string[] = [];
-  /** When each acknowledgement came, in milliseconds of `performance.now`. */
-  readonly times: number[] = [];
-  /** Errors by their first word; indefinite writes may be there or not. */
-  readonly errors = new Map<string, number>();
-  readonly #clients: Redis[] = [];
-  readonly #loops: Promise<void>[] = [];
-  /** Cleared by `stop`. */
-  private running = true;
+  /** Tests share clusters, and an earlier test's key must not stand in for a lost one. */
+  readonly #prefix = randomUUID();
+  readonly #acknowledged: string[] = [];
+  /** Through which node each of them went. */
+  readonly #through: TestNode[] = [];
+  readonly #loops: readonly Promise<void>[];
+  readonly #stopping = new AbortController();
+  #isPaced = false;
 
   constructor(cluster: TestCluster, count: number) {
-    for (let writer = 0; writer < count; writer++) {
-      const node = cluster.nodes[writer % cluster.nodes.length]!;
-      this.#loops.push(this.#write(node, writer));
-    }
+    const { nodes } = cluster;
+    this.#loops = Array.from({ length: count }, (_, i) => this.#write(nodes[i % nodes.length]!, i));
+    onTestFinished(() => this.stop());
   }
 
   async #write(node: TestNode, writer: number): Promise<void> {
     const client = node.client();
-    this.#clients.push(client);
-    for (let n = 0; this.running; n++) {
-      const key = `w${writer}:${n}`;
-      try {
-        await client.set(key, String(n));
-        this.acknowledged.push(key);
-        this.times.push(performance.now());
-      } catch (error) {
-        const word = String((error as Error).message).split(" ", 1)[0]!;
-        this.errors.set(word, (this.errors.get(word) ?? 0) + 1);
-        await sleep(20);
+    for (let n = 0; !this.#stopping.signal.aborted; n++) {
+      const key = `${this.#prefix}-${writer}-${n}`;
+      const [{ status }] = await Promise.allSettled([client.set(key, key)]);
+      if (status === "fulfilled") {
+        this.#acknowledged.push(key);
+        this.#through.push(node);
       }
+      if (status === "rejected" || this.#isPaced) await sleep(PAUSE_MS);
     }
+    client.disconnect();
+  }
+
+  /** Until more than `count` further writes are acknowledged, by any node or by the given one. */
+  untilMore(count: number, node?: TestNode): Promise<void> {
+    const from = this.#through.length;
+    const since = (): number =>
+      this.#through.slice(from).filter((each) => node === undefined || each === node).length;
+    return until(async () => since() > count, `${count} more writes`);
+  }
+
+  /** Writes slowly until `wait` is over: at full speed, writers take the processor from a node that starts. */
+  async pacedDuring(wait: Promise<void>): Promise<void> {
+    this.#isPaced = true;
+    await wait;
+    this.#isPaced = false;
   }
 
   async stop(): Promise<void> {
-    this.running = false;
+    this.#stopping.abort();
     await Promise.all(this.#loops);
-    for (const client of this.#clients) client.disconnect();
   }
 
   /** Acknowledged keys that cannot be read back with their value. */
   async missing(node: TestNode): Promise<string[]> {
-    const client = node.client();
-    await new Promise<void>((done) =>
-      client.status === "ready" ? done() : void client.once("ready", () => done()),
-    );
+    const client = await node.connected();
     const missing: string[] = [];
-    for (let at = 0; at < this.acknowledged.length; at += 500) {
-      const keys = this.acknowledged.slice(at, at + 500);
+    for (let at = 0; at < this.#acknowledged.length; at += KEYS_PER_READ) {
+      const keys = this.#acknowledged.slice(at, at + KEYS_PER_READ);
       const values = await client.mget(keys);
-      keys.forEach((key, i) => {
-        if (values[i] !== key.split(":")[1]) missing.push(key);
-      });
+      missing.push(...keys.filter((key, i) => values[i] !== key));
     }
     client.disconnect();
     return missing;
-  }
-
-  /** The longest time without any acknowledgement in the five seconds after each moment. */
-  pausesAfter(moments: readonly number[]): number[] {
-    return moments.map((moment) => {
-      const inWindow = this.times.filter((time) => time >= moment && time <= moment + 5000);
-      let longest = 0;
-      let last = moment;
-      for (const time of inWindow) {
-        longest = Math.max(longest, time - last);
-        last = time;
-      }
-      return inWindow.length === 0 ? Number.POSITIVE_INFINITY : longest;
-    });
   }
 }
