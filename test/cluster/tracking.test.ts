@@ -1,4 +1,5 @@
 /** Client-side caching over three processes: read at one node, written through another. */
+import { isDeepStrictEqual } from "node:util";
 import { createClient } from "redis";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { TestClient, type Wire } from "../../src/server/resp/client.testkit.ts";
@@ -8,19 +9,50 @@ let cluster: TestCluster;
 let writer: TestClient;
 const clients: TestClient[] = [];
 
+/**
+ * A change of leader rightly invalidates everything, and most tests expect exact invalidations. So leaders stay with their
+ * preferred nodes, and a busy machine does not start an election.
+ */
+const STEADY_LEADERS = [
+  "--placement-leaders-follow-writes=false",
+  "--raft-election-timeout-min=2s",
+  "--raft-election-timeout-max=3s",
+];
+
 beforeAll(async () => {
-  cluster = await TestCluster.create(3);
+  cluster = await TestCluster.create(3, { shards: 4, args: STEADY_LEADERS });
   cluster.start();
   await cluster.untilReady();
-  await cluster.nodes[0]!.admin({
-    type: "keyspace-create",
-    spec: { name: "likes", shards: 1, replication: "quorum" },
-  });
-  await cluster.untilReady();
+  const spec = { name: "likes", shards: 1, replication: "quorum" } as const;
+  expect(await cluster.nodes[0]!.admin({ type: "keyspace-create", spec })).toMatchObject({ ok: true });
+  await cluster.untilWhole();
+  await until(async () => {
+    const shards = (await cluster.nodes[1]!.status())?.keyspaces.find(({ name }) => name === "default");
+    return shards?.shardList.every(({ leader, replicas }) => leader === replicas[0]) === true;
+  }, "the preferred nodes to lead");
   writer = await TestClient.connect(`127.0.0.1:${cluster.nodes[0]!.ports.resp}`);
+  const first = await followAllShards();
+  return () => Promise.all([first.close(), writer.close()]);
 });
 afterEach(() => Promise.all(clients.splice(0).map((client) => client.close())));
 afterAll(() => cluster.end());
+
+/**
+ * A node follows the shards while one of its clients tracks, and invalidates everything when it begins to follow one. The
+ * returned client has heard from every shard, and keeps the node following them between the tests.
+ */
+async function followAllShards(): Promise<TestClient> {
+  const client = await TestClient.connect(`127.0.0.1:${cluster.nodes[1]!.ports.resp}`);
+  await client.pipeline(["HELLO", 3], ["CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", "probe"]);
+  for (let i = 0; i < 24; i++) {
+    const key = `probe${i}`;
+    await until(async () => {
+      await writer.call("SET", key, 1);
+      return isDeepStrictEqual(await client.read(), invalidation(key));
+    }, `an invalidation of ${key}`);
+  }
+  return client;
+}
 
 async function after(...lines: readonly string[]): Promise<TestClient> {
   const client = await TestClient.connect(`127.0.0.1:${cluster.nodes[1]!.ports.resp}`);
@@ -33,9 +65,6 @@ const tracking = (options: string, ...lines: readonly string[]): Promise<TestCli
   after("HELLO 3", `CLIENT TRACKING ON ${options}`.trim(), ...lines);
 const invalidation = (key: string): Wire => ({ push: ["invalidate", [key]] });
 
-/** An election, as on a slow machine, rightly invalidates everything. */
-const EXACT = { retry: 2 };
-
 test.each([
   ["", ["GET b"]],
   ["", ["HSCAN b 0"]],
@@ -46,13 +75,13 @@ test.each([
   ["BCAST PREFIX b", []],
   ["BCAST NOLOOP PREFIX b", ["SET by-myself 1"]],
   ["NOLOOP", ["MGET b c", "SET c 1"]],
-])("%s %j hears of b alone", EXACT, async (options, lines) => {
+])("%s %j hears of b alone", async (options, lines) => {
   const client = await tracking(options, ...lines);
   await writer.pipeline(["SET", "a", 1], ["SET", "b", 1]);
   expect(await client.read()).toEqual(invalidation("b"));
 });
 
-test("a blocked client hears of a key once, and of FLUSHALL", EXACT, async () => {
+test("a blocked client hears of a key once, and of FLUSHALL", async () => {
   const client = await tracking("", "GET d");
   client.write("BLPOP nothing 0\r\n");
   await writer.pipeline(["SET", "d", 1], ["SET", "d", 2]);
@@ -61,12 +90,12 @@ test("a blocked client hears of a key once, and of FLUSHALL", EXACT, async () =>
   expect(await client.read()).toEqual({ push: ["invalidate", null] });
 });
 
-test("a key that cannot be watched is invalidated right behind its reply", EXACT, async () => {
+test("a key that cannot be watched is invalidated right behind its reply", async () => {
   const client = await tracking("");
   expect([await client.call("GET", "likes:a"), await client.read()]).toEqual([null, invalidation("likes:a")]);
 });
 
-test("a subscriber in RESP2 hears for another client", EXACT, async () => {
+test("a subscriber in RESP2 hears for another client", async () => {
   const listener = await after();
   const [id] = await listener.pipeline(["CLIENT", "ID"], ["SUBSCRIBE", "__redis__:invalidate"]);
   await after(`CLIENT TRACKING ON REDIRECT ${id as number}`, "GET e");
