@@ -1,5 +1,4 @@
-import { setTimeout as sleep } from "node:timers/promises";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { OK, type Reply } from "../core/reply.ts";
 import { WORKLOADS, type WorkloadName } from "../sim/workloads/workloads.ts";
 import { ChaosClients, type Door } from "./clients.ts";
@@ -49,13 +48,14 @@ function store(lose: (write: number) => boolean, breakAfter = Infinity) {
   return ["n1", "n2", "n3"].map((name): Door => ({ name, connect }));
 }
 
-async function observe(doors: readonly Door[], milliseconds: number, name: WorkloadName = "many-keys") {
-  const workload = WORKLOADS[name].make("t:");
+/** Runs a client until its history has `events` events, however long that takes on this machine. */
+async function observe(doors: readonly Door[], name: WorkloadName = "many-keys", events = 300) {
+  const workload = { ...WORKLOADS[name].make("t:"), pause: 0 };
   const started = performance.now();
   const now = (): number => performance.now() - started;
   const clients = new ChaosClients({ seed: 1, clients: 1, workload, doors, now });
   clients.start();
-  await sleep(milliseconds);
+  await expect.poll(() => clients.events.length, { interval: 5 }).toBeGreaterThanOrEqual(events);
   await clients.stop();
   const recoveredAt = now();
   for (const door of doors) await clients.inTurn(door, workload.keys.map(workload.lastRead));
@@ -67,29 +67,16 @@ const exitCode = (observation: Parameters<typeof judgeChaos>[0]): number =>
 
 describe("clients and verdict together", () => {
   test("given a store that keeps what it says, then everything holds", async () => {
-    expect(
-      exitCode(
-        await observe(
-          store(() => false),
-          800,
-        ),
-      ),
-    ).toBe(0);
+    expect(exitCode(await observe(store(() => false)))).toBe(0);
   });
 
   test("given a store that acknowledges a write and forgets it, then something is violated", async () => {
-    const observation = await observe(
-      store((write) => write % 10 === 0),
-      800,
-    );
+    const observation = await observe(store((write) => write % 10 === 0));
     expect(exitCode(observation)).toBe(1);
   });
 
   test("given connections that break, then what is unclear is info, the process ends there, and others go on", async () => {
-    const { events } = await observe(
-      store(() => false, 5),
-      500,
-    );
+    const { events } = await observe(store(() => false, 5));
     const unclear = events.filter(({ type }) => type === "info");
     expect(unclear.length).toBeGreaterThan(0);
     for (const { process } of unclear)
@@ -100,7 +87,6 @@ describe("clients and verdict together", () => {
   test("given a workload with versions, then the history has them, and the session guarantees are judged", async () => {
     const observation = await observe(
       store(() => false),
-      2000,
       "sessions",
     );
     const acknowledged = observation.events.filter(({ type }) => type === "ok");
@@ -109,23 +95,18 @@ describe("clients and verdict together", () => {
   });
 
   test("given nodes that cannot be reached, then nothing was checked, and that is not ok", async () => {
-    const nowhere: Door = { name: "n1", connect: () => Promise.reject(new Error("refused")) };
-    expect(exitCode(await observe([nowhere], 100))).toBe(3);
+    const connect = vi.fn<Door["connect"]>().mockRejectedValue(new Error("refused"));
+    expect(exitCode(await observe([{ name: "n1", connect }], "many-keys", 0))).toBe(3);
+    expect(connect).toHaveBeenCalled();
   });
 
   test("given a problem beside the history, then that decides", async () => {
-    const observation = await observe(
-      store(() => false),
-      800,
-    );
+    const observation = await observe(store(() => false));
     expect(exitCode({ ...observation, problems: ["n2 ended by itself"] })).toBe(1);
   });
 
   test("given a cluster that never healed, then an otherwise perfect history does not help", async () => {
-    const observation = await observe(
-      store(() => false),
-      800,
-    );
+    const observation = await observe(store(() => false));
     expect(exitCode({ ...observation, recoveredAt: null, problems: ["n2: does not answer"] })).toBe(1);
   });
 });

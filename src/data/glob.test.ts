@@ -34,8 +34,8 @@ describe("glob patterns", () => {
   });
 
   test("a pattern full of stars takes no exponential time", () => {
-    const started = performance.now();
+    const before = process.cpuUsage();
     expect(compileGlob(`${"a*".repeat(40)}b`)("a".repeat(2000))).toBe(false);
-    expect(performance.now() - started).toBeLessThan(1000);
+    expect(process.cpuUsage(before).user / 1000).toBeLessThan(1000);
   });
 });

@@ -565,7 +565,7 @@ describe("calls", () => {
 });
 
 describe("a caller", () => {
-  it("that does not hang up is hung up on when its own patience is over", async () => {
+  it("that does not hang up is hung up on when its own timeout is over", async () => {
     const node = await lonely();
     const caller = await world.stranger(node.address);
     const call = encodeCall({ versions: { min: 1, max: 1 }, timeout: 60, request: bytes("?") });
@@ -607,14 +607,17 @@ describe("closing", () => {
     expect(count(process.getActiveResourcesInfo())).toBeLessThanOrEqual(count(before));
   });
 
+  /** So rare that no test lasts until a silent peer is given up: only closing can end its connection. */
+  const RARE_HEARTBEAT_MS = 600_000;
+
   it("does not wait for a peer that takes nothing", async () => {
-    world = new TcpWorld({ ...FAST, heartbeatInterval: 5000 });
+    world = new TcpWorld({ ...FAST, heartbeatInterval: RARE_HEARTBEAT_MS });
     const welcome = encodeWelcome({
       version: 1,
       cluster: CLUSTER,
       node: N2,
       incarnation: "",
-      heartbeatInterval: 5000,
+      heartbeatInterval: RARE_HEARTBEAT_MS,
     });
     const address = await world.strangeServer((socket) => {
       socket.pause();
@@ -624,20 +627,18 @@ describe("closing", () => {
     node.transport.identify({ cluster: CLUSTER, node: N1 }, new Map([[N2, address]]));
     await world.until(() => node.transport.isUp(N2));
     node.transport.send(N2, new Uint8Array(30_000_000));
-    const since = performance.now();
     await world.kill(node);
-    // Four heartbeats, after which it would be given up anyway, take 20 s.
-    expect(performance.now() - since).toBeLessThan(15_000);
+    expect(world.log.has("nothing was heard for")).toBe(false);
   });
 
   it("of one connection does not wait for ever either, when the other side takes nothing", async () => {
-    world = new TcpWorld({ ...FAST, heartbeatInterval: 5000 });
+    world = new TcpWorld({ ...FAST, heartbeatInterval: RARE_HEARTBEAT_MS });
     const welcome = encodeWelcome({
       version: 1,
       cluster: CLUSTER,
       node: N2,
       incarnation: "",
-      heartbeatInterval: 5000,
+      heartbeatInterval: RARE_HEARTBEAT_MS,
     });
     const address = await world.strangeServer((socket) => {
       socket.pause();

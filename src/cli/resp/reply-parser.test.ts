@@ -64,14 +64,17 @@ describe("replies", () => {
     const parser = new ReplyParser();
     parser.push(bytes(`$${value.length}\r\n`));
     const before = process.cpuUsage();
-    for (let at = 0; at < value.length; at += 16_384) {
-      parser.push(value.subarray(at, at + 16_384));
-      expect(parser.next()).toBeUndefined();
+    let early: Reply | undefined;
+    for (let at = 0; at < value.length; at += 512) {
+      parser.push(value.subarray(at, at + 512));
+      if (early === undefined) early = parser.next();
     }
+    expect(early).toBeUndefined();
     parser.push(bytes("\r\n"));
     const reply = parser.next() as Uint8Array;
     expect(Buffer.compare(reply, value)).toBe(0);
-    expect(process.cpuUsage(before).user / 1000).toBeLessThan(5_000);
+    // Copying the buffer for every chunk would move 64 GiB, which takes many seconds of processor time.
+    expect(process.cpuUsage(before).user / 1000).toBeLessThan(1000);
   });
 
   it.each([

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { connect } from "node:net";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { groupId, nodeId } from "../../core/ids.ts";
 import type { ReplicaStatus } from "../../node/api.ts";
 import type { Grant } from "../../node/catalog/users.ts";
@@ -23,6 +23,7 @@ let port: number;
 const { log, lines } = memoryLog();
 
 beforeEach(async () => {
+  vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   lines.length = 0;
   node = new AdministeredNode({ atOnce: true });
   passwords = quickPasswords().passwords;
@@ -32,7 +33,13 @@ beforeEach(async () => {
   port = server.address.port;
 });
 
-afterEach(() => server.close());
+afterEach(async () => {
+  await server.close();
+  vi.useRealTimers();
+});
+
+/** How often the server checks that the user of an open request may still have its answer. */
+const RECHECK_MS = 2000;
 
 async function addUser(name: string, password: string, grants: readonly Grant[]): Promise<void> {
   node.userList = [...node.userList, await makeUser(passwords, name, password, grants)];
@@ -287,6 +294,7 @@ describe("with a login", () => {
     );
     await expect.poll(() => node.held?.length).toBe(1);
     node.userList = node.userList.filter(({ name }) => name !== "ada");
+    vi.advanceTimersByTime(RECHECK_MS);
     expect(await ended).toBe("socket hang up");
   });
 
@@ -305,6 +313,7 @@ describe("with a login", () => {
       node.userList = node.userList.map((user) =>
         user.name === "ada" ? { ...user, credential: ada.credential } : user,
       );
+      vi.advanceTimersByTime(RECHECK_MS);
       expect(await stream.text()).toMatch(new RegExp(`event: end\nid: .*\ndata: \\{"code":"${code}".*\n\n$`));
       node.userList = node.userList.filter(({ name }) => name !== "ada");
     }
@@ -357,6 +366,8 @@ describe("before there are users", () => {
 test("a login at a node that knows no users yet is told so, not that the password is wrong", async () => {
   await server.close();
   const security = new Security({ node, log, passwords, alwaysLogIn: true });
+  // The wait for users takes two real seconds; security.test.ts goes through it.
+  vi.spyOn(security, "awaitUsers").mockResolvedValue();
   const options = { host: "127.0.0.1", port: 0, allowedHosts: [], corsOrigins: [], security };
   server = await startHttpServer(node, options, log);
   port = server.address.port;

@@ -2,7 +2,7 @@ import { connect, createServer, type AddressInfo, type Socket } from "node:net";
 import { PassThrough } from "node:stream";
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { once } from "node:events";
-import { afterEach, describe, expect, it } from "vitest";
+import { afterEach, describe, expect, it, vi } from "vitest";
 import type { Logger } from "../../core/world.ts";
 import { fakeNode, type FakeNode } from "./fake-node.testkit.ts";
 import { startHttpServer, type HttpServer } from "./http-server.ts";
@@ -297,15 +297,19 @@ describe("listening and closing", () => {
 
   it("closes although a client keeps its connection and another never finishes its request", async () => {
     const { url, server, port } = await serve();
-    await fetch(`${url}/health/live`);
     const slow = connect(port, "127.0.0.1");
     await once(slow, "connect");
     slow.on("error", () => slow.destroy());
     slow.write("GET /health/live HTTP/1.1\r\nHost: 127.0.0.1\r\n");
-    const before = performance.now();
-    await server.close();
-    // Node.js itself gives up such a request after a minute.
-    expect(performance.now() - before).toBeLessThan(50_000);
+    await fetch(`${url}/health/live`);
+    vi.useFakeTimers({ toFake: ["setTimeout"] });
+    const closed = server.close();
+    // The grace period passes in virtual time. A timer that is set for longer never fires.
+    vi.advanceTimersByTime(2000);
+    vi.useRealTimers();
+    await closed;
+    // Node.js answers 408 when it gives up such a request by itself.
+    expect(slow.bytesRead).toBe(0);
     await expect(fetch(`${url}/health/live`)).rejects.toThrow("fetch failed");
     slow.destroy();
   });

@@ -148,7 +148,7 @@ describe("the parser", () => {
     parser.feed(bytes("\r\n"));
     expect(commands[0]![2]!.length).toBe(value.length);
     // Putting it together anew with every chunk would copy 64 GiB.
-    expect(process.cpuUsage(before).user / 1000).toBeLessThan(3000);
+    expect(process.cpuUsage(before).user / 1000).toBeLessThan(1000);
   });
 
   test("a handler that stops the parser is not called again", () => {

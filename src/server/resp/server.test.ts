@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { encodeCommand, memoryLog, startServer, TestClient } from "./client.testkit.ts";
 import { FakeNode } from "./fake-node.testkit.ts";
 import { createRespServer } from "./server.ts";
@@ -41,12 +41,14 @@ describe("the server", () => {
     expect(running.server.stats.rejectedConnections).toBe(1);
     expect(await a.call("PING")).toBe("+PONG");
     await b.close();
-    await pause(20);
+    await expect.poll(() => running.server.stats.connections).toBe(1);
     expect(await (await running.connect()).call("PING")).toBe("+PONG");
     await running.close();
   });
 
   test("silent clients go after the idle timeout, busy and waiting ones stay", async () => {
+    vi.useFakeTimers({ toFake: ["Date", "setInterval", "clearInterval"] });
+    onTestFinished(() => void vi.useRealTimers());
     const node = new FakeNode();
     const running = await startServer({ node, options: { idleTimeout: 700 } });
     const [silent, busy, waiting] = [
@@ -56,12 +58,14 @@ describe("the server", () => {
     ];
     node.held = [];
     waiting.write(encodeCommand(["GET", "a"]));
+    while (node.held.length === 0) await pause(5);
     for (let i = 0; i < 50; i++) {
       await busy.call("PING");
-      await pause(30);
+      vi.advanceTimersByTime(30);
     }
     await silent.closed;
-    expect(running.server.stats.connections).toBe(2);
+    expect(running.server.stats.idleClientsClosed).toBe(1);
+    await expect.poll(() => running.server.stats.connections).toBe(2);
     node.release();
     expect(await waiting.read()).toBeNull();
     await running.close();
