@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { extent, seeds } from "../../test/extent.ts";
 import { ORDERINGS } from "../core/replications.ts";
 import { type SimulationOptions, simulate } from "./simulate.ts";
-import { check } from "./simulate.testkit.ts";
+import { check, testedWorkloads } from "./simulate.testkit.ts";
 import { workloadsFor } from "./workloads/workloads.ts";
 
 const USUAL = {
@@ -29,12 +29,12 @@ const RUNS = workloadsFor("active")
     seeds(extent({ gate: 1, soak: 2 }), 31 + at).map((seed) => ({ workload, seed })),
   );
 
-test.each(extent({ gate: RUNS.filter((_, at) => at % 3 === 0), soak: RUNS }))(
+test.each(RUNS.filter(({ workload }) => testedWorkloads("active").includes(workload)))(
   "uniform answers survive every fault: $workload, seed $seed",
   ({ workload, seed }) => check(options(seed, { workload, answer: "uniform" })),
 );
 
-test.each(extent({ gate: RUNS.slice(0, 2), soak: RUNS.filter((_, at) => at % 3 === 0) }))(
+test.each(extent({ gate: RUNS.slice(0, 1), soak: RUNS.filter((_, at) => at % 3 === 0) }))(
   "first answers are linearizable under stalls, restarts, pauses and partitions: $workload, seed $seed",
   ({ workload, seed }) =>
     check(

@@ -2,8 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { extent, seeds } from "../../test/extent.ts";
 import { type SimulationOptions, simulate } from "./simulate.ts";
-import { check } from "./simulate.testkit.ts";
-import { workloadsFor } from "./workloads/workloads.ts";
+import { check, testedWorkloads } from "./simulate.testkit.ts";
 
 const options = (seed: number, changes: Partial<SimulationOptions>): SimulationOptions => ({
   seed,
@@ -17,21 +16,18 @@ const options = (seed: number, changes: Partial<SimulationOptions>): SimulationO
   ...changes,
 });
 
-describe.each(workloadsFor("chain").filter((workload) => workload !== "idle"))(
-  "the workload %s",
-  (workload) => {
-    test.each(seeds(extent({ gate: 1, soak: 8 }), 31))("seed %i", (seed) =>
-      check(options(seed, { workload })),
-    );
-  },
-);
+describe.each(testedWorkloads("chain"))("the workload %s", (workload) => {
+  test.each(seeds(extent({ gate: 1, soak: 8 }), 31))("seed %i", (seed) => check(options(seed, { workload })));
+});
 
-test.each(["crashes", "partitions", "lossy", "membership"] as const)("mix %s", (mix) =>
+const MIXES = ["membership", "crashes", "partitions", "lossy"] as const;
+
+test.each(MIXES.slice(0, extent({ gate: 1, soak: MIXES.length })))("mix %s", (mix) =>
   check(options(41, { mix, nodes: 4 })),
 );
 
 test("one seed replays one history, event for event", () => {
-  const given = options(7, {});
+  const given = options(7, { duration: extent({ gate: 1500, soak: 4000 }) });
   const once = simulate(given);
   expect(simulate(given).hash).toBe(once.hash);
 });

@@ -2,8 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { extent, seeds } from "../../test/extent.ts";
 import { type SimulationOptions, simulate } from "./simulate.ts";
-import { check } from "./simulate.testkit.ts";
-import { workloadsFor } from "./workloads/workloads.ts";
+import { check, testedWorkloads } from "./simulate.testkit.ts";
 
 const KINDS = {
   gossip: { replication: "gossip" },
@@ -27,7 +26,7 @@ const options = (seed: number, changes: Partial<SimulationOptions>): SimulationO
 });
 
 describe.each(Object.entries(KINDS))("%s", (_, kind) => {
-  describe.each(workloadsFor("gossip"))("the workload %s", (workload) => {
+  describe.each(testedWorkloads(kind.replication))("the workload %s", (workload) => {
     test.each(seeds(extent({ gate: 1, soak: 8 }), 11))("seed %i", (seed) =>
       check(options(seed, { ...kind, workload })),
     );
@@ -37,8 +36,11 @@ describe.each(Object.entries(KINDS))("%s", (_, kind) => {
 test("five nodes, of which two can stand in", () =>
   check(options(300, { replication: "quorum", nodes: 5, mix: "partitions" })));
 
-test.each(Object.values(KINDS))("one seed replays one history, event for event: %o", (kind) => {
-  const given = options(7, { ...kind, workload: "merging-sessions" });
+const REPLAYED = extent({ gate: [KINDS["a sloppy quorum"]], soak: Object.values(KINDS) });
+
+test.each(REPLAYED)("one seed replays one history, event for event: %o", (kind) => {
+  const duration = extent({ gate: 1500, soak: 4000 });
+  const given = options(7, { ...kind, workload: "merging-sessions", duration });
   const once = simulate(given);
   const again = simulate(given);
   expect(again.hash).toBe(once.hash);

@@ -33,7 +33,7 @@ test("histories with migrations between all pairs, under faults, are right", () 
     return migrations;
   });
   expect(new Set(pairs).size).toBe(12);
-}, 600_000);
+});
 
 const OTHERS: readonly Chosen[] = [
   { workload: "registers", mix: "partitions", replication: "primary", ack: "primary", callAck: "all" },
@@ -42,13 +42,9 @@ const OTHERS: readonly Chosen[] = [
   { workload: "bank", mix: "crashes", shards: 16 },
 ];
 
-test.each(OTHERS.slice(0, extent({ gate: 1, soak: OTHERS.length })))(
-  "and so is %j",
-  (chosen) => {
-    const options = optionsOfSeed(1, { ...MIGRATING, nodes: 3, duration: 4000, ...chosen });
-    const { problems, migrations } = simulate(options);
-    expect(problems.map((problem) => `${problem}\n${describeReplay(options)}`)).toEqual([]);
-    expect(migrations).not.toHaveLength(0);
-  },
-  600_000,
-);
+test.each(OTHERS.slice(0, extent({ gate: 1, soak: OTHERS.length })))("and so is %j", (chosen) => {
+  const options = optionsOfSeed(1, { ...MIGRATING, nodes: 3, duration: 4000, ...chosen });
+  const { problems, migrations } = simulate(options);
+  expect(problems.map((problem) => `${problem}\n${describeReplay(options)}`)).toEqual([]);
+  expect(migrations).not.toHaveLength(0);
+});

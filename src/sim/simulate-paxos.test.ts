@@ -3,19 +3,15 @@ import { describe, expect, test } from "vitest";
 import { extent, seeds } from "../../test/extent.ts";
 import { optionsOfSeed } from "./campaign.ts";
 import { simulate } from "./simulate.ts";
-import { check } from "./simulate.testkit.ts";
-import { workloadsFor } from "./workloads/workloads.ts";
+import { check, testedWorkloads } from "./simulate.testkit.ts";
 
 const USUAL = { replication: "paxos", mix: "everything", clients: 5, duration: 4000, shards: 2 } as const;
 
-describe.each(workloadsFor("paxos").filter((workload) => workload !== "idle"))(
-  "the workload %s",
-  (workload) => {
-    test.each(seeds(extent({ gate: 1, soak: 8 })))("seed %i", (seed) =>
-      check(optionsOfSeed(seed, { ...USUAL, workload })),
-    );
-  },
-);
+describe.each(testedWorkloads("paxos"))("the workload %s", (workload) => {
+  test.each(seeds(extent({ gate: 1, soak: 8 })))("seed %i", (seed) =>
+    check(optionsOfSeed(seed, { ...USUAL, workload })),
+  );
+});
 
 describe.each(["lossy", "membership"] as const)("keys that are forgotten under the mix %s", (mix) => {
   test.each(seeds(extent({ gate: 1, soak: 6 })))("seed %i", (seed) =>

@@ -2,8 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { extent, seeds } from "../../test/extent.ts";
 import { type SimulationOptions, simulate } from "./simulate.ts";
-import { check } from "./simulate.testkit.ts";
-import { workloadsFor } from "./workloads/workloads.ts";
+import { check, testedWorkloads } from "./simulate.testkit.ts";
 
 const options = (seed: number, changes: Partial<SimulationOptions>): SimulationOptions => ({
   seed,
@@ -17,21 +16,22 @@ const options = (seed: number, changes: Partial<SimulationOptions>): SimulationO
   ...changes,
 });
 
-describe.each(workloadsFor("primary").filter((workload) => workload !== "idle"))(
-  "the workload %s",
-  (workload) => {
-    test.each(seeds(extent({ gate: 1, soak: 8 }), 31))("seed %i", (seed) =>
-      check(options(seed, { workload, ack: seed % 2 === 0 ? "all" : "majority" })),
-    );
-  },
-);
+describe.each(testedWorkloads("primary"))("the workload %s", (workload) => {
+  test.each(seeds(extent({ gate: 1, soak: 8 }), 31))("seed %i", (seed) =>
+    check(options(seed, { workload, ack: seed % 2 === 0 ? "all" : "majority" })),
+  );
+});
 
-test.each(["crashes", "partitions", "lossy", "membership"] as const)(
+const MIXES = ["membership", "crashes", "partitions", "lossy"] as const;
+
+test.each(MIXES.slice(0, extent({ gate: 1, soak: MIXES.length })))(
   "all replicas have to have it, mix %s",
   (mix) => check(options(41, { ack: "all", mix, nodes: 4 })),
 );
 
-test.each(["registers", "transactions", "retries", "sessions", "expiry"] as const)(
+const ASKING = ["registers", "transactions", "retries", "sessions", "expiry"] as const;
+
+test.each(ASKING.slice(0, extent({ gate: 1, soak: ASKING.length })))(
   "what writes ask for themselves holds where their keyspace waits for the primary alone, workload %s",
   (workload) => {
     for (const seed of seeds(extent({ gate: 1, soak: 8 }), 51))
@@ -40,7 +40,7 @@ test.each(["registers", "transactions", "retries", "sessions", "expiry"] as cons
 );
 
 test("one seed replays one history, event for event", () => {
-  const given = options(7, {});
+  const given = options(7, { duration: extent({ gate: 1500, soak: 4000 }) });
   const once = simulate(given);
   expect(simulate(given).hash).toBe(once.hash);
 });

@@ -39,4 +39,4 @@ test("histories with moves under faults are right", () => {
     moved += moves;
   }
   expect(moved).toBeGreaterThan(3 * chosen.length);
-}, 600_000);
+});

@@ -1,15 +1,59 @@
 import { expect } from "vitest";
+import { extent } from "../../test/extent.ts";
+import type { Replication } from "../core/replications.ts";
 import { describeReplay } from "./replay.ts";
 import { type SimulationOptions, simulate } from "./simulate.ts";
+import { type WorkloadName, workloadsFor } from "./workloads/workloads.ts";
+
+/** Three nodes with a Raft keyspace, under every fault. */
+export function raftOptions(seed: number, changes: Partial<SimulationOptions> = {}): SimulationOptions {
+  return {
+    seed,
+    nodes: 3,
+    workload: "registers",
+    mix: "everything",
+    clients: 5,
+    duration: extent({ gate: 4000, soak: 10_000 }),
+    replication: "raft",
+    shards: 2,
+    ...changes,
+  };
+}
 
 /**
- * The history is right, and has enough in it to mean something. Faults can leave little time for operations that need all shards at once:
- * then a longer one has to be right as well, in which clients outlast their wait for a node that died.
+ * Which of every six workloads the gate gives to a protocol. The ordered protocols share them out, and so do
+ * the merging ones: each workload runs with at least one.
  */
+const GATE_SHARES = {
+  raft: [0, 2, 4],
+  chain: [1],
+  primary: [3],
+  active: [5],
+  paxos: [0, 2, 4],
+  gossip: [0, 2, 3, 5],
+  quorum: [1, 4],
+} as const satisfies Record<Replication, readonly number[]>;
+
+/** The workloads with clients that a protocol is tested with: its share in the gate, all in the soak. */
+export function testedWorkloads(replication: Replication): readonly WorkloadName[] {
+  const all = workloadsFor(replication).filter((workload) => workload !== "idle");
+  const share: readonly number[] = GATE_SHARES[replication];
+  return extent({ gate: all.filter((_, at) => share.includes(at % 6)), soak: all });
+}
+
+/**
+ * Among the soak's many seeds, some draw faults that leave operations over all shards almost no time: their
+ * clients spend the history waiting for a dead node. Such a history is judged, and then a longer one, which
+ * has to reach the floor. The gate's histories reach it by themselves, so there a low count is a failure.
+ */
+const LENGTHENS_SPARSE_HISTORIES = extent({ gate: false, soak: true });
+
+/** The history is right, and has more than `fewest` acknowledged operations. */
 export function check(given: SimulationOptions, fewest = 20): void {
   let acknowledged = judged(given);
-  if (acknowledged <= fewest) acknowledged = judged({ ...given, duration: 6 * given.duration });
-  expect(acknowledged).toBeGreaterThan(fewest);
+  if (LENGTHENS_SPARSE_HISTORIES && acknowledged <= fewest)
+    acknowledged = judged({ ...given, duration: 6 * given.duration });
+  expect(acknowledged, `${describeReplay(given)}\n`).toBeGreaterThan(fewest);
 }
 
 function judged(given: SimulationOptions): number {
