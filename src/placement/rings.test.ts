@@ -30,13 +30,14 @@ describe.each(SCHEMES)("$name", ({ owners }) => {
         const joined = nodeId(count + 1);
         const before = owners(equal(count), replicas);
         const after = owners(equal(count + 1), replicas);
-        for (const one of KEYS.slice(0, 200)) {
+        const misplaced = KEYS.slice(0, 200).filter((one) => {
           const now = after(one);
           const stayed = now.filter((node) => node !== joined);
           // Without the one that joined it is the beginning of what it was, in the same order; leaving is the same backwards.
-          expect(before(one).slice(0, stayed.length)).toEqual(stayed);
-          expect(now).toHaveLength(Math.min(replicas, count + 1));
-        }
+          const isPrefix = before(one).slice(0, stayed.length).join() === stayed.join();
+          return !isPrefix || now.length !== Math.min(replicas, count + 1);
+        });
+        expect(misplaced).toEqual([]);
       }),
       tries(30),
     );

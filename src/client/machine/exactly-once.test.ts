@@ -60,7 +60,7 @@ function total({ cluster, calls }: Run): number {
 
 describe("increments through failovers, losses and repetitions", () => {
   test("exactly-once: exactly as many as were asked for", () => {
-    for (const seed of seeds(extent({ gate: 2, soak: 50 }))) {
+    for (const seed of seeds(extent({ gate: 1, soak: 50 }))) {
       const history = run(seed, ROUGH, "exactly-once", 2_000, 8);
       expect([seed, history.results]).toEqual([seed, { ok: 2_000 }]);
       expect(total(history)).toBe(2_000);

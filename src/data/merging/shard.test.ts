@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { expect, test } from "vitest";
 import { binaryString, CodecError } from "../../core/bytes.ts";
 import { OK } from "../../core/reply.ts";
@@ -336,7 +337,8 @@ test("writes of many elements pause, and so do those who hear of them", () => {
     const { pauses } = a;
     b.merge(a.deltas.at(-1)!);
     expect([name, pauses > 2, b.pauses > 2]).toEqual([name, true, true]);
-    expect(b.items()).toEqual(a.items());
+    // `toEqual` takes several times as long for thousands of properties.
+    expect([name, isDeepStrictEqual(b.items(), a.items())]).toEqual([name, true]);
   }
   expect([b.run("SMEMBERS", "s"), b.run("HLEN", "h"), b.shard.keys]).toEqual([{ set: ["m0"] }, 1, 2]);
   checkRecords(b);

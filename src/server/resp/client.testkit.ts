@@ -74,12 +74,12 @@ export function readWire(
 export type Argument = string | number | Uint8Array;
 
 export function encodeCommand(args: readonly Argument[]): Buffer {
-  const parts: Buffer[] = [Buffer.from(`*${args.length}\r\n`)];
+  let command = `*${args.length}\r\n`;
   for (const arg of args) {
-    const bytes = typeof arg === "object" ? Buffer.from(arg) : Buffer.from(String(arg), "latin1");
-    parts.push(Buffer.from(`$${bytes.length}\r\n`), bytes, Buffer.from("\r\n"));
+    const text = typeof arg === "object" ? Buffer.from(arg).toString("latin1") : String(arg);
+    command += `$${text.length}\r\n${text}\r\n`;
   }
-  return Buffer.concat(parts);
+  return Buffer.from(command, "latin1");
 }
 
 export class TestClient {

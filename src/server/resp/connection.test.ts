@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { extent } from "../../../test/extent.ts";
 import { Failure } from "../../core/reply.ts";
 import { encodeCommand, startServer, type RunningServer, type TestClient } from "./client.testkit.ts";
 import { FakeNode } from "./fake-node.testkit.ts";
@@ -355,7 +356,11 @@ describe("clients that ask for more than they take", () => {
     running = await startServer({ node, options: { maxPipelinedCommands: 100 } });
     client = await running.connect();
     node.held = [];
-    const commands = Array.from({ length: 30_000 }, (_, i) => ["SET", "k", i]);
+    const commands = Array.from({ length: extent({ gate: 12_000, soak: 30_000 }) }, (_, i) => [
+      "SET",
+      "k",
+      i,
+    ]);
     client.write(Buffer.concat(commands.map(encodeCommand)));
     await eventually(() => node.held!.length > 100);
     await new Promise((resolve) => setTimeout(resolve, 50));
@@ -368,9 +373,11 @@ describe("clients that ask for more than they take", () => {
 
   test("replies to a client that does not read stay within the limit, and arrive when it does", async () => {
     await running.close();
-    running = await startServer({ node, options: { maxPipelinedBytes: 1 << 20 } });
+    // All replies together are several times what the kernel's buffers and the bound below take.
+    const size = extent({ gate: 1 << 17, soak: 1 << 20 });
+    running = await startServer({ node, options: { maxPipelinedBytes: size } });
     client = await running.connect();
-    await client.call("SET", "large", "x".repeat(1 << 20));
+    await client.call("SET", "large", "x".repeat(size));
     client.socket.pause();
     const ask = encodeCommand(["GET", "large"]);
     const asked = 300;
@@ -378,11 +385,11 @@ describe("clients that ask for more than they take", () => {
       client.write(ask);
       await new Promise((resolve) => setImmediate(resolve));
     }
-    await eventually(() => running.server.stats.bufferedBytes > 1 << 20);
-    expect(running.server.stats.bufferedBytes).toBeLessThan(64 << 20);
+    await eventually(() => running.server.stats.bufferedBytes > size);
+    expect(running.server.stats.bufferedBytes).toBeLessThan(64 * size);
     client.socket.resume();
     const replies = await client.readMany(asked);
-    expect(replies.every((reply) => (reply as string).length === 1 << 20)).toBe(true);
+    expect(replies.every((reply) => (reply as string).length === size)).toBe(true);
     await eventually(() => running.server.stats.bufferedBytes === 0);
   });
 

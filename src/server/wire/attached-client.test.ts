@@ -191,15 +191,15 @@ test("a watch tells what changes beside the replies, page by page, and ends with
 test("a reply that no frame can hold is told as that, and the connection stays", async () => {
   const client = await attach();
   const group = node.groupOf("{h}1");
-  const keys = Array.from({ length: 4 }, (_, i) => `{h}${i}`);
-  for (const [i, key] of keys.entries()) client.command(i, group, "set", key, "x".repeat(14 * 1024 * 1024));
-  await client.until(() => client.received.length === 4);
-  client.command(9, group, "mget", ...keys);
-  client.command(10, group, "strlen", keys[0]!);
-  await client.until(() => client.received.length === 6);
+  const size = 1024 * 1024;
+  client.command(1, group, "set", "{h}1", "x".repeat(size));
+  await client.until(() => client.received.length === 1);
+  client.command(9, group, "mget", ...Array.from({ length: 56 }, () => "{h}1"));
+  client.command(10, group, "strlen", "{h}1");
+  await client.until(() => client.received.length === 3);
   const byId = new Map(replies(client).map((reply) => [reply.id, reply.reply]));
   expect((byId.get(9) as Failure).code).toBe("too-large");
-  expect(byId.get(10)).toBe(14 * 1024 * 1024);
+  expect(byId.get(10)).toBe(size);
 });
 
 test("a frame that is no message ends the connection of whoever sent it", async () => {

@@ -428,7 +428,7 @@ describe("compared with trying every order", () => {
           }
         },
       ),
-      tries(250),
+      { ...tries(), numRuns: extent({ gate: 100, soak: 2500 }) },
     );
     expect(refused).toBeGreaterThan(0);
   });
@@ -454,7 +454,7 @@ describe("compared with trying every order", () => {
             expect(operations.length).toBeLessThan(30);
           },
         ),
-        tries(15),
+        { ...tries(), numRuns: extent({ gate: 5, soak: 150 }) },
       );
     },
   );
@@ -498,21 +498,13 @@ describe(`${MANY} operations on one key, 30 concurrent clients`, () => {
     const kind = MODELS[model];
     const repeats = name.startsWith("five") || name === "by element";
     const history = recorded({ ...large, lost, ...fresh() }, 42);
-    const times: string[] = [];
-    const timed = (operations: readonly Operation[]): boolean | "unknown" => {
-      const start = performance.now();
-      const verdict = checkLinearizability(operations, kind);
-      times.push(`${(performance.now() - start).toFixed(0)} ms`);
-      return verdict.ok;
-    };
-    expect(timed(history)).toBe(true);
+    expect(checkLinearizability(history, kind).ok).toBe(true);
 
     // A late read answers as the first one did; that is impossible unless values repeat.
     const at = history.findLastIndex(isObservation);
     const early = history.find(isObservation)!;
     const bad = repeats ? impossible(history[at]!) : { ...history[at]!, output: early.output };
-    expect(timed(history.with(at, bad))).toBe(false);
-    console.log(`${model} ${name}: valid ${times[0]}, invalid with its explanation ${times[1]}`);
+    expect(checkLinearizability(history.with(at, bad), kind).ok).toBe(false);
   });
 });
 

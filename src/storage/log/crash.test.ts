@@ -149,7 +149,7 @@ describe("a crash at every boundary of a run, in turn", () => {
 
 describe("crashes at random, again and again", () => {
   test("also while the log recovers, on a slow disk: nothing acknowledged is ever lost", () => {
-    const stories = extent({ gate: 40, soak: 2000 });
+    const stories = extent({ gate: 20, soak: 2000 });
     let crashes = 0;
     for (const seed of seeds(stories, 0)) {
       const story = new Story(seed, {

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { KeyedHash } from "./keyed-hash.ts";
 import { ABSENT, IndexChanges, RecordIndex, UNKNOWN } from "./record-index.ts";
 import { SeededRandom } from "./world.testkit.ts";
-import { tries } from "../../../test/extent.ts";
+import { extent, tries } from "../../../test/extent.ts";
 
 const KEY = Uint8Array.from({ length: 16 }, (_, i) => i);
 const MiB = 1024 * 1024;
@@ -52,12 +52,11 @@ test("random notes and removals agree with a map", () => {
         else model.set(id, byte);
       }
       expect(index).toMatchObject({ entries: model.size, lossless: true });
-      for (let id = 0; id <= 40_000; id++) {
-        expect(index.find(space, `key:${id}`)).toBe(model.get(id) ?? UNKNOWN);
-      }
+      const ids = Array.from({ length: 40_001 }, (_, id) => id);
+      expect(ids.filter((id) => index.find(space, `key:${id}`) !== (model.get(id) ?? UNKNOWN))).toEqual([]);
     },
   );
-  fc.assert(property, tries(4));
+  fc.assert(property, { ...tries(), numRuns: extent({ gate: 2, soak: 40 }) });
 });
 
 test("a full index forgets some, says nothing wrong, and says that it has forgotten", () => {
@@ -72,12 +71,14 @@ test("a full index forgets some, says nothing wrong, and says that it has forgot
     model.set(id, byte);
   }
   let known = 0;
+  const wrong: number[] = [];
   for (const [id, byte] of model) {
     const found = index.find(space, String(id));
     if (found === UNKNOWN) continue;
     known++;
-    expect(found).toBe(byte);
+    if (found !== byte) wrong.push(id);
   }
+  expect(wrong).toEqual([]);
   expect(known).toBe(index.entries);
   expect(known).toBeGreaterThan(40_000);
   expect(known * 12).toBeLessThanOrEqual(MiB);
