@@ -1,5 +1,6 @@
 /** Stories of whole nodes, in virtual time. */
 import { describe, expect, test, vi } from "vitest";
+import { extent } from "../../test/extent.ts";
 import { SYSTEM_GROUP } from "../core/ids.ts";
 import type { SimulatedHost } from "../sim/simulated-host.ts";
 import { plain, Story } from "../sim/stories.testkit.ts";
@@ -154,7 +155,7 @@ describe("nodes that are started at other addresses", () => {
     const story = new Story();
     story.admin("n1", { type: "keyspace-create", spec: { name: "likes", replication: "gossip" } });
     story.admin("n1", { type: "keyspace-create", spec: { name: "carts", replication: "quorum" } });
-    for (let round = 1; round <= 4; round++) {
+    for (let round = 1; round <= extent({ gate: 2, soak: 4 }); round++) {
       move(story, "n1", "n2", "n3");
       story.ready();
       for (const key of ["a", "likes:a", "carts:a"])

@@ -1,5 +1,6 @@
 /** Stories of publish/subscribe in a simulated cluster. The machine's own: src/protocols/broadcast. */
 import { describe, expect, test } from "vitest";
+import { extent, seeds } from "../../../test/extent.ts";
 import { agreement, causal, fifo, integrity, total, validity } from "../../protocols/broadcast/index.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { partitions } from "../../transport/network-faults.ts";
@@ -213,52 +214,55 @@ test("a node that has missed a view gives its membership up, and takes part agai
   channels.close();
 });
 
-test.each([1, 2, 3])("crashes, a partition and a flaky network: the promises hold, seed %i", (seed) => {
-  const story = new Story({ seed, nodes: 4, network: { delayMin: 1, delayMax: 40 } });
-  const hosts = [...HOSTS, "n4"];
-  const recorders = GUARANTEES.map((guarantee) => new Recorder(story, guarantee));
-  for (const recorder of recorders) for (const host of hosts) recorder.listen(host);
-  story.until("all to take part", () =>
-    hosts.every((host) => inGroup(story, host).length === 4 && isJoined(story, host)),
-  );
-  const { random } = story.cluster;
-  const talk = (milliseconds: number, among: readonly string[]): void => {
-    for (let past = 0; past < milliseconds; past += 50) {
-      for (const recorder of recorders)
-        for (const host of among) if (random.next() < 0.4) recorder.publish(host);
-      story.pass(50);
-    }
-  };
-  talk(1500, hosts);
-  story.cluster.network.block(partitions.isolate(hosts, "n4"));
-  talk(3000, hosts);
-  story.until("n4 to be taken out", () => inGroup(story, "n1").length === 3);
-  talk(1000, hosts);
-  story.host("n3").crash();
-  talk(1000, ["n1", "n2", "n4"]);
-  story.cluster.network.heal();
-  story.host("n3").start();
-  story.ready();
-  for (const recorder of recorders) recorder.listen("n3", true);
-  talk(2000, hosts);
-  story.until("all to be back", () =>
-    hosts.every((host) => inGroup(story, host).length === 4 && isJoined(story, host)),
-  );
-  talk(1000, hosts);
-  story.pass(10_000);
-  const verdicts = GUARANTEES.flatMap((guarantee, at) =>
-    contradictions(recorders[at]!, guarantee, hosts).map((verdict) => `${guarantee}: ${verdict}`),
-  );
-  expect(verdicts).toEqual([]);
-  const interrupted = ["n4"];
-  expect(recorders.map((recorder) => recorder.interrupted)).toEqual([
-    [],
-    interrupted,
-    interrupted,
-    interrupted,
-  ]);
-  for (const host of hosts) for (const { heldBack } of frames(story, host).groups) expect(heldBack).toBe(0);
-});
+test.each(seeds(extent({ gate: 1, soak: 3 })))(
+  "crashes, a partition and a flaky network: the promises hold, seed %i",
+  (seed) => {
+    const story = new Story({ seed, nodes: 4, network: { delayMin: 1, delayMax: 40 } });
+    const hosts = [...HOSTS, "n4"];
+    const recorders = GUARANTEES.map((guarantee) => new Recorder(story, guarantee));
+    for (const recorder of recorders) for (const host of hosts) recorder.listen(host);
+    story.until("all to take part", () =>
+      hosts.every((host) => inGroup(story, host).length === 4 && isJoined(story, host)),
+    );
+    const { random } = story.cluster;
+    const talk = (milliseconds: number, among: readonly string[]): void => {
+      for (let past = 0; past < milliseconds; past += 50) {
+        for (const recorder of recorders)
+          for (const host of among) if (random.next() < 0.4) recorder.publish(host);
+        story.pass(50);
+      }
+    };
+    talk(1500, hosts);
+    story.cluster.network.block(partitions.isolate(hosts, "n4"));
+    talk(3000, hosts);
+    story.until("n4 to be taken out", () => inGroup(story, "n1").length === 3);
+    talk(1000, hosts);
+    story.host("n3").crash();
+    talk(1000, ["n1", "n2", "n4"]);
+    story.cluster.network.heal();
+    story.host("n3").start();
+    story.ready();
+    for (const recorder of recorders) recorder.listen("n3", true);
+    talk(2000, hosts);
+    story.until("all to be back", () =>
+      hosts.every((host) => inGroup(story, host).length === 4 && isJoined(story, host)),
+    );
+    talk(1000, hosts);
+    story.pass(10_000);
+    const verdicts = GUARANTEES.flatMap((guarantee, at) =>
+      contradictions(recorders[at]!, guarantee, hosts).map((verdict) => `${guarantee}: ${verdict}`),
+    );
+    expect(verdicts).toEqual([]);
+    const interrupted = ["n4"];
+    expect(recorders.map((recorder) => recorder.interrupted)).toEqual([
+      [],
+      interrupted,
+      interrupted,
+      interrupted,
+    ]);
+    for (const host of hosts) for (const { heldBack } of frames(story, host).groups) expect(heldBack).toBe(0);
+  },
+);
 
 /** n1 and n2 were there all the time; of the others, the last membership counts. */
 function contradictions(

@@ -1,5 +1,6 @@
 /** Stories of nodes whose data directories are damaged, in virtual time. */
 import { describe, expect, test } from "vitest";
+import { extent } from "../../../test/extent.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
 import type { DiskError } from "../../core/world.ts";
@@ -112,7 +113,7 @@ describe("a damaged directory, when the others have everything", () => {
 
   test("a crash at any moment of it is gone on from", () => {
     const unhealed: number[] = [];
-    for (let moment = 1; moment <= 40; moment += 5) {
+    for (let moment = 1; moment <= 40; moment += extent({ gate: 10, soak: 5 })) {
       const story = new Story({ seed: moment });
       fill(story);
       const host = story.host("n3");

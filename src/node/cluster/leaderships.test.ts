@@ -1,5 +1,6 @@
 /** Leaderships find the node through which the requests come: stories of whole clusters, in virtual time. */
 import { describe, expect, test } from "vitest";
+import { extent } from "../../../test/extent.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { LeadershipInfo } from "../api.ts";
@@ -10,12 +11,12 @@ import { commandCall } from "../../sim/workloads/workload.ts";
 
 const SHARDS = 8;
 
-/** Two keys of each shard of the keyspace `default`. */
-function keysOf(story: Story): string[] {
+/** Two keys of each shard of a keyspace: of `default`, unless a prefix names another. */
+function keysOf(story: Story, prefix = "", shards = SHARDS): string[] {
   const node = story.host("n1").node!;
   const found = new Map<GroupId, string[]>();
-  for (let i = 0; found.size < SHARDS || [...found.values()].some((keys) => keys.length < 2); i++) {
-    const key = `${i * 37}`;
+  for (let i = 0; found.size < shards || [...found.values()].some((keys) => keys.length < 2); i++) {
+    const key = `${prefix}${i * 37}`;
     const group = node.groupOfKey(new TextEncoder().encode(key))!;
     const keys = found.get(group) ?? [];
     if (keys.length < 2) found.set(group, [...keys, key]);
@@ -69,78 +70,83 @@ function load(story: Story, host: string, command: "incr" | "get" = "incr") {
   return counted;
 }
 
-describe.each(["primary", "chain", "active"] as const)("where views say who leads: %s", (replication) => {
-  const GROUPS = 6;
-  const keys = Array.from({ length: 60 }, (_, i) => `k:${i}`);
+const WITH_VIEWS = ["primary", "chain", "active"] as const;
 
-  function withKeyspace(): Story {
-    const story = new Story({ defaultShards: 1, peerVersion: PEER_VERSION });
-    const spec = { name: "k", replication, shards: GROUPS, replicas: 3 } as const;
-    expect(story.admin("n1", { type: "keyspace-create", spec })).toMatchObject({ ok: true });
-    story.pass(3000);
-    return story;
-  }
+describe.each(WITH_VIEWS.slice(0, extent({ gate: 2, soak: WITH_VIEWS.length })))(
+  "where views say who leads: %s",
+  (replication) => {
+    const GROUPS = 6;
 
-  /** How many shards each node leads. */
-  const led = (story: Story): readonly number[] =>
-    story.cluster.hosts.map(({ node }) => {
-      const replicas = node?.status().replicas ?? [];
-      return replicas.filter(({ role, keyspace }) => role === "leader" && keyspace === "k").length;
+    function withKeyspace(): Story {
+      const story = new Story({ defaultShards: 1, peerVersion: PEER_VERSION });
+      const spec = { name: "k", replication, shards: GROUPS, replicas: 3 } as const;
+      expect(story.admin("n1", { type: "keyspace-create", spec })).toMatchObject({ ok: true });
+      story.pass(3000);
+      return story;
+    }
+
+    /** How many shards each node leads. */
+    const led = (story: Story): readonly number[] =>
+      story.cluster.hosts.map(({ node }) => {
+        const replicas = node?.status().replicas ?? [];
+        return replicas.filter(({ role, keyspace }) => role === "leader" && keyspace === "k").length;
+      });
+
+    test("the first places follow the writers, not the readers, and say why", () => {
+      const story = withKeyspace();
+      expect(led(story)).toEqual([2, 2, 2]);
+      const keys = keysOf(story, "k:", GROUPS);
+      let isOn = true;
+      const ask = (host: string, name: string, key: string): void => {
+        if (!isOn) return;
+        const args = name === "set" ? [key, "1"] : [key];
+        story.host(host).node!.execute(commandCall(name, ...args), {}, (reply) => {
+          expect(reply).not.toBeInstanceOf(Error);
+          story.cluster.scheduler.after(100, () => ask(host, name, key));
+        });
+      };
+      for (const key of keys) ask("n2", "set", key);
+      // In a chain each replica answers them alone.
+      if (replication === "chain") for (const key of keys) for (let i = 0; i < 3; i++) ask("n1", "get", key);
+      story.pass(12_000);
+      expect(led(story)).toEqual([0, 6, 0]);
+      const groups = story
+        .host("n1")
+        .node!.keyspaces()
+        .find(({ name }) => name === "k")!;
+      let found: readonly LeadershipInfo[] = [];
+      story.host("n1").node!.leaderships(
+        groups.shardList.map(({ group }) => group),
+        (leaderships) => (found = leaderships),
+      );
+      story.until("the leaders' answers", () => found.length === GROUPS);
+      expect(explainLeaders(groups, found, (id) => `n${id}`)[0]!.text).toMatch(
+        /^The requests come 100% through n2 .*: most of them come through this node/,
+      );
+      isOn = false;
     });
 
-  test("the first places follow the writers, not the readers, and say why", () => {
-    const story = withKeyspace();
-    expect(led(story)).toEqual([2, 2, 2]);
-    let isOn = true;
-    const ask = (host: string, name: string, key: string): void => {
-      if (!isOn) return;
-      const args = name === "set" ? [key, "1"] : [key];
-      story.host(host).node!.execute(commandCall(name, ...args), {}, (reply) => {
-        expect(reply).not.toBeInstanceOf(Error);
-        story.cluster.scheduler.after(100, () => ask(host, name, key));
-      });
-    };
-    for (const key of keys) ask("n2", "set", key);
-    // In a chain each replica answers them alone.
-    if (replication === "chain") for (const key of keys) for (let i = 0; i < 3; i++) ask("n1", "get", key);
-    story.pass(12_000);
-    expect(led(story)).toEqual([0, 6, 0]);
-    const groups = story
-      .host("n1")
-      .node!.keyspaces()
-      .find(({ name }) => name === "k")!;
-    let found: readonly LeadershipInfo[] = [];
-    story.host("n1").node!.leaderships(
-      groups.shardList.map(({ group }) => group),
-      (leaderships) => (found = leaderships),
-    );
-    story.until("the leaders' answers", () => found.length === GROUPS);
-    expect(explainLeaders(groups, found, (id) => `n${id}`)[0]!.text).toMatch(
-      /^The requests come 100% through n2 .*: most of them come through this node/,
-    );
-    isOn = false;
-  });
-
-  test("a node that was lost gets its share back when it returns, once", () => {
-    const story = withKeyspace();
-    const lost = story.host("n2");
-    lost.crash("process");
-    story.pass(2000);
-    expect(led(story)[1]).toBe(0);
-    lost.start();
-    story.ready();
-    story.pass(15_000);
-    expect(led(story)).toEqual([2, 2, 2]);
-    const epochs = (): unknown =>
-      lost
-        .node!.status()
-        .replicas.filter(({ keyspace }) => keyspace === "k")
-        .map(({ term }) => term);
-    const before = epochs();
-    story.pass(30_000);
-    expect(epochs()).toEqual(before);
-  });
-});
+    test("a node that was lost gets its share back when it returns, once", () => {
+      const story = withKeyspace();
+      const lost = story.host("n2");
+      lost.crash("process");
+      story.pass(2000);
+      expect(led(story)[1]).toBe(0);
+      lost.start();
+      story.ready();
+      story.pass(15_000);
+      expect(led(story)).toEqual([2, 2, 2]);
+      const epochs = (): unknown =>
+        lost
+          .node!.status()
+          .replicas.filter(({ keyspace }) => keyspace === "k")
+          .map(({ term }) => term);
+      const before = epochs();
+      story.pass(30_000);
+      expect(epochs()).toEqual(before);
+    });
+  },
+);
 
 describe("requests through one node", () => {
   test("given leaders spread over three nodes, when all writes come through n2, then n2 leads every shard, and nothing is refused", () => {

@@ -61,7 +61,7 @@ test("keys that cannot merge are named, and the keyspace goes on as it was", () 
   );
 });
 
-const SEEDS = Array.from({ length: extent({ gate: 4, soak: 24 }) }, (_, at) => at + 1);
+const SEEDS = Array.from({ length: extent({ gate: 2, soak: 24 }) }, (_, at) => at + 1);
 
 test.each(SEEDS)("under faults nothing acknowledged is lost or done twice, seed %i", (seed) => {
   const random = new SimulatedRandom(seed);

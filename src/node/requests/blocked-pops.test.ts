@@ -1,5 +1,6 @@
 /** The invariants of src/data/pops/SPEC.md, in virtual time. */
 import { expect, test } from "vitest";
+import { extent } from "../../../test/extent.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { TransactionStory } from "../transactions/transactions.testkit.ts";
 import { block, followers } from "./blocked-calls.testkit.ts";
@@ -31,7 +32,7 @@ test.each(["blpop a:k 0", "blpop a:k b:k 0", "brpoplpush a:k b:k 0"])(
   "%s takes one element, whenever the leader dies",
   (command) => {
     const story = new TransactionStory();
-    for (let delay = 0; delay < 24; delay += 2) {
+    for (let delay = 0; delay < 24; delay += extent({ gate: 4, soak: 2 })) {
       const leader = story.leaderOf("a:k");
       const host = leader.name === "n1" ? "n2" : "n1";
       const waiter = block(story, host, command);

@@ -122,7 +122,7 @@ describe.each([
     const before = now();
     story.exec("n1", ALL);
     const takes = now() - before;
-    const moments = extent({ gate: 12, soak: 90 });
+    const moments = extent({ gate: how.replication === "raft" ? 12 : 4, soak: 90 });
     for (let moment = 0; moment < moments; moment++) {
       const once = { envelope: { ...ONCE.envelope, key: binaryBytes(`at ${moment}`) } };
       const [victim, survivor] = [story.host(`n${1 + (moment % 3)}`), `n${1 + ((moment + 1) % 3)}`];

@@ -1,5 +1,6 @@
 /** Members that give their places up: stories of whole clusters, in virtual time. */
 import { expect, test } from "vitest";
+import { extent, seeds } from "../../../test/extent.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
 import { Story } from "../../sim/stories.testkit.ts";
@@ -8,6 +9,9 @@ import { commandCall } from "../../sim/workloads/workload.ts";
 
 const PROTOCOLS = ["primary", "chain", "active"] as const;
 type Protocol = (typeof PROTOCOLS)[number] | "raft";
+
+/** Between an answer and the next request; short enough that one arrives during each hand-over. */
+const THINK_TIME_MS = extent({ gate: 8, soak: 1 });
 
 /** Three nodes, and one counter in a keyspace of the protocol. */
 function withCounter(replication: Protocol, seed = 1, nodes = 3): Story {
@@ -18,18 +22,17 @@ function withCounter(replication: Protocol, seed = 1, nodes = 3): Story {
   return story;
 }
 
-/** Increments the counter through one node, one after the other, while `trouble` is made. The longest time between two answers. */
+/** Increments the counter through one node while `trouble` is made. Returns the longest wait for an answer. */
 function longestPause(story: Story, through: SimulatedHost, trouble: () => void): number {
-  const counted = { last: story.cluster.scheduler.now(), answers: 0, unknown: 0, pause: 0, stopped: false };
+  const counted = { answers: 0, unknown: 0, pause: 0, stopped: false };
   const again = (): void => {
     if (counted.stopped) return;
+    const asked = story.cluster.scheduler.now();
     through.node!.execute(commandCall("incr", "k:a"), {}, (reply) => {
-      const now = story.cluster.scheduler.now();
-      counted.pause = Math.max(counted.pause, now - counted.last);
-      counted.last = now;
+      counted.pause = Math.max(counted.pause, story.cluster.scheduler.now() - asked);
       if (typeof reply === "number") counted.answers++;
       else counted.unknown++;
-      story.cluster.scheduler.after(1, again);
+      story.cluster.scheduler.after(THINK_TIME_MS, again);
     });
   };
   again();
@@ -63,7 +66,7 @@ test.each(PROTOCOLS)(
       const stopping = story.cluster.hosts[place]!;
       const [through] = others(story, stopping);
       const pause = longestPause(story, through!, () => stopping.stop(() => undefined));
-      expect(pause).toBeLessThan(30);
+      expect(pause).toBeLessThan(29);
       expect(stopping.isUp).toBe(false);
       stopping.start();
       story.ready();
@@ -86,7 +89,7 @@ test.each(PROTOCOLS)(
         ok: true,
       }),
     );
-    expect(pause).toBeLessThan(30);
+    expect(pause).toBeLessThan(29);
     expect(story.leaderOf("k:a")).toBe(heir);
     expect(heir!.node!.status().replicas.at(-1)!.voters).toHaveLength(3);
   },
@@ -137,7 +140,7 @@ test.each(PROTOCOLS)(
 test.each(PROTOCOLS)(
   "given the loss of a node that leads a %s keyspace, or makes its views, then clients wait at most twice as long as for an election",
   (replication) => {
-    for (const seed of [1, 2, 3]) {
+    for (const seed of seeds(extent({ gate: 1, soak: 3 }))) {
       const raft = withCounter("raft", seed);
       const lost = raft.leaderOf("k:a");
       const election = longestPause(raft, others(raft, lost)[0]!, () => lost.crash("process"));
@@ -163,7 +166,7 @@ test.each(PROTOCOLS)(
       });
       story.until("it to have left", () => through!.node!.status().nodes.length === 3);
     });
-    expect(pause).toBeLessThan(30);
+    expect(pause).toBeLessThan(29);
   },
 );
 

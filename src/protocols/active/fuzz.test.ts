@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
 import { FuzzCluster } from "./fuzz.testkit.ts";
 
-const HISTORIES = extent({ gate: 40, soak: 400 });
+const HISTORIES = extent({ gate: 25, soak: 400 });
 
 test(`${HISTORIES} histories with faults keep every invariant and recover`, () => {
   const sum = new Map<string, number>();

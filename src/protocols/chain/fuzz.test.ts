@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
 import { FuzzCluster } from "./fuzz.testkit.ts";
 
-const HISTORIES = extent({ gate: 40, soak: 5000 });
+const HISTORIES = extent({ gate: 25, soak: 5000 });
 
 test(`${HISTORIES} histories with faults keep every invariant and recover`, () => {
   const sum = { acknowledged: 0, reads: 0, readsElsewhere: 0, installs: 0, joined: 0, truncated: 0 };

@@ -18,10 +18,12 @@ test.each(runTranscripts(new URL("./transcripts/", import.meta.url), runTranscri
   },
 );
 
+const HISTORIES = extent({ gate: 20, soak: 50 });
+
 test.each(seeds(extent({ gate: 1, soak: 10 }), 0))(
-  "the invariants hold in fifty fuzzed histories: %i",
+  `the invariants hold in ${HISTORIES} fuzzed histories: %i`,
   (run) => {
-    const totals = seeds(50, 50 * run + 1).map((seed) => {
+    const totals = seeds(HISTORIES, HISTORIES * run + 1).map((seed) => {
       const fuzz = new PaxosFuzz(seed);
       expect(() => fuzz.run(), `seed ${seed}`).not.toThrow();
       return fuzz.totals;

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { extent, seeds } from "../../../test/extent.ts";
 import { FAIR } from "../merging/cluster.testkit.ts";
 import { fuzz } from "../merging/fuzz.testkit.ts";
 import { bytes } from "../merging/toy.testkit.ts";
@@ -432,7 +433,7 @@ describe("reads", () => {
   });
 });
 
-test.each(Array.from({ length: 12 }, (_, at) => at + 1))(
+test.each(seeds(extent({ gate: 3, soak: 12 })))(
   "under faults nothing acknowledged is lost, nothing removed comes back: seed %i",
   (seed) => {
     const antiEntropy = (["pull", "push", "push-pull"] as const)[seed % 3]!;
@@ -448,7 +449,7 @@ test.each(Array.from({ length: 12 }, (_, at) => at + 1))(
   },
 );
 
-test.each(Array.from({ length: 8 }, (_, at) => 2 * at + 101))(
+test.each(Array.from({ length: extent({ gate: 2, soak: 8 }) }, (_, at) => 2 * at + 101))(
   "with R + W > N, without fallbacks, a read sees every write acknowledged before it: seed %i",
   (seed) => {
     const report = fuzz(

@@ -3,7 +3,7 @@ import { calmCrowd } from "./fuzz-mix.testkit.ts";
 import { FuzzCluster } from "./fuzz.testkit.ts";
 import { extent, seeds } from "../../../test/extent.ts";
 
-const HISTORIES = extent({ gate: 60, soak: 5000 });
+const HISTORIES = extent({ gate: 40, soak: 5000 });
 
 test(`${HISTORIES} histories with faults keep every invariant and recover`, () => {
   const sum = {

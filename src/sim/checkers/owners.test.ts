@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { extent } from "../../../test/extent.ts";
 import type { HistoryEvent, HistoryValue } from "../history/event.ts";
 import { pairOperations } from "../history/pair.ts";
 import { simulate } from "../simulate.ts";
@@ -42,7 +43,7 @@ test("the workload hands states over, shares keys, and has writes that land and 
     workload: "directory",
     mix: "calm",
     clients: 6,
-    duration: 10_000,
+    duration: extent({ gate: 4000, soak: 10_000 }),
     replication: "raft",
     shards: 2,
   });

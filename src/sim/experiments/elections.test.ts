@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { extent } from "../../../test/extent.ts";
 import { SimulatedRandom } from "../simulated-random.ts";
 import { isMet } from "./election-page.ts";
 import { runElections, statisticOf } from "./election-runs.ts";
@@ -10,7 +11,9 @@ import { quantile, sample, shareUpTo } from "./statistics.ts";
 const setting = (name: string) => ELECTION_SETTINGS.find((one) => one.name === name)!;
 const TRIALS = 2000;
 
-test.each(["150-155 ms", "12-24 ms", "1 of 5 failed", "2 of 5 failed"])(
+const CENTRAL = ["12-24 ms", "2 of 5 failed", "150-155 ms", "1 of 5 failed"];
+
+test.each(CENTRAL.slice(0, extent({ gate: 2, soak: CENTRAL.length })))(
   "%s: what is in the middle comes out as published",
   (name) => {
     const { options, published, figure } = setting(name);

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { extent } from "../../../test/extent.ts";
 import { SimulatedRandom } from "../simulated-random.ts";
 import { isResidueMet, isTrafficMet } from "./epidemic-page.ts";
 import { runEpidemics } from "./epidemic-runs.ts";
@@ -9,7 +10,9 @@ import { measureEpidemics } from "./epidemics.ts";
 
 const setting = (name: string) => EPIDEMIC_SETTINGS.find((one) => nameOf(one) === name)!;
 
-test.each(["push, feedback, counter, k=2", "push, blind, coin, k=3", "pull, feedback, counter, k=1"])(
+const RULES = ["push, feedback, counter, k=2", "push, blind, coin, k=3", "pull, feedback, counter, k=1"];
+
+test.each(RULES.slice(0, extent({ gate: 1, soak: RULES.length })))(
   "%s: residue, traffic and the last site come out as published",
   (name) => {
     const { published, ...rest } = setting(name);
