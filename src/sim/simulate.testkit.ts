@@ -32,10 +32,10 @@ const GATE_SHARES = {
   paxos: [0, 2, 4],
   gossip: [0, 2, 3, 5],
   quorum: [1, 4],
-} as const satisfies Record<Replication, readonly number[]>;
+} as const satisfies Partial<Record<Replication, readonly number[]>>;
 
 /** The workloads with clients that a protocol is tested with: its share in the gate, all in the soak. */
-export function testedWorkloads(replication: Replication): readonly WorkloadName[] {
+export function testedWorkloads(replication: keyof typeof GATE_SHARES): readonly WorkloadName[] {
   const all = workloadsFor(replication).filter((workload) => workload !== "idle");
   const share: readonly number[] = GATE_SHARES[replication];
   return extent({ gate: all.filter((_, at) => share.includes(at % 6)), soak: all });
