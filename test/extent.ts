@@ -9,9 +9,9 @@ export function extent<T>({ gate, soak }: { readonly gate: T; readonly soak: T }
   return SOAKS ? soak : gate;
 }
 
-/** For `fc.assert`: with how many cases the gate tries a property. The soak tries ten times as many. */
-export function tries(gate = 100): { readonly seed: number; readonly numRuns: number } {
-  return { seed: 5, numRuns: extent({ gate, soak: 10 * gate }) };
+/** For `fc.assert`: with how many cases the gate and the soak try a property. */
+export function tries(gate = 100, soak = 10 * gate): { readonly seed: number; readonly numRuns: number } {
+  return { seed: 5, numRuns: extent({ gate, soak }) };
 }
 
 /** `count` seeds from `first` on. */

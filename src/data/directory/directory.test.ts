@@ -234,5 +234,5 @@ test("whatever happens, an exclusive owner is alone, tokens grow, and no record 
       .flatMap(([, records]) => [...records.keys()]);
     expect([ids.filter((id) => !id.startsWith("C")), d.ask(calls.info()).keys]).toEqual([["m"], 0]);
   });
-  fc.assert(property, { ...tries(), numRuns: extent({ gate: 12, soak: 300 }) });
+  fc.assert(property, tries(12, 300));
 });

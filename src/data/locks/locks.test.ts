@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { extent, tries } from "../../../test/extent.ts";
+import { tries } from "../../../test/extent.ts";
 import { binaryString } from "../../core/bytes.ts";
 import { call, MapRecords, Shard, type Word } from "../data.testkit.ts";
 import { checkRecords } from "../records.testkit.ts";
@@ -167,6 +167,6 @@ test("the linked records behave like a plain list", () => {
       }
       checkRecords(shard);
     }),
-    { ...tries(), numRuns: extent({ gate: 40, soak: 1000 }) },
+    tries(40, 1000),
   );
 });

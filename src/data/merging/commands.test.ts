@@ -5,7 +5,7 @@ import { call, type Plain, plain, Shard } from "../data.testkit.ts";
 import { refusalOf } from "./commands.ts";
 import { Replica, threeReplicas } from "./merging.testkit.ts";
 import { checkRecords } from "./records.testkit.ts";
-import { extent, tries } from "../../../test/extent.ts";
+import { tries } from "../../../test/extent.ts";
 
 const word = fc.constantFrom(
   ..."a b c 0 1 -1 2 nx ex px keepttl limit gt 12x 9007199254740993".split(" "),
@@ -40,7 +40,7 @@ test("every command that is not refused is total, and answers what `validate` re
       }
       checkRecords(replica);
     }),
-    { ...tries(), numRuns: extent({ gate: 40, soak: 1000 }) },
+    tries(40, 1000),
   );
 });
 
@@ -96,7 +96,7 @@ test("alone, a sorted set answers as an ordered one does", () => {
         expect([words, replica.run(...words)]).toEqual([words, shard.run(...words)]);
       }
     }),
-    { ...tries(), numRuns: extent({ gate: 15, soak: 400 }) },
+    tries(15, 400),
   );
 });
 

@@ -17,7 +17,7 @@ import { splitAddress } from "./address.ts";
 import { decodeDelta, type Store, storesOf } from "./delta.ts";
 import { type Replica, threeReplicas } from "./merging.testkit.ts";
 import { checkRecords } from "./records.testkit.ts";
-import { extent, tries } from "../../../test/extent.ts";
+import { tries } from "../../../test/extent.ts";
 import { TOMBSTONE_MS } from "./stamped.ts";
 
 const keys = fc.constantFrom("a", "b");
@@ -211,7 +211,7 @@ test.each(CONFLICTS.filter((conflicts) => conflicts !== "latest"))(
           checkRecords(one);
         }
       }),
-      { ...tries(), numRuns: extent({ gate: 15, soak: 400 }) },
+      tries(15, 400),
     );
   },
 );
@@ -309,7 +309,7 @@ test("a log repeated from any state that was stored gives the same bytes and rep
         expect(copy.shard.summary.tree.root).toEqual(one.shard.summary.tree.root);
       }
     }),
-    { ...tries(), numRuns: extent({ gate: 15, soak: 400 }) },
+    tries(15, 400),
   );
 });
 
@@ -337,7 +337,7 @@ test.each([
         story.heal();
         expect(shown()).toEqual([all, all, all]);
       }),
-      { ...tries(), numRuns: extent({ gate: 10, soak: 300 }) },
+      tries(10, 300),
     );
   },
 );
@@ -372,6 +372,6 @@ test("a set decided by timestamps ends as its model does, and stays so once its 
       for (const one of story.replicas) expect(Object.keys(one.items())).toHaveLength(members.length);
       checkRecords(story.replicas[0]!);
     }),
-    { ...tries(), numRuns: extent({ gate: 10, soak: 300 }) },
+    tries(10, 300),
   );
 });

@@ -7,7 +7,7 @@ import { contextOf } from "../lattices/index.ts";
 import { binaryString } from "../../core/bytes.ts";
 import { replicaId } from "../../core/ids.ts";
 import { SetReply } from "../../core/reply.ts";
-import { extent, tries } from "../../../test/extent.ts";
+import { tries } from "../../../test/extent.ts";
 
 /** What a read saw there differs: all that the other has in the scopes of the read comes here. */
 function repair(to: Replica, from: Replica, name: string, ...args: string[]): void {
@@ -101,7 +101,7 @@ test("however late events come: what was removed where a scope came from is neve
               expect(removed[at]!.has(name) || heard[at]!.has(name)).toBe(false);
       }
     }),
-    { ...tries(), numRuns: extent({ gate: 40, soak: 1000 }) },
+    tries(40, 1000),
   );
 });
 

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { extent, tries } from "../../../test/extent.ts";
+import { tries } from "../../../test/extent.ts";
 import { binaryString } from "../../core/bytes.ts";
 import { bytes, Shard } from "../data.testkit.ts";
 import { type QueueCall, queueCalls } from "./calls.ts";
@@ -155,6 +155,6 @@ test("a queue does what its model does, leaks no record, and is the same on a re
       expect(replica.records.dump()).toEqual(pair.queue.records.dump());
       pair.queue.expectNoLeak();
     }),
-    { ...tries(), numRuns: extent({ gate: 40, soak: 1200 }) },
+    tries(40, 1200),
   );
 });

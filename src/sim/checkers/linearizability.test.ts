@@ -428,7 +428,7 @@ describe("compared with trying every order", () => {
           }
         },
       ),
-      { ...tries(), numRuns: extent({ gate: 100, soak: 2500 }) },
+      tries(100, 2500),
     );
     expect(refused).toBeGreaterThan(0);
   });
@@ -454,7 +454,7 @@ describe("compared with trying every order", () => {
             expect(operations.length).toBeLessThan(30);
           },
         ),
-        { ...tries(), numRuns: extent({ gate: 5, soak: 150 }) },
+        tries(5, 150),
       );
     },
   );

@@ -17,7 +17,7 @@ import { MODELS, type ModelName } from "./models.ts";
 import { checkSequential, decideSequential } from "./sequential.ts";
 import { refuteSequentialRegisters } from "./sequential-register.ts";
 import { formatVerdict } from "./verdict.ts";
-import { extent, tries } from "../../../test/extent.ts";
+import { tries } from "../../../test/extent.ts";
 
 const check = (rows: readonly Row[]) => checkSequential(drawn(rows), MODELS.register);
 
@@ -142,7 +142,7 @@ describe("compared with trying every order", () => {
           expect(checkSequential(history, kind).ok).toBe(hasResults ? truth : "unknown");
         },
       ),
-      { ...tries(), numRuns: extent({ gate: 100, soak: 2500 }) },
+      tries(100, 2500),
     );
     expect(refused).toBeGreaterThan(0);
   });

@@ -13,7 +13,7 @@ import { StateStore } from "./state-store.ts";
 import { TestNode } from "./state.testkit.ts";
 import type { ValueDisk } from "./values/value-folder.ts";
 import { call, realClock, SeededRandom } from "./world.testkit.ts";
-import { extent, tries } from "../../../test/extent.ts";
+import { tries } from "../../../test/extent.ts";
 
 function simulatedStage(seed: number): Stage {
   const node = new TestNode(seed, LIMITS, isIndexed);
@@ -135,9 +135,7 @@ test("random histories on the simulated store agree with a plain map", async () 
   const property = fc.asyncProperty(fc.integer(), fc.array(step, { maxLength: 60 }), (seed, steps) =>
     new Play(simulatedStage(seed)).run(steps),
   );
-  await expect(
-    fc.assert(property, { ...tries(), numRuns: extent({ gate: 150, soak: 4000 }) }),
-  ).resolves.toBeUndefined();
+  await expect(fc.assert(property, tries(150, 4000))).resolves.toBeUndefined();
 });
 
 test("random histories on the level store agree with a plain map", async () => {
@@ -152,7 +150,5 @@ test("random histories on the level store agree with a plain map", async () => {
       await rm(folder, { recursive: true });
     }
   });
-  await expect(
-    fc.assert(property, { ...tries(), numRuns: extent({ gate: 4, soak: 120 }) }),
-  ).resolves.toBeUndefined();
+  await expect(fc.assert(property, tries(4, 120))).resolves.toBeUndefined();
 });

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { KeyedHash } from "./keyed-hash.ts";
 import { ABSENT, IndexChanges, RecordIndex, UNKNOWN } from "./record-index.ts";
 import { SeededRandom } from "./world.testkit.ts";
-import { extent, tries } from "../../../test/extent.ts";
+import { tries } from "../../../test/extent.ts";
 
 const KEY = Uint8Array.from({ length: 16 }, (_, i) => i);
 const MiB = 1024 * 1024;
@@ -56,7 +56,7 @@ test("random notes and removals agree with a map", () => {
       expect(ids.filter((id) => index.find(space, `key:${id}`) !== (model.get(id) ?? UNKNOWN))).toEqual([]);
     },
   );
-  fc.assert(property, { ...tries(), numRuns: extent({ gate: 2, soak: 40 }) });
+  fc.assert(property, tries(2, 40));
 });
 
 test("a full index forgets some, says nothing wrong, and says that it has forgotten", () => {
