@@ -48,7 +48,7 @@ function project(kind: Kind, groupOrder: number): TestProjectInlineConfiguration
       name: kind,
       include: filesByKind.get(kind)!,
       sequence: { groupOrder },
-      maxWorkers: Math.max(2, cores),
+      maxWorkers: kind === "alone" ? 1 : cores,
       globalSetup: startsNodes ? ["test/runner/bundle.ts"] : [],
     },
   };

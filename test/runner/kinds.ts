@@ -5,20 +5,21 @@ import { importsOf } from "./imports.ts";
 export const KINDS = ["unit", "simulation", "alone", "processes", "release"] as const;
 export type Kind = (typeof KINDS)[number];
 
-/** Real processes with default timeouts, which get the machine to themselves. */
-const ALONE = "test/cluster/defaults.test.ts";
+/** Real clusters with default timeouts that allow for no unplanned election: they run one at a time. */
+const ALONE = /^test\/(cluster\/defaults\.test\.ts$|bench\/(?!programs\.))/;
 const PLANTED_BUGS = "test/planted/planted.test.ts";
 /** Installs, npm packages, browsers, upgrades. */
 const RELEASE_FOLDERS = /^test\/(package|ecosystem|examples)\//;
 const STARTS_RELEASE = /^playwright-core$|\/released\.testkit\.ts$/;
 /** Real nodes, in processes of their own or in that of the test, and other programs. */
-const STARTS_PROCESSES = /^node:child_process$|^src\/index\.ts$|\/(start-server|create-node)\.ts$/;
+const STARTS_PROCESSES =
+  /^node:child_process$|^src\/index\.ts$|\/(start-server|create-node|test-environment)\.ts$/;
 /** Whole clusters in virtual time, and the protocols' fuzzers. */
 const STARTS_SIMULATION =
   /\/(simulate|simulated-cluster|campaign|playground)\.ts$|^src\/protocols\/.*\/fuzz\.testkit\.ts$|\/experiments\//;
 
 export function kindOf(file: string): Kind {
-  if (file === ALONE) return "alone";
+  if (ALONE.test(file)) return "alone";
   if (file === PLANTED_BUGS) return "simulation";
   const imports = [...importsOf(file)];
   const starts = (pattern: RegExp): boolean => imports.some((name) => pattern.test(name));

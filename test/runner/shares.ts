@@ -1,8 +1,9 @@
 /** The soak is too long for CI, which takes one share of it with each commit. */
 import { readFileSync } from "node:fs";
 import { importsOf, ROOT } from "./imports.ts";
+import { kindOf } from "./kinds.ts";
 
-/** Seconds of one worker, of which two or more run side by side. As the soak grows, there are more shares, not longer ones. */
+/** Seconds of one worker, of which two run side by side. As the soak grows, there are more shares, not longer ones. */
 const SHARE_SECONDS = 360;
 /** For files that are too short or too new to be recorded. */
 const DEFAULT_SECONDS = 3;
@@ -14,18 +15,22 @@ export const RECORDED_SECONDS = JSON.parse(
 
 export const soakSeconds = (file: string): number => RECORDED_SECONDS[file] ?? DEFAULT_SECONDS;
 
+/** A file that runs alone keeps the second worker idle. */
+const workerSeconds = (file: string): number => soakSeconds(file) * (kindOf(file) === "alone" ? 2 : 1);
+
 /** Whether the soak runs more of this file than other runs do. */
 export const growsInSoak = (file: string): boolean => importsOf(file).has("test/extent.ts");
 
 /** Deals the files into shares of about equal length: the longest first, each to the shortest share. */
-export function deal(files: readonly string[], seconds = soakSeconds): string[][] {
-  const total = files.reduce((sum, file) => sum + seconds(file), 0);
+export function deal(files: readonly string[], secondsOf = workerSeconds): string[][] {
+  const timed = files.map((file) => ({ file, seconds: secondsOf(file) }));
+  const total = timed.reduce((sum, { seconds }) => sum + seconds, 0);
   const count = Math.max(1, Math.ceil(total / SHARE_SECONDS));
   const shares = Array.from({ length: count }, () => ({ files: [] as string[], seconds: 0 }));
-  for (const file of files.toSorted((a, b) => seconds(b) - seconds(a))) {
+  for (const { file, seconds } of timed.toSorted((a, b) => b.seconds - a.seconds)) {
     const shortest = shares.reduce((best, share) => (share.seconds < best.seconds ? share : best));
     shortest.files.push(file);
-    shortest.seconds += seconds(file);
+    shortest.seconds += seconds;
   }
   return shares.map((share) => share.files);
 }
