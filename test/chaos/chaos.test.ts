@@ -9,7 +9,7 @@ import { MAIN } from "../runner/bundle.ts";
 import { WAIT_LIMIT_MS } from "../timeout.ts";
 import { temporaryDirectory } from "./chaos.testkit.ts";
 
-test("given Ctrl-C in the middle, then no process and no directory is left, and the exit code is not 0", async () => {
+test("Ctrl-C in the middle leaves no process and no directory, and the exit code is not 0", async () => {
   const directory = temporaryDirectory();
   const child = spawn(
     process.execPath,

@@ -1,4 +1,4 @@
-/** Runs of `kvorum chaos` on real processes. The soak is shared out by files, so its long runs stand in several. */
+/** Runs of `kvorum chaos`. The soak is shared out by files, so its long runs stand in several. */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -58,7 +58,7 @@ export function problemsOf({ judgements, exitCode, events, told }: Run): readonl
   return problems.length === 0 ? [] : [...problems, told];
 }
 
-/** The run could have failed: each fault has struck, its file is complete, and one read of what nobody wrote spoils it. */
+/** Each fault has struck, the history file is complete, and one read of what nobody wrote would fail it. */
 export function expectConclusive(result: Run): void {
   expect(FAULTS.every((fault) => result.struck.has(fault)) ? "" : result.told).toBe("");
 

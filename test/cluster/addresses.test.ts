@@ -1,40 +1,24 @@
 /** Nodes whose addresses change, as on a container platform, on real processes. */
 import { cpSync, readFileSync, rmSync } from "node:fs";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { TestCluster, TestNode, portsOf, until } from "./cluster.testkit.ts";
 
 let cluster: TestCluster;
 
-beforeEach(async () => {
-  cluster = await TestCluster.create(3);
+beforeAll(async () => {
+  cluster = await TestCluster.create(3, { shards: 2 });
   cluster.start();
   await cluster.untilReady();
 });
 
-afterEach(() => cluster.end());
+afterAll(() => cluster.end());
 
-async function increment(node: TestNode): Promise<number> {
-  const client = node.client();
-  await new Promise((done) => void client.once("ready", done));
-  const value = await client.incr("counter");
+async function increment(node: TestNode, key: string): Promise<number> {
+  const client = await node.connected();
+  const value = await client.incr(key);
   client.disconnect();
   return value;
 }
-
-test("given that all nodes move, each to where another was, and one without its data, then the cluster goes on with all data", async () => {
-  expect(await increment(cluster.nodes[0]!)).toBe(1);
-  const before = await cluster.nodes[0]!.status();
-  const [one, two, three] = cluster.nodes.map(({ ports }) => ports);
-  await Promise.all(cluster.nodes.map((node) => node.signal("SIGTERM")));
-  rmSync(cluster.nodes[0]!.directory, { recursive: true });
-  await cluster.move([two!, three!, one!]);
-  await cluster.untilReady();
-  expect(await increment(cluster.nodes[0]!)).toBe(2);
-  const after = await cluster.nodes[0]!.status();
-  expect(after).toMatchObject({ cluster: before!.cluster, id: 4 });
-  const told = after!.nodes.map(({ name, peer }) => `${name}=${peer}`);
-  expect(told.toSorted()).toEqual(cluster.nodes.map(({ name, ports }) => `${name}=127.0.0.1:${ports.peer}`));
-});
 
 test("given a copy of a running node's directory, then the copy is told to end, and why, and the node stays", async () => {
   const original = cluster.nodes[2]!;
@@ -50,5 +34,20 @@ test("given a copy of a running node's directory, then the copy is told to end, 
   expect(readFileSync(`${directory}.log`, "utf8")).toContain("another process runs as node n3");
   await cluster.untilReady();
   expect(original.isRunning).toBe(true);
-  expect(await increment(original)).toBe(1);
+  expect(await increment(original, "copied")).toBe(1);
+});
+
+test("no data is lost when each node moves to where another was, one without its directory", async () => {
+  expect(await increment(cluster.nodes[0]!, "moved")).toBe(1);
+  const before = await cluster.nodes[0]!.status();
+  const [one, two, three] = cluster.nodes.map(({ ports }) => ports);
+  await Promise.all(cluster.nodes.map((node) => node.signal("SIGTERM")));
+  rmSync(cluster.nodes[0]!.directory, { recursive: true });
+  await cluster.move([two!, three!, one!]);
+  await cluster.untilReady();
+  expect(await increment(cluster.nodes[0]!, "moved")).toBe(2);
+  const after = await cluster.nodes[0]!.status();
+  expect(after).toMatchObject({ cluster: before!.cluster, id: 4 });
+  const told = after!.nodes.map(({ name, peer }) => `${name}=${peer}`);
+  expect(told.toSorted()).toEqual(cluster.nodes.map(({ name, ports }) => `${name}=127.0.0.1:${ports.peer}`));
 });

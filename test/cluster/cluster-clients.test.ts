@@ -6,10 +6,13 @@ import { Cluster, Redis } from "ioredis";
 import { createCluster } from "redis";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { connect, counter } from "../../src/client/index.ts";
+import { extent } from "../extent.ts";
 import { sleep, TestCluster, type TestNode, until } from "./cluster.testkit.ts";
 import { lacks } from "../requirements.ts";
 
 const KEYS = Array.from({ length: 30 }, (_, i) => `k${i}`);
+/** Before a kill, and after it. */
+const INCREMENTS = extent({ gate: 300, soak: 1000 });
 
 let cluster: TestCluster;
 let nodes: readonly TestNode[];
@@ -25,7 +28,7 @@ beforeAll(async () => {
     spec: { name: "users", replication: "raft", shards: 4 },
   });
   expect(created).toMatchObject({ ok: true });
-  await cluster.untilReady();
+  await cluster.untilWhole();
 });
 
 afterEach(() => {
@@ -43,11 +46,11 @@ async function forwarded(): Promise<number> {
 }
 
 /** How often the clients of these ports were redirected. */
-async function redirects(door: "resp" | "cluster"): Promise<number> {
+async function redirects(port: "resp" | "cluster"): Promise<number> {
   let sum = 0;
   for (const { isRunning, ports } of nodes) {
     if (!isRunning) continue;
-    const client = new Redis(ports[door], "127.0.0.1");
+    const client = new Redis(ports[port], "127.0.0.1");
     sum += Number(/^redirects:(\d+)/m.exec(await client.info("stats"))![1]);
     client.disconnect();
   }
@@ -245,6 +248,7 @@ test.each([
   const lanes = Array.from({ length: 20 }, async () => {
     while (load.runs) {
       for (const [key, count] of counts) {
+        if (!load.runs) return;
         await client.incr(key).then(
           () => count.done++,
           () => (count.open++, sleep(20)),
@@ -255,7 +259,7 @@ test.each([
   const acknowledged = (): number => [...counts.values()].reduce((sum, { done }) => sum + done, 0);
   const more = async (): Promise<void> => {
     const before = acknowledged();
-    await until(() => Promise.resolve(acknowledged() >= before + 1000), "a thousand increments");
+    await until(() => Promise.resolve(acknowledged() >= before + INCREMENTS), "more increments");
   };
   await more();
   const victim = await cluster.busiestLeader();
@@ -271,7 +275,7 @@ test.each([
   }
   reader.disconnect();
   victim.start();
-  await cluster.untilReady();
+  await cluster.untilWhole();
 });
 
 test("a leader that is killed is left, and the others serve its keys", async () => {

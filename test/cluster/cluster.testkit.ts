@@ -35,8 +35,8 @@ export interface ClusterOptions {
 const SHARDS = 8;
 
 /**
- * Options of Node for a node that lives too briefly to repay V8's optimising compiler: without it, the start and the first
- * thousand writes take a third less processor time.
+ * Options of Node for a node that lives too briefly to repay V8's optimising compiler: without it, the
+ * start and the first thousand writes take a third less processor time.
  */
 export const SHORT_LIVED: readonly string[] = ["--no-opt"];
 

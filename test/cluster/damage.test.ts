@@ -12,8 +12,7 @@ beforeAll(async () => {
   cluster = await TestCluster.create(3);
   cluster.start();
   await cluster.untilReady();
-  const redis = cluster.nodes[0]!.client();
-  await until(async () => redis.status === "ready", "a connection");
+  const redis = await cluster.nodes[0]!.connected();
   await Promise.all(Array.from({ length: KEYS }, (_, i) => redis.set(`key-${i}`, `value ${i}`)));
   redis.disconnect();
 });
@@ -31,8 +30,7 @@ function flip(path: string, offset: number): void {
 
 /** Reads all keys at this node and throws at a wrong answer. Returns what was said instead of an answer. */
 async function refusals(node: TestNode): Promise<string[]> {
-  const redis = node.client();
-  await until(async () => redis.status === "ready", `a connection to ${node.name}`);
+  const redis = await node.connected();
   const answers = await Promise.allSettled(Array.from({ length: KEYS }, (_, i) => redis.get(`key-${i}`)));
   redis.disconnect();
   const told = answers.flatMap((answer, i) => (answer.status === "fulfilled" ? [[i, answer.value]] : []));

@@ -1,4 +1,4 @@
-/** A cluster as a new user starts it. Other tests choose shards and options of V8; this one chooses nothing. */
+/** A cluster as a new user starts it. Other tests choose shards and V8 options; this one does not. */
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "./cluster.testkit.ts";
 import { Writers } from "./writers.testkit.ts";

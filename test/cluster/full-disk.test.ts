@@ -16,7 +16,7 @@ let node: TestNode;
 let isMounted = false;
 
 beforeAll(async () => {
-  cluster = await TestCluster.create(1);
+  cluster = await TestCluster.create(1, { shards: 2 });
   node = cluster.nodes[0]!;
   mkdirSync(node.directory);
   isMounted = spawnSync("mount", ["-t", "tmpfs", "-o", "size=160m", "none", node.directory]).status === 0;
@@ -76,7 +76,7 @@ test("a node goes on by itself when a full volume has room again, and has everyt
     if (outcome.status === "fulfilled") acknowledged.push(key);
     return outcome.status === "fulfilled";
   };
-  for (let i = 0; i < 500; i++) await write(`before-${i}`);
+  await Promise.all(Array.from({ length: 500 }, (_, i) => write(`before-${i}`)));
   fillVolume();
   // What was acknowledged has to be stored now, and cannot.
   await until(async () => !(await write(`during-${acknowledged.length}`)), "a refusal");

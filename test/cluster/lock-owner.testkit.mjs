@@ -3,7 +3,7 @@ import { connect, ephemeral, lock, register } from "../../dist/client/index.js";
 
 const [url, ttl] = [process.argv[2], Number(process.argv[3])];
 const keyspaces = { locks: lock({ ttl }), present: ephemeral({ ttl }), reports: register() };
-const db = await connect(url, { keyspaces, timeout: 120_000, openTimeout: 120_000 });
+const db = await connect(url, { keyspaces });
 await db.present.set("owner", process.pid);
 const held = await db.locks.acquire("report");
 

@@ -3,6 +3,7 @@ import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { connect, type Database, ephemeral, lock, register } from "../../src/client/index.ts";
+import { extent } from "../extent.ts";
 import { WAIT_LIMIT_MS } from "../timeout.ts";
 import { sleep, TestCluster } from "./cluster.testkit.ts";
 
@@ -15,21 +16,20 @@ const keyspaces = {
 };
 
 let cluster: TestCluster;
-let url: string;
 let db: Database<typeof keyspaces>;
 
 beforeAll(async () => {
-  cluster = await TestCluster.create(3);
+  cluster = await TestCluster.create(extent({ gate: 1, soak: 3 }), { shards: 1 });
   cluster.start();
   await cluster.untilReady();
-  url = `kvorum://${cluster.nodes.map(({ ports }) => `127.0.0.1:${ports.resp}`).join(",")}`;
-  db = await connect(url, { keyspaces, ensure: true, timeout: WAIT_LIMIT_MS, openTimeout: WAIT_LIMIT_MS });
+  // Calls wait while all nodes start again.
+  db = await connect(cluster.url, { keyspaces, ensure: true, timeout: WAIT_LIMIT_MS });
   return () => db.close();
 });
 afterAll(() => cluster.end());
 
 async function startOwner(ttl: number): Promise<{ readonly owner: ChildProcess; readonly token: number }> {
-  const owner = fork(new URL("lock-owner.testkit.mjs", import.meta.url), [url, String(ttl)], {
+  const owner = fork(new URL("lock-owner.testkit.mjs", import.meta.url), [cluster.url, String(ttl)], {
     execArgv: [],
   });
   onTestFinished(() => void owner.kill("SIGKILL"));

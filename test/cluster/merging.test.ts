@@ -4,14 +4,21 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import { bigint, connect, max, min, set, sortedSet, text } from "../../src/client/index.ts";
 import { TestCluster, type TestNode, until } from "./cluster.testkit.ts";
 
+const MERGING = ["gossip", "quorum"] as const;
+
 let cluster: TestCluster;
 let nodes: readonly [TestNode, TestNode, TestNode];
 
 beforeAll(async () => {
-  cluster = await TestCluster.create(3);
+  cluster = await TestCluster.create(3, { shards: 1 });
   cluster.start();
   await cluster.untilReady();
   nodes = cluster.nodes as unknown as typeof nodes;
+  for (const replication of MERGING) {
+    const spec = { name: replication, replication, shards: 2 };
+    expect(await nodes[0].admin({ type: "keyspace-create", spec })).toMatchObject({ ok: true });
+  }
+  await cluster.untilWhole();
 });
 
 afterAll(() => cluster.end());
@@ -35,15 +42,7 @@ const shows = (node: TestNode, path: string, expected: unknown): Promise<void> =
     `${path} to be ${JSON.stringify(expected)}`,
   );
 
-describe.each(["gossip", "quorum"] as const)("a %s keyspace", (replication) => {
-  beforeAll(async () => {
-    const created = await nodes[0].admin({
-      type: "keyspace-create",
-      spec: { name: replication, replication, shards: 2 },
-    });
-    expect(created).toMatchObject({ ok: true });
-  });
-
+describe.each(MERGING)("a %s keyspace", (replication) => {
   test("is written and read by HTTP at any node: values, counters, sets and maps", async () => {
     const [a, b, c] = nodes;
     expect(await ask(a, "PUT", `${replication}/keys/v`, "hello")).toBe("204");
@@ -69,21 +68,23 @@ describe.each(["gossip", "quorum"] as const)("a %s keyspace", (replication) => {
     const once = await fetch(url, { method: "PUT", body: "1", headers: { "idempotency-key": "a-click-1" } });
     expect(await once.json()).toMatchObject({ error: { code: "contradiction", definite: true } });
   });
-
-  test("goes on while a node is dead, and that node has everything when it is back", async () => {
-    const [a, b, c] = nodes;
-    await c.signal("SIGKILL");
-    const client = new Redis(a.ports.resp, "127.0.0.1");
-    for (let i = 1; i <= 20; i++) expect(await client.incr(`${replication}:k`)).toBe(i);
-    client.disconnect();
-    await shows(b, `${replication}/counters/k`, { value: 20 });
-    c.start();
-    await cluster.untilReady();
-    await shows(c, `${replication}/counters/k`, { value: 20 });
-  });
 });
 
-describe.each(["gossip", "quorum"] as const)("policies for conflicts with %s", (replication) => {
+test("both go on while a node is dead, and that node has everything when it is back", async () => {
+  const [a, b, c] = nodes;
+  await c.signal("SIGKILL");
+  const client = new Redis(a.ports.resp, "127.0.0.1");
+  for (const replication of MERGING) {
+    for (let i = 1; i <= 20; i++) expect(await client.incr(`${replication}:k`)).toBe(i);
+    await shows(b, `${replication}/counters/k`, { value: 20 });
+  }
+  client.disconnect();
+  c.start();
+  await cluster.untilReady();
+  for (const replication of MERGING) await shows(c, `${replication}/counters/k`, { value: 20 });
+});
+
+describe.each(MERGING)("policies for conflicts with %s", (replication) => {
   const options = { replication, shards: 1 };
   const url = (): string => `kvorum://127.0.0.1:${nodes[0].ports.resp}`;
 
@@ -123,7 +124,7 @@ describe.each(["gossip", "quorum"] as const)("policies for conflicts with %s", (
     await db.likes.addAll("post", ["ada", "bob"]);
     await shows(nodes[0], "likes/sets/post/members/bob", { member: true });
     expect(await redis().srem("likes:post", "bob", "eve")).toBe(1);
-    await expect.poll(() => db.likes.all("post"), { timeout: 30_000 }).toEqual(["ada"]);
+    await expect.poll(() => db.likes.all("post")).toEqual(["ada"]);
     expect(await ask(nodes[0], "GET", "likes/explain")).toMatchObject({
       conflicts: { policy: "timestamps" },
     });

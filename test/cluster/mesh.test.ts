@@ -4,6 +4,7 @@ import { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { connect, counter, type ReachOptions } from "../../src/client/index.ts";
 import { extent } from "../extent.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 import { TestCluster, until } from "./cluster.testkit.ts";
 
 /** It takes five voters and a ring beside them until anything is relayed. */
@@ -26,8 +27,9 @@ async function open(options: ReachOptions, url = cluster.url) {
   const db = await connect(url, {
     keyspaces,
     ensure: true,
-    timeout: 60_000,
-    openTimeout: 60_000,
+    // Up to fourteen processes share the cores, so elections and the detection of a kill can take seconds.
+    timeout: WAIT_LIMIT_MS,
+    openTimeout: WAIT_LIMIT_MS,
     ...options,
   });
   onTestFinished(() => db.close());

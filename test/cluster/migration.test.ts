@@ -3,13 +3,12 @@ import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { connect, counter } from "../../src/client/index.ts";
-import { WAIT_LIMIT_MS } from "../timeout.ts";
 import { TestCluster } from "./cluster.testkit.ts";
 
 const page = readFileSync(new URL("../../docs/MIGRATION.md", import.meta.url), "utf8");
 
 test("the page's commands, and what becomes of typed clients", async () => {
-  const cluster = await TestCluster.create(1);
+  const cluster = await TestCluster.create(1, { shards: 1 });
   onTestFinished(() => cluster.end());
   cluster.start();
   await cluster.untilReady();
@@ -19,23 +18,17 @@ test("the page's commands, and what becomes of typed clients", async () => {
     await run(...line.split(" ").slice(1));
     return out() + err();
   };
-  // A command that a stalled process lets time out may be repeated.
   const says = async (line: string | undefined, words: RegExp): Promise<void> => {
-    await expect.poll(() => cli(line!), { timeout: WAIT_LIMIT_MS }).toMatch(words);
+    expect(await cli(line!)).toMatch(words);
   };
-  const open = () =>
-    connect(`kvorum://127.0.0.1:${ports.resp}`, {
-      keyspaces: { carts: counter() },
-      timeout: WAIT_LIMIT_MS,
-      openTimeout: WAIT_LIMIT_MS,
-    });
+  const open = () => connect(cluster.url, { keyspaces: { carts: counter() } });
   const [create, chain, primary, gossip, describe, cancel] = page.match(/^kvorum .*/gm)!;
 
-  await says(create, /8 shards|exists already/);
+  await says(create, /8 shards/);
   const db = await open();
   onTestFinished(() => db.close());
   await db.carts.increment("a");
-  await says(chain, /(has migrated from raft to|stays with) chain/);
+  await says(chain, /has migrated from raft to chain/);
   await Promise.all([db.carts.increment("a"), says(primary, /ok .* primary \(ack all\)/)]);
   const late = await open();
   expect(await late.carts.get("a")).toBe(2);

@@ -2,24 +2,25 @@
 import { Cluster, Redis } from "ioredis";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { connect, counter, lock, map, register, set } from "../../src/client/index.ts";
-import { TestCluster, until } from "./cluster.testkit.ts";
+import { extent } from "../extent.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
+import { sleep, TestCluster } from "./cluster.testkit.ts";
 
 const keyspaces = {
   flags: register<string>({ replication: "paxos", shards: 2 }),
   ids: counter({ replication: "paxos", shards: 1 }),
 };
-const open = () => connect(cluster.url, { keyspaces, ensure: true, timeout: 60_000 });
+const open = () => connect(cluster.url, { keyspaces, ensure: true });
 
 let cluster: TestCluster;
 let db: Awaited<ReturnType<typeof open>>;
 
 beforeAll(async () => {
-  cluster = await TestCluster.create(3, { clusterPorts: true });
+  cluster = await TestCluster.create(3, { clusterPorts: true, shards: 2 });
   cluster.start();
   await cluster.untilReady();
   db = await open();
-  for (const node of cluster.nodes)
-    await until(async () => (await node.status())?.keyspaces.length === 3, "the keyspaces");
+  await cluster.untilWhole();
 });
 
 afterAll(() => {
@@ -102,15 +103,25 @@ test("FLUSHALL removes several pages of keys, also when a cluster client sends i
   expect(await redis.dbsize()).toBe(0);
 });
 
-test("increments of the typed client count exactly once while each node is killed in turn", async () => {
+test("increments of the typed client count exactly once while nodes are killed in turn", async () => {
   const counts: number[] = [];
-  const run = { on: true };
+  const run = { on: true, isPaced: false };
   const writers = Array.from({ length: 8 }, async () => {
-    while (run.on) counts.push(await db.ids.increment("order"));
+    while (run.on) {
+      // Without a leader, proposers of one key outbid each other, and no bound holds for a single one.
+      counts.push(await db.ids.increment("order", 1, { timeout: WAIT_LIMIT_MS }));
+      if (run.isPaced) await sleep(100);
+    }
   });
-  for (const node of cluster.nodes) {
+  for (const node of cluster.nodes.slice(0, extent({ gate: 1, soak: 3 }))) {
     await expect.poll(() => counts.length).toBeGreaterThan(counts.length + 20);
-    await cluster.killAndRestart([node]);
+    await node.signal("SIGKILL");
+    await expect.poll(() => counts.length).toBeGreaterThan(counts.length + 20);
+    // Leaves the processor to the node that starts.
+    run.isPaced = true;
+    node.start();
+    await cluster.untilReady();
+    run.isPaced = false;
   }
   run.on = false;
   await Promise.all(writers);

@@ -7,7 +7,7 @@ import { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { freePorts } from "../../src/chaos/free-ports.ts";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
-import { until } from "./cluster.testkit.ts";
+import { SHORT_LIVED, until } from "./cluster.testkit.ts";
 import { MAIN } from "../runner/bundle.ts";
 
 /** A supervisor and what it prints. */
@@ -25,7 +25,7 @@ class Machine {
     const args = ["serve", "--processes=2", `--data-dir=${this.#data}`, "--resp-port=0", "--http-port=0"];
     const child = spawn(
       process.execPath,
-      [MAIN, ...args, `--peer-port=${this.#peerPort}`, "--process-port-stride=1"],
+      [...SHORT_LIVED, MAIN, ...args, `--peer-port=${this.#peerPort}`, "--process-port-stride=1"],
       {
         stdio: ["ignore", "pipe", "pipe"],
       },
@@ -111,11 +111,9 @@ afterAll(() => machine.remove());
 
 test("a process restarts on request, and the other one stays", async () => {
   const [first, second] = machine.pids;
-  await expect
-    .poll(() => fakeProcess().run("node", "restart", "n1.2", "--force", "--url", machine.url), {
-      interval: 1000,
-    })
-    .toBe(0);
+  const { run, err } = fakeProcess();
+  const code = await run("node", "restart", "n1.2", "--force", "--url", machine.url);
+  expect(code === 0 ? "" : `${code} ${err()}`).toBe("");
   expect(machine.pids[0]).toBe(first);
   expect(machine.pids[1]).not.toBe(second);
 });

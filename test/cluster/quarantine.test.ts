@@ -1,24 +1,24 @@
 /** Killers in real processes, and faults that only look like them. */
-import { execFile } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
-import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { extent } from "../extent.ts";
 import { sleep, TestCluster, type TestNode, until } from "./cluster.testkit.ts";
 import { Witness } from "../../src/quarantine/witness.ts";
-import { MAIN, UNBUNDLED_MAIN } from "../runner/bundle.ts";
+import { UNBUNDLED_MAIN } from "../runner/bundle.ts";
 
 let cluster: TestCluster;
 let tally: string;
 
 beforeAll(async () => {
-  cluster = await TestCluster.create(3);
+  cluster = await TestCluster.create(3, { shards: extent({ gate: 2, soak: 8 }) });
   tally = `${cluster.nodes[0]!.directory}.tally`;
   writeFileSync(tally, "");
   const killer = new URL(`killer.testkit.mjs?tally=${encodeURIComponent(tally)}`, import.meta.url);
   for (const node of cluster.nodes) {
+    // The killer patches a module of the node.
     node.main = UNBUNDLED_MAIN;
-    node.execArgv = ["--import", killer.href, "--max-old-space-size=192"];
+    node.execArgv = [...node.execArgv, "--import", killer.href, "--max-old-space-size=192"];
     node.args = [...node.args, "--quarantine-stall-after=500ms", "--quarantine-end-after=800ms"];
   }
   cluster.start();
@@ -34,7 +34,9 @@ const timesOf = (line: string): number =>
 
 async function kvorum(...args: string[]): Promise<string> {
   const url = `--url=http://127.0.0.1:${cluster.nodes[0]!.ports.http}`;
-  return (await promisify(execFile)(process.execPath, [MAIN, ...args, url])).stdout;
+  const { run, out, err } = fakeProcess();
+  if ((await run(...args, url)) !== 0) throw new Error(out() + err());
+  return out();
 }
 
 /** The reply or the error, as text. */
@@ -54,10 +56,17 @@ const insist = (node: TestNode, command: string, key: string, answer: RegExp): P
     return answer.test(await ask(node, command, key));
   }, `${command} ${key} to answer ${answer}`);
 
-test("kill -9 and SIGSTOP, twice in a row under load on one key, quarantine nothing", async () => {
+/** Each twice in a row, as a killer would strike. */
+const SIGNALS = extent<readonly NodeJS.Signals[]>({
+  gate: ["SIGSTOP", "SIGSTOP"],
+  soak: ["SIGKILL", "SIGKILL", "SIGSTOP", "SIGSTOP"],
+});
+
+test(`${SIGNALS.join(", ")} under load on one key quarantine nothing`, async () => {
   const clients = cluster.nodes.map((node) => node.client());
   const errors = new Set<string>();
   let done = 0;
+  let pauseMs = 20;
   const end = new AbortController();
   const load = [...clients, ...clients].map(async (redis, i) => {
     while (!end.signal.aborted) {
@@ -67,17 +76,20 @@ test("kill -9 and SIGSTOP, twice in a row under load on one key, quarantine noth
         () => done++,
         (error: unknown) => errors.add(String(error)),
       );
-      await sleep(20);
+      await sleep(pauseMs);
     }
   });
-  for (const signal of ["SIGKILL", "SIGKILL", "SIGSTOP", "SIGSTOP"] as const) {
+  for (const signal of SIGNALS) {
     const before = done;
-    await until(async () => done > before + 60, "load");
+    await until(async () => done > before + extent({ gate: 20, soak: 60 }), "load");
     const victim = await cluster.busiestLeader();
     await victim.signal(signal);
+    // Leaves the processor to the node that starts.
+    pauseMs = 200;
     if (signal === "SIGKILL") victim.start();
     else await sleep(1000).then(() => victim.signal("SIGCONT"));
     await cluster.untilReady();
+    pauseMs = 20;
   }
   end.abort();
   await Promise.all(load);
@@ -112,9 +124,7 @@ test("a read that throws is refused everywhere, shown, and released by hand", as
   const fingerprint = /^[0-9a-f]{20}/m.exec(await kvorum("quarantine"))![0];
   const listed = await fetch(`http://127.0.0.1:${first.ports.http}/v1/quarantine`);
   expect(await listed.json()).toMatchObject({ cases: [{ fingerprint }], held: [] });
-  await expect
-    .poll(() => kvorum("quarantine", "release", fingerprint.toUpperCase()))
-    .toContain("is released");
+  expect(await kvorum("quarantine", "release", fingerprint.toUpperCase())).toContain("is released");
   for (const node of cluster.nodes) await expect.poll(() => node.metric("quarantined_requests")).toBe(0);
 });
 
@@ -127,7 +137,7 @@ test("what one witness tells a node, another learns from any other", async () =>
     first.lost({ victim: "s1", event, at: Date.now(), harm: "death" });
   }
   for (const finding of first.unfiled)
-    await expect.poll(() => cluster.nodes[0]!.admin(finding)).toMatchObject({ ok: true });
+    expect(await cluster.nodes[0]!.admin(finding)).toMatchObject({ ok: true });
   await until(async () => {
     second.follow((await cluster.nodes[1]!.status())?.quarantine?.cases ?? []);
     return second.admit(passage, Date.now()).type === "refuse";
@@ -154,5 +164,7 @@ test.each(KILLERS.slice(0, extent({ gate: 2, soak: KILLERS.length })))(
 );
 
 test("the replicas are equal after all that", async () => {
-  await expect.poll(() => kvorum("verify")).toContain("equal");
+  cluster.start();
+  await cluster.untilWhole();
+  expect(await kvorum("verify")).toContain("equal");
 });

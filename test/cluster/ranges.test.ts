@@ -1,21 +1,20 @@
 /** Range placement on real processes, with the examples of docs/RANGES.md. */
-import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { connect, counter, register } from "../../src/client/index.ts";
 import type { ScannedPage } from "../../src/server/http/data/ranges.ts";
+import { extent } from "../extent.ts";
 import { WAIT_LIMIT_MS } from "../timeout.ts";
-import { TestCluster, until } from "./cluster.testkit.ts";
+import { sleep, TestCluster, until } from "./cluster.testkit.ts";
 
 const page = readFileSync(new URL("../../docs/RANGES.md", import.meta.url), "utf8");
 const blockOf = (language: string): string => page.split(`\`\`\`${language}\n`)[1]!.split("\n```")[0]!;
-const PATIENT = { ensure: true, timeout: WAIT_LIMIT_MS, openTimeout: WAIT_LIMIT_MS } as const;
 
 let cluster: TestCluster;
 let http: string;
 beforeAll(async () => {
-  cluster = await TestCluster.create(3);
+  cluster = await TestCluster.create(3, { shards: 1 });
   cluster.start();
   await cluster.untilReady();
   http = `http://127.0.0.1:${cluster.nodes[0]!.ports.http}`;
@@ -35,15 +34,15 @@ async function all<T>(items: AsyncIterable<T>, most = Infinity): Promise<T[]> {
 }
 
 async function redisClient() {
-  const redis = cluster.nodes[1]!.client();
+  const redis = await cluster.nodes[1]!.connected();
   onTestFinished(() => redis.disconnect());
-  await once(redis, "ready");
   return redis;
 }
 
 test("the page's commands, HTTP and Redis clients", async () => {
   const [create, split, list, march, last, move, merge] = blockOf("sh").replaceAll("kvorum ", "").split("\n");
   await cli(create!);
+  await cluster.untilWhole();
   const redis = await redisClient();
   await redis.mset("events:2026-03-05", "a\nb", "events:2026-04", "c", "events:2026-09-é", "d");
   await cli(split!);
@@ -96,7 +95,7 @@ test("the page's code", async () => {
 test("watchers that come back get the changes of a key in order, whichever shards it has been in", async () => {
   const db = await connect(cluster.url, {
     keyspaces: { seen: counter({ placement: "range", shards: 3 }) },
-    ...PATIENT,
+    ensure: true,
   });
   onTestFinished(() => db.close());
   async function stream(end: RegExp, headers = {}): Promise<string> {
@@ -120,26 +119,33 @@ test("watchers that come back get the changes of a key in order, whichever shard
 test("all nodes are killed in the middle of a move: it goes on, counters are exact, scans miss nothing", async () => {
   const db = await connect(cluster.url, {
     keyspaces: { n: counter({ placement: "range", shards: 2 }) },
-    ...PATIENT,
+    ensure: true,
+    // Calls wait while all nodes start again.
+    timeout: WAIT_LIMIT_MS,
   });
   onTestFinished(() => db.close());
   const keys = Array.from({ length: 8000 }, (_, i) => String(100_000 + i));
   const counts = new Map(keys.map((key) => [key, 0]));
+  await cluster.untilWhole();
   await (await redisClient()).mset(keys.flatMap((key) => [`n:${key}`, 0]));
   const layout = async () =>
     (await cluster.nodes[0]!.status())?.keyspaces.find(({ name }) => name === "n")?.layout;
 
+  const pauseMs = extent({ gate: 20, soak: 0 });
   const over = new AbortController();
   const count = async (start: number): Promise<void> => {
     for (let i = start; !over.signal.aborted; i += 997) {
       const key = keys[i % keys.length]!;
       await db.n.increment(key);
       counts.set(key, counts.get(key)! + 1);
+      await sleep(pauseMs);
     }
   };
   const scan = async (): Promise<void> => {
-    while (!over.signal.aborted)
+    while (!over.signal.aborted) {
       expect((await all(db.n.keys({ reverse: true }))).reverse().join()).toBe(keys.join());
+      await sleep(20 * pauseMs);
+    }
   };
   const disturb = async (): Promise<void> => {
     await cli("range move n 1 --shard 1 --no-wait");

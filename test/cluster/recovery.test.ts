@@ -13,10 +13,18 @@ const [examine, preview, recover, swap, check] = [...manual.matchAll(/```sh\n([^
   ([, lines]) => lines!.split("\n"),
 );
 
-test.runIf(extent({ gate: false, soak: true }))(
+test("the page has its commands in the order in which the soak runs them", () => {
+  expect([examine, preview, recover, swap, check]).toEqual(
+    [/^kvorum /, /^kvorum recover /, /^kvorum recover .*replace-/, /mv /, /^kvorum /].map((words) =>
+      expect.stringMatching(words),
+    ),
+  );
+});
+
+test.each(extent({ gate: [], soak: [[]] }))(
   "two of three nodes are lost, return after the recovery, are fenced, and join anew",
   async () => {
-    const cluster = await TestCluster.create(3);
+    const cluster = await TestCluster.create(3, { shards: 2 });
     onTestFinished(() => cluster.end());
     const [n1, ...lost] = cluster.nodes as [TestNode, TestNode, TestNode];
     const file = (name: string): string => join(dirname(n1.directory), name);

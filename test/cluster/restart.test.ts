@@ -13,18 +13,14 @@ let node: TestNode;
 const configure = (yaml: string): void => writeFileSync(`${node.directory}.yaml`, yaml);
 const lock = (): string => join(node.directory, "lock");
 
-/** Repeats the command if a stalled machine makes it fail. */
 async function expectRestart(args: readonly string[], outcome: RegExp): Promise<void> {
-  const attempt = async (): Promise<string> => {
-    const { run, out, err } = fakeProcess();
-    const code = await run("node", "restart", ...args, "--url", `http://127.0.0.1:${node.ports.http}`);
-    return `${code} ${out()}${err()}`;
-  };
-  await expect.poll(attempt, { interval: 1000 }).toMatch(outcome);
+  const { run, out, err } = fakeProcess();
+  const code = await run("node", "restart", ...args, "--url", `http://127.0.0.1:${node.ports.http}`);
+  expect(`${code} ${out()}${err()}`).toMatch(outcome);
 }
 
 beforeAll(async () => {
-  cluster = await TestCluster.create(1);
+  cluster = await TestCluster.create(1, { shards: 1 });
   node = cluster.nodes[0]!;
   configure("zone: old");
   node.args = ["--config", `${node.directory}.yaml`];

@@ -3,25 +3,25 @@ import { readFileSync } from "node:fs";
 import type { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { KeyspaceDeclaration } from "../../src/node/api.ts";
-import { TestCluster, until } from "./cluster.testkit.ts";
+import { TestCluster } from "./cluster.testkit.ts";
 
 let cluster: TestCluster;
 const clients: Redis[] = [];
 
 async function at(node: number): Promise<Redis> {
-  const client = cluster.nodes[node]!.client();
+  const client = await cluster.nodes[node]!.connected();
   clients.push(client);
-  await until(() => Promise.resolve(client.status === "ready"), "a connection");
   return client;
 }
 
 async function create(spec: KeyspaceDeclaration): Promise<void> {
   expect(await cluster.nodes[0]!.admin({ type: "keyspace-create", spec })).toMatchObject({ ok: true });
-  await cluster.untilReady();
+  await cluster.untilWhole();
 }
 
 beforeAll(async () => {
-  cluster = await TestCluster.create(3);
+  // Every replica runs a script to its limit of instructions, which repays optimising.
+  cluster = await TestCluster.create(3, { shards: 4, optimised: true });
   cluster.start();
   await cluster.untilReady();
   await create({ name: "app", shards: 2 });
@@ -108,9 +108,7 @@ test("scripts and functions are known after all nodes were killed", async () => 
   const before = await at(0);
   const sha = (await before.script("LOAD", APPEND)) as string;
   await before.function("LOAD", library(3));
-  for (const node of cluster.nodes) await node.signal("SIGKILL");
-  cluster.start();
-  await cluster.untilReady();
+  await cluster.killAndRestart(cluster.nodes);
   const after = await at(1);
   expect([await after.evalsha(sha, 1, "{k}", "x"), await after.fcall("f", 0)]).toEqual([1, 3]);
 });

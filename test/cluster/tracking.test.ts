@@ -10,8 +10,8 @@ let writer: TestClient;
 const clients: TestClient[] = [];
 
 /**
- * A change of leader rightly invalidates everything, and most tests expect exact invalidations. So leaders stay with their
- * preferred nodes, and a busy machine does not start an election.
+ * A change of leader rightly invalidates everything, and most tests expect exact invalidations. So leaders
+ * stay with their preferred nodes, and a busy machine does not start an election.
  */
 const STEADY_LEADERS = [
   "--placement-leaders-follow-writes=false",
@@ -38,8 +38,8 @@ afterEach(() => Promise.all(clients.splice(0).map((client) => client.close())));
 afterAll(() => cluster.end());
 
 /**
- * A node follows the shards while one of its clients tracks, and invalidates everything when it begins to follow one. The
- * returned client has heard from every shard, and keeps the node following them between the tests.
+ * A node follows the shards while one of its clients tracks, and invalidates everything when it begins to
+ * follow one. The returned client has heard from every shard, and keeps the node following between the tests.
  */
 async function followAllShards(): Promise<TestClient> {
   const client = await TestClient.connect(`127.0.0.1:${cluster.nodes[1]!.ports.resp}`);

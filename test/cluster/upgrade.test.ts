@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { Redis } from "ioredis";
-import { expect, onTestFailed, onTestFinished, test } from "vitest";
+import { beforeAll, expect, onTestFailed, onTestFinished, test } from "vitest";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { extent } from "../extent.ts";
 import { sleep, TestCluster, type TestNode, until } from "./cluster.testkit.ts";
@@ -107,14 +107,44 @@ async function answers(node: TestNode, command: Words, expected: RegExp): Promis
   await expect.poll(async () => String(await send(node, [command])), { interval: 200 }).toMatch(expected);
 }
 
-test.runIf(extent({ gate: false, soak: true }))(
+let released: string;
+
+beforeAll(() => {
+  if (!hasRelease()) return undefined;
+  const folder = mkdtempSync(join(tmpdir(), "kvorum-release-"));
+  released = buildRelease(folder);
+  return () => rmSync(folder, { recursive: true });
+});
+
+test("a node takes over the directory of the release, with every type in every protocol", async ({
+  skip,
+}) => {
+  skip(missing(RELEASE_IN_HISTORY, !hasRelease()));
+  const cluster = await TestCluster.create(1, { shards: 2 });
+  onTestFinished(() => cluster.end());
+  const node = cluster.nodes[0]!;
+  node.main = released;
+  cluster.start();
+  await cluster.untilReady();
+  for (const name of PROTOCOLS) {
+    const spec = { name, replication: name, shards: 1, replicas: 1 };
+    expect(await node.admin({ type: "keyspace-create", spec })).toMatchObject({ ok: true });
+  }
+  const load = new Load([node]);
+  onTestFinished(() => load.stop());
+  await load.progress();
+  await load.stop();
+
+  node.main = MAIN;
+  await cluster.killAndRestart([node]);
+  await load.expectAllAt(node);
+});
+
+test.for(extent({ gate: [], soak: [[]] }))(
   "the release is upgraded node by node, and back until the last one",
-  async ({ skip }) => {
+  async (_, { skip }) => {
     skip(missing(RELEASE_IN_HISTORY, !hasRelease()));
-    const folder = mkdtempSync(join(tmpdir(), "kvorum-release-"));
-    onTestFinished(() => rmSync(folder, { recursive: true }));
-    const released = buildRelease(folder);
-    const cluster = await TestCluster.create(3);
+    const cluster = await TestCluster.create(3, { shards: 2 });
     const [n1, n2, n3] = cluster.nodes as [TestNode, TestNode, TestNode];
     let logs: readonly string[] = [];
     onTestFailed(() => console.error(logs.join("\n")));
@@ -125,12 +155,7 @@ test.runIf(extent({ gate: false, soak: true }))(
     for (const node of cluster.nodes) {
       node.main = released;
       // So that a node that was away soon needs a snapshot from the other version.
-      node.args = [
-        ...node.args,
-        "--default-shards=2",
-        "--storage-compact-at-bytes=64KB",
-        "--storage-compact-forced-at-bytes=64KB",
-      ];
+      node.args = [...node.args, "--storage-compact-at-bytes=64KB", "--storage-compact-forced-at-bytes=64KB"];
     }
     cluster.start();
     await cluster.untilReady();

@@ -7,7 +7,7 @@ import { sleep, type TestCluster, type TestNode, until } from "./cluster.testkit
 const PAUSE_MS = 50;
 const KEYS_PER_READ = 500;
 
-/** Each writer counts upwards under keys of its own, and each key is its own value. They end with the test. */
+/** Each writer counts upwards under keys of its own, each key its own value. Writers end with the test. */
 export class Writers {
   /** Tests share clusters, and an earlier test's key must not stand in for a lost one. */
   readonly #prefix = randomUUID();
@@ -46,7 +46,7 @@ export class Writers {
     return until(async () => since() > count, `${count} more writes`);
   }
 
-  /** Writes slowly until `wait` is over: at full speed, writers take the processor from a node that starts. */
+  /** Writes slowly until `wait` is over: at full speed, writers would starve a node that starts. */
   async pacedDuring(wait: Promise<void>): Promise<void> {
     this.#isPaced = true;
     await wait;
