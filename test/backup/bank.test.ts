@@ -12,7 +12,7 @@ import { withCluster } from "../../src/cli/backup/remote.ts";
 import { binaryString } from "../../src/core/bytes.ts";
 import { stringValue } from "../../src/data/header.ts";
 import type { KeyspaceDeclaration } from "../../src/node/api.ts";
-import { sleep, TestCluster, type TestNode, until } from "../cluster/cluster.testkit.ts";
+import { sleep, TestCluster, type TestNode } from "../cluster/cluster.testkit.ts";
 import { extent } from "../extent.ts";
 import { WAIT_LIMIT_MS } from "../timeout.ts";
 
@@ -30,6 +30,8 @@ const OTHERS: readonly KeyspaceDeclaration[] = [
 const ACCOUNTS = BANKS.flatMap(({ name }) => Array.from({ length: 10 }, (_, i) => `${name}:${i}`));
 /** Each is incremented only after the one before it. */
 const CHAIN = ["causes:a", "causes:b", "causes:c", "causes:d"];
+/** Between two steps of a writer. */
+const PAUSE_MS = extent({ gate: 40, soak: 2 });
 
 const succeeds = (request: Promise<unknown>): Promise<boolean> =>
   request.then(
@@ -52,27 +54,23 @@ async function checkBooks(repository: Repository, manifest: Manifest): Promise<v
 }
 
 test("every backup and every moment after it balances, and is restored as it was", async () => {
-  const cluster = await TestCluster.create(3);
+  const cluster = await TestCluster.create(3, { shards: 1, optimised: extent({ gate: false, soak: true }) });
   onTestFinished(() => cluster.end());
   cluster.start();
   await cluster.untilReady();
   const [first, second, third] = cluster.nodes as [TestNode, TestNode, TestNode];
-  const clients = cluster.nodes.map((node) => node.client());
+  const clients = await Promise.all(cluster.nodes.map((node) => node.connected()));
   onTestFinished(() => clients.forEach((client) => client.disconnect()));
   for (const spec of [...BANKS, ...OTHERS])
-    await until(async () => {
-      await succeeds(third.admin({ type: "keyspace-create", spec }));
-      const all = await Promise.all(cluster.nodes.map((node) => node.status()));
-      return all.every((status) => status?.keyspaces.some(({ name }) => name === spec.name));
-    }, spec.name);
-  for (const key of [...ACCOUNTS, ...CHAIN, "paxos:a"])
-    await until(() => succeeds(clients[2]!.incrby(key, 0)), key);
-  await until(() => succeeds(clients[2]!.set("gossip:large", "x".repeat(1_200_000))), "a large value");
+    expect(await third.admin({ type: "keyspace-create", spec })).toMatchObject({ ok: true });
+  await cluster.untilWhole();
+  await Promise.all([...ACCOUNTS, ...CHAIN, "paxos:a"].map((key) => clients[2]!.incrby(key, 0)));
+  await clients[2]!.set("gossip:large", "x".repeat(1_200_000));
   for (const client of clients) await expect.poll(() => client.exists("gossip:large")).toBe(1);
 
   const load = { isOn: true, transfers: 0 };
   const keepOn = async (step: (turn: number) => Promise<unknown>): Promise<void> => {
-    for (let turn = 0; load.isOn; turn++) await sleep((await succeeds(step(turn))) ? 2 : 100);
+    for (let turn = 0; load.isOn; turn++) await sleep((await succeeds(step(turn))) ? PAUSE_MS : 100);
   };
   const account = (number: number): string => ACCOUNTS[number % ACCOUNTS.length]!;
   const writers = [
@@ -90,7 +88,9 @@ test("every backup and every moment after it balances, and is restored as it was
       for (const key of CHAIN) await clients[2]!.incr(key);
     }),
     keepOn((turn) =>
-      third.admin({ type: "range-move", name: "ranged", key: "5", shard: turn % 2 }).then(() => sleep(30)),
+      third
+        .admin({ type: "range-move", name: "ranged", key: "5", shard: turn % 2 })
+        .then(() => sleep(extent({ gate: 200, soak: 30 }))),
     ),
   ];
   onTestFinished(() => void (load.isOn = false));
@@ -111,7 +111,7 @@ test("every backup and every moment after it balances, and is restored as it was
     withCluster(urls, async (endpoint) => {
       const take = async (sink: Sink = repository) =>
         (await takeBackup(endpoint, [], sink, supervision)).manifest;
-      for (let round = 0; round < extent({ gate: 2, soak: 8 }); round++) {
+      for (let round = 0; round < extent({ gate: 1, soak: 8 }); round++) {
         await expect.poll(() => load.transfers).toBeGreaterThan(load.transfers + 3);
         let follower: Follower | undefined;
         const { manifest } = await takeBackup(endpoint, [], repository, supervision, async (cut) => {

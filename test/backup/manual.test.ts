@@ -25,7 +25,6 @@ import { linkTo, type Piece } from "../../src/data/backup/pieces.ts";
 import { newCollectionHeader, SET } from "../../src/data/header.ts";
 import { createNode } from "../../src/embedded/create-node.ts";
 import { Restores } from "../../src/server/backup/restores.ts";
-import { WAIT_LIMIT_MS } from "../timeout.ts";
 
 const page = readFileSync(new URL("../../docs/BACKUP.md", import.meta.url), "utf8");
 const [taking, restoring, streaming, scheduling, inUse, following] = [
@@ -47,9 +46,9 @@ async function start() {
     dataDir: mkdtempSync(join(root, "node-")),
     respPort: 0,
     httpPort: 0,
-    limits: { requestTimeout: 60_000 },
+    defaultShards: 4,
   });
-  await node.ready(WAIT_LIMIT_MS);
+  await node.ready();
   const redis = new Redis(`redis://${node.addresses.resp}`);
   closers.push(
     () => redis.disconnect(),
@@ -403,9 +402,9 @@ test.each([
 ])("%s is refused", (line, reason) => expect(source.cli(line)).rejects.toThrow(reason));
 
 test("--keep spares the backup just taken, though another is dated later", async () => {
-  const { cli } = await start();
+  const { cli } = source;
   const take = async () =>
-    (JSON.parse(await cli("backup backups-clock --keep 1 --json")) as { id: string }).id;
+    (JSON.parse(await cli("backup backups-clock --keyspace best --keep 1 --json")) as { id: string }).id;
   const manifests = join(root, "backups-clock/manifests");
   cpSync(join(manifests, `${await take()}.json`), join(manifests, "29990101T000000000Z-0.json"));
   const id = await take();
@@ -413,7 +412,7 @@ test("--keep spares the backup just taken, though another is dated later", async
 });
 
 test("another program's file named lock is left alone", async () => {
-  const { cli } = await start();
+  const { cli } = source;
   const directory = mkdtempSync(join(root, "shared-"));
   const file = join(directory, "lock");
   writeFileSync(file, "mine");

@@ -10,11 +10,12 @@ const asked = Number(process.env["EXACTLY_ONCE_INCREMENTS"] ?? 0);
 const INCREMENTS = asked || extent({ gate: 2_000, soak: 10_000 });
 const KILLS = Math.ceil(INCREMENTS / 4_000);
 const REPEATED_INCREMENTS = Math.min(INCREMENTS, 2_000);
-const LIMIT_MS = 600_000 + INCREMENTS * 50;
+/** A run of a size that was asked for may take any time. */
+const OPTIONS = asked > 0 ? { timeout: 0 } : {};
 
 let cluster: RoughCluster;
 beforeAll(async () => {
-  cluster = await RoughCluster.start(1);
+  cluster = await RoughCluster.start(1, asked > 0 || extent({ gate: false, soak: true }));
 });
 afterAll(() => cluster.end());
 
@@ -27,38 +28,30 @@ function tell(what: string, { values, seconds, kills, cuts, swallowed }: Increme
 }
 
 describe("increments through rough proxies while leaders are killed", () => {
-  test(
-    "exactly-once: as many as were asked for, each with an answer of its own",
-    async () => {
-      const options = {
-        name: "exact",
-        delivery: "exactly-once",
-        increments: INCREMENTS,
-        kills: KILLS,
-      } as const;
-      const report = await cluster.increment(options);
-      tell(`${INCREMENTS} increments, exactly-once`, report);
-      expect(report.errors).toEqual([]);
-      expect(sum(report.values)).toBe(INCREMENTS);
-      for (const [key, answers] of report.answers) {
-        const each = Array.from({ length: report.values.get(key)! }, (_, i) => i + 1);
-        expect([...answers].sort((a, b) => a - b)).toEqual(each);
-      }
-      expect(report.cuts).toBeGreaterThan(KILLS);
-    },
-    LIMIT_MS,
-  );
+  test("exactly-once: as many as were asked for, each with an answer of its own", OPTIONS, async () => {
+    const options = {
+      name: "exact",
+      delivery: "exactly-once",
+      increments: INCREMENTS,
+      kills: KILLS,
+    } as const;
+    const report = await cluster.increment(options);
+    tell(`${INCREMENTS} increments, exactly-once`, report);
+    expect(report.errors).toEqual([]);
+    expect(sum(report.values)).toBe(INCREMENTS);
+    for (const [key, answers] of report.answers) {
+      const each = Array.from({ length: report.values.get(key)! }, (_, i) => i + 1);
+      expect([...answers].sort((a, b) => a - b)).toEqual(each);
+    }
+    expect(report.cuts).toBeGreaterThan(KILLS);
+  });
 
-  test(
-    "at-least-once: the same counts too many, and reports none as failed",
-    async () => {
-      const increments = REPEATED_INCREMENTS;
-      const options = { name: "repeated", delivery: "at-least-once", increments, kills: 1 } as const;
-      const report = await cluster.increment(options);
-      tell(`${increments} increments, at-least-once`, report);
-      expect(report.errors).toEqual([]);
-      expect(sum(report.values)).toBeGreaterThan(increments);
-    },
-    LIMIT_MS,
-  );
+  test("at-least-once: the same counts too many, and reports none as failed", OPTIONS, async () => {
+    const increments = REPEATED_INCREMENTS;
+    const options = { name: "repeated", delivery: "at-least-once", increments, kills: 1 } as const;
+    const report = await cluster.increment(options);
+    tell(`${increments} increments, at-least-once`, report);
+    expect(report.errors).toEqual([]);
+    expect(sum(report.values)).toBeGreaterThan(increments);
+  });
 });

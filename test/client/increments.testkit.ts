@@ -31,7 +31,7 @@ export interface IncrementReport {
 const PAGES = ["home", "about", "news", "likes", "visits", "search", "help"];
 /** Calls under way at a time. */
 const USERS = 200;
-const LONGEST_ABSENCE_MS = 1_000;
+const MAX_ABSENCE_MS = 1_000;
 
 const keyspaces = { hits: counter({ shards: 4 }) };
 
@@ -50,9 +50,9 @@ export class RoughCluster {
     this.#random = random;
   }
 
-  static async start(seed: number): Promise<RoughCluster> {
+  static async start(seed: number, optimised: boolean): Promise<RoughCluster> {
     const random = new SimulatedRandom(seed);
-    const cluster = await TestCluster.create(3);
+    const cluster = await TestCluster.create(3, { shards: 1, optimised });
     cluster.start();
     await cluster.untilReady();
     // Not before: they might take the ports that were found for the nodes.
@@ -68,13 +68,14 @@ export class RoughCluster {
   }
 
   async increment({ delivery, increments, kills, name }: IncrementOptions): Promise<IncrementReport> {
-    const direct = await connect(this.#url, { keyspaces, ensure: true, openTimeout: WAIT_LIMIT_MS });
+    const direct = await connect(this.#cluster.url, { keyspaces, ensure: true });
     const proxyOf = new Map(
       this.#cluster.nodes.map(({ ports }, i) => [ports.resp, this.#proxies[i]!.port] as const),
     );
-    const db = await connect(this.#url, {
+    const db = await connect(this.#cluster.url, {
       keyspaces,
       delivery,
+      // The proxies may swallow and cut one attempt after the other, and no call may give up.
       timeout: WAIT_LIMIT_MS,
       openTimeout: WAIT_LIMIT_MS,
       route: ({ host, port }) => ({ host, port: proxyOf.get(port)! }),
@@ -114,17 +115,13 @@ export class RoughCluster {
     };
   }
 
-  get #url(): string {
-    return `kvorum://${this.#cluster.nodes.map(({ ports }) => `127.0.0.1:${ports.resp}`).join(",")}`;
-  }
-
   async #kill(kills: number, progress: Progress): Promise<void> {
     for (let kill = 0; kill < kills; kill++) {
       const due = (progress.of * (kill + 0.5)) / kills;
       await until(async () => progress.done >= due, `increment ${due}`);
       const victim = await this.#cluster.busiestLeader();
       await victim.signal("SIGKILL");
-      await sleep(this.#random.between(0, LONGEST_ABSENCE_MS));
+      await sleep(this.#random.between(0, MAX_ABSENCE_MS));
       victim.start();
       await this.#cluster.untilReady();
     }
@@ -160,6 +157,6 @@ async function valuesOf(
   keys: readonly string[],
 ): Promise<ReadonlyMap<string, number>> {
   const values = new Map<string, number>();
-  for (const key of keys) values.set(key, await db.hits.get(key, { timeout: WAIT_LIMIT_MS }));
+  for (const key of keys) values.set(key, await db.hits.get(key));
   return values;
 }

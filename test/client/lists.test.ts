@@ -14,7 +14,7 @@ let db: Database<typeof keyspaces>;
 
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), "kvorum-lists-"));
-  node = await createNode({ dataDir: join(directory, "n1"), respPort: 0, httpPort: 0 });
+  node = await createNode({ dataDir: join(directory, "n1"), respPort: 0, httpPort: 0, defaultShards: 1 });
   await node.ready();
   db = await connect(`kvorum://${node.addresses.resp!}`, { keyspaces, ensure: true });
 });

@@ -53,7 +53,15 @@ test("a node without the current users is not open, and calls no right password 
     rmSync(directory, { recursive: true });
   });
   const start = async (name: string, more: Partial<ServerOptions> = {}): Promise<RunningServer> => {
-    const options = { name, respPort: 0, httpPort: 0, peerPort: 0, dataDir: join(directory, name), ...more };
+    const options = {
+      name,
+      respPort: 0,
+      httpPort: 0,
+      peerPort: 0,
+      dataDir: join(directory, name),
+      defaultShards: 1,
+      ...more,
+    };
     servers.push(await startServer(defaultOptions(options), memoryLog().log, "test"));
     return servers.at(-1)!;
   };
@@ -67,7 +75,7 @@ test("a node without the current users is not open, and calls no right password 
     verifier,
     grants: [{ keyspace: "*", role: "admin" }],
   } as const;
-  await expect.poll(() => new Promise((done) => founder.node.admin(user, done))).toMatchObject({ ok: true });
+  expect(await new Promise((done) => founder.node.admin(user, done))).toMatchObject({ ok: true });
   await expect.poll(() => readFileSync(join(directory, "n1/identity.json"), "utf8")).toContain("hasUsers");
   await founder.close();
 
@@ -81,6 +89,7 @@ test("a node without the current users is not open, and calls no right password 
     user: "ada",
     password: PASSWORD,
     keyspaces: {},
+    // These clients wait until the founder is back and the node has joined.
     openTimeout: WAIT_LIMIT_MS,
     connectTimeout: WAIT_LIMIT_MS,
   };

@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, expectTypeOf, test } from "vitest";
 import { counter, createNode, map, register, set, type Transaction } from "../../src/index.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 
 const keyspaces = {
   orders: register<{ state: string }>({
@@ -17,9 +18,8 @@ const keyspaces = {
   likes: counter({ replication: "gossip", shards: 1 }),
 };
 const dataDir = await mkdtemp(join(tmpdir(), "kvorum-transactions-"));
-const node = await createNode({ dataDir });
-const db = await node.connect({ keyspaces, ensure: true, openTimeout: 120_000, timeout: 120_000 });
-const PATIENT = { timeout: 300_000 };
+const node = await createNode({ dataDir, defaultShards: 1 });
+const db = await node.connect({ keyspaces, ensure: true });
 
 afterAll(async () => {
   await node.close();
@@ -42,7 +42,7 @@ test("a transaction sees its own writes, and others see them when it has committ
       tx.carts.get("own", "tea"),
     ];
     return [...(await Promise.all(inside)), await db.stock.get("own")];
-  }, PATIENT);
+  });
   expect(seen).toEqual([{ state: "paid" }, -3, ["kept", "new"], 2, 0]);
   expect(await db.stock.get("own", { consistency: "sequential" })).toBe(-3);
   expect(await db.tags.all("own")).toEqual(["kept", "new"]);
@@ -54,7 +54,7 @@ test("nothing is written when the function throws, or a write is refused", async
     db.transaction((tx) => {
       tx.orders.set("none", { state: "paid" });
       then(tx);
-    }, PATIENT);
+    });
   await expect(writing(() => JSON.parse("{"))).rejects.toThrow(SyntaxError);
   await expect(writing((tx) => tx.stock.increment("full"))).rejects.toMatchObject({ definite: true });
   // @ts-expect-error Keyspaces that merge have no transactions.
@@ -70,7 +70,7 @@ test("a conflict names its key once the attempts are used up", async () => {
       tx.orders.set("hot", { state: String(await tx.stock.get("hot")) });
       await db.stock.increment("hot");
     },
-    { ...PATIENT, attempts: 3 },
+    { attempts: 3 },
   );
   await expect(disturbed).rejects.toMatchObject({
     code: "conflict",
@@ -86,9 +86,9 @@ test("there is no write skew", async () => {
   const onCall = async (tx: Transaction<typeof keyspaces>): Promise<number> =>
     (await Promise.all(doctors.map((name) => tx.stock.get(name)))).reduce((a, b) => a + b);
   const leave = (name: string): Promise<void> =>
-    db.transaction(async (tx) => void ((await onCall(tx)) > 1 && tx.stock.set(name, 0)), PATIENT);
+    db.transaction(async (tx) => void ((await onCall(tx)) > 1 && tx.stock.set(name, 0)));
   await Promise.all(doctors.map(leave));
-  expect(await db.transaction(onCall, PATIENT)).toBe(1);
+  expect(await db.transaction(onCall)).toBe(1);
 });
 
 test.each([false, true])(
@@ -101,20 +101,24 @@ test.each([false, true])(
       await db.transaction(({ stock }) => {
         stock.decrement("from");
         stock.increment("to");
-      }, PATIENT);
+      });
       const both = from + (await tx.stock.get("to"));
       if (throws && both !== 0) throw new Error("the books do not balance");
       return both;
-    }, PATIENT);
+    });
     expect({ sum, runs }).toEqual({ sum: 0, runs: 2 });
   },
 );
 
 test("it is bounded by bytes, not by the number of its writes", async () => {
   const before = await db.stock.count();
-  await db.transaction((tx) => {
-    for (let i = 0; i < 20_000; i++) tx.stock.increment(`many ${i}`);
-  }, PATIENT);
+  // Client and node share this thread, and need seconds of it for so many writes.
+  await db.transaction(
+    (tx) => {
+      for (let i = 0; i < 20_000; i++) tx.stock.increment(`many ${i}`);
+    },
+    { timeout: WAIT_LIMIT_MS },
+  );
   expect(await db.stock.count()).toBe(before + 20_000);
   expect(await db.stock.get("many 19999")).toBe(1);
 });

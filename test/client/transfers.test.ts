@@ -8,74 +8,74 @@ import { SimulatedRandom } from "../../src/sim/simulated-random.ts";
 import { pickSeveral } from "../../src/sim/workloads/workload.ts";
 import { TestCluster, until } from "../cluster/cluster.testkit.ts";
 import { extent } from "../extent.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 
 const asked = Number(process.env["EXACTLY_ONCE_TRANSFERS"] ?? 0);
-const TRANSFERS = asked || extent({ gate: 1500, soak: 15_000 });
+const TRANSFERS = asked || extent({ gate: 300, soak: 15_000 });
 const KILLS = Math.max(extent({ gate: 2, soak: 5 }), Math.ceil(TRANSFERS / 20_000));
-const ACCOUNTS = Array.from({ length: 1000 }, (_, i) => `account ${i}`);
-const TELLERS = 64;
-const PATIENT = { timeout: 300_000 };
+const IS_LONG = asked > 0 || extent({ gate: false, soak: true });
+const ACCOUNTS = Array.from({ length: IS_LONG ? 1000 : 100 }, (_, i) => `account ${i}`);
+const SHARDS = IS_LONG ? 16 : 4;
+const TELLERS = IS_LONG ? 64 : 8;
+/** Calls wait while all nodes start again. */
+const THROUGH_OUTAGE = { timeout: WAIT_LIMIT_MS };
+/** A run of a size that was asked for may take any time. */
+const OPTIONS = asked > 0 ? { timeout: 0 } : {};
 
-test(
-  "the sum stays and every transfer counts once, whatever is killed",
-  async () => {
-    const cluster = await TestCluster.create(3);
-    onTestFinished(() => cluster.end());
-    cluster.start();
-    await cluster.untilReady();
-    const keyspaces = { accounts: counter({ shards: 16 }) };
-    const db = await connect(cluster.url, {
-      keyspaces,
-      ensure: true,
-      ...PATIENT,
-      openTimeout: PATIENT.timeout,
-    });
-    onTestFinished(() => db.close());
+test("the sum stays and every transfer counts once, whatever is killed", OPTIONS, async () => {
+  const cluster = await TestCluster.create(3, { shards: 1, optimised: IS_LONG });
+  onTestFinished(() => cluster.end());
+  cluster.start();
+  await cluster.untilReady();
+  const keyspaces = { accounts: counter({ shards: SHARDS }) };
+  const db = await connect(cluster.url, {
+    keyspaces,
+    ensure: true,
+    ...THROUGH_OUTAGE,
+  });
+  onTestFinished(() => db.close());
 
-    const random = new SimulatedRandom(1);
-    const due = new Map(ACCOUNTS.map((account) => [account, 0]));
-    let begun = 0;
-    let kills = 0;
-    // On a quick machine, too, the last kill comes under load.
-    const isOver = (): boolean => begun >= TRANSFERS && kills === KILLS;
-    const teller = async (): Promise<void> => {
-      while (!isOver()) {
-        const [from, to] = pickSeveral(random, ACCOUNTS, 2) as [string, string];
-        // No two are equal, so one that is lost cannot hide one that is doubled.
-        const amount = ++begun;
-        await db.transaction(async ({ accounts }) => {
-          if (amount % 2 === 0) {
-            accounts.decrement(from, amount);
-            accounts.increment(to, amount);
-          } else {
-            const [payer, payee] = await Promise.all([accounts.get(from), accounts.get(to)]);
-            accounts.set(from, payer - amount);
-            accounts.set(to, payee + amount);
-          }
-        }, PATIENT);
-        due.set(from, due.get(from)! - amount).set(to, due.get(to)! + amount);
-      }
-    };
-    const audit = (): Promise<number[]> =>
-      db.transaction((tx) => Promise.all(ACCOUNTS.map((account) => tx.accounts.get(account))), PATIENT);
-    const killer = async (): Promise<void> => {
-      while (kills < KILLS) {
-        await until(async () => begun >= (TRANSFERS * (kills + 1)) / (KILLS + 1), "more transfers");
-        const victims = kills % 4 === 1 ? cluster.nodes : [await cluster.busiestLeader()];
-        kills++;
-        await cluster.killAndRestart(victims);
-        expect((await audit()).reduce((sum, balance) => sum + balance)).toBe(0);
-      }
-    };
-    const began = performance.now();
-    await Promise.all([killer(), ...Array.from({ length: TELLERS }, teller)]);
-    const seconds = (performance.now() - began) / 1000;
+  const random = new SimulatedRandom(1);
+  const due = new Map(ACCOUNTS.map((account) => [account, 0]));
+  let begun = 0;
+  let kills = 0;
+  // On a quick machine, too, the last kill comes under load.
+  const isOver = (): boolean => begun >= TRANSFERS && kills === KILLS;
+  const teller = async (): Promise<void> => {
+    while (!isOver()) {
+      const [from, to] = pickSeveral(random, ACCOUNTS, 2) as [string, string];
+      // No two are equal, so one that is lost cannot hide one that is doubled.
+      const amount = ++begun;
+      await db.transaction(async ({ accounts }) => {
+        if (amount % 2 === 0) {
+          accounts.decrement(from, amount);
+          accounts.increment(to, amount);
+        } else {
+          const [payer, payee] = await Promise.all([accounts.get(from), accounts.get(to)]);
+          accounts.set(from, payer - amount);
+          accounts.set(to, payee + amount);
+        }
+      }, THROUGH_OUTAGE);
+      due.set(from, due.get(from)! - amount).set(to, due.get(to)! + amount);
+    }
+  };
+  const audit = (): Promise<number[]> =>
+    db.transaction((tx) => Promise.all(ACCOUNTS.map((account) => tx.accounts.get(account))), THROUGH_OUTAGE);
+  const killer = async (): Promise<void> => {
+    while (kills < KILLS) {
+      await until(async () => begun >= (TRANSFERS * (kills + 1)) / (KILLS + 1), "more transfers");
+      const victims = kills % 4 === 1 ? cluster.nodes : [await cluster.busiestLeader()];
+      kills++;
+      await cluster.killAndRestart(victims);
+      expect((await audit()).reduce((sum, balance) => sum + balance)).toBe(0);
+    }
+  };
+  const began = performance.now();
+  await Promise.all([killer(), ...Array.from({ length: TELLERS }, teller)]);
+  const seconds = (performance.now() - began) / 1000;
 
-    expect(await audit()).toEqual([...due.values()]);
-    for (const node of cluster.nodes)
-      await until(async () => (await node.metric("transactions_prepared")) === 0, "all keys to be free");
-    if (asked > 0)
-      console.log(`${begun} transfers, each once, in ${seconds.toFixed(1)} s with ${KILLS} kills`);
-  },
-  600_000 + TRANSFERS * 20,
-);
+  expect(await audit()).toEqual([...due.values()]);
+  for (const node of cluster.nodes)
+    await until(async () => (await node.metric("transactions_prepared")) === 0, "all keys to be free");
+  if (asked > 0) console.log(`${begun} transfers, each once, in ${seconds.toFixed(1)} s with ${KILLS} kills`);
+});

@@ -7,7 +7,6 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { createNode, NotMineError, type Owner } from "../../src/index.ts";
 import { sleep } from "../cluster/cluster.testkit.ts";
-import { WAIT_LIMIT_MS } from "../timeout.ts";
 
 const SHORT_TTL_MS = 1500;
 /** No machine is so slow that these run out. */
@@ -23,9 +22,7 @@ test("a drain loses no visit, and no owner acts after its successor", async () =
     defaultShards: 1,
   });
   onTestFinished(() => node.close().then(() => rmSync(folder, { recursive: true })));
-  const rooms = (
-    await node.connect({ keyspaces: {}, timeout: WAIT_LIMIT_MS, openTimeout: WAIT_LIMIT_MS })
-  ).directory("rooms");
+  const rooms = (await node.connect({ keyspaces: {} })).directory("rooms");
 
   async function start(ttl: number) {
     const child = fork(
@@ -47,7 +44,7 @@ test("a drain loses no visit, and no owner acts after its successor", async () =
   }
 
   const visit = (key: string): Promise<number> =>
-    rooms.route(key, ({ url }) => send(url, key), { timeout: WAIT_LIMIT_MS, unreachable: () => true });
+    rooms.route(key, ({ url }) => send(url, key), { unreachable: () => true });
   const keys = ["a", "b", "c", "d", "e", "f"];
   /** Answers the counts that each key's visitor saw. */
   async function underLoad(fault: () => Promise<unknown>): Promise<number[][]> {

@@ -6,7 +6,7 @@ import { createServer } from "node:http";
 const { connect } = await import(new URL("../../dist/client/index.js", import.meta.url).href);
 
 const [cluster, log, ttl] = process.argv.slice(2);
-const db = await connect(cluster, { openTimeout: 60_000, timeout: 30_000 });
+const db = await connect(cluster);
 const http = createServer().listen(0, "127.0.0.1");
 await once(http, "listening");
 const visits = new Map();

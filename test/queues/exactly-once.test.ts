@@ -7,14 +7,17 @@ import { expect, onTestFinished, test } from "vitest";
 import { connect, counter, queue } from "../../src/client/index.ts";
 import { TestCluster, until } from "../cluster/cluster.testkit.ts";
 import { extent } from "../extent.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 
 const asked = Number(process.env["EXACTLY_ONCE_JOBS"] ?? 0);
-const JOBS = asked || extent({ gate: 600, soak: 10_000 });
-const WORKERS = asked > 0 ? 10 : extent({ gate: 3, soak: 10 });
-const BLOWS = Math.max(6, Math.ceil(JOBS / 1000));
+const JOBS = asked || extent({ gate: 300, soak: 10_000 });
+const IS_LONG = asked > 0 || extent({ gate: false, soak: true });
+const WORKERS = IS_LONG ? 10 : 3;
+const BLOWS = Math.max(extent({ gate: 4, soak: 6 }), Math.ceil(JOBS / 1000));
 const GROUPS = 50;
 const LEASE_MS = 1500;
-const TIMEOUT_MS = 120_000;
+/** A run of a size that was asked for may take any time. */
+const OPTIONS = asked > 0 ? { timeout: 0 } : {};
 
 class Workers {
   /** Exit codes of those that ended by themselves. */
@@ -59,8 +62,9 @@ const jobOf = (number: number) => ({
 
 test(
   "every job has its effect once, and in the order of its group, whatever is killed",
+  OPTIONS,
   async () => {
-    const cluster = await TestCluster.create(3);
+    const cluster = await TestCluster.create(3, { shards: 1, optimised: IS_LONG });
     onTestFinished(() => cluster.end());
     cluster.start();
     await cluster.untilReady();
@@ -69,7 +73,8 @@ test(
       jobs: queue({ defaults: { attempts: 1000, backoff: 0 } }),
       effects: counter({ shards: 4 }),
     };
-    const db = await connect(url, { keyspaces, ensure: true, timeout: TIMEOUT_MS, openTimeout: TIMEOUT_MS });
+    // The soak enqueues thousands of jobs in one call, and its ten workers starve the nodes as they start.
+    const db = await connect(url, { keyspaces, ensure: true, timeout: WAIT_LIMIT_MS });
     onTestFinished(() => db.close());
     const numbers = Array.from({ length: JOBS }, (_, number) => number);
     await db.jobs.enqueueMany(numbers.map(jobOf));
@@ -104,5 +109,4 @@ test(
         `${JOBS} jobs, each effect once, in ${seconds.toFixed(1)} s: ${WORKERS} workers, ${BLOWS} kills and pauses, ${totals.expired} leases lost`,
       );
   },
-  600_000 + JOBS * 50,
 );

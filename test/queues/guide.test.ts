@@ -1,5 +1,4 @@
 /** The code and the commands of docs/QUEUES.md, on a real node. */
-import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { connect, counter, queue } from "../../src/client/index.ts";
@@ -14,16 +13,15 @@ const page = readFileSync(new URL("../../docs/QUEUES.md", import.meta.url), "utf
 
 let cluster: TestCluster;
 beforeAll(async () => {
-  cluster = await TestCluster.create(1);
+  cluster = await TestCluster.create(1, { shards: 1 });
   cluster.start();
   await cluster.untilReady();
 });
 afterAll(() => cluster.end());
 
 async function redisClient() {
-  const redis = cluster.nodes[0]!.client();
+  const redis = await cluster.nodes[0]!.connected();
   onTestFinished(() => redis.disconnect());
-  await once(redis, "ready");
   return redis;
 }
 

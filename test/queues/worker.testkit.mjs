@@ -4,7 +4,8 @@ import { connect, counter, KvorumError, queue } from "../../dist/client/index.js
 const [url, lease] = process.argv.slice(2);
 process.once("disconnect", () => process.exit(0));
 
-const db = await connect(url, { keyspaces: { jobs: queue(), effects: counter() }, openTimeout: 600_000 });
+// A worker may start while all nodes are down.
+const db = await connect(url, { keyspaces: { jobs: queue(), effects: counter() }, openTimeout: 60_000 });
 
 /** Lost leases and outages are what the test is about; anything else ends the process, which the test notices. */
 function onError(error) {
