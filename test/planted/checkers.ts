@@ -1,6 +1,7 @@
 /** Tells from the sentences of a history's problems which checkers have found them. */
 
 export const FUZZER = "the protocol's invariants";
+export const EXCEPTION = "an exception";
 
 const CHECKERS: readonly (readonly [RegExp, string])[] = [
   [/^story:/, "a story"],
@@ -29,8 +30,8 @@ const CHECKERS: readonly (readonly [RegExp, string])[] = [
   [/^the replicas of group/, "equal replicas"],
   [/stopped itself/, "the replica's own invariants"],
   [/^the fuzzer/, FUZZER],
-  [/^the simulation broke/, "an exception"],
-  [/^thrown/, "an exception"],
+  [/^the simulation broke/, EXCEPTION],
+  [/^thrown/, EXCEPTION],
   [/no answer|not ready|healed|unanswered|succeed/, "liveness"],
   [/^unknown/, "a checker that cannot decide"],
   [/a session (does not|reads)|of a session|its session/, "session guarantees"],

@@ -20,6 +20,12 @@ test("the first history that fails with the bug alone catches it", async () => {
   expect(await hunt(runner, "bug", HISTORIES)).toMatchObject({ seed: 2, problems: ["violated"] });
 });
 
+test("an exception alone catches nothing", async () => {
+  const broken: Outcome = { type: "judged", problems: ["the simulation broke: RangeError"], cpuMs: 1 };
+  const runner = runnerOf(({ bug }) => (bug === null ? judged(false) : broken));
+  expect(await hunt(runner, "bug", HISTORIES)).toBeNull();
+});
+
 test("a history that fails without the bug is an error", async () => {
   const runner = runnerOf(() => judged(true));
   await expect(hunt(runner, "bug", HISTORIES)).rejects.toThrow("fails without any bug");

@@ -1,4 +1,5 @@
 /** Runs histories with a bug until one catches it, and makes sure that the catch is the bug's doing. */
+import { checkersOf, EXCEPTION } from "./checkers.ts";
 import type { History } from "./history.ts";
 import type { Runner } from "./worker-process.ts";
 
@@ -24,8 +25,8 @@ export async function hunt(
 }
 
 /**
- * Null if the history misses the bug; one that never ends is a miss too, as no checker has spoken. A finding
- * counts only once `runControl` has passed after it. Throws if the bug's replacement is stale.
+ * Null if the history misses the bug; one that never ends or only throws is a miss too, as no checker has spoken.
+ * A finding counts only once `runControl` has passed after it. Throws if the bug's replacement is stale.
  */
 export async function runWithBug(
   runner: Runner,
@@ -40,7 +41,9 @@ export async function runWithBug(
     return null;
   }
   const { problems, cpuMs } = outcome;
-  return problems.length > 0 ? { scenario, seed, problems, cpuMs } : null;
+  return checkersOf(problems).some((checker) => checker !== EXCEPTION)
+    ? { scenario, seed, problems, cpuMs }
+    : null;
 }
 
 /**

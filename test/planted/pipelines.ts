@@ -49,7 +49,8 @@ class FakeSocket extends EventEmitter {
   }
 
   write(bytes: Uint8Array): boolean {
-    this.#received(bytes);
+    // A copy: the bytes are delivered later, and the writer reuses its buffer.
+    this.#received(Uint8Array.from(bytes));
     return true;
   }
 

@@ -1,12 +1,12 @@
 /**
  * The checkers are proven: planted bugs are caught, and without them the same histories are clean. The gate
- * plants a sample, the soak all of them. All run in one process, which switches from bug to bug.
+ * plants a sample. Every other run plants all, so that CI fails at the commit that lets one escape.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { extent, seeds } from "../extent.ts";
+import { IS_GATE } from "../runner/sample.ts";
 import { fullOf } from "./brief.ts";
 import { PLANTED_BUGS } from "./bugs.ts";
 import { buildWorker } from "./build.ts";
@@ -18,7 +18,7 @@ import { readSources } from "./sources.ts";
 import { WorkerProcess } from "./worker-process.ts";
 
 const CATCHES = readCatches();
-const BUGS = extent({ gate: sampleOf(PLANTED_BUGS, CATCHES), soak: PLANTED_BUGS });
+const BUGS = IS_GATE ? sampleOf(PLANTED_BUGS, CATCHES) : PLANTED_BUGS;
 /** A change of the node moves every history. A bug that its recorded seed misses gets so many others. */
 const MAX_FURTHER_SEEDS = 20;
 
@@ -57,7 +57,7 @@ describe.each([...groups])("planted bugs in %s", (_, { history, bugs }) => {
 
 async function searchOn(bug: string, recorded: History): Promise<boolean> {
   const scenario = fullOf(recorded.scenario);
-  const further = seeds(MAX_FURTHER_SEEDS + 1)
+  const further = Array.from({ length: MAX_FURTHER_SEEDS + 1 }, (_, i) => i + 1)
     .filter((seed) => scenario !== recorded.scenario || seed !== recorded.seed)
     .slice(0, MAX_FURTHER_SEEDS);
   const found = await hunt(

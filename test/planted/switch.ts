@@ -8,10 +8,7 @@ export class BugSwitch {
 
   /** Sees every exception that leaves a patched function, and returns it. */
   note(error: unknown): unknown {
-    const isStale =
-      error instanceof ReferenceError ||
-      (error instanceof TypeError && error.message.endsWith("is not a function"));
-    if (isStale) this.staleName ??= error;
+    if (error instanceof ReferenceError || error instanceof TypeError) this.staleName ??= error;
     return error;
   }
 }
