@@ -5,20 +5,18 @@ import { extent } from "./test/extent.ts";
 import { ROOT, testFiles } from "./test/runner/imports.ts";
 import { type Kind, KINDS, kindOf } from "./test/runner/kinds.ts";
 import { plainExports } from "./test/runner/plain-exports.ts";
-import { ResultsReporter } from "./test/runner/reporter.ts";
-import { SAMPLE } from "./test/runner/sample.ts";
+import { IS_GATE, SAMPLE } from "./test/runner/sample.ts";
 import { LongestFirst } from "./test/runner/sequencer.ts";
 import { shareOf } from "./test/runner/shares.ts";
 import { WAIT_LIMIT_MS } from "./test/timeout.ts";
 
-const { TEST_SAMPLE, TEST_SHARE, TEST_RESULTS } = process.env;
+const { TEST_SHARE } = process.env;
 
 const files = TEST_SHARE === undefined ? testFiles() : shareOf(testFiles(), Number(TEST_SHARE));
 const filesByKind = new Map<Kind, string[]>(KINDS.map((kind) => [kind, []]));
 for (const file of files) {
   const kind = kindOf(file);
-  if (TEST_SAMPLE === undefined || kind === "unit" || SAMPLE.includes(file))
-    filesByKind.get(kind)!.push(file);
+  if (!IS_GATE || kind === "unit" || SAMPLE.includes(file)) filesByKind.get(kind)!.push(file);
 }
 
 /** Each worker loads the sources anew, so more of them than this gain nothing. */
@@ -61,7 +59,6 @@ export default defineConfig({
   test: {
     projects: KINDS.map(project),
     sequence: { sequencer: LongestFirst },
-    ...(TEST_RESULTS !== undefined && { reporters: ["default", new ResultsReporter(TEST_RESULTS)] }),
     testTimeout: TEST_LIMIT_MS,
     hookTimeout: TEST_LIMIT_MS,
     expect: { poll: { timeout: WAIT_LIMIT_MS } },

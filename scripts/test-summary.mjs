@@ -7,6 +7,7 @@
  * @property {number} seconds
  * @property {boolean} ok
  * @property {readonly FileResult[]} [files] Of a step that runs tests; empty if vitest ended without results.
+ * @property {readonly string[]} [errors] Outside of all tests.
  * @property {string} [repeat] The command that runs the step again.
  */
 
@@ -15,13 +16,16 @@ const MAX_FAILURE_CHARACTERS = 400;
 
 /**
  * @param {readonly Step[]} steps
- * @param {{ root: string, skipsFail: boolean }} settings With `skipsFail`, each thing that skipped tests lack is a failure.
+ * @param {{ root: string, skipsFail: boolean }} settings With `skipsFail`, skipped tests are failures.
  * @returns {{ lines: string[], failed: number }} The last line is exactly `N passed, N failed`, and `, N skipped` if there are any.
  */
 export function summarize(steps, { root, skipsFail }) {
   const files = steps.flatMap((step) => step.files ?? []);
   const missing = missingLines(files);
-  const failures = [...steps.flatMap(failuresOf), ...(skipsFail ? missing : [])].map(
+  const failures = [
+    ...steps.flatMap(failuresOf),
+    ...(skipsFail ? [...missing, ...unexplainedSkips(files)] : []),
+  ].map(
     (text) =>
       `failed: ${text.replaceAll(`${root}/`, "").replace(/\s+/g, " ").slice(0, MAX_FAILURE_CHARACTERS)}`,
   );
@@ -43,10 +47,23 @@ export function summarize(steps, { root, skipsFail }) {
 }
 
 /** @type {(step: Step) => string[]} */
-function failuresOf({ name, ok, files = [] }) {
-  const named = files.flatMap(({ file, failures }) => failures.map((failure) => `${file} > ${failure}`));
-  // A check, or tests that ended badly without one of them failing: an unhandled error, a crash.
-  return ok || named.length > 0 ? named : [name];
+function failuresOf({ name, ok, files, errors = [] }) {
+  if (files === undefined) return ok ? [] : [name];
+  const named = [
+    ...files.flatMap(({ file, failures }) => failures.map((failure) => `${file} > ${failure}`)),
+    ...errors.map((error) => `outside of all tests: ${error}`),
+  ];
+  if (named.length > 0) return named;
+  if (!files.some(({ passed, missing }) => passed > 0 || missing.length > 0))
+    return [`${name}: no test has run`];
+  return ok ? [] : [name];
+}
+
+/** @type {(files: readonly FileResult[]) => string[]} */
+function unexplainedSkips(files) {
+  return files
+    .filter(({ skipped, missing, failures }) => skipped > 0 && missing.length === 0 && failures.length === 0)
+    .map(({ file, skipped }) => `${file} skips ${skipped} tests, and names nothing that they lack`);
 }
 
 /** @type {(files: readonly FileResult[]) => string[]} */

@@ -2,7 +2,7 @@
  * Runs checks and tests (docs/TESTING.md). Every step runs, also after one that failed.
  *
  *   npm test                      the gate: the checks, all unit tests, and a sample of each other kind
- *   npm test -- src/storage       the checks, and all files that match; further arguments go to vitest
+ *   npm test -- src/storage       with any argument for vitest: the checks, and all files that match
  *   npm test -- --ci              the checks, every file, and the commit's share of the soak; a missing program is a failure
  *   npm run soak                  every file, each with all its cases; arguments go to vitest
  *   npm run soak -- --share 7     one share of it
@@ -38,6 +38,8 @@ const records = takeFlag("--record");
 const share = takeShare();
 if (!isSoak && (records || share !== undefined))
   fail("--record and --share are options of the soak", "Run npm run soak -- --share 7.");
+if (isCi && args.length > 0)
+  fail("--ci takes no further arguments", "Leave it out to run some of the tests.");
 
 /** @type {Step[]} */
 const steps = [];
@@ -48,7 +50,7 @@ if (isSoak) {
   if (records) recordSeconds(files);
 } else {
   await checks();
-  await tests("tests", isCi || args.length > 0 ? {} : { TEST_SAMPLE: "1" });
+  await tests("tests", isCi || args.length > 0 ? {} : { TEST_GATE: "1" });
   if (isCi) await soak(shareOfCommit());
 }
 
@@ -125,19 +127,21 @@ async function checks() {
 function tests(name, env, repeat) {
   return step(name, async () => {
     const results = join(RESULTS, `${process.pid}.json`);
-    const ok = await run("vitest", ["run", ...args], { ...env, TEST_RESULTS: results }, "inherit");
-    const files = existsSync(results) ? JSON.parse(readFileSync(results, "utf8")) : [];
+    const shown = args.some((arg) => arg.startsWith("--reporter")) ? [] : ["--reporter=default"];
+    const all = ["run", ...args, ...shown, "--reporter=./test/runner/reporter.ts"];
+    const ok = await run("vitest", all, { ...env, TEST_RESULTS: results }, "inherit");
+    const outcome = existsSync(results) ? JSON.parse(readFileSync(results, "utf8")) : { files: [] };
     rmSync(results, { force: true });
-    return { ok, files, repeat };
+    return { ok, ...outcome, repeat };
   });
 }
 
 /** @type {(share: string | undefined) => Promise<Step>} */
 function soak(number) {
-  if (number === undefined) return tests("the soak", { KVORUM_SOAK: "1" });
+  if (number === undefined) return tests("the soak", { TEST_SOAK: "1" });
   const repeat = `npm run soak -- --share ${number}`;
   console.log(`\nA share of the soak: ${repeat}`);
-  return tests("the share of the soak", { KVORUM_SOAK: "1", TEST_SHARE: number }, repeat);
+  return tests("the share of the soak", { TEST_SOAK: "1", TEST_SHARE: number }, repeat);
 }
 
 /** Files that did not run, or not whole, keep their times. @type {(files: Step["files"]) => void} */

@@ -2,7 +2,7 @@
  * How many of its cases a test runs: a few in the gate and in CI, all of them in `npm run soak`. Both try the same cases each time.
  * The shares of the soak consist of the test files that import this one.
  */
-const SOAKS = process.env["KVORUM_SOAK"] !== undefined;
+const SOAKS = process.env["TEST_SOAK"] !== undefined;
 
 /** What `npm test` takes, and what `npm run soak` takes. */
 export function extent<T>({ gate, soak }: { readonly gate: T; readonly soak: T }): T {

@@ -38,7 +38,7 @@ async function start({ command, needs = [] }: Run): Promise<Outcome> {
   const words = `bench/${command}`.split(" ");
   // The second of the range, as bench/import.mjs puts Redis one port below the one that it is given.
   const port = words.includes("PORT") ? (await (ports ??= freePorts(1 + PORT_COUNT)))[1] : undefined;
-  // Nodes and the command line would take variables of the test run, such as KVORUM_SOAK, for options.
+  // Nodes and the command line would take variables such as KVORUM_URL for their own.
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("KVORUM_")));
   if (needs.includes("chromium")) env["KVORUM_CHROMIUM"] = pathOf("chromium");
   const args = words.map((word) => (word === "PORT" ? String(port) : word));

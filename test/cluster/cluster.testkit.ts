@@ -80,8 +80,7 @@ export class TestNode {
         ...this.presets,
         ...this.args,
       ],
-      // The last release refuses variables that it does not know.
-      { stdio: ["ignore", "pipe", "pipe"], env: { ...process.env, KVORUM_SOAK: undefined } },
+      { stdio: ["ignore", "pipe", "pipe"] },
     );
     const log = createWriteStream(`${this.directory}.log`, { flags: "a" });
     child.stdout.pipe(log, { end: false });

@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from "node:util";
 import { Redis } from "ioredis";
 import { beforeAll, expect, onTestFailed, onTestFinished, test } from "vitest";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
-import { extent } from "../extent.ts";
+import { soakTest } from "../soak.testkit.ts";
 import { sleep, TestCluster, type TestNode, until } from "./cluster.testkit.ts";
 import { buildRelease, hasRelease, RELEASE_IN_HISTORY } from "./released.testkit.ts";
 import { missing } from "../requirements.ts";
@@ -140,85 +140,82 @@ test("a node takes over the directory of the release, with every type in every p
   await load.expectAllAt(node);
 });
 
-test.for(extent({ gate: [], soak: [[]] }))(
-  "the release is upgraded node by node, and back until the last one",
-  async (_, { skip }) => {
-    skip(missing(RELEASE_IN_HISTORY, !hasRelease()));
-    const cluster = await TestCluster.create(3, { shards: 2 });
-    const [n1, n2, n3] = cluster.nodes as [TestNode, TestNode, TestNode];
-    let logs: readonly string[] = [];
-    onTestFailed(() => console.error(logs.join("\n")));
-    onTestFinished(() => {
-      logs = cluster.nodes.map((node) => logOf(node).slice(-3000));
-      return cluster.end();
-    });
-    for (const node of cluster.nodes) {
-      node.main = released;
-      // So that a node that was away soon needs a snapshot from the other version.
-      node.args = [...node.args, "--storage-compact-at-bytes=64KB", "--storage-compact-forced-at-bytes=64KB"];
-    }
-    cluster.start();
-    await cluster.untilReady();
-    const create = (node: TestNode, name: string, replication: string): Promise<void> =>
-      succeeds(node, "keyspace", "create", name, "--replication", replication, "--shards", "1");
-    for (const protocol of PROTOCOLS) await create(n1, protocol, protocol);
-    const load = new Load([n1, n2, n3]);
-    onTestFinished(() => load.stop());
+soakTest("the release is upgraded node by node, and back until the last one", async ({ skip }) => {
+  skip(missing(RELEASE_IN_HISTORY, !hasRelease()));
+  const cluster = await TestCluster.create(3, { shards: 2 });
+  const [n1, n2, n3] = cluster.nodes as [TestNode, TestNode, TestNode];
+  let logs: readonly string[] = [];
+  onTestFailed(() => console.error(logs.join("\n")));
+  onTestFinished(() => {
+    logs = cluster.nodes.map((node) => logOf(node).slice(-3000));
+    return cluster.end();
+  });
+  for (const node of cluster.nodes) {
+    node.main = released;
+    // So that a node that was away soon needs a snapshot from the other version.
+    node.args = [...node.args, "--storage-compact-at-bytes=64KB", "--storage-compact-forced-at-bytes=64KB"];
+  }
+  cluster.start();
+  await cluster.untilReady();
+  const create = (node: TestNode, name: string, replication: string): Promise<void> =>
+    succeeds(node, "keyspace", "create", name, "--replication", replication, "--shards", "1");
+  for (const protocol of PROTOCOLS) await create(n1, protocol, protocol);
+  const load = new Load([n1, n2, n3]);
+  onTestFinished(() => load.stop());
 
-    async function switchTo(main: string, node: TestNode, signal: NodeJS.Signals = "SIGTERM"): Promise<void> {
-      await succeeds(node, "node", "ok-to-stop", node.name, "--timeout", "0");
-      await node.signal(signal);
-      await load.progress();
-      node.main = main;
-      node.start();
-      await cluster.untilReady();
-      expect(node.isRunning).toBe(true);
-      await load.progress();
-    }
-
+  async function switchTo(main: string, node: TestNode, signal: NodeJS.Signals = "SIGTERM"): Promise<void> {
+    await succeeds(node, "node", "ok-to-stop", node.name, "--timeout", "0");
+    await node.signal(signal);
     await load.progress();
-    await switchTo(MAIN, n1);
-    await succeeds(n1, "node", "transfer-leader", "system", "--to", "n1");
-    await create(n1, "meanwhile", "raft");
-    await answers(n1, ["lpush", "list", "a"], /needs all nodes upgraded: n2 .*n3 /);
-    // All of these make a node ask its peers something that the release may not know.
-    for (const path of [
-      "v1/cluster",
-      "v1/cluster/events",
-      "v1/history",
-      "v1/channels",
-      "v1/keyspaces/raft/explain",
-      "metrics",
-    ])
-      await until(async () => (await fetch(`${urlOf(n1)}/${path}`)).ok, path);
-    await answers(n1, ["publish", "news", "hello"], /^0$|upgraded/);
-    for (const node of [n1, n3]) {
-      await succeeds(node, "status");
-      await answers(node, ["mset", "meanwhile:{a}1", "1", "meanwhile:{a}2", "2"], /^OK$/);
-      await answers(node, ["keys", "meanwhile:*1"], /^meanwhile:\{a\}1$/);
-    }
-    const rolling = fakeProcess();
-    expect(await rolling.run("node", "restart", "--rolling", "--url", urlOf(n1))).not.toBe(0);
-    expect(rolling.out()).toBe("");
-    await switchTo(MAIN, n2, "SIGKILL");
+    node.main = main;
+    node.start();
+    await cluster.untilReady();
+    expect(node.isRunning).toBe(true);
+    await load.progress();
+  }
 
-    await switchTo(released, n1, "SIGKILL");
-    await switchTo(released, n2);
-    await load.expectAllAt(n1);
+  await load.progress();
+  await switchTo(MAIN, n1);
+  await succeeds(n1, "node", "transfer-leader", "system", "--to", "n1");
+  await create(n1, "meanwhile", "raft");
+  await answers(n1, ["lpush", "list", "a"], /needs all nodes upgraded: n2 .*n3 /);
+  // All of these make a node ask its peers something that the release may not know.
+  for (const path of [
+    "v1/cluster",
+    "v1/cluster/events",
+    "v1/history",
+    "v1/channels",
+    "v1/keyspaces/raft/explain",
+    "metrics",
+  ])
+    await until(async () => (await fetch(`${urlOf(n1)}/${path}`)).ok, path);
+  await answers(n1, ["publish", "news", "hello"], /^0$|upgraded/);
+  for (const node of [n1, n3]) {
+    await succeeds(node, "status");
+    await answers(node, ["mset", "meanwhile:{a}1", "1", "meanwhile:{a}2", "2"], /^OK$/);
+    await answers(node, ["keys", "meanwhile:*1"], /^meanwhile:\{a\}1$/);
+  }
+  const rolling = fakeProcess();
+  expect(await rolling.run("node", "restart", "--rolling", "--url", urlOf(n1))).not.toBe(0);
+  expect(rolling.out()).toBe("");
+  await switchTo(MAIN, n2, "SIGKILL");
 
-    for (const node of [n3, n2, n1]) await switchTo(MAIN, node);
-    await answers(n2, ["lpush", "list", "a"], /^\d+$/);
-    await create(n3, "chained", "chain");
-    await load.stop();
-    await load.expectAllAt(n3);
-    await succeeds(n1, "verify");
-    // A node that took the other version's data for damage would have healed itself, and hidden it.
-    for (const node of cluster.nodes)
-      expect(logOf(node)).not.toMatch(/storage failed|replicas differ|malformed/);
+  await switchTo(released, n1, "SIGKILL");
+  await switchTo(released, n2);
+  await load.expectAllAt(n1);
 
-    await n1.signal("SIGTERM");
-    n1.main = released;
-    n1.start();
-    await expect.poll(() => logOf(n1)).toContain("written by a newer Kvorum");
-  },
-);
+  for (const node of [n3, n2, n1]) await switchTo(MAIN, node);
+  await answers(n2, ["lpush", "list", "a"], /^\d+$/);
+  await create(n3, "chained", "chain");
+  await load.stop();
+  await load.expectAllAt(n3);
+  await succeeds(n1, "verify");
+  // A node that took the other version's data for damage would have healed itself, and hidden it.
+  for (const node of cluster.nodes)
+    expect(logOf(node)).not.toMatch(/storage failed|replicas differ|malformed/);
+
+  await n1.signal("SIGTERM");
+  n1.main = released;
+  n1.start();
+  await expect.poll(() => logOf(n1)).toContain("written by a newer Kvorum");
+});

@@ -1,7 +1,8 @@
 /**
- * The built command line as a bundle, for tests that start nodes. A node loads some 1,700 modules, which takes three times the
- * processor time of loading the same code from a few files, and tests start hundreds of nodes.
+ * The built command line as a bundle, for tests that start nodes. A node loads some 1,700 modules, which is half of
+ * the processor time of its start, and tests start hundreds of nodes.
  */
+import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -27,8 +28,9 @@ const keepUrls: Plugin = {
   },
 };
 
-/** Vitest's global setup: bundles `dist`, unless that has been done since it was built. */
+/** Vitest's global setup: builds `dist` and bundles it, each only if it is out of date. */
 export async function setup(): Promise<void> {
+  execFileSync(process.execPath, [join(ROOT, "scripts/prepare.mjs")], { stdio: "inherit" });
   const inputs = [join(ROOT, "dist/.build-stamp.json"), import.meta.filename].map((path) =>
     readFileSync(path),
   );

@@ -1,7 +1,7 @@
 /** Writes what became of each test file, for the summary that scripts/test.mjs prints (scripts/test-summary.mjs). */
 import { writeFileSync } from "node:fs";
 import { relative } from "node:path";
-import type { Reporter, SerializedError, TestModule } from "vitest/node";
+import type { Reporter, SerializedError, TestCase, TestModule, TestState } from "vitest/node";
 import { ROOT } from "./imports.ts";
 
 export interface FileResult {
@@ -17,33 +17,40 @@ export interface FileResult {
   readonly missing: readonly string[];
 }
 
-export class ResultsReporter implements Reporter {
-  readonly #outputFile: string;
+export interface Results {
+  readonly files: readonly FileResult[];
+  /** Outside of all tests: unhandled errors, and workers that died. */
+  readonly errors: readonly string[];
+}
 
-  constructor(outputFile: string) {
-    this.#outputFile = outputFile;
-  }
-
-  onTestRunEnd(modules: readonly TestModule[]): void {
-    writeFileSync(this.#outputFile, JSON.stringify(modules.map(resultOf)));
+export default class ResultsReporter implements Reporter {
+  onTestRunEnd(modules: readonly TestModule[], errors: readonly SerializedError[]): void {
+    const results: Results = {
+      files: modules.map(resultOf),
+      errors: errors.map((error) => messageOf([error])),
+    };
+    writeFileSync(process.env["TEST_RESULTS"]!, JSON.stringify(results));
   }
 }
 
 function resultOf(module: TestModule): FileResult {
   const { collectDuration, duration } = module.diagnostic();
-  const tests = [...module.children.allTests()];
-  const failed = tests.filter((test) => test.result().state === "failed");
-  const passed = tests.filter((test) => test.result().state === "passed").length;
+  const testsThat = (state: TestState): TestCase[] => [...module.children.allTests(state)];
   const brokenSuites = [module, ...module.children.allSuites()].filter((suite) => suite.errors().length > 0);
   return {
     file: relative(ROOT, module.moduleId),
     kind: module.project.name,
     seconds: Math.round(collectDuration + duration) / 1000,
-    passed,
-    skipped: tests.length - passed - failed.length,
+    passed: testsThat("passed").length,
+    skipped: testsThat("skipped").length,
     failures: [
       ...brokenSuites.map((suite) => messageOf(suite.errors())),
-      ...failed.map((test) => `${test.name.slice(0, 100)}: ${messageOf(test.result().errors ?? [])}`),
+      ...testsThat("failed").map(
+        (test) => `${test.name.slice(0, 100)}: ${messageOf(test.result().errors ?? [])}`,
+      ),
+      ...testsThat("pending")
+        .slice(0, 1)
+        .map((test) => `did not finish, from "${test.name}" on`),
     ],
     missing: module.meta().missing ?? [],
   };

@@ -40,7 +40,7 @@ describe("shares of the soak", () => {
     const growing = FILES.filter(growsInSoak);
     const taken = deal(growing).flatMap((_, i) => shareOf(growing, 1000 + i));
     expect(taken.sort()).toEqual(growing);
-    expect(growing).toContain("test/planted/planted.test.ts");
+    expect(growing).toContain("src/sim/simulate-chain.test.ts");
     expect(growing).not.toContain("src/core/slabs.test.ts");
   });
 });

@@ -1,3 +1,6 @@
+/** Set by scripts/test.mjs for `npm test` without arguments. */
+export const IS_GATE = process.env["TEST_GATE"] !== undefined;
+
 /** What the gate runs besides all unit tests. A file that joins this list has to fit into its five minutes. */
 export const SAMPLE: readonly string[] = [
   // Simulations: every protocol under faults, and the stories that cost next to nothing.
@@ -63,7 +66,8 @@ export const SAMPLE: readonly string[] = [
   "src/server/start-server.test.ts",
   "src/storage/directory.test.ts",
   "test/differential/differential.test.ts",
-  "test/client/exactly-once.test.ts",
+  "test/chaos/raft.test.ts",
+  "test/queues/http.test.ts",
   // Release.
   "test/cluster/upgrade.test.ts",
   "test/console/cluster.test.ts",

@@ -7,6 +7,7 @@ interface Step {
   readonly seconds: number;
   readonly ok: boolean;
   readonly files?: readonly FileResult[];
+  readonly errors?: readonly string[];
   readonly repeat?: string;
 }
 type Summarize = (
@@ -62,6 +63,27 @@ test("each failure is named in a line, with the command that repeats a share of 
 test("an error outside of all tests, or a crash of vitest, is a failure", () => {
   expect(summary([tests(false, file("a.ts"))]).lines.at(-1)).toBe("2 passed, 1 failed");
   expect(summary([tests(false)]).lines.at(-1)).toBe("0 passed, 1 failed");
+});
+
+test("an unhandled error is named also beside a test that failed", () => {
+  const step = { ...tests(false, file("a.ts", { failures: ["adds: 3"] })), errors: ["Error: late"] };
+  expect(summary([step]).lines.slice(-2)).toEqual([
+    "failed: outside of all tests: Error: late",
+    "2 passed, 2 failed",
+  ]);
+});
+
+test("a filter that matches no test is a failure", () => {
+  const steps = [tests(true, file("a.ts", { passed: 0, skipped: 2 }))];
+  expect(summary(steps).lines).toContain("failed: tests: no test has run");
+});
+
+test("a skip without a reason fails CI", () => {
+  const steps = [tests(true, file("a.ts", { skipped: 2 }))];
+  expect(summary(steps).failed).toBe(0);
+  expect(summary(steps, true).lines).toContain(
+    "failed: a.ts skips 2 tests, and names nothing that they lack",
+  );
 });
 
 test("tests that lack a program are counted and named, and fail CI", () => {

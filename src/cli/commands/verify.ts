@@ -13,7 +13,8 @@ import { plural } from "../text/units.ts";
 import { waitingLine } from "../text/waiting.ts";
 
 const POLL_MS = 100;
-const ELECTION_PATIENCE_MS = 20_000;
+/** Elections back off after terms without a leader, so on slow disks one can take several seconds. */
+const ELECTION_TIMEOUT_MS = 20_000;
 
 interface VerifyFlags {
   readonly url?: string;
@@ -66,7 +67,7 @@ export function defineVerify(verify: Command, context: CliContext): void {
 
 /** An election says nothing about the data, and must not end a run over many shards. */
 async function compare(url: string, group: GroupId): Promise<Verification> {
-  const deadline = performance.now() + ELECTION_PATIENCE_MS;
+  const deadline = performance.now() + ELECTION_TIMEOUT_MS;
   while (performance.now() < deadline) {
     try {
       const result = await verifyShard(url, group);

@@ -2,6 +2,7 @@ import fs, { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { missing } from "../../../test/requirements.ts";
 import type { DiskFile } from "../../core/world.ts";
 import { diskError, syncError, syncOrFullError } from "./disk-errors.ts";
 import { describeDisk } from "./disk.testkit.ts";
@@ -56,7 +57,7 @@ describe("the real disk, on a device of its own", () => {
     await world.call((done) => file.close(done));
   });
 
-  describe.runIf(process.platform === "linux")("durable appends to a new file", () => {
+  describe.skipIf(missing("Linux", process.platform !== "linux"))("durable appends to a new file", () => {
     const FILE_BYTES = 1024 * 1024;
     const DIRECT_BYTES = 4096;
 

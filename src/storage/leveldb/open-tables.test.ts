@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { missing } from "../../../test/requirements.ts";
 import { mostOpenTables, openTablesUnder } from "./open-tables.ts";
 
 const limits = (soft: number): string =>
@@ -10,6 +11,9 @@ test("tables take an eighth of the descriptors at most, and bounded memory", () 
   expect(openTablesUnder("")).toBe(1000);
 });
 
-test.runIf(process.platform === "linux")("the limit of this process is found", async () => {
-  expect(await mostOpenTables()).toBeGreaterThan(1000);
-});
+test.skipIf(missing("Linux", process.platform !== "linux"))(
+  "the limit of this process is found",
+  async () => {
+    expect(await mostOpenTables()).toBeGreaterThan(1000);
+  },
+);
