@@ -47,7 +47,11 @@ test("a node that has stopped writes to its directory no more", async () => {
   // As on a slow disk: these writes, one after the other, outlast the closing of log and store.
   const disk = replace.mock.contexts[0] as NodeDisk;
   const outcomes: unknown[] = [];
-  for (let i = 0; i < 100; i++) disk.replace("file", new Uint8Array(1), (error) => outcomes.push(error));
+  const write = (): void =>
+    disk.replace("file", new Uint8Array(1), (error) => {
+      if (outcomes.push(error) < 100) write();
+    });
+  write();
   await server.close();
   expect(outcomes).toEqual(Array.from({ length: 100 }, () => null));
   rmSync(directory, { recursive: true });

@@ -100,7 +100,8 @@ export class NodeDisk implements Disk {
     if (busy === undefined) return done();
     busy.run((next) => {
       next();
-      this.whenReplaced(done);
+      // After the callback of the last `replace`, which may start another.
+      queueMicrotask(() => this.whenReplaced(done));
     });
   }
 
