@@ -22,6 +22,15 @@ for (const file of files) {
 /** Each worker loads the sources anew, so more of them than this gain nothing. */
 const cores = Math.min(8, availableParallelism());
 
+/** Tests with real sockets and timers spend much of their time waiting, so there is one worker more. */
+const WORKERS: Readonly<Record<Kind, number>> = {
+  unit: cores + 1,
+  simulation: cores,
+  alone: 1,
+  processes: cores + 1,
+  release: cores,
+};
+
 /** Only a test that hangs ends here. */
 const TEST_LIMIT_MS = extent({ gate: 180_000, soak: 600_000 });
 
@@ -46,7 +55,7 @@ function project(kind: Kind, groupOrder: number): TestProjectInlineConfiguration
       name: kind,
       include: filesByKind.get(kind)!,
       sequence: { groupOrder },
-      maxWorkers: kind === "alone" ? 1 : cores,
+      maxWorkers: WORKERS[kind],
       globalSetup: startsNodes ? ["test/runner/bundle.ts"] : [],
     },
   };

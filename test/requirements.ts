@@ -6,7 +6,6 @@
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { TestRunner } from "vitest";
-import { findPostgres } from "../examples/shop/postgres.ts";
 
 declare module "vitest" {
   interface TaskMeta {
@@ -27,7 +26,6 @@ const PROGRAMS = {
   "redis-cli": () => onPath("redis-cli"),
   "redis-benchmark": () => onPath("redis-benchmark"),
   "lua5.1": () => onPath("lua5.1"),
-  postgresql: findPostgres,
   etcd: () => onPath("etcd"),
   chromium: () => process.env["KVORUM_CHROMIUM"] ?? onPath("chromium", "chromium-browser", "google-chrome"),
   prometheus: () => onPath("prometheus"),
@@ -51,7 +49,7 @@ export function lacks(...names: readonly Requirement[]): boolean {
 }
 
 /**
- * For what is no program, such as the right to mount a volume: returns `isMissing`, and if so reports `what`. Test files share
+ * For what is not on the PATH, such as the right to mount a volume: returns `isMissing`, and if so reports `what`. Test files share
  * their modules, so call this and `lacks` from the test file, not from the top level of a testkit.
  */
 export function missing(what: string, isMissing: boolean): boolean {

@@ -225,7 +225,6 @@ test("the typed client comes in over TLS with a login, and gets as far as its us
       tls: { ca: ca() },
       keyspaces,
       ensure: true,
-      openTimeout: 20_000,
     });
   await expect(as("ada", secret("ada"))).rejects.toMatchObject({ code: "forbidden", definite: true });
   const admin = await as("admin", secret("admin"));

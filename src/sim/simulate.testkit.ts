@@ -21,20 +21,20 @@ export function raftOptions(seed: number, changes: Partial<SimulationOptions> = 
 }
 
 /**
- * Which of every six workloads the gate gives to a protocol. The ordered protocols share them out, and so do
+ * Which of every six workloads a protocol gets outside the soak. The ordered protocols share them out, and so do
  * the merging ones: each workload runs with at least one.
  */
 const GATE_SHARES = {
   raft: [0, 2, 4],
   chain: [1],
   primary: [3],
-  active: [5],
+  active: [2, 5],
   paxos: [0, 2, 4],
   gossip: [0, 2, 3, 5],
   quorum: [1, 4],
 } as const satisfies Partial<Record<Replication, readonly number[]>>;
 
-/** The workloads with clients that a protocol is tested with: its share in the gate, all in the soak. */
+/** The workloads with clients that a protocol is tested with: its share, or all in the soak. */
 export function testedWorkloads(replication: keyof typeof GATE_SHARES): readonly WorkloadName[] {
   const all = workloadsFor(replication).filter((workload) => workload !== "idle");
   const share: readonly number[] = GATE_SHARES[replication];
@@ -44,7 +44,7 @@ export function testedWorkloads(replication: keyof typeof GATE_SHARES): readonly
 /**
  * Among the soak's many seeds, some draw faults that leave operations over all shards almost no time: their
  * clients spend the history waiting for a dead node. Such a history is judged, and then a longer one, which
- * has to reach the floor. The gate's histories reach it by themselves, so there a low count is a failure.
+ * has to reach the floor. The other histories reach it by themselves, so there a low count is a failure.
  */
 const LENGTHENS_SPARSE_HISTORIES = extent({ gate: false, soak: true });
 

@@ -627,8 +627,9 @@ describe("closing", () => {
     node.transport.identify({ cluster: CLUSTER, node: N1 }, new Map([[N2, address]]));
     await world.until(() => node.transport.isUp(N2));
     node.transport.send(N2, new Uint8Array(30_000_000));
-    await world.kill(node);
-    expect(world.log.has("nothing was heard for")).toBe(false);
+    let isClosed = false;
+    void world.kill(node).then(() => (isClosed = true));
+    await expect.poll(() => isClosed).toBe(true);
   });
 
   it("of one connection does not wait for ever either, when the other side takes nothing", async () => {

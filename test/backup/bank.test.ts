@@ -105,7 +105,7 @@ test("every backup and every moment after it balances, and is restored as it was
     onRetry: (reason: string) => void retries.push(reason),
     onProgress() {},
   };
-  // Each is tried once, for a few seconds.
+  // A backup tries each address for a few seconds. This one is repeated, to outlast the restart of its node.
   const urls = Array.from({ length: 60 }, () => `http://127.0.0.1:${first.ports.http}`);
   await Repository.temporary((repository) =>
     withCluster(urls, async (endpoint) => {

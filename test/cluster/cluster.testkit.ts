@@ -144,7 +144,12 @@ export class TestNode {
   /** Such a client, once it is connected. */
   async connected(): Promise<Redis> {
     const redis = this.client();
-    await new Promise((done) => void redis.once("ready", done));
+    try {
+      await until(async () => redis.status === "ready", `a connection to ${this.name}`);
+    } catch (error) {
+      redis.disconnect();
+      throw error;
+    }
     return redis;
   }
 }

@@ -2,6 +2,7 @@
 import { rmSync } from "node:fs";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { extent } from "../extent.ts";
+import { soakTest } from "../soak.testkit.ts";
 import { TestCluster, sleep, until } from "./cluster.testkit.ts";
 import { Writers } from "./writers.testkit.ts";
 
@@ -23,11 +24,11 @@ describe("a cluster of three processes", () => {
   afterAll(() => cluster.end());
 
   // In the gate, defaults.test.ts kills a leader.
-  test.each(extent({ gate: [], soak: [3] }))(
-    "given writers on every node, when %i leaders are killed in turn, then every acknowledged write is there",
-    async (kills) => {
+  soakTest(
+    "given writers on every node, when three leaders are killed in turn, then every acknowledged write is there",
+    async () => {
       const writers = new Writers(cluster, 8);
-      for (let kill = 0; kill < kills; kill++) {
+      for (let kill = 0; kill < 3; kill++) {
         await writers.untilMore(100);
         const victim = await cluster.busiestLeader();
         await victim.signal("SIGKILL");

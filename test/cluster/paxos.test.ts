@@ -92,7 +92,10 @@ test("HTTP compares and sets with entity tags", async () => {
 
 test("FLUSHALL removes several pages of keys, also when a cluster client sends it to every node", async () => {
   const redis = redisAt(0);
-  const fill = (length: number) => Promise.all(Array.from({ length }, (_, i) => redis.set(`flags:${i}`, "")));
+  async function fill(count: number): Promise<void> {
+    for (let from = 0; from < count; from += 100)
+      await Promise.all(Array.from({ length: 100 }, (_, i) => redis.set(`flags:${from + i}`, "")));
+  }
   await fill(1200);
   expect([await redis.flushall(), await redis.dbsize()]).toEqual(["OK", 0]);
   await fill(100);

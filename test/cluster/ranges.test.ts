@@ -127,7 +127,9 @@ test("all nodes are killed in the middle of a move: it goes on, counters are exa
   const keys = Array.from({ length: 8000 }, (_, i) => String(100_000 + i));
   const counts = new Map(keys.map((key) => [key, 0]));
   await cluster.untilWhole();
-  await (await redisClient()).mset(keys.flatMap((key) => [`n:${key}`, 0]));
+  const redis = await redisClient();
+  for (let from = 0; from < keys.length; from += 1000)
+    await redis.mset(keys.slice(from, from + 1000).flatMap((key) => [`n:${key}`, 0]));
   const layout = async () =>
     (await cluster.nodes[0]!.status())?.keyspaces.find(({ name }) => name === "n")?.layout;
 

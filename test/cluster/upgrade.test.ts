@@ -95,6 +95,7 @@ class Load {
 const logOf = (node: TestNode): string => readFileSync(`${node.directory}.log`, "utf8");
 const urlOf = (node: TestNode): string => `http://127.0.0.1:${node.ports.http}`;
 
+/** Polled: these commands follow a restart under load, and are refused until leaders are elected and replicas have caught up. */
 async function succeeds(node: TestNode, ...words: string[]): Promise<void> {
   const attempt = async (): Promise<string> => {
     const { run, out, err } = fakeProcess();
@@ -103,6 +104,7 @@ async function succeeds(node: TestNode, ...words: string[]): Promise<void> {
   await expect.poll(attempt, { interval: 500 }).toBe("ok");
 }
 
+/** Polled for the same reason, and because nodes commit to a new version a moment after the last one is upgraded. */
 async function answers(node: TestNode, command: Words, expected: RegExp): Promise<void> {
   await expect.poll(async () => String(await send(node, [command])), { interval: 200 }).toMatch(expected);
 }
@@ -209,7 +211,10 @@ soakTest("the release is upgraded node by node, and back until the last one", as
   await create(n3, "chained", "chain");
   await load.stop();
   await load.expectAllAt(n3);
-  await succeeds(n1, "verify");
+  await cluster.untilWhole();
+  const verify = fakeProcess();
+  const code = await verify.run("verify", "--url", urlOf(n1));
+  expect(code, `${verify.out()}${verify.err()}`).toBe(0);
   // A node that took the other version's data for damage would have healed itself, and hidden it.
   for (const node of cluster.nodes)
     expect(logOf(node)).not.toMatch(/storage failed|replicas differ|malformed/);

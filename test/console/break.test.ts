@@ -104,6 +104,7 @@ test("only administrators are let in, also while no node runs", async () => {
     ["ann", "write"],
   ]) {
     const user = { type: "user-put", name, password: PASSWORD, grants: [{ keyspace: "*", role }] };
+    // Polled: the tests before have killed nodes, and a new user reaches the others a moment later.
     await expect.poll(() => post("/v1/admin", user, as("root")), PATIENTLY).toBe(200);
   }
   const probe = { keyspace: "default" };

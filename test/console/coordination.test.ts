@@ -191,9 +191,8 @@ test("a transaction whose coordinator hangs is listed with its keys, and settlin
   await see("shop:tea write");
   await see("shop:price read");
   await expectAccessible();
-  // The node gives up after five seconds, which a stalled process can exceed.
-  do await Promise.all([page.waitForResponse("**/v1/admin"), act("Settle")]);
-  while (node.server.node.metrics().gauges["transactions_prepared"] !== 0);
+  await act("Settle");
+  await expect.poll(() => node.server.node.metrics().gauges["transactions_prepared"]).toBe(0);
   await see("This transaction holds no keys here");
   expect(await node.redis.call("INCR", "shop:tea")).toBe(1);
 });

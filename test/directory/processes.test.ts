@@ -68,6 +68,7 @@ test("a drain loses no visit, and no owner acts after its successor", async () =
 
   const victim = await start(SHORT_TTL_MS);
   const bringToVictim = async (): Promise<void> => {
+    // Polled: the victim's lease is short, so a busy machine can end it by itself.
     await expect.poll(() => rooms.move("a", victim.url).then(() => send(victim.url, "a"))).toBeGreaterThan(0);
   };
   const takenOver = async (): Promise<void> => {

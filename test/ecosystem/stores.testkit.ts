@@ -52,16 +52,10 @@ export async function redisStore(): Promise<Store> {
 }
 
 export async function kvorumStore(): Promise<Store> {
-  const cluster = await TestCluster.create(3);
   // One shard, as users have it by default. Most packages do not repeat a command that an election fails, and three nodes that share
   // two cores with a package as it loads can miss heartbeats for longer than the default election timeout.
-  for (const node of cluster.nodes)
-    node.args = [
-      ...node.args,
-      "--default-shards=1",
-      "--raft-election-timeout-min=1s",
-      "--raft-election-timeout-max=2s",
-    ];
+  const args = ["--raft-election-timeout-min=1s", "--raft-election-timeout-max=2s"];
+  const cluster = await TestCluster.create(3, { shards: 1, args });
   let leaderFirst: readonly TestNode[] = [];
   const balancers = await Promise.all(
     [0, 1].map((i) => startBalancer(() => leaderFirst[leaderFirst[i]!.isRunning ? i : 2]!.ports.resp)),

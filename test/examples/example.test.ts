@@ -13,7 +13,7 @@ import type { Books } from "../../examples/shop/books.ts";
 import { TestCluster, until } from "../cluster/cluster.testkit.ts";
 import { ask } from "./browser.testkit.ts";
 import { Typist } from "./typist.testkit.ts";
-import { lacks } from "../requirements.ts";
+import { lacksPostgres } from "../postgres/stores.testkit.ts";
 
 const SCRIPT = fileURLToPath(new URL("../../scripts/example.mjs", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "kvorum-example-"));
@@ -50,7 +50,7 @@ test("npm run example starts a cluster and the site, says where, and takes both 
   expect(run.output).toContain("stopped; the data stays");
 });
 
-test.skipIf(lacks("postgresql"))(
+test.skipIf(lacksPostgres())(
   "the shop's books balance after every kind of kill, and show a double charge",
   async () => {
     const postgres = await Postgres.create();

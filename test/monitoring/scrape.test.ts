@@ -97,9 +97,7 @@ async function expectRealSeries(expression: string, mentioned: readonly string[]
 }
 
 const run = (name: string, ...args: string[]): Promise<unknown> =>
-  new Promise((done) =>
-    servers[0]!.node.execute(commandCall(name, ...args), { timeout: WAIT_LIMIT_MS }, done),
-  );
+  new Promise((done) => servers[0]!.node.execute(commandCall(name, ...args), {}, done));
 
 describe.skipIf(lacks("prometheus", "promtool"))("in Prometheus", () => {
   beforeAll(async () => {
@@ -114,6 +112,7 @@ describe.skipIf(lacks("prometheus", "promtool"))("in Prometheus", () => {
     expect(configuration).not.toContain("10.0.0.");
     writeFileSync(join(folder, "prometheus.yml"), configuration);
     const [token, check, start] = commandsOf(setUp!.code);
+    // A node is ready a moment before the first administrator exists.
     await vi.waitUntil(async () => (await type(token!)) === 0, { timeout: WAIT_LIMIT_MS });
     expect(await type(check!)).toBe(0);
     const [program, ...args] = start!.split(" ");
@@ -121,6 +120,7 @@ describe.skipIf(lacks("prometheus", "promtool"))("in Prometheus", () => {
       cwd: folder,
       stdio: "ignore",
     });
+    // Queues are refused until both nodes have committed to their version.
     await vi.waitUntil(async () => !((await run("queue.add", "jobs", "x")) instanceof Failure), {
       timeout: WAIT_LIMIT_MS,
     });

@@ -8,8 +8,7 @@ import { lock as locks, queue } from "../../src/client/index.ts";
 import { deferred } from "../../src/client/queues/gathered.ts";
 import { Fences, Inbox, Outbox } from "../../src/postgres/index.ts";
 import { extent } from "../extent.ts";
-import { range, useStores } from "./stores.testkit.ts";
-import { lacks } from "../requirements.ts";
+import { lacksPostgres, range, useStores } from "./stores.testkit.ts";
 
 const page = readFileSync(new URL("../../docs/POSTGRES.md", import.meta.url), "utf8");
 const blocksOf = (language: string): string[] =>
@@ -38,7 +37,7 @@ test("every block of the manual stands in this file", () => {
   expect(blocksOf("ts").map((block) => here.includes(plain(block)))).toEqual(range(5).map(() => true));
 });
 
-describe.skipIf(lacks("postgresql"))("effects in PostgreSQL", () => {
+describe.skipIf(lacksPostgres())("effects in PostgreSQL", () => {
   const stores = useStores();
 
   async function given(settings?: string) {

@@ -6,8 +6,7 @@ import { deferred } from "../../src/client/queues/gathered.ts";
 import type { Destination } from "../../src/postgres/delivery.ts";
 import { Fences, Inbox, Outbox, type RelayOptions } from "../../src/postgres/index.ts";
 import { extent } from "../extent.ts";
-import { range, useStores } from "./stores.testkit.ts";
-import { lacks } from "../requirements.ts";
+import { lacksPostgres, range, useStores } from "./stores.testkit.ts";
 
 const NEVER = 86_400_000;
 
@@ -44,7 +43,7 @@ function stalling(pool: Pool, at: number) {
   return { pool: { query } as Pool, stalled: stalled.promise, resume: resumed.resolve };
 }
 
-describe.skipIf(lacks("postgresql"))("the outbox", () => {
+describe.skipIf(lacksPostgres())("the outbox", () => {
   const stores = useStores();
 
   async function given(settings?: string) {

@@ -1,10 +1,13 @@
 /** A real PostgreSQL and a real node for a file of tests; a schema and a queue of its own for each test. */
 import { Pool, type PoolClient } from "pg";
 import { afterAll, beforeAll, onTestFinished } from "vitest";
-import { Postgres } from "../../examples/shop/postgres.ts";
+import { findPostgres, Postgres } from "../../examples/shop/postgres.ts";
 import { connect, type Keyspaces, queue } from "../../src/client/index.ts";
 import { TestCluster } from "../cluster/cluster.testkit.ts";
+import { missing } from "../requirements.ts";
 import { WAIT_LIMIT_MS } from "../timeout.ts";
+
+export const lacksPostgres = (): boolean => missing("postgresql", findPostgres() === undefined);
 
 /** The queue forgets a completed job at once, so that its ids hide no duplicate. */
 const jobs = queue({ defaults: { keep: 0, backoff: 0, attempts: 1000 } });
@@ -35,6 +38,7 @@ export function useStores() {
       const db = await connect(url, {
         keyspaces,
         ensure: true,
+        // Some tests kill the node, and calls wait for its restart.
         timeout: WAIT_LIMIT_MS,
         openTimeout: WAIT_LIMIT_MS,
       });

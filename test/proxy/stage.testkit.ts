@@ -7,6 +7,7 @@ import { afterEach, beforeEach, expect } from "vitest";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { connect } from "../../src/client/index.ts";
 import { PASSWORD, served } from "../queues/served.testkit.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 
 export interface Echo {
   readonly name: string;
@@ -25,9 +26,9 @@ export const echo =
 
 export const isProbe = ({ headers }: IncomingMessage): boolean => headers["user-agent"] === "kvorum-probe";
 
-/** No timeout strikes on a slow machine, unless a test sets it again. */
-const PATIENT = ["wait", "connect-timeout", "timeout", "ttl", "stall-after", "keep-alive"]
-  .map((flag) => `--${flag} 170s`)
+/** Tests hold requests and leases open on purpose, so no timeout strikes unless a test sets it again. */
+const NO_TIMEOUTS = ["wait", "connect-timeout", "timeout", "ttl", "stall-after", "keep-alive"]
+  .map((flag) => `--${flag} ${2 * WAIT_LIMIT_MS}ms`)
   .join(" ");
 
 export function stage() {
@@ -72,7 +73,7 @@ export function stage() {
     const process = fakeProcess({
       env: { KVORUM_URL: node.addresses().http!, KVORUM_USER: "root", KVORUM_PASSWORD: PASSWORD },
     });
-    const line = `proxy rooms${tests} --key path:/rooms/:key --listen 0 --admin 0 ${PATIENT} ${flags}`;
+    const line = `proxy rooms${tests} --key path:/rooms/:key --listen 0 --admin 0 ${NO_TIMEOUTS} ${flags}`;
     return { ...process, exit: process.run(...line.trim().split(" ")) };
   }
 

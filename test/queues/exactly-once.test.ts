@@ -13,7 +13,7 @@ const asked = Number(process.env["EXACTLY_ONCE_JOBS"] ?? 0);
 const JOBS = asked || extent({ gate: 300, soak: 10_000 });
 const IS_LONG = asked > 0 || extent({ gate: false, soak: true });
 const WORKERS = IS_LONG ? 10 : 3;
-const BLOWS = Math.max(extent({ gate: 4, soak: 6 }), Math.ceil(JOBS / 1000));
+const BLOWS = Math.max(6, Math.ceil(JOBS / 1000));
 const GROUPS = 50;
 const LEASE_MS = 1500;
 /** A run of a size that was asked for may take any time. */

@@ -79,7 +79,7 @@ test("times, children and limits", async () => {
 
 test("one page finds the queues behind thousands of other keys", async () => {
   const operations = Array.from({ length: 3000 }, (_, i) => ({ op: "increment", key: `a${i}` }));
-  expect((await ask("POST /v1/transactions?timeout=25s", { operations })).status).toBe(200);
+  expect((await ask("POST /v1/transactions", { operations })).status).toBe(200);
   await ask("POST /v1/keyspaces/default/queues/z/jobs", { data: "" });
   expect(await ask("GET /v1/keyspaces/default/queues?limit=2")).toMatchObject({
     queues: [{ key: "z", waiting: 1 }],

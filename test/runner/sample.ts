@@ -58,12 +58,9 @@ export const SAMPLE: readonly string[] = [
   // Alone.
   "test/cluster/defaults.test.ts",
   // Real processes.
-  "src/client/socket/connect.test.ts",
-  "src/embedded/create-node.test.ts",
   "src/server/formats.test.ts",
   "src/server/http/guide.test.ts",
   "src/server/resp/clients.test.ts",
-  "src/server/start-server.test.ts",
   "src/storage/directory.test.ts",
   "test/differential/differential.test.ts",
   "test/chaos/raft.test.ts",

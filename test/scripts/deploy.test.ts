@@ -80,6 +80,7 @@ class Instance {
     });
   }
 
+  /** Polled: a node is ready before the first administrator exists, and before it has noticed which peers are there. */
   async expect(command: string, outcome: RegExp): Promise<void> {
     await expect.poll(() => this.exec(MAIN, ...command.split(" ")), { interval: 1000 }).toMatch(outcome);
   }
@@ -161,7 +162,9 @@ describe.skipIf(missing("Linux", process.platform !== "linux"))("the recipe for"
     await moved[0]!.expect("node restart kvorum-1 --timeout 0", /^4 .*needs kvorum-1 while .*kvorum-2/s);
     moved.push(pod(2, 2));
     await untilReady(moved);
-    await moved[0]!.expect("node restart --rolling", /^0 (ok {2}kvorum-\d restarted.*\n){3}/);
+    expect(await moved[0]!.exec(MAIN, "node", "restart", "--rolling")).toMatch(
+      /^0 (ok {2}kvorum-\d restarted.*\n){3}/,
+    );
     expect(moved.map(({ restarts }) => restarts)).not.toContain(0);
     await moved[2]!.expect("get greeting", /^0 "?hello/);
   });

@@ -10,7 +10,6 @@ import { defaultOptions } from "../../src/server/options.ts";
 import { memoryLog } from "../../src/server/resp/client.testkit.ts";
 import { type RunningServer, startServer } from "../../src/server/start-server.ts";
 import { type RunningRedis, startRedis } from "../differential/redis.testkit.ts";
-import { WAIT_LIMIT_MS } from "../timeout.ts";
 
 export const PASSWORD = "correct-horse-battery";
 export const FAR = 4_102_444_800_000;
@@ -99,11 +98,10 @@ export class Stage {
     this.kvorum = new Redis(`rediss://root:${PASSWORD}@${resp}`, {
       tls: { ca: material.ca },
       protocol: 2,
-      connectTimeout: WAIT_LIMIT_MS,
     });
     this.#server = await startRedis({ dir: this.#folder });
     this.url = `redis://${this.#server.address}`;
-    this.redis = new Redis(this.url, { protocol: 2, connectTimeout: WAIT_LIMIT_MS });
+    this.redis = new Redis(this.url, { protocol: 2 });
   }
 }
 

@@ -2,7 +2,6 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { WAIT_LIMIT_MS } from "../../../test/timeout.ts";
 import { createNode, type EmbeddedNode } from "../../embedded/create-node.ts";
 import { connect, type Database, list, set, sortedSet } from "../index.ts";
 
@@ -19,7 +18,7 @@ let db: Database<typeof keyspaces>;
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), "kvorum-across-"));
   node = await createNode({ dataDir: join(directory, "n1"), respPort: 0 });
-  db = await connect(`kvorum://${node.addresses.resp}`, { keyspaces, ensure: true, timeout: WAIT_LIMIT_MS });
+  db = await connect(`kvorum://${node.addresses.resp}`, { keyspaces, ensure: true });
 });
 
 afterAll(async () => {

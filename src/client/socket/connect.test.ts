@@ -145,6 +145,7 @@ describe("connecting", () => {
     const before = await db.hits.increment("again");
     const resp = Number(node.addresses.resp!.split(":")[1]);
     await node.close();
+    // It has to outlast the restart of the node.
     const meanwhile = db.hits.increment("again", 1, { timeout: 20_000 });
     node = await createNode({ dataDir: join(directory, "n1"), respPort: resp });
     expect(await meanwhile).toBe(before + 1);
@@ -153,6 +154,7 @@ describe("connecting", () => {
 
   test("what no frame can hold is refused, and the connection and what is on it stay", async () => {
     const db = await connect(`kvorum://${node.addresses.resp}`, SCHEMA);
+    // Encoding 52 MiB holds up this process, and with it both calls.
     const other = db.hits.increment("beside", 1, { timeout: WAIT_LIMIT_MS });
     const large = "x".repeat(52 * 1024 * 1024);
     const error = await errorOf(db.notes.set("large", large, { timeout: WAIT_LIMIT_MS }));

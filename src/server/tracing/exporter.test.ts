@@ -167,8 +167,6 @@ test("a node continues the traces of HTTP callers, and of typed clients once all
     const db = await connect(`kvorum://${server.addresses.resp}`, {
       keyspaces: { hits: counter({ shards: 1 }) },
       ensure: true,
-      timeout: WAIT_LIMIT_MS,
-      openTimeout: WAIT_LIMIT_MS,
       traceparent: () => `00-${SPAN.traceId}-${(takesTraces ? "a" : "b").repeat(16)}-01`,
     });
     await db.hits.get("secret").finally(() => db.close());

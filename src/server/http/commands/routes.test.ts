@@ -1,11 +1,10 @@
 import { expect, test } from "vitest";
-import { WAIT_LIMIT_MS } from "../../../../test/timeout.ts";
 import { as, PASSWORD, served } from "../../../../test/queues/served.testkit.ts";
 
 const { ask } = served();
 
 const run = (command: unknown, headers: object = as("root"), confirmed = false) =>
-  ask("POST /v1/commands?timeout=25s", { command, confirmed }, headers);
+  ask("POST /v1/commands", { command, confirmed }, headers);
 
 test("lines and words are run, and nothing is rounded", async () => {
   expect(await run('set "a b" "\\xff"')).toMatchObject({ reply: { status: "OK" }, cut: false });
@@ -71,9 +70,7 @@ test("a wait ends with its time, and leaves no client behind", async () => {
   expect(await ask("POST /v1/commands?timeout=50ms", { command: "BLPOP empty 0" })).toMatchObject({
     error: { code: "timeout" },
   });
-  await expect
-    .poll(async () => (await run("CLIENT LIST")).text.match(/name=http/g), { timeout: WAIT_LIMIT_MS })
-    .toHaveLength(1);
+  await expect.poll(async () => (await run("CLIENT LIST")).text.match(/name=http/g)).toHaveLength(1);
   await run("RPUSH empty x");
   expect(await run("LLEN empty")).toMatchObject({ reply: { integer: 1 } });
 });

@@ -186,7 +186,7 @@ test("what cannot be done is refused with its cause", async () => {
 
 test("a list of members may be longer than a call stack is deep", async () => {
   const members = Array.from({ length: 150_000 }, () => "m");
-  expect(await ask("POST /keyspaces/orders/sets/long/add?timeout=25s", { members })).toEqual({
+  expect(await ask("POST /keyspaces/orders/sets/long/add", { members })).toEqual({
     status: 200,
     added: 1,
   });

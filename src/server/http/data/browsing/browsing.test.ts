@@ -1,6 +1,5 @@
 import { beforeAll, describe, expect, test, vi } from "vitest";
 import { as, served } from "../../../../../test/queues/served.testkit.ts";
-import { WAIT_LIMIT_MS } from "../../../../../test/timeout.ts";
 import type { Reply } from "../../../../core/reply.ts";
 import { commandCall } from "../calls.ts";
 import { type JsonBytes, jsonOf } from "../inputs.ts";
@@ -20,10 +19,10 @@ interface Contents {
 }
 
 const run = (...words: Parameters<typeof commandCall>): Promise<Reply> =>
-  new Promise((done) => node().execute(commandCall(...words), { timeout: WAIT_LIMIT_MS }, done));
+  new Promise((done) => node().execute(commandCall(...words), {}, done));
 
 async function get<T>(path: string): Promise<T & { readonly cursor: string | null }> {
-  const { status, text } = await ask(`GET /v1/keyspaces/${path}${path.includes("?") ? "&" : "?"}timeout=25s`);
+  const { status, text } = await ask(`GET /v1/keyspaces/${path}`);
   expect(status === 200 || text).toBe(true);
   return JSON.parse(text) as T & { readonly cursor: string | null };
 }
@@ -38,7 +37,7 @@ const found = async (path: string): Promise<JsonBytes[]> =>
   (await pages<{ keys: { key: JsonBytes }[] }>(path)).flatMap(({ keys }) => keys.map(({ key }) => key));
 const contents = (key: string, keyspace = "default") => get<Contents>(`${keyspace}/keys/${key}/contents`);
 const edit = async (key: string, change: object, create?: object, keyspace = "default"): Promise<number> =>
-  (await ask(`POST /v1/keyspaces/${keyspace}/keys/${key}/edit?timeout=25s`, { change, create })).status;
+  (await ask(`POST /v1/keyspaces/${keyspace}/keys/${key}/edit`, { change, create })).status;
 const numbered = (count: number, name: (i: number) => string): string[] =>
   Array.from({ length: count }, (_, i) => name(i));
 
