@@ -22,12 +22,12 @@ for (const file of files) {
 /** Each worker loads the sources anew, so more of them than this gain nothing. */
 const cores = Math.min(8, availableParallelism());
 
-/** Tests with real sockets and timers spend much of their time waiting, so there is one worker more. */
+/** Tests with real sockets and timers spend much of their time waiting, so there is one worker more. The soak keeps its clusters busy. */
 const WORKERS: Readonly<Record<Kind, number>> = {
   unit: cores + 1,
   simulation: cores,
   alone: 1,
-  processes: cores + 1,
+  processes: extent({ gate: cores + 1, soak: cores }),
   release: cores,
 };
 

@@ -63,7 +63,9 @@ test("the sum stays and every transfer counts once, whatever is killed", OPTIONS
     db.transaction((tx) => Promise.all(ACCOUNTS.map((account) => tx.accounts.get(account))), THROUGH_OUTAGE);
   const killer = async (): Promise<void> => {
     while (kills < KILLS) {
-      await until(async () => begun >= (TRANSFERS * (kills + 1)) / (KILLS + 1), "more transfers");
+      // The limit is for a standstill: thousands of transfers can take longer than it on a busy machine.
+      for (let seen = begun; seen < (TRANSFERS * (kills + 1)) / (KILLS + 1); seen = begun)
+        await until(async () => begun > seen, "another transfer");
       const victims = kills % 4 === 1 ? cluster.nodes : [await cluster.busiestLeader()];
       kills++;
       await cluster.killAndRestart(victims);

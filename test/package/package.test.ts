@@ -180,6 +180,9 @@ test("the client is also a package of its own, which needs no other", async () =
   expect(readFileSync(join(client, "browser.js"), "utf8")).not.toMatch(/from "node:/);
 });
 
+/** From a git URL, npm installs all development packages and builds: seven minutes beside other tests. */
+const INSTALL = { timeout: 1_200_000 };
+
 const SOURCES = {
   "a file": pack,
   "a git URL": async () => `git+file://${ROOT.replace(/\/$/, "")}`,
@@ -187,6 +190,7 @@ const SOURCES = {
 
 test.each(extent<(keyof typeof SOURCES)[]>({ gate: [], soak: ["a file", "a git URL"] }))(
   "npm installs it from %s without a warning of its own, and npx runs a cluster",
+  INSTALL,
   async (kind) => {
     const source = await SOURCES[kind]();
     const { stderr } = await run("npm", "install", "--no-audit", "--no-fund", source);

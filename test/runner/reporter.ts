@@ -24,6 +24,12 @@ export interface Results {
 }
 
 export default class ResultsReporter implements Reporter {
+  /** Vitest shows why a test failed only at the end, which a long run that is interrupted never reaches. */
+  onTestCaseResult(test: TestCase): void {
+    const { state, errors = [] } = test.result();
+    if (state === "failed") console.error(`failed: ${test.name}: ${messageOf(errors)}`);
+  }
+
   onTestRunEnd(modules: readonly TestModule[], errors: readonly SerializedError[]): void {
     const results: Results = {
       files: modules.map(resultOf),

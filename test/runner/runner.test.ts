@@ -29,10 +29,10 @@ test("the sample has every kind but the unit tests, which all run", () => {
 describe("shares of the soak", () => {
   test("are about equally long, and more of them when the soak grows", () => {
     const seconds = Number;
-    expect(deal(["100", "200", "50"], seconds)).toEqual([["200", "100", "50"]]);
-    expect(deal(["100", "200", "50", "300", "40"], seconds)).toEqual([
-      ["300", "50"],
-      ["200", "100", "40"],
+    expect(deal(["60", "120", "30"], seconds)).toEqual([["120", "60", "30"]]);
+    expect(deal(["60", "120", "30", "180", "20"], seconds)).toEqual([
+      ["180", "30"],
+      ["120", "60", "20"],
     ]);
   });
 

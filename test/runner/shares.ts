@@ -4,7 +4,7 @@ import { importsOf, ROOT } from "./imports.ts";
 import { kindOf } from "./kinds.ts";
 
 /** Seconds of one worker, of which two run side by side. As the soak grows, there are more shares, not longer ones. */
-const SHARE_SECONDS = 360;
+const SHARE_SECONDS = 240;
 /** For files that are too short or too new to be recorded. */
 const DEFAULT_SECONDS = 3;
 
