@@ -3,7 +3,7 @@
  *
  *   npm test                      the gate: the checks, all unit tests, and a sample of each other kind
  *   npm test -- src/storage       with any argument for vitest: the checks, and all files that match
- *   npm test -- --ci              the checks, every file, and the commit's share of the soak; a missing program is a failure
+ *   npm test -- --ci              the checks, nearly every file, and the commit's share of the soak; a missing program is a failure
  *   npm run soak                  every file, each with all its cases; arguments go to vitest
  *   npm run soak -- --share 7     one share of it
  *   npm run soak -- --record      also writes down how long its files took, by which the shares are dealt
@@ -50,8 +50,10 @@ if (isSoak) {
   if (records) recordSeconds(files);
 } else {
   await checks();
-  await tests("tests", isCi || args.length > 0 ? {} : { TEST_GATE: "1" });
-  if (isCi) await soak(shareOfCommit());
+  if (isCi) {
+    await tests("tests", { TEST_CI: "1" });
+    await soak(shareOfCommit());
+  } else await tests("tests", args.length > 0 ? {} : { TEST_GATE: "1" });
 }
 
 writeFileSync(join(RESULTS, "last-run.json"), `${JSON.stringify(steps, null, 2)}\n`);

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { testFiles } from "./imports.ts";
 import { kindOf } from "./kinds.ts";
-import { SAMPLE } from "./sample.ts";
+import { IN_SHARES_ONLY, SAMPLE } from "./sample.ts";
 import { deal, growsInSoak, RECORDED_SECONDS, shareOf } from "./shares.ts";
 
 const FILES = testFiles();
@@ -27,6 +27,10 @@ test("the sample has every kind but the unit tests, which all run", () => {
 });
 
 describe("shares of the soak", () => {
+  test("have the files that CI leaves to them, and those are not in the gate", () => {
+    expect(IN_SHARES_ONLY.filter((file) => !growsInSoak(file) || SAMPLE.includes(file))).toEqual([]);
+  });
+
   test("are about equally long, and more of them when the soak grows", () => {
     const seconds = Number;
     expect(deal(["60", "120", "30"], seconds)).toEqual([["120", "60", "30"]]);

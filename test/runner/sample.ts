@@ -69,3 +69,23 @@ export const SAMPLE: readonly string[] = [
   "test/cluster/upgrade.test.ts",
   "test/console/cluster.test.ts",
 ];
+
+/** Set by scripts/test.mjs for CI's run of all files, before its share of the soak. */
+export const IS_CI = process.env["TEST_CI"] !== undefined;
+
+/** Slow even with their fewest cases: CI runs them only when its share of the soak has them. */
+export const IN_SHARES_ONLY: readonly string[] = [
+  "test/backup/bank.test.ts",
+  "test/chaos/paxos-active.test.ts",
+  "test/chaos/primary-chain.test.ts",
+  "test/client/transfers.test.ts",
+  "test/cluster/flips-running-log.test.ts",
+  "test/cluster/flips-running-store.test.ts",
+  "test/cluster/quarantine.test.ts",
+  "test/cluster/ranges.test.ts",
+  "test/console/coordination.test.ts",
+  "test/ecosystem/ecosystem.test.ts",
+  "test/etcd/faults.test.ts",
+  "test/ledger/damage.test.ts",
+  "test/queues/exactly-once.test.ts",
+];
