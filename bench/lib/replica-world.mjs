@@ -51,7 +51,7 @@ export function threeReplicas(sharedPulses, make) {
       },
       proposalTime: () => Math.floor(clock.wall()),
       maxValueBytes: () => 1 << 20,
-      isUpgraded: () => true,
+      clusterVersion: () => 5,
       sentry: () => ({
         admits: () => true,
         apply: (_index, batch, state) => state.start(batch),

@@ -72,7 +72,7 @@ function entry(calls) {
     const args = [words[3] ?? "", SCOPE, "", ...words].map((word) => Buffer.from(word));
     builder.add({ kind: "command", spec: findCommand(".script"), args });
   }
-  return builder.finish({ time: 1e12, seed: 5, maxValueBytes: 1 << 20, upgraded: true });
+  return builder.finish({ time: 1e12, seed: 5, maxValueBytes: 1 << 20, clusterVersion: 5 });
 }
 
 function apply(machine, bytes, afterPiece) {

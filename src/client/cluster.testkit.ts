@@ -8,6 +8,7 @@ import { binaryString } from "../core/bytes.ts";
 import type { ErrorCode } from "../core/errors.ts";
 import { groupId, nodeId, type GroupId, type NodeId } from "../core/ids.ts";
 import { Failure, type Reply } from "../core/reply.ts";
+import { PEER_VERSION } from "../core/world.ts";
 import { ShardMachine } from "../data/apply.ts";
 import type { Operation } from "../data/batch.ts";
 import { findCommand } from "../data/commands.ts";
@@ -103,7 +104,7 @@ class FakeShard {
   write(operation: ClientOperation, time: number): Reply {
     this.index++;
     const run = this.#machine.start({
-      upgraded: true,
+      clusterVersion: PEER_VERSION,
       time,
       seed: 1,
       maxValueBytes: 1 << 20,

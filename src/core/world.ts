@@ -187,8 +187,11 @@ export interface TransportHandlers {
   onSupplanted?(peer: NodeId): void;
 }
 
-/** Of the protocol between nodes. 2 brought groups that sleep, 3 keyspaces with a primary, 4 transactions over shards, locks and queues. */
-export const PEER_VERSION = 4;
+/**
+ * Of the protocol between nodes. 2 brought groups that sleep, 3 keyspaces with a primary, 4 transactions over shards, locks
+ * and queues. docs/UPGRADES.md lists what waits for 5.
+ */
+export const PEER_VERSION = 5;
 
 export interface PeerIdentity {
   /** 16 bytes in hex; nodes of different clusters never talk to each other. */

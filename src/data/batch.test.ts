@@ -7,7 +7,7 @@ import { bytes, call } from "./data.testkit.ts";
 import type { Envelope } from "./delivery.ts";
 import { tries } from "../../test/extent.ts";
 
-const HEADER = { time: 1_700_000_000_123, seed: 0xdead_beef, upgraded: true, maxValueBytes: 16_777_216 };
+const HEADER = { time: 1_700_000_000_123, seed: 0xdead_beef, clusterVersion: 5, maxValueBytes: 16_777_216 };
 
 const commandCall = fc
   .tuple(fc.constantFrom(...publicCommands), fc.array(fc.uint8Array({ maxLength: 200 }), { maxLength: 5 }))
@@ -128,7 +128,7 @@ describe("a malformed batch is refused", () => {
       copy[at] = byte;
       return copy;
     };
-    expect(() => decodeBatch(changed(0, 3))).toThrow("batch has format 3");
+    expect(() => decodeBatch(changed(0, 4))).toThrow("batch has format 4");
     expect(() => decodeBatch(changed(25, 127))).toThrow("command 127 is not known here");
     expect(() => decodeBatch(changed(25, 15))).toThrow("command 15 is not known here");
     expect(() => decodeBatch(changed(25, 32))).toThrow("get with 2 arguments");

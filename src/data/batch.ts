@@ -2,7 +2,7 @@
  * The payload of a log entry: what many clients asked a shard for in one turn.
  *
  * ```
- * format u8 = 1, or 2 if upgraded | time f64 (ms) | seed u32 | maxValueBytes f64 | count u32 | operation × count
+ * format u8 | time f64 (ms) | seed u32 | maxValueBytes f64 | count u32 | operation × count
  * operation    = id varint (16 and above) | arguments                            a command
  *              | 0 | watched | calls                                             a transaction
  *              | 1 | envelope | operation           not more than once (delivery.ts); the operation has no envelope of its own
@@ -20,8 +20,8 @@ import { decodeEnvelope, encodeEnvelope, type Envelope } from "./delivery.ts";
 import { admitsArguments } from "./arguments.ts";
 import { decodeStep, encodeStep, type Step } from "./transactions/steps.ts";
 
-const FORMAT = 1;
-const UPGRADED_FORMAT = 2;
+/** The cluster version that each format stands for, from format 1 on. */
+const FORMAT_VERSIONS: readonly number[] = [1, 4, 5];
 const TRANSACTION = 0;
 const ENVELOPE = 1;
 const STEP = 4;
@@ -32,7 +32,7 @@ const SEED_OFFSET = 9;
 const LIMIT_OFFSET = 13;
 const COUNT_OFFSET = 21;
 const HEADER_BYTES = 25;
-const HEADER = Uint8Array.of(FORMAT, ...Array.from({ length: HEADER_BYTES - 1 }, () => 0));
+const HEADER = new Uint8Array(HEADER_BYTES);
 
 /** What the proposer fixes for a whole batch. */
 export interface BatchHeader {
@@ -41,8 +41,11 @@ export interface BatchHeader {
   /** An integer below 2^32. */
   readonly seed: number;
   readonly maxValueBytes: number;
-  /** All nodes have committed to version 4 of their protocol. Until then, commands must write the very records that older nodes write. */
-  readonly upgraded?: boolean;
+  /**
+   * The version of the protocol between nodes that all members had committed to; 1 if absent. Commands must write and answer
+   * exactly what nodes of that version do, as those may apply the batch too.
+   */
+  readonly clusterVersion?: number;
 }
 
 /** All of a command that is written: who only sends one need not know what it does. */
@@ -124,10 +127,10 @@ export class BatchBuilder {
     this.#count++;
   }
 
-  finish({ time, seed, maxValueBytes, upgraded }: BatchHeader): Uint8Array {
+  finish({ time, seed, maxValueBytes, clusterVersion = 1 }: BatchHeader): Uint8Array {
     const bytes = this.#writer.finish();
     const view = new DataView(bytes.buffer, bytes.byteOffset, HEADER_BYTES);
-    if (upgraded === true) view.setUint8(0, UPGRADED_FORMAT);
+    view.setUint8(0, formatOf(clusterVersion));
     view.setFloat64(TIME_OFFSET, time);
     view.setUint32(SEED_OFFSET, seed);
     view.setFloat64(LIMIT_OFFSET, maxValueBytes);
@@ -177,19 +180,25 @@ export function writeCall(writer: ByteWriter, { spec, args }: NumberedCall): voi
 export function decodeBatch(bytes: Uint8Array, known: readonly Operation[] | null = null): Batch {
   const reader = new ByteReader(bytes);
   const format = reader.u8();
-  const upgraded = format === UPGRADED_FORMAT;
-  if (format !== FORMAT && !upgraded)
-    throw new CodecError(`batch has format ${format}, this version knows up to ${UPGRADED_FORMAT}`);
+  const clusterVersion = FORMAT_VERSIONS[format - 1];
+  if (clusterVersion === undefined)
+    throw new CodecError(`batch has format ${format}, this version knows up to ${FORMAT_VERSIONS.length}`);
   const time = wholeNumber(reader);
   const seed = reader.u32();
   const maxValueBytes = wholeNumber(reader);
   const count = reader.u32();
   if (known !== null && known.length === count)
-    return { time, seed, maxValueBytes, upgraded, operations: known };
+    return { time, seed, maxValueBytes, clusterVersion, operations: known };
   const operations: Operation[] = [];
   for (let left = count; left > 0; left--) operations.push(decodeOperation(reader));
   reader.end();
-  return { time, seed, maxValueBytes, upgraded, operations };
+  return { time, seed, maxValueBytes, clusterVersion, operations };
+}
+
+function formatOf(clusterVersion: number): number {
+  let format = FORMAT_VERSIONS.length;
+  while (format > 1 && FORMAT_VERSIONS[format - 1]! > clusterVersion) format--;
+  return format;
 }
 
 function wholeNumber(reader: ByteReader): number {

@@ -2,6 +2,7 @@
 import { binaryBytes, binaryString } from "../core/bytes.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../core/records.ts";
 import { Double, Failure, MapReply, NullArray, SetReply, Status, type Reply } from "../core/reply.ts";
+import { PEER_VERSION } from "../core/world.ts";
 import { ShardMachine, type ReadStep, type RunStep } from "./apply.ts";
 import { BatchBuilder, decodeBatch, type Operation } from "./batch.ts";
 import { findCommand } from "./commands.ts";
@@ -117,7 +118,7 @@ export class Shard {
   /** The proposer's clock. */
   time = 1_700_000_000_000;
   seed = 1;
-  upgraded = true;
+  clusterVersion = PEER_VERSION;
   maxValueBytes = 1 << 20;
   /** What commands announced. */
   readonly expiries: number[] = [];
@@ -216,7 +217,7 @@ export class Shard {
         time: this.time,
         seed: this.seed++,
         maxValueBytes: this.maxValueBytes,
-        upgraded: this.upgraded,
+        clusterVersion: this.clusterVersion,
       }),
     );
   }

@@ -31,12 +31,12 @@ test("a large hash keeps no order, also not when it is small again", () => {
 
 test("fields from before the end of an upgrade come first, in byte order, as on replicas that were upgraded later", () => {
   const shard = new Shard();
-  shard.upgraded = false;
+  shard.clusterVersion = 1;
   shard.run("hset", "h", "c", 1, "a", 2);
   shard.run("hincrby", "h", "b", 3);
   expect(shard.log.map(([format]) => format)).toEqual([1, 1]);
   expect(fields(shard, "h")).toEqual(["a", "b", "c"]);
-  shard.upgraded = true;
+  shard.clusterVersion = 4;
   shard.run("hset", "h", "1", 1, "0", 2);
   expect(fields(shard, "h")).toEqual(["a", "b", "c", "1", "0"]);
 });

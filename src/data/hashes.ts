@@ -50,7 +50,7 @@ export function storeField(
   records.put(space, field, value);
   const count = (hash === undefined ? 0 : elementCount(hash)) + added.length;
   storeCollection(records, context, key, hash, HASH, count, (header) =>
-    withFields(header, context.upgraded ? added : [], []),
+    withFields(header, context.clusterVersion >= 4 ? added : [], []),
   );
 }
 
@@ -77,7 +77,7 @@ function* setFields(
   });
   const count = (hash === undefined ? 0 : elementCount(hash)) + added.size;
   storeCollection(records, context, key, hash, HASH, count, (header) =>
-    withFields(header, context.upgraded ? [...added] : [], []),
+    withFields(header, context.clusterVersion >= 4 ? [...added] : [], []),
   );
   return added.size;
 }

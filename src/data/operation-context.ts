@@ -21,7 +21,7 @@ export class OperationContext implements ShardContext {
   early = 0;
   version = 0;
   maxValueBytes = 0;
-  upgraded = true;
+  clusterVersion = 1;
   scope: Scope | null = null;
   loaded: readonly LoadedRange[] = NOTHING_LOADED;
   readonly #random = new SeededRandom();
@@ -36,16 +36,16 @@ export class OperationContext implements ShardContext {
   }
 
   /** For the command at this position of the batch. */
-  begin({ seed, maxValueBytes, upgraded }: BatchHeader, position: number): void {
-    this.upgraded = upgraded === true;
+  begin({ seed, maxValueBytes, clusterVersion = 1 }: BatchHeader, position: number): void {
+    this.clusterVersion = clusterVersion;
     this.maxValueBytes = maxValueBytes;
     this.#open(this.shard.logTime, seed, position);
   }
 
   /** For a command of a transaction, whose time and number were fixed when it was first tried. */
-  beginUnder({ time, seed, maxValueBytes }: BatchHeader, version: number): void {
+  beginUnder({ time, seed, maxValueBytes, clusterVersion = 1 }: BatchHeader, version: number): void {
     // Older nodes know neither such transactions nor scripts.
-    this.upgraded = true;
+    this.clusterVersion = Math.max(clusterVersion, 4);
     this.maxValueBytes = maxValueBytes;
     this.#open(time, seed, version);
     this.time = time;

@@ -122,7 +122,7 @@ function classOf(key: string): number {
 export interface ShardContext extends CommandContext {
   readonly shard: ShardState;
   /** As in `BatchHeader`. */
-  readonly upgraded: boolean;
+  readonly clusterVersion: number;
   /** The keys that it may read without declaring them. Null unless the operation claims its whole shard. */
   readonly scope: Scope | null;
   /**

@@ -8,6 +8,7 @@ import { invariant } from "../core/assert.ts";
 import { ByteReader } from "../core/bytes.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../core/records.ts";
 import type { Reply } from "../core/reply.ts";
+import { PEER_VERSION } from "../core/world.ts";
 import { BatchRun } from "../data/apply.ts";
 import type { Operation } from "../data/batch.ts";
 import { elementSpace, expireAt, isCollection, readU64, withCollectionId } from "../data/header.ts";
@@ -82,7 +83,13 @@ export class Draft {
     const state = this.#state;
     // An absent key always has the same version.
     state.removals.fill(0);
-    const batch = { time: state.logTime, seed: 0, maxValueBytes, upgraded: true, operations: [operation] };
+    const batch = {
+      time: state.logTime,
+      seed: 0,
+      maxValueBytes,
+      clusterVersion: PEER_VERSION,
+      operations: [operation],
+    };
     const run = new BatchRun(this.#records, state, this.#context, batch, undefined, ignore);
     let step = run.next();
     while (step.type !== "done")

@@ -1,6 +1,7 @@
 /** What clients' answers are measured against: one unreplicated shard in memory, which runs the real commands. */
 import type { RecordWriter } from "../core/records.ts";
 import type { Reply } from "../core/reply.ts";
+import { PEER_VERSION } from "../core/world.ts";
 import { type RunStep, ShardMachine } from "../data/apply.ts";
 import type { CommandCall } from "../data/contract.ts";
 import { firstByteOf } from "../storage/state/record-index.ts";
@@ -42,7 +43,7 @@ export function runOn(
       time: 1,
       seed: 0,
       maxValueBytes: MAX_VALUE_BYTES,
-      upgraded: true,
+      clusterVersion: PEER_VERSION,
       operations,
     });
     return runAtOnce<Extract<RunStep, { type: "done" }>>(

@@ -1,5 +1,6 @@
 /** A shard with one log: its best copy, with all of that log applied, since any entry may have been acknowledged. */
 import type { Reply } from "../core/reply.ts";
+import { PEER_VERSION } from "../core/world.ts";
 import { type RunStep, ShardMachine } from "../data/apply.ts";
 import { decodeBatch, type Operation } from "../data/batch.ts";
 import { Directory } from "../data/directory/directory.ts";
@@ -66,7 +67,7 @@ export class OrderedShard implements Salvaged {
 
   async perform(operation: Operation): Promise<Reply> {
     const { maxValueBytes } = this.remains.keyspace.limits;
-    const batch = { time: 0, seed: 0, maxValueBytes, upgraded: true, operations: [operation] };
+    const batch = { time: 0, seed: 0, maxValueBytes, clusterVersion: PEER_VERSION, operations: [operation] };
     return (await this.#apply(() => this.#machine.start(batch)))[0]!;
   }
 

@@ -76,8 +76,8 @@ export interface ReplicaHost {
   /** The proposer's clock, in whole milliseconds. */
   proposalTime(): number;
   maxValueBytes(group: GroupId): number;
-  /** For `BatchHeader.upgraded`. */
-  isUpgraded(): boolean;
+  /** For `BatchHeader.clusterVersion`. */
+  clusterVersion(): number;
   sentry(group: GroupId): Sentry;
 }
 

@@ -3,7 +3,6 @@
  * their combinations come too (FoundationDB calls it buggify). None of them changes code: they are limits, timings and
  * manners of the world that a user could have as well.
  */
-import { PEER_VERSION } from "../core/world.ts";
 import { DEFAULT_PLACEMENT } from "../node/options.ts";
 import type { ClusterOptions } from "./simulated-cluster.ts";
 import type { SimulatedRandom } from "./simulated-random.ts";
@@ -95,8 +94,7 @@ export const KNOBS = {
   },
   "crowded-nodes": {
     meaning: "groups offer sleep in place of heartbeats, as where a node leads hundreds",
-    // Nodes tell their groups of a crowd only once all are upgraded.
-    turn: () => ({ raft: { mostAwake: 0 }, peerVersion: PEER_VERSION }),
+    turn: () => ({ raft: { mostAwake: 0 } }),
   },
   "no-lease": {
     meaning: "every linearizable read is confirmed by a round of heartbeats",

@@ -149,16 +149,11 @@ export function simulate(options: SimulationOptions): SimulationResult {
   const placement = options.placement ?? workload.placement;
   // The checker of watchers takes each key to have one shard for good.
   const prefixes = placement === undefined ? workload.watched : undefined;
-  const isNew =
-    (workload.conflicts ?? placement ?? options.migrate) !== undefined ||
-    promisesOf(options.replication).since === PEER_VERSION;
-  const upgraded = isNew && { peerVersion: PEER_VERSION };
   // Nobody uses the default keyspace: one shard of it costs least.
   const clusterOptions = {
     defaultShards: 1,
+    peerVersion: PEER_VERSION,
     ...world,
-
-    ...upgraded,
     ...(options.mesh && meshLayout(options.mesh)),
     ...options.cluster,
     seed,

@@ -51,9 +51,9 @@ describe("identity.json", () => {
   });
 
   test("a newer format names both versions, and is no damage", async () => {
-    const error = await refusal('{"format": 5, "whatever": true}');
+    const error = await refusal('{"format": 99, "whatever": true}');
     expect(error.kind).toBe("foreign");
-    expect(error.message).toContain("written by a newer Kvorum (format 5; this version knows 4)");
+    expect(error.message).toContain("written by a newer Kvorum (format 99; this version knows 5)");
   });
 
   test("whatever single bit of it changes: it is refused as damaged, or says the same", async () => {

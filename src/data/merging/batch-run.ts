@@ -13,7 +13,7 @@ export function* batchSteps(batch: Batch, work: Writing, observer?: BatchObserve
   const { operations, seed } = batch;
   work.now = batch.time;
   work.maxValueBytes = batch.maxValueBytes;
-  work.upgraded = batch.upgraded === true;
+  work.clusterVersion = batch.clusterVersion ?? 1;
   work.meta.observeReceived(batch.time);
   work.begin();
   const replies: Reply[] = [];
@@ -27,9 +27,8 @@ export function* batchSteps(batch: Batch, work: Writing, observer?: BatchObserve
     if (requests.length > 0) {
       yield* work.commit();
       // An entry of an earlier release has to be replayed with what it loaded then.
-      const asked: readonly RangeRequest[] = work.upgraded
-        ? requests
-        : requests.map(({ whole: _whole, ...range }) => range);
+      const asked: readonly RangeRequest[] =
+        work.clusterVersion >= 4 ? requests : requests.map(({ whole: _whole, ...range }) => range);
       work.loaded = (yield asked) ?? NOTHING;
       isCut = asked.some(({ whole, limit }, at) => whole === true && work.loaded[at]!.entries.length < limit);
     }

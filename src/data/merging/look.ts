@@ -206,7 +206,7 @@ export class Look {
 export class Writing extends Look {
   maxValueBytes = 0;
   /** See `BatchHeader`. */
-  upgraded = false;
+  clusterVersion = 1;
   #edits: Edit[] = [];
   #written: Dot[] = [];
   /** The counter of this replica's next dot. */

@@ -4,6 +4,7 @@ import { replicaId } from "../../core/ids.ts";
 import type { Conflicts } from "../../core/replications.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { LoadedRange } from "../../core/records.ts";
+import { PEER_VERSION } from "../../core/world.ts";
 import { BatchBuilder, decodeBatch } from "../batch.ts";
 import type { CommandCall } from "../contract.ts";
 import { call, MapRecords, type Plain, plain, type Word } from "../data.testkit.ts";
@@ -31,7 +32,7 @@ export class Replica {
   readonly #conflicts: Conflicts;
   /** How often the last run let others go on. */
   pauses = 0;
-  upgraded = true;
+  clusterVersion = PEER_VERSION;
   time = 1_700_000_000_000;
   seed = 1;
 
@@ -76,7 +77,7 @@ export class Replica {
       time: this.time,
       seed: this.seed++,
       maxValueBytes: 1 << 20,
-      upgraded: this.upgraded,
+      clusterVersion: this.clusterVersion,
     });
     return this.apply({ type: "command", payload });
   }

@@ -377,7 +377,7 @@ test.each([
   "resolving is refused if it would drop an unseen write of the same replica; upgraded: %s",
   (upgraded, kept) => {
     const [a] = two();
-    a.upgraded = upgraded;
+    a.clusterVersion = upgraded ? 4 : 1;
     a.run("SET", "cart", "milk");
     const [token] = a.read(call(".siblings", "cart")).reply as [Uint8Array];
     a.run("SET", "cart", "eggs");

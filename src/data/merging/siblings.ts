@@ -73,7 +73,7 @@ function resolve(work: Writing, args: Args): Reply {
   const own = work
     .cell(key, place.kind, place.part)
     ?.writes.find(({ dot }) => dot.replica === work.meta.clock.node);
-  if (work.upgraded && own !== undefined && !knows(seen, own.dot)) return WOULD_REPLACE_UNSEEN;
+  if (work.clusterVersion >= 4 && own !== undefined && !knows(seen, own.dot)) return WOULD_REPLACE_UNSEEN;
   work.changeCell(
     key,
     place.kind,

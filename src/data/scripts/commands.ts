@@ -162,7 +162,8 @@ function* runInScope(
   scope: Scope,
 ): Task<Reply> {
   const context = new OperationContext(outer.shard, (at) => outer.noteExpiry(at));
-  context.beginUnder({ time: outer.time, seed: 0, maxValueBytes: outer.maxValueBytes }, outer.version);
+  const { time, maxValueBytes, clusterVersion } = outer;
+  context.beginUnder({ time, seed: 0, maxValueBytes, clusterVersion }, outer.version);
   context.scope = scope;
   const requests = spec.ranges?.(records, args, context) ?? [];
   if (requests.length > 0) context.loaded = (yield { type: "load", requests })!;

@@ -53,8 +53,8 @@ export class Workspace implements RecordWriter {
 
   /** Must end in `commit` or `discard`. */
   constructor(records: RecordWriter, context: ShardContext, scope: Scope) {
-    const { shard, time, maxValueBytes } = context;
-    this.conditions = { time, maxValueBytes, seed: Math.floor(context.random() * 2 ** 31) };
+    const { shard, time, maxValueBytes, clusterVersion } = context;
+    this.conditions = { time, maxValueBytes, clusterVersion, seed: Math.floor(context.random() * 2 ** 31) };
     this.#records = records;
     this.#earlier = new EarlierRecords(records, shard.version);
     this.#trial = new TrialRecords(this.#earlier);

@@ -58,7 +58,9 @@ test("given an old member, then what is new is refused in its name, also when it
 test("given that all were upgraded, then it works with a node down and after restarts, and only new nodes join", () => {
   const { story, upgrade } = oldCluster();
   for (const name of ["n1", "n2", "n3"]) upgrade(name);
-  expect(["n1", "n2", "n3"].map((name) => formatOf(story, name))).toEqual([4, 4, 4]);
+  expect(["n1", "n2", "n3"].map((name) => formatOf(story, name))).toEqual(
+    Array.from({ length: 3 }, () => PEER_VERSION),
+  );
   story.host("n3").crash("process");
   restart(story, "n1", "n2");
   expect(story.do("n1", ACROSS)).toBe("OK");
@@ -68,7 +70,7 @@ test("given that all were upgraded, then it works with a node down and after res
   story.pass(3000);
   expect(joiner.node!.status().waiting?.reason).toContain("n4 runs an older version");
   upgrade("n4");
-  expect(formatOf(story, "n4")).toBe(4);
+  expect(formatOf(story, "n4")).toBe(PEER_VERSION);
   expect(story.do("n4", LOCK)).toEqual(expect.any(Number));
 });
 

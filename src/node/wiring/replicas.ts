@@ -95,7 +95,7 @@ export function replicaSetHost(running: Running): ReplicaSetHost {
     onDiverged: (replica, entries, applied) => onDiverged(running, replica, entries, applied),
     onForgotten: ({ group }, peer, index) => running.comparisons.tellForgotten(peer, group, index),
     proposalTime: steadyWallTime(clock),
-    isUpgraded: () => table().clusterVersion >= 4,
+    clusterVersion: () => table().clusterVersion,
     maxValueBytes: (group) => table().keyspaceOfGroup(group)?.limits.maxValueBytes ?? Number.MAX_SAFE_INTEGER,
     createApplier: (group, records) => createApplier(running, group, records),
   };

@@ -59,7 +59,7 @@ function alone(applied: (command: Uint8Array, known: readonly Operation[] | null
     onForgotten: () => undefined,
     proposalTime: () => 1e12,
     maxValueBytes: () => 1000,
-    isUpgraded: () => true,
+    clusterVersion: () => 5,
   };
   const records = { appliedIndex: 0, installing: false, begin: () => undefined, applied: () => undefined };
   const replica = new OrderedReplica(

@@ -29,7 +29,7 @@ export class ReplicaTimers extends MachineTimers<string> {
       if (timer === "election" && replica.isImpatient) host.elections.enter(replica);
       else {
         // A node that knows no sleep would hear nothing in place of a heartbeat.
-        const crowd = tellsOfCrowd(timer) && host.isUpgraded() ? host.crowd.size : 0;
+        const crowd = tellsOfCrowd(timer) && host.clusterVersion() >= 4 ? host.crowd.size : 0;
         replica.step({ type: "timer", timer, late: host.lateness(), crowd });
       }
     });

@@ -153,7 +153,7 @@ export class Writes {
       time: this.#host.proposalTime(),
       seed: Math.floor(this.#host.random.next() * 2 ** 32),
       maxValueBytes: this.#host.maxValueBytes(this.#replica.group),
-      upgraded: this.#host.isUpgraded(),
+      clusterVersion: this.#host.clusterVersion(),
     });
     // A barrier may have come since the batch was begun.
     if (this.frontEnd?.isOpen === false) this.onRefused(id, "not-leader", this.#replica.leader);

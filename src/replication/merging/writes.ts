@@ -110,7 +110,7 @@ export class Writes {
       time: this.#host.proposalTime(),
       seed: Math.floor(this.#host.random.next() * 2 ** 32),
       maxValueBytes: this.#host.maxValueBytes(this.#group),
-      upgraded: this.#host.isUpgraded(),
+      clusterVersion: this.#host.clusterVersion(),
     });
     this.#parts.propose(id, command, w);
   }

@@ -3,6 +3,7 @@ import type { Replication } from "../../core/replications.ts";
 import { hashSlot, shardOfSlot } from "../../placement/hash-slot.ts";
 import { groupId, nodeId, type GroupId, type NodeId } from "../../core/ids.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
+import { PEER_VERSION } from "../../core/world.ts";
 import { BatchBuilder } from "../../data/batch.ts";
 import type { CommandCall, WatchedKey } from "../../data/contract.ts";
 import { call, Shard } from "../../data/data.testkit.ts";
@@ -68,7 +69,7 @@ function transact(shard: Shard, calls: readonly CommandCall[], watched: readonly
   const builder = new BatchBuilder();
   builder.add({ kind: "transaction", calls, watched });
   const { time, seed, maxValueBytes } = shard;
-  return shard.apply(builder.finish({ time, seed, maxValueBytes, upgraded: true }))[0]!;
+  return shard.apply(builder.finish({ time, seed, maxValueBytes, clusterVersion: PEER_VERSION }))[0]!;
 }
 
 /** Of every reply: this node has no log. */
