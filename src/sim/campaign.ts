@@ -6,7 +6,7 @@ import type { Answer, Ordering, QuorumSpec, Replication } from "../core/replicat
 import type { Strike } from "./faults/schedule.ts";
 import type { FaultName } from "./faults/table.ts";
 import type { CrashMoment } from "./simulated-host.ts";
-import { type MixName, MIX_NAMES } from "./mixes.ts";
+import { type MixName, MIX_NAMES, mixOf } from "./mixes.ts";
 import { type SimulationOptions, type SimulationResult, trySimulation } from "./simulate.ts";
 import { SimulatedRandom } from "./simulated-random.ts";
 import { type WorkloadName, workloadsFor } from "./workloads/workloads.ts";
@@ -45,7 +45,8 @@ export function optionsOfSeed(seed: number, chosen: Chosen): SimulationOptions {
     replication: "raft" as const,
     shards: random.pick([1, 2, 8]),
   };
-  return { seed, ...drawn, ...(chosen.mesh && { nodes: NODES_OF_MESH[chosen.mesh] }), ...chosen };
+  const { duration = drawn.duration } = mixOf(chosen.mix ?? drawn.mix);
+  return { seed, ...drawn, duration, ...(chosen.mesh && { nodes: NODES_OF_MESH[chosen.mesh] }), ...chosen };
 }
 
 /** One machine loses its power at the n-th such moment, and comes back a little later. */

@@ -1,5 +1,5 @@
 /** Named mixes of faults: what strikes, how often, in what kind of world. */
-import { FAULT_NAMES, type FaultName, faultsOf } from "./faults/table.ts";
+import { type FaultName, faultsOf } from "./faults/table.ts";
 import type { ClusterOptions } from "./simulated-cluster.ts";
 
 interface Mix {
@@ -9,6 +9,10 @@ interface Mix {
   readonly interval: number;
   /** Whether knobs are turned (knobs.ts). */
   readonly knobs: boolean;
+  /** Of a mix whose faults last: the milliseconds that a history needs to show their effects. */
+  readonly duration?: number;
+  /** Clients pause so many times longer than usual, so that a long history costs no more than a short one. */
+  readonly slowdown?: number;
   /** What the world is like all the time. */
   readonly world?: Pick<ClusterOptions, "network" | "disk" | "limits">;
 }
@@ -88,10 +92,18 @@ export const MIXES = {
     knobs: false,
   },
   everything: {
-    meaning: "every fault of the table, and knobs turned",
-    faults: FAULT_NAMES,
+    meaning: "every fault that is over within seconds, and knobs turned",
+    faults: faultsOf("process", "disk", "network", "clock", "cluster"),
     interval: 1000,
     knobs: true,
+  },
+  "lasting-partitions": {
+    meaning: "broken links, one-way links, bridges and isolation that last for tens of seconds",
+    faults: faultsOf("lasting-partition"),
+    interval: 2000,
+    knobs: false,
+    duration: 40_000,
+    slowdown: 4,
   },
 } as const satisfies Record<string, Mix>;
 

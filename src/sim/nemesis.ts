@@ -35,6 +35,7 @@ export class Nemesis {
   readonly #network: NetworkFaultsInTime;
   readonly #membership: MembershipFaults;
   readonly #hurt = new Set<SimulatedHost>();
+  #lastingPartitions = 0;
   #lostDisks = 0;
   #lastDiskLoss = Number.NEGATIVE_INFINITY;
   /** A write or sync of theirs is to fail, and they have not been restarted since. */
@@ -232,6 +233,17 @@ export class Nemesis {
       case "flapping":
       case "slow":
       case "lossy":
+        note(this.#network.strike(strike, host.name, random));
+        return;
+      case "broken-link":
+      case "one-way-link":
+      case "lasting-bridge":
+      case "lasting-one-way":
+      case "lasting-isolation":
+        // More of them at once would mostly leave no majority, and then nothing is promised that could be checked.
+        if (this.#lastingPartitions >= Math.max(1, Math.ceil(hosts.length / 2) - 1)) return;
+        this.#lastingPartitions++;
+        scheduler.after(lasts, () => this.#lastingPartitions--);
         note(this.#network.strike(strike, host.name, random));
         return;
       case "clock-jump":

@@ -167,7 +167,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
   const migrator = others && new Migrator(cluster, KEYSPACE, [own, ...others]);
   const clients = new Clients(cluster, workload, {
     clients: options.clients,
-    pause: workload.pause,
+    pause: workload.pause * (mix.slowdown ?? 1),
     ack: options.callAck ?? null,
     onPlanned: (operation) => reshaper?.note(operation),
   });

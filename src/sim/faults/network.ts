@@ -13,7 +13,19 @@ import type { FaultName } from "./table.ts";
 
 type NetworkFault = Extract<
   FaultName,
-  "isolate" | "halves" | "one-way" | "bridge" | "ring" | "flapping" | "slow" | "lossy"
+  | "isolate"
+  | "halves"
+  | "one-way"
+  | "bridge"
+  | "ring"
+  | "flapping"
+  | "slow"
+  | "lossy"
+  | "broken-link"
+  | "one-way-link"
+  | "lasting-bridge"
+  | "lasting-one-way"
+  | "lasting-isolation"
 >;
 
 export class NetworkFaultsInTime {
@@ -43,6 +55,7 @@ export class NetworkFaultsInTime {
     const fault = strike.fault as NetworkFault;
     switch (fault) {
       case "isolate":
+      case "lasting-isolation":
         this.#cut(partitions.isolate(names, host), lasts);
         return host;
       case "halves": {
@@ -52,10 +65,21 @@ export class NetworkFaultsInTime {
         this.#cut(partitions.halves(one, other), lasts);
         return `${one.join(" ")} | ${other.join(" ")}`;
       }
+      case "broken-link":
+      case "one-way-link": {
+        const others = names.filter((name) => name !== host);
+        const other = others[Math.floor(amount * others.length)];
+        if (other === undefined) return `${host}, which is alone`;
+        const block = fault === "broken-link" ? partitions.halves : partitions.oneWay;
+        this.#cut(block([host], [other]), lasts);
+        return `${host} to ${other}`;
+      }
       case "one-way":
+      case "lasting-one-way":
         this.#cut(partitions.oneWay([host], names), lasts);
         return host;
       case "bridge":
+      case "lasting-bridge":
         this.#cut(partitions.bridge(names, host), lasts);
         return host;
       case "ring":

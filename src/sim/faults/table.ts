@@ -10,7 +10,8 @@ export interface Range {
   readonly to: number;
 }
 
-export type FaultArea = "process" | "disk" | "network" | "clock" | "cluster";
+/** A `lasting-partition` outlives every timeout and lease: the cluster has to serve in it, not just after it. */
+export type FaultArea = "process" | "disk" | "network" | "clock" | "cluster" | "lasting-partition";
 
 interface FaultRow {
   readonly area: FaultArea;
@@ -23,6 +24,7 @@ interface FaultRow {
 
 const NONE = { from: 0, to: 0, unit: "" };
 const SHORT: Range = { from: 0, to: 3000 };
+const LASTING: Range = { from: 15_000, to: 30_000 };
 const MOMENT: Range = { from: 0, to: 0 };
 
 export const FAULTS = {
@@ -193,6 +195,37 @@ export const FAULTS = {
     meaning: "frames are lost, repeated and overtaken, and connections break",
     lasts: SHORT,
     amount: { from: 0.01, to: 0.2, unit: "probability" },
+  },
+  // Partitions that last
+  "broken-link": {
+    area: "lasting-partition",
+    meaning: "two nodes do not hear each other, and both reach all others",
+    lasts: LASTING,
+    amount: { from: 0, to: 1, unit: "where the link leads" },
+  },
+  "one-way-link": {
+    area: "lasting-partition",
+    meaning: "one node is not heard by one other, but hears it",
+    lasts: LASTING,
+    amount: { from: 0, to: 1, unit: "where the link leads" },
+  },
+  "lasting-bridge": {
+    area: "lasting-partition",
+    meaning: "two parts hear each other only through one node, for long",
+    lasts: LASTING,
+    amount: NONE,
+  },
+  "lasting-one-way": {
+    area: "lasting-partition",
+    meaning: "one node is not heard, but hears, for long",
+    lasts: LASTING,
+    amount: NONE,
+  },
+  "lasting-isolation": {
+    area: "lasting-partition",
+    meaning: "one node hears nobody and nobody hears it, for long",
+    lasts: LASTING,
+    amount: NONE,
   },
   // Clocks
   "clock-jump": {
