@@ -143,6 +143,7 @@ export const bitFieldCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 192,
     name: "bitfield",
+    cost: { work: "arguments", written: "value", reply: "small" },
     syntax:
       "key [GET type offset] [OVERFLOW (WRAP|SAT|FAIL)] [SET type offset value] [INCRBY type offset increment]",
     doc: ["bitmap", "3.2.0", "Reads, writes and increments integers in a string, any number of them"],
@@ -160,6 +161,7 @@ export const bitFieldCommands: readonly CommandSpec[] = [
   readCommand({
     id: 193,
     name: "bitfield_ro",
+    cost: { work: "arguments", written: "nothing", reply: "small" },
     syntax: "key [GET type offset]",
     doc: ["bitmap", "6.0.0", "Reads integers in a string, any number of them"],
     arity: -2,

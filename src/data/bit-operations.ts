@@ -70,6 +70,7 @@ function* bitop(records: RecordWriter, args: Args, context: ShardContext): Work 
 export const bitopCommand: CommandSpec = writeCommand({
   id: 194,
   name: "bitop",
+  cost: { work: "operands", written: "value", reply: "small" },
   syntax: "(AND|OR|XOR|NOT) destination key [key ...]",
   doc: ["bitmap", "2.6.0", "Combines strings bit by bit, and stores the result"],
   arity: -4,

@@ -151,6 +151,7 @@ export const bitCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 56,
     name: "setbit",
+    cost: { work: "constant", written: "value", reply: "small" },
     syntax: "key offset bit",
     doc: ["bitmap", "2.2.0", "Writes one bit and answers what it was"],
     arity: 4,
@@ -163,6 +164,7 @@ export const bitCommands: readonly CommandSpec[] = [
   readCommand({
     id: 57,
     name: "getbit",
+    cost: { work: "constant", written: "nothing", reply: "small" },
     syntax: "key offset",
     doc: ["bitmap", "2.2.0", "Reads one bit"],
     arity: 3,
@@ -173,6 +175,7 @@ export const bitCommands: readonly CommandSpec[] = [
   readCommand({
     id: 58,
     name: "bitcount",
+    cost: { work: "linear", written: "nothing", reply: "small" },
     syntax: "key [start end [BYTE|BIT]]",
     doc: ["bitmap", "2.6.0", "Tells how many bits are 1"],
     arity: -2,
@@ -182,6 +185,7 @@ export const bitCommands: readonly CommandSpec[] = [
   readCommand({
     id: 59,
     name: "bitpos",
+    cost: { work: "linear", written: "nothing", reply: "small" },
     syntax: "key bit [start [end [BYTE|BIT]]]",
     doc: ["bitmap", "2.8.7", "Tells where the first 0 or 1 is"],
     arity: -3,

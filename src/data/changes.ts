@@ -20,6 +20,7 @@ const KINDS = ["set", "delete", "expire", "flush"] as const;
 export const changesCommand: CommandSpec = readCommand({
   id: 30,
   name: ".changes",
+  cost: { work: "page", written: "nothing", reply: "values" },
   arity: 3,
   keys: noKeys,
   cannotMerge: because("watching needs one order for all changes"),

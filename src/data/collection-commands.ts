@@ -3,6 +3,7 @@ import type { RecordReader, RecordWriter } from "../core/records.ts";
 import { Failure, type Reply } from "../core/reply.ts";
 import { countArg, failureOrNull } from "./arguments.ts";
 import type { Args, CommandTraits, ReadCommand, WriteCommand } from "./contract.ts";
+import type { Cost } from "./cost.ts";
 import { type CommandFacts, firstKey, readCommand, writeCommand } from "./define.ts";
 import type { ShardContext } from "./shard-state.ts";
 import { isWork, type Work } from "./work.ts";
@@ -13,6 +14,7 @@ interface Savable {
 
 export interface Definition<Collection, Parsed> extends CommandFacts {
   readonly arity: number;
+  readonly cost: Cost;
   readonly parse: (args: Args) => Parsed | Failure;
   readonly run: (collection: Collection, parsed: Parsed, context: ShardContext) => Reply | Work;
 }

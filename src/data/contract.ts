@@ -6,6 +6,7 @@
 import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../core/records.ts";
 import type { Failure, Reply } from "../core/reply.ts";
 import type { Blocking } from "./blocking.ts";
+import type { Cost } from "./cost.ts";
 import type { EventRule, KeyEventName } from "./key-events.ts";
 import type { Task, Work } from "./work.ts";
 import type { Plan } from "./transactions/plans.ts";
@@ -104,6 +105,8 @@ interface CommandBase extends CommandTraits {
   readonly id: number;
   /** As in Redis' COMMAND: counts the name; negative means "at least". */
   readonly arity: number;
+  /** How its work, its writes and its reply grow. The engine meters it, and refuses it, accordingly. */
+  readonly cost: Cost;
   /** Positions in `args` that hold keys. */
   keys(args: Args): readonly number[];
   /** Refuses malformed arguments before the command is ordered. Arity has been checked. */

@@ -94,6 +94,7 @@ export const copyCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 96,
     name: "copy",
+    cost: { work: "linear", written: "collection", reply: "small" },
     syntax: "source destination [DB index] [REPLACE]",
     doc: ["generic", "6.2.0", "Duplicates a value, with its expiry, under another key"],
     arity: -3,

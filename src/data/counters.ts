@@ -65,6 +65,7 @@ export const counterCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 72,
     name: "incr",
+    cost: { work: "constant", written: "arguments", reply: "small" },
     syntax: "key",
     doc: ["string", "1.0.0", "Adds 1 to a counter"],
     arity: 2,
@@ -75,6 +76,7 @@ export const counterCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 73,
     name: "decr",
+    cost: { work: "constant", written: "arguments", reply: "small" },
     syntax: "key",
     doc: ["string", "1.0.0", "Takes 1 from a counter"],
     arity: 2,
@@ -85,6 +87,7 @@ export const counterCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 74,
     name: "incrby",
+    cost: { work: "constant", written: "arguments", reply: "small" },
     syntax: "key amount",
     doc: ["string", "1.0.0", "Adds a whole number to a counter"],
     arity: 3,
@@ -96,6 +99,7 @@ export const counterCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 75,
     name: "decrby",
+    cost: { work: "constant", written: "arguments", reply: "small" },
     syntax: "key amount",
     doc: ["string", "1.0.0", "Takes a whole number from a counter"],
     arity: 3,
@@ -107,6 +111,7 @@ export const counterCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 76,
     name: "incrbyfloat",
+    cost: { work: "constant", written: "arguments", reply: "small" },
     syntax: "key amount",
     doc: ["string", "2.6.0", "Adds a decimal number to a counter"],
     arity: 3,

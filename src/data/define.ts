@@ -2,6 +2,7 @@
 import type { RangeRequest, RecordReader, RecordWriter } from "../core/records.ts";
 import type { Failure, Reply } from "../core/reply.ts";
 import type { Args, CommandTraits, ReadCommand, WriteCommand } from "./contract.ts";
+import type { Cost } from "./cost.ts";
 import { isDestructive, sparingProtectedKeys } from "./protected-keys.ts";
 import type { ShardContext } from "./shard-state.ts";
 import type { Work } from "./work.ts";
@@ -16,6 +17,7 @@ export interface CommandFacts extends Partial<CommandTraits> {
 interface Definition extends CommandFacts {
   /** Counts the name; negative means "at least". */
   readonly arity: number;
+  readonly cost: Cost;
   readonly keys: (args: Args) => readonly number[];
   readonly validate?: (args: Args) => Failure | null;
   readonly ranges?: (records: RecordReader, args: Args, context: ShardContext) => readonly RangeRequest[];
@@ -50,6 +52,7 @@ function complete(access: "read" | "write", given: ReadDefinition | WriteDefinit
     id: given.id,
     name: given.name,
     arity: given.arity,
+    cost: given.cost,
     keys: given.keys,
     validate: given.validate,
     ranges: given.ranges,

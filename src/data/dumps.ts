@@ -123,6 +123,7 @@ export const dumpCommands: readonly CommandSpec[] = [
   readCommand({
     id: 200,
     name: "dump",
+    cost: { work: "linear", written: "nothing", reply: "value" },
     syntax: "key",
     doc: ["generic", "2.6.0", "Serialises a value for RESTORE, here or in Redis"],
     arity: 2,
@@ -135,6 +136,7 @@ export const dumpCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 201,
     name: "restore",
+    cost: { work: "linear", written: "collection", reply: "small" },
     syntax: "key ttl payload [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]",
     doc: ["generic", "2.6.0", "Stores what DUMP answered, here or in Redis"],
     arity: -4,

@@ -46,6 +46,7 @@ function expireCommand(unit: ExpiryUnit, facts: CommandFacts): CommandSpec {
   const { name } = facts;
   return writeCommand({
     ...facts,
+    cost: { work: "constant", written: "value", reply: "small" },
     arity: -3,
     keys: firstKey,
     keyFlags: ["RW update"],
@@ -97,6 +98,7 @@ const NO_EXPIRY = -1;
 function ttlCommand({ seconds, absolute }: ExpiryUnit, facts: CommandFacts): CommandSpec {
   return readCommand({
     ...facts,
+    cost: { work: "constant", written: "nothing", reply: "small" },
     syntax: "key",
     arity: 2,
     keys: firstKey,
@@ -139,6 +141,7 @@ export const expiringCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 93,
     name: "persist",
+    cost: { work: "constant", written: "value", reply: "small" },
     syntax: "key",
     doc: ["generic", "2.2.0", "Keeps a key from expiring"],
     arity: 2,

@@ -152,6 +152,7 @@ export const freeingCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 21,
     name: ".expire",
+    cost: { work: "page", written: "arguments", reply: "small" },
     arity: 1,
     keys: noKeys,
     frees: true,
@@ -162,6 +163,7 @@ export const freeingCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 22,
     name: ".flush",
+    cost: { work: "page", written: "arguments", reply: "small" },
     arity: 1,
     keys: noKeys,
     frees: true,
@@ -171,6 +173,7 @@ export const freeingCommands: readonly CommandSpec[] = [
   readCommand({
     id: 20,
     name: ".next-expiry",
+    cost: { work: "constant", written: "nothing", reply: "small" },
     arity: 1,
     keys: noKeys,
     ranges: rangesOfNextExpiry,

@@ -68,6 +68,7 @@ export const hashCounterCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 140,
     name: "hincrby",
+    cost: { work: "constant", written: "arguments", reply: "small" },
     syntax: "key field amount",
     doc: ["hash", "2.0.0", "Adds a whole number to a field"],
     arity: 4,
@@ -79,6 +80,7 @@ export const hashCounterCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 141,
     name: "hincrbyfloat",
+    cost: { work: "constant", written: "arguments", reply: "small" },
     syntax: "key field amount",
     doc: ["hash", "2.6.0", "Adds a decimal number to a field"],
     arity: 4,

@@ -154,6 +154,7 @@ type Entries = Exclude<ReturnType<typeof wholeEntries>, Failure>;
 function wholeHash(reply: (entries: Entries) => Work, facts: CommandFacts): CommandSpec {
   return readCommand({
     ...facts,
+    cost: { work: "linear", written: "nothing", reply: "values" },
     syntax: "key",
     arity: 2,
     keys: firstKey,
@@ -179,6 +180,7 @@ export const hashCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 128,
     name: "hset",
+    cost: { work: "arguments", written: "arguments", reply: "small" },
     syntax: "key field value [field value ...]",
     doc: ["hash", "2.0.0", "Writes fields and counts the new ones"],
     arity: -4,
@@ -191,6 +193,7 @@ export const hashCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 130,
     name: "hmset",
+    cost: { work: "arguments", written: "arguments", reply: "small" },
     syntax: "key field value [field value ...]",
     doc: ["hash", "2.0.0", "Like HSET, but answers OK"],
     arity: -4,
@@ -203,6 +206,7 @@ export const hashCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 129,
     name: "hsetnx",
+    cost: { work: "constant", written: "arguments", reply: "small" },
     syntax: "key field value",
     doc: ["hash", "2.0.0", "Writes a field unless it is taken"],
     arity: 4,
@@ -215,6 +219,7 @@ export const hashCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 134,
     name: "hdel",
+    cost: { work: "arguments", written: "arguments", reply: "small" },
     syntax: "key field [field ...]",
     doc: ["hash", "2.0.0", "Removes fields and counts those that were there"],
     arity: -3,
@@ -227,6 +232,7 @@ export const hashCommands: readonly CommandSpec[] = [
   readCommand({
     id: 131,
     name: "hget",
+    cost: { work: "constant", written: "nothing", reply: "value" },
     syntax: "key field",
     doc: ["hash", "2.0.0", "Reads one field"],
     arity: 3,
@@ -236,6 +242,7 @@ export const hashCommands: readonly CommandSpec[] = [
   readCommand({
     id: 132,
     name: "hmget",
+    cost: { work: "arguments", written: "nothing", reply: "values" },
     syntax: "key field [field ...]",
     doc: ["hash", "2.0.0", "Reads several fields"],
     arity: -3,
@@ -245,6 +252,7 @@ export const hashCommands: readonly CommandSpec[] = [
   readCommand({
     id: 135,
     name: "hexists",
+    cost: { work: "constant", written: "nothing", reply: "small" },
     syntax: "key field",
     doc: ["hash", "2.0.0", "Tells whether a field is there"],
     arity: 3,
@@ -255,6 +263,7 @@ export const hashCommands: readonly CommandSpec[] = [
   readCommand({
     id: 137,
     name: "hstrlen",
+    cost: { work: "constant", written: "nothing", reply: "small" },
     syntax: "key field",
     doc: ["hash", "3.2.0", "Counts the bytes in a field"],
     arity: 3,
@@ -265,6 +274,7 @@ export const hashCommands: readonly CommandSpec[] = [
   readCommand({
     id: 136,
     name: "hlen",
+    cost: { work: "constant", written: "nothing", reply: "small" },
     syntax: "key",
     doc: ["hash", "2.0.0", "Counts the fields"],
     arity: 2,

@@ -74,6 +74,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 80,
     name: "del",
+    cost: { work: "arguments", written: "arguments", reply: "small" },
     syntax: "key [key ...]",
     doc: ["generic", "1.0.0", "Removes keys and counts those that were there"],
     arity: -2,
@@ -86,6 +87,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 81,
     name: "unlink",
+    cost: { work: "arguments", written: "arguments", reply: "small" },
     syntax: "key [key ...]",
     doc: ["generic", "4.0.0", "The same as DEL"],
     arity: -2,
@@ -98,6 +100,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
   readCommand({
     id: 82,
     name: "exists",
+    cost: { work: "arguments", written: "nothing", reply: "small" },
     syntax: "key [key ...]",
     doc: ["generic", "1.0.0", "Counts how many of the keys are there"],
     arity: -2,
@@ -109,6 +112,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
   readCommand({
     id: 83,
     name: "touch",
+    cost: { work: "arguments", written: "nothing", reply: "small" },
     syntax: "key [key ...]",
     doc: ["generic", "3.2.1", "The same as EXISTS: reads leave no trace"],
     arity: -2,
@@ -120,6 +124,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
   readCommand({
     id: 84,
     name: "type",
+    cost: { work: "constant", written: "nothing", reply: "small" },
     syntax: "key",
     doc: ["generic", "1.0.0", "Names the kind of value that a key holds"],
     arity: 2,
@@ -130,6 +135,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 94,
     name: "rename",
+    cost: { work: "constant", written: "value", reply: "small" },
     syntax: "key newkey",
     doc: ["generic", "1.0.0", "Moves a value to another key, replacing what is there"],
     arity: 3,
@@ -143,6 +149,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 95,
     name: "renamenx",
+    cost: { work: "constant", written: "value", reply: "small" },
     syntax: "key newkey",
     doc: ["generic", "1.0.0", "Moves a value to another key unless that is taken"],
     arity: 3,

@@ -153,6 +153,7 @@ export const lcsCommands: readonly CommandSpec[] = [
   readCommand({
     id: 48,
     name: "lcs",
+    cost: { work: "operands", written: "nothing", reply: "values" },
     syntax: "key1 key2 [LEN] [IDX] [MINMATCHLEN length] [WITHMATCHLEN]",
     doc: ["string", "7.0.0", "Compares two strings by their longest common subsequence"],
     arity: -3,

@@ -104,6 +104,7 @@ function isInteger(id: string): boolean {
 const weight = readCommand({
   id: 416,
   name: ".weight",
+  cost: { work: "page", written: "nothing", reply: "small" },
   arity: 2,
   keys: firstKey,
   peerVersion: 4,
@@ -126,6 +127,7 @@ export const objectCommands: readonly CommandSpec[] = [
   readCommand({
     id: 97,
     name: "object",
+    cost: { work: "page", written: "nothing", reply: "small" },
     syntax: "subcommand [key]",
     doc: ["generic", "2.2.3", "Describes how a value is stored"],
     arity: -2,

@@ -70,6 +70,7 @@ export const randomFieldCommands: readonly CommandSpec[] = [
   readCommand({
     id: 142,
     name: "hrandfield",
+    cost: { work: "linear", written: "nothing", reply: "values" },
     syntax: "key [count [WITHVALUES]]",
     doc: ["hash", "6.2.0", "Draws fields at random"],
     arity: -2,

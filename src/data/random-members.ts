@@ -90,6 +90,7 @@ export const randomMemberCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 182,
     name: "spop",
+    cost: { work: "linear", written: "arguments", reply: "values" },
     syntax: "key [count]",
     doc: ["set", "1.0.0", "Draws members at random and takes them out"],
     arity: -2,
@@ -105,6 +106,7 @@ export const randomMemberCommands: readonly CommandSpec[] = [
   readCommand({
     id: 183,
     name: "srandmember",
+    cost: { work: "linear", written: "nothing", reply: "values" },
     syntax: "key [count]",
     doc: ["set", "1.0.0", "Draws members at random and leaves them in"],
     arity: -2,

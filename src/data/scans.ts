@@ -81,6 +81,7 @@ function scan(_records: RecordReader, args: Args, context: ShardContext): Reply 
 function elementScan(type: CollectionType, facts: CommandFacts): CommandSpec {
   return readCommand({
     ...facts,
+    cost: { work: "page", written: "nothing", reply: "values" },
     arity: 5,
     keys: firstKey,
     forClients: true,
@@ -111,6 +112,7 @@ function elementScan(type: CollectionType, facts: CommandFacts): CommandSpec {
 const indexScan = (type: IndexedType, facts: CommandFacts): CommandSpec =>
   readCommand({
     ...facts,
+    cost: { work: "page", written: "nothing", reply: "values" },
     arity: 3,
     keys: noKeys,
     peerVersion: 4,
@@ -152,6 +154,7 @@ export const scanCommands: readonly CommandSpec[] = [
   readCommand({
     id: 17,
     name: ".scan",
+    cost: { work: "page", written: "nothing", reply: "values" },
     arity: 5,
     keys: noKeys,
     forClients: true,
@@ -168,6 +171,7 @@ export const scanCommands: readonly CommandSpec[] = [
   readCommand({
     id: 19,
     name: ".randomkey",
+    cost: { work: "page", written: "nothing", reply: "value" },
     arity: 1,
     keys: noKeys,
     ranges: rangesOfRandomKey,

@@ -152,6 +152,7 @@ function storing(key: Uint8Array, members: Args): Acts {
 function plainCommand(operation: Operation, facts: CommandFacts): CommandSpec {
   return readCommand({
     ...facts,
+    cost: { work: "operands", written: "nothing", reply: "values" },
     syntax: "key [key ...]",
     arity: -2,
     keys: allKeys,
@@ -166,6 +167,7 @@ function plainCommand(operation: Operation, facts: CommandFacts): CommandSpec {
 
 function storeCommand(operation: Operation, facts: CommandFacts): CommandSpec {
   return writeCommand({
+    cost: { work: "operands", written: "collection", reply: "small" },
     // The flags of SINTERSTORE, which are Redis', do not say that it overwrites.
     destroys: [true, false],
     ...facts,
@@ -232,6 +234,7 @@ export function parseSintercard(args: Args): CardinalityQuery | Failure {
 const sintercard = readCommand({
   id: 187,
   name: "sintercard",
+  cost: { work: "operands", written: "nothing", reply: "small" },
   syntax: "numkeys key [key ...] [LIMIT limit]",
   doc: ["set", "7.0.0", "Counts what is in all of the sets"],
   arity: -3,

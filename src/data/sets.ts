@@ -127,6 +127,7 @@ export const setCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 176,
     name: "sadd",
+    cost: { work: "arguments", written: "arguments", reply: "small" },
     syntax: "key member [member ...]",
     doc: ["set", "1.0.0", "Puts members in and counts the new ones"],
     arity: -3,
@@ -138,6 +139,7 @@ export const setCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 177,
     name: "srem",
+    cost: { work: "arguments", written: "arguments", reply: "small" },
     syntax: "key member [member ...]",
     doc: ["set", "1.0.0", "Takes members out and counts those that were there"],
     arity: -3,
@@ -150,6 +152,7 @@ export const setCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 184,
     name: "smove",
+    cost: { work: "constant", written: "arguments", reply: "small" },
     syntax: "source destination member",
     doc: ["set", "1.0.0", "Takes a member out of one set and puts it into another"],
     arity: 4,
@@ -163,6 +166,7 @@ export const setCommands: readonly CommandSpec[] = [
   readCommand({
     id: 178,
     name: "sismember",
+    cost: { work: "constant", written: "nothing", reply: "small" },
     syntax: "key member",
     doc: ["set", "1.0.0", "Tells whether a member is there"],
     arity: 3,
@@ -173,6 +177,7 @@ export const setCommands: readonly CommandSpec[] = [
   readCommand({
     id: 179,
     name: "smismember",
+    cost: { work: "arguments", written: "nothing", reply: "small" },
     syntax: "key member [member ...]",
     doc: ["set", "6.2.0", "Tells for each member whether it is there"],
     arity: -3,
@@ -182,6 +187,7 @@ export const setCommands: readonly CommandSpec[] = [
   readCommand({
     id: 181,
     name: "scard",
+    cost: { work: "constant", written: "nothing", reply: "small" },
     syntax: "key",
     doc: ["set", "1.0.0", "Counts the members"],
     arity: 2,
@@ -192,6 +198,7 @@ export const setCommands: readonly CommandSpec[] = [
   readCommand({
     id: 180,
     name: "smembers",
+    cost: { work: "linear", written: "nothing", reply: "values" },
     syntax: "key",
     doc: ["set", "1.0.0", "Reads a whole set"],
     arity: 2,

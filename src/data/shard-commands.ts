@@ -19,6 +19,7 @@ export const shardCommands: readonly CommandSpec[] = [
   readCommand({
     id: 16,
     name: ".version",
+    cost: { work: "constant", written: "nothing", reply: "small" },
     arity: 2,
     keys: firstKey,
     cannotMerge: because("WATCH needs one order for all changes"),
@@ -29,6 +30,7 @@ export const shardCommands: readonly CommandSpec[] = [
   readCommand({
     id: 29,
     name: ".entry",
+    cost: { work: "constant", written: "nothing", reply: "value" },
     arity: 2,
     keys: firstKey,
     forClients: true,
@@ -49,6 +51,7 @@ export const shardCommands: readonly CommandSpec[] = [
   readCommand({
     id: 18,
     name: ".dbsize",
+    cost: { work: "constant", written: "nothing", reply: "small" },
     arity: 1,
     keys: noKeys,
     forClients: true,
@@ -66,6 +69,7 @@ export const shardCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 25,
     name: ".session-open",
+    cost: { work: "page", written: "arguments", reply: "small" },
     arity: 1,
     keys: noKeys,
     cannotMerge: CANNOT_MERGE.sessions,
@@ -80,6 +84,7 @@ export const shardCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 26,
     name: ".session-close",
+    cost: { work: "constant", written: "arguments", reply: "small" },
     arity: 2,
     keys: noKeys,
     cannotMerge: CANNOT_MERGE.sessions,

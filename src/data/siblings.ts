@@ -29,6 +29,7 @@ export const siblingCommands: readonly CommandSpec[] = [
   readCommand({
     id: 512,
     name: ".siblings",
+    cost: { work: "constant", written: "nothing", reply: "value" },
     arity: -2,
     keys: firstKey,
     forClients: true,
@@ -38,6 +39,7 @@ export const siblingCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 513,
     name: ".resolve",
+    cost: { work: "constant", written: "arguments", reply: "small" },
     arity: -4,
     keys: firstKey,
     forClients: true,

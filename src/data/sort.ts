@@ -173,6 +173,7 @@ export const sortCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 198,
     name: "sort",
+    cost: { work: "operands", written: "collection", reply: "values" },
     syntax: `${SYNTAX} [STORE destination]`,
     doc: [
       "generic",
@@ -193,6 +194,7 @@ export const sortCommands: readonly CommandSpec[] = [
   readCommand({
     id: 199,
     name: "sort_ro",
+    cost: { work: "operands", written: "nothing", reply: "values" },
     syntax: SYNTAX,
     doc: ["generic", "7.0.0", "Sorts the elements of a list, set or sorted set"],
     arity: -2,

@@ -106,6 +106,7 @@ export const stringPartCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 43,
     name: "append",
+    cost: { work: "constant", written: "value", reply: "small" },
     syntax: "key value",
     doc: ["string", "2.0.0", "Extends a string at its end"],
     arity: 3,
@@ -118,6 +119,7 @@ export const stringPartCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 47,
     name: "setrange",
+    cost: { work: "constant", written: "value", reply: "small" },
     syntax: "key offset value",
     doc: ["string", "2.2.0", "Writes bytes at an offset, padding with zeros up to it"],
     arity: 4,
@@ -131,6 +133,7 @@ export const stringPartCommands: readonly CommandSpec[] = [
   readCommand({
     id: 45,
     name: "getrange",
+    cost: { work: "constant", written: "nothing", reply: "value" },
     syntax: "key start end",
     doc: ["string", "2.4.0", "Reads the bytes between two offsets, both included"],
     arity: 4,
@@ -141,6 +144,7 @@ export const stringPartCommands: readonly CommandSpec[] = [
   readCommand({
     id: 46,
     name: "substr",
+    cost: { work: "constant", written: "nothing", reply: "value" },
     syntax: "key start end",
     doc: ["string", "1.0.0", "An older name of GETRANGE"],
     arity: 4,

@@ -130,6 +130,7 @@ function setExpiring(unit: ExpiryUnit, facts: CommandFacts): CommandSpec {
   const { name } = facts;
   return writeCommand({
     ...facts,
+    cost: { work: "constant", written: "arguments", reply: "small" },
     arity: 4,
     keys: firstKey,
     keyFlags: ["OW update"],
@@ -234,6 +235,7 @@ export const stringCommands: readonly CommandSpec[] = [
   readCommand({
     id: 32,
     name: "get",
+    cost: { work: "constant", written: "nothing", reply: "value" },
     syntax: "key",
     doc: ["string", "1.0.0", "Reads a string"],
     arity: 2,
@@ -243,6 +245,7 @@ export const stringCommands: readonly CommandSpec[] = [
   readCommand({
     id: 44,
     name: "strlen",
+    cost: { work: "constant", written: "nothing", reply: "small" },
     syntax: "key",
     doc: ["string", "2.2.0", "Counts the bytes of a string"],
     arity: 2,
@@ -253,6 +256,7 @@ export const stringCommands: readonly CommandSpec[] = [
   readCommand({
     id: 40,
     name: "mget",
+    cost: { work: "arguments", written: "nothing", reply: "values" },
     syntax: "key [key ...]",
     doc: ["string", "1.0.0", "Reads several strings"],
     arity: -2,
@@ -263,6 +267,7 @@ export const stringCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 33,
     name: "set",
+    cost: { work: "constant", written: "arguments", reply: "small" },
     syntax: "key value [NX|XX] [GET] [EX seconds|PX ms|EXAT unix-seconds|PXAT unix-ms|KEEPTTL]",
     doc: ["string", "1.0.0", "Writes a string, replacing whatever the key held"],
     arity: -3,
@@ -277,6 +282,7 @@ export const stringCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 34,
     name: "setnx",
+    cost: { work: "constant", written: "arguments", reply: "small" },
     syntax: "key value",
     doc: ["string", "1.0.0", "Writes a string unless the key is taken"],
     arity: 3,
@@ -301,6 +307,7 @@ export const stringCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 37,
     name: "getset",
+    cost: { work: "constant", written: "arguments", reply: "value" },
     syntax: "key value",
     doc: ["string", "1.0.0", "Swaps a string for another and answers the old one"],
     arity: 3,
@@ -312,6 +319,7 @@ export const stringCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 38,
     name: "getdel",
+    cost: { work: "constant", written: "arguments", reply: "value" },
     syntax: "key",
     doc: ["string", "6.2.0", "Reads a string and removes it"],
     arity: 2,
@@ -324,6 +332,7 @@ export const stringCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 39,
     name: "getex",
+    cost: { work: "constant", written: "value", reply: "value" },
     syntax: "key [EX seconds|PX ms|EXAT unix-seconds|PXAT unix-ms|PERSIST]",
     doc: ["string", "6.2.0", "Reads a string and changes how long it lives"],
     arity: -2,
@@ -336,6 +345,7 @@ export const stringCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 41,
     name: "mset",
+    cost: { work: "arguments", written: "arguments", reply: "small" },
     syntax: "key value [key value ...]",
     doc: ["string", "1.0.1", "Writes several strings, all or none"],
     arity: -3,
@@ -349,6 +359,7 @@ export const stringCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 42,
     name: "msetnx",
+    cost: { work: "arguments", written: "arguments", reply: "small" },
     syntax: "key value [key value ...]",
     doc: ["string", "1.0.1", "Writes several strings unless one of the keys is taken"],
     arity: -3,

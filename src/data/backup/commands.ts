@@ -105,6 +105,7 @@ export const backupCommands: readonly CommandSpec[] = [
   readCommand({
     id: 720,
     name: ".position",
+    cost: { work: "constant", written: "nothing", reply: "small" },
     arity: 1,
     keys: noKeys,
     peerVersion: BACKUP_VERSION,
@@ -114,6 +115,7 @@ export const backupCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 721,
     name: ".restore",
+    cost: { work: "page", written: "arguments", reply: "small" },
     arity: -3,
     keys: (args) => everyOtherKey(args).slice(1),
     event: "g restore",
@@ -125,6 +127,7 @@ export const backupCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 722,
     name: ".restore-tidy",
+    cost: { work: "page", written: "arguments", reply: "small" },
     arity: 1,
     keys: noKeys,
     frees: true,
@@ -142,6 +145,7 @@ export const backupCommands: readonly CommandSpec[] = [
   readCommand({
     id: 723,
     name: ".header",
+    cost: { work: "constant", written: "nothing", reply: "value" },
     arity: 2,
     keys: firstKey,
     peerVersion: BACKUP_VERSION,

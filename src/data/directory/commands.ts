@@ -62,6 +62,7 @@ function common<Request>({ summary, parse, ...facts }: Definition<Request>) {
 const write = <Request>(definition: Definition<Request>): CommandSpec =>
   writeCommand({
     ...common(definition),
+    cost: { work: "page", written: "arguments", reply: "values" },
     // Any of them may hand out tokens.
     lasting: true,
     event: "g directory",
@@ -80,6 +81,7 @@ const write = <Request>(definition: Definition<Request>): CommandSpec =>
 const read = <Request>(definition: Definition<Request> & { readonly overview?: true }): CommandSpec =>
   readCommand({
     ...common(definition),
+    cost: { work: "page", written: "nothing", reply: "values" },
     run: (records: RecordReader, args, context) =>
       orFailure(() => {
         const now = definition.overview ? Math.floor(context.clock) : context.time;

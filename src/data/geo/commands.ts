@@ -41,6 +41,7 @@ const distanceReply = (length: number): Reply => binaryBytes(fixedText(length, 4
 const describing = (describe: (point: Point) => Reply, missing: Reply, facts: CommandFacts): CommandSpec =>
   sortedSetRead({
     ...facts,
+    cost: { work: "arguments", written: "nothing", reply: "small" },
     syntax: "key [member [member ...]]",
     arity: -2,
     parse: afterKey,
@@ -90,6 +91,7 @@ function destinationOf({ centreWords }: Form, args: Args): number | null {
 const reading = (form: Form): CommandSpec =>
   readCommand({
     ...form,
+    cost: { work: "linear", written: "nothing", reply: "values" },
     keys: firstKey,
     peerVersion: 4,
     run: (records, args, context) => runSearch(form, records, args, context),
@@ -99,6 +101,7 @@ function writing(form: Form): CommandSpec {
   const source = form.centreWords === 0 ? 1 : 0;
   return writeCommand({
     ...form,
+    cost: { work: "linear", written: "collection", reply: "values" },
     keys(args) {
       const second = source === 1 ? source : destinationOf(form, args);
       return second === null ? [0] : [0, second];
@@ -189,6 +192,7 @@ export const geoCommands: readonly CommandSpec[] = [
   sortedSetWrite({
     id: 336,
     name: "geoadd",
+    cost: { work: "arguments", written: "arguments", reply: "small" },
     syntax: "key [NX|XX] [CH] longitude latitude member [longitude latitude member ...]",
     doc: ["geo", "3.2.0", "Gives members their places and counts the new ones"],
     arity: -5,
@@ -210,6 +214,7 @@ export const geoCommands: readonly CommandSpec[] = [
   sortedSetRead({
     id: 339,
     name: "geodist",
+    cost: { work: "constant", written: "nothing", reply: "small" },
     syntax: "key member1 member2 [M|KM|FT|MI]",
     doc: ["geo", "3.2.0", "Tells how far apart two members are"],
     arity: -4,
@@ -229,6 +234,7 @@ export const geoCommands: readonly CommandSpec[] = [
   readCommand({
     id: 346,
     name: ".geosearch",
+    cost: { work: "linear", written: "nothing", reply: "values" },
     arity: -3,
     keys: firstKey,
     peerVersion: 4,

@@ -81,6 +81,7 @@ export const hyperLogLogCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 195,
     name: "pfadd",
+    cost: { work: "arguments", written: "arguments", reply: "small" },
     syntax: "key [element [element ...]]",
     doc: ["hyperloglog", "2.8.9", "Counts elements in a sketch of at most 12 KiB"],
     arity: -2,
@@ -94,6 +95,7 @@ export const hyperLogLogCommands: readonly CommandSpec[] = [
   readCommand({
     id: 196,
     name: "pfcount",
+    cost: { work: "operands", written: "nothing", reply: "small" },
     syntax: "key [key ...]",
     doc: ["hyperloglog", "2.8.9", "Estimates how many distinct elements the sketches have seen"],
     arity: -2,
@@ -106,6 +108,7 @@ export const hyperLogLogCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 197,
     name: "pfmerge",
+    cost: { work: "arguments", written: "value", reply: "small" },
     syntax: "destination [source [source ...]]",
     doc: ["hyperloglog", "2.8.9", "Adds to a sketch all that others have seen"],
     arity: -2,

@@ -44,6 +44,7 @@ function ledgerRead<Request>(
 ): CommandSpec {
   return readCommand({
     ...common(definition),
+    cost: { work: "page", written: "nothing", reply: "values" },
     *run(records, args, context): Work {
       const key = keyArg(args, 0);
       try {
@@ -68,6 +69,7 @@ function ledgerWrite<Request>(
 ): CommandSpec {
   return writeCommand({
     ...common(definition),
+    cost: { work: "page", written: "arguments", reply: "small" },
     lasting: true,
     run: (records, args, context) =>
       orFailure(() => run(records, context, keyArg(args, 0), parsed(definition.parse, args))),

@@ -30,6 +30,7 @@ function pushCommand(end: End, verb: "push" | "pushx"): CommandSpec {
   return listWrite({
     id: ENDS[end][verb],
     name: letter + verb,
+    cost: { work: "arguments", written: "arguments", reply: "small" },
     syntax: "key element [element ...]",
     doc: [
       "list",
@@ -54,6 +55,7 @@ function popCommand(end: End): CommandSpec {
   return listWrite({
     id,
     name,
+    cost: { work: "linear", written: "arguments", reply: "values" },
     syntax: "key [count]",
     doc: ["list", "1.0.0", `Takes elements from the ${called}`],
     arity: -2,
@@ -116,6 +118,7 @@ const moveCommand = (arity: number, facts: CommandFacts): CommandSpec =>
   writeCommand({
     ...facts,
     ...OF_LISTS,
+    cost: { work: "constant", written: "value", reply: "value" },
     arity,
     keys: firstTwoKeys,
     keyFlags: ["RW access delete", "RW insert"],

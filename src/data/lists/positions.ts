@@ -64,6 +64,7 @@ export const positionCommands: readonly CommandSpec[] = [
   listRead({
     id: 232,
     name: "llen",
+    cost: { work: "constant", written: "nothing", reply: "small" },
     syntax: "key",
     doc: ["list", "1.0.0", "Counts the elements"],
     arity: 2,
@@ -74,6 +75,7 @@ export const positionCommands: readonly CommandSpec[] = [
   listRead({
     id: 233,
     name: "lrange",
+    cost: { work: "linear", written: "nothing", reply: "values" },
     syntax: "key start stop",
     doc: ["list", "1.0.0", "Lists the elements from one index to another"],
     arity: 4,
@@ -83,6 +85,7 @@ export const positionCommands: readonly CommandSpec[] = [
   listRead({
     id: 234,
     name: "lindex",
+    cost: { work: "constant", written: "nothing", reply: "value" },
     syntax: "key index",
     doc: ["list", "1.0.0", "Reads the element at an index"],
     arity: 3,
@@ -95,6 +98,7 @@ export const positionCommands: readonly CommandSpec[] = [
   listRead({
     id: 235,
     name: "lpos",
+    cost: { work: "linear", written: "nothing", reply: "values" },
     syntax: "key element [RANK rank] [COUNT matches] [MAXLEN length]",
     doc: ["list", "6.0.6", "Finds the indexes at which an element stands"],
     arity: -3,
@@ -109,6 +113,7 @@ export const positionCommands: readonly CommandSpec[] = [
   listWrite({
     id: 236,
     name: "lset",
+    cost: { work: "constant", written: "arguments", reply: "small" },
     syntax: "key index element",
     doc: ["list", "1.0.0", "Replaces the element at an index"],
     arity: 4,
@@ -126,6 +131,7 @@ export const positionCommands: readonly CommandSpec[] = [
   listWrite({
     id: 237,
     name: "linsert",
+    cost: { work: "linear", written: "arguments", reply: "small" },
     syntax: "key (BEFORE|AFTER) pivot element",
     doc: ["list", "2.2.0", "Adds an element next to the first that equals the pivot"],
     arity: 5,
@@ -146,6 +152,7 @@ export const positionCommands: readonly CommandSpec[] = [
   listWrite({
     id: 238,
     name: "lrem",
+    cost: { work: "linear", written: "collection", reply: "small" },
     syntax: "key count element",
     doc: ["list", "1.0.0", "Removes so many equal elements: from the tail if negative, all if 0"],
     arity: 4,
@@ -166,6 +173,7 @@ export const positionCommands: readonly CommandSpec[] = [
   listWrite({
     id: 239,
     name: "ltrim",
+    cost: { work: "linear", written: "arguments", reply: "small" },
     syntax: "key start stop",
     doc: ["list", "1.0.0", "Keeps only the elements from one index to another"],
     arity: 4,

@@ -150,10 +150,14 @@ function described<Parsed, Records extends RecordReader>(
 }
 
 const lockRead = <Parsed>(definition: LockDefinition<Parsed>): ReadCommand =>
-  readCommand(described(definition, (_lock, run) => run()));
+  readCommand({
+    cost: { work: "page", written: "nothing", reply: "value" },
+    ...described(definition, (_lock, run) => run()),
+  });
 
 const lockWrite = <Parsed>(definition: LockDefinition<Parsed>): CommandSpec =>
   writeCommand({
+    cost: { work: "page", written: "arguments", reply: "value" },
     // Any of them may grant the lock to the next in line.
     lasting: true,
     event: "g lock",

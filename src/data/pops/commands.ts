@@ -20,6 +20,8 @@ import { notYetOf, type TurnReply } from "./turns.ts";
 /** Each attempt writes a place at every key. */
 const MOST_KEYS = 1000;
 
+const MOVES: ReadonlySet<string> = new Set(["blmove", "brpoplpush"]);
+
 const NO_TIMEOUT = new Failure("ERR timeout is not a float or out of range");
 const NEGATIVE_TIMEOUT = new Failure("ERR timeout is negative");
 const TOO_MANY_KEYS = new Failure(`ERR a command can wait for at most ${MOST_KEYS} keys`);
@@ -82,6 +84,7 @@ export function firstPopCommands(named: (name: string) => CommandSpec): readonly
     writeCommand({
       ...planned((args, apart) => parse(form, args, apart), atOnce),
       ...form,
+      cost: { work: "linear", written: MOVES.has(form.name) ? "value" : "arguments", reply: "values" },
       blocking: form.timeoutAt === null ? undefined : (args, newWaiter) => blockingOf(form, args, newWaiter),
     });
   const parseInner: Form["parse"] = (args, apart) => {
@@ -95,6 +98,7 @@ export function firstPopCommands(named: (name: string) => CommandSpec): readonly
       ...planned(parseInner, (pop, [waiter]) => inTurn(pop, waiter!)),
       id: 241,
       name: ".in-turn",
+      cost: { work: "linear", written: "value", reply: "values" },
       arity: -5,
       keys: (args) => (formIn(args)?.keys(args.slice(2)) ?? []).map((at) => at + 2),
       cannotMerge: because("both sides of a partition would take the same element"),

@@ -31,6 +31,7 @@ export const lineCommands: readonly CommandSpec[] = [
     ...STEP,
     id: 242,
     name: ".turn",
+    cost: { work: "constant", written: "nothing", reply: "small" },
     run(records, args, context) {
       const { line, size, wrongType } = open(records, args, context);
       // As in Redis, whoever waits already is not disturbed by a value of another type.
@@ -44,6 +45,7 @@ export const lineCommands: readonly CommandSpec[] = [
     ...WRITING_STEP,
     id: 243,
     name: ".line-join",
+    cost: { work: "constant", written: "arguments", reply: "small" },
     *run(records, args, context) {
       const { line, size } = open(records, args, context);
       const rank = yield* line.join(args[1]!, context.version, size > 0);
@@ -56,6 +58,7 @@ export const lineCommands: readonly CommandSpec[] = [
     ...WRITING_STEP,
     id: 244,
     name: ".line-leave",
+    cost: { work: "constant", written: "arguments", reply: "small" },
     arity: -4,
     forClients: true,
     apart: ([kind, waiter, ...keys]) => ({

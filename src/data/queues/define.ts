@@ -55,6 +55,7 @@ export function queueWrite<Request>(
   const { name, parse, run, quiet = false } = definition;
   return writeCommand({
     ...common(definition),
+    cost: { work: "page", written: "arguments", reply: "values" },
     event: `g ${name}`,
     *run(records, args, context): Work {
       try {
@@ -84,6 +85,7 @@ export function queueRead<Request>(
   const { parse, run, overview = false } = definition;
   return readCommand({
     ...common(definition),
+    cost: { work: "page", written: "nothing", reply: "values" },
     run: (records, args, context) =>
       orFailure(() => {
         const queue = open(

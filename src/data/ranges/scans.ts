@@ -31,6 +31,7 @@ const scan = readCommand({
   ...LOOK,
   id: 609,
   name: ".range-scan",
+  cost: { work: "page", written: "nothing", reply: "values" },
   arity: 7,
   forClients: true,
   validate: (args) => failureOrNull(stepSize(args[2]!)),
@@ -76,6 +77,7 @@ const sizes = readCommand({
   ...LOOK,
   id: 610,
   name: ".range-sizes",
+  cost: { work: "page", written: "nothing", reply: "values" },
   arity: 4,
   ranges: (_records, args, { shard }) => [
     {
@@ -103,6 +105,7 @@ const sample = readCommand({
   ...LOOK,
   id: 611,
   name: ".range-sample",
+  cost: { work: "page", written: "nothing", reply: "small" },
   arity: 2,
   ranges(records, args, { shard }) {
     const header = records.get(shard.keySpace, keyArg(args, 0));
@@ -124,6 +127,7 @@ const revisions = readCommand({
   ...LOOK,
   id: 612,
   name: ".range-revisions",
+  cost: { work: "constant", written: "nothing", reply: "small" },
   arity: 1,
   forClients: true,
   run: (_records, _args, { shard: { version, ownership } }): Standing => [

@@ -11,12 +11,21 @@ import { ALL_KEYS } from "./ownership.ts";
 
 export const stepCommands: readonly CommandSpec[] = [
   /** Shows that the target takes writes, before any key has to wait for it. */
-  writeCommand({ ...STEP, id: 600, name: ".range-expect", arity: 1, frees: false, run: () => OK }),
+  writeCommand({
+    ...STEP,
+    id: 600,
+    name: ".range-expect",
+    cost: { work: "constant", written: "arguments", reply: "small" },
+    arity: 1,
+    frees: false,
+    run: () => OK,
+  }),
   /** `step from to` answers the slice of the step, which may be another mover's. */
   writeCommand({
     ...STEP,
     id: 601,
     name: ".range-freeze",
+    cost: { work: "page", written: "arguments", reply: "small" },
     arity: 4,
     run(_records, args, context) {
       const begun = begin(context, args);
@@ -33,6 +42,7 @@ export const stepCommands: readonly CommandSpec[] = [
     ...STEP,
     id: 602,
     name: ".range-release",
+    cost: { work: "page", written: "arguments", reply: "small" },
     arity: 2,
     run(_records, args, context) {
       const ownership = during(context, args, "frozen") ?? during(context, args, "released");
@@ -48,6 +58,7 @@ export const stepCommands: readonly CommandSpec[] = [
     ...STEP,
     id: 603,
     name: ".range-adopt",
+    cost: { work: "page", written: "arguments", reply: "small" },
     arity: 5,
     run(_records, args, context) {
       const ownership = during(context, args, "receiving");
@@ -70,6 +81,7 @@ export const stepCommands: readonly CommandSpec[] = [
     ...STEP,
     id: 604,
     name: ".range-flush",
+    cost: { work: "page", written: "arguments", reply: "small" },
     arity: 2,
     ranges: rangesOfFlush,
     run: (records, args, context) => (begin(context, args) === null ? null : flush(records, args, context)),

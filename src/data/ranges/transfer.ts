@@ -97,6 +97,7 @@ const exportKeys = readCommand({
   ...LOOK,
   id: 605,
   name: ".range-keys",
+  cost: { work: "page", written: "nothing", reply: "values" },
   arity: 4,
   ranges(_records, args, context) {
     const slice = during(context, args, "frozen")?.slice;
@@ -133,6 +134,7 @@ const exportElements = readCommand({
   ...LOOK,
   id: 606,
   name: ".range-elements",
+  cost: { work: "page", written: "nothing", reply: "values" },
   arity: -5,
   ranges(records, args, context) {
     if (during(context, args, "frozen") === null) return NOTHING_TO_LOAD;
@@ -217,6 +219,21 @@ function* purge(records: RecordWriter, _args: Args, context: ShardContext): Work
 export const sliceCommands: readonly CommandSpec[] = [
   exportKeys,
   exportElements,
-  writeCommand({ ...STEP, id: 607, name: ".range-import", arity: -5, run: importParcels }),
-  writeCommand({ ...STEP, id: 608, name: ".range-purge", arity: 2, ranges: rangesOfPurge, run: purge }),
+  writeCommand({
+    ...STEP,
+    id: 607,
+    name: ".range-import",
+    cost: { work: "page", written: "arguments", reply: "small" },
+    arity: -5,
+    run: importParcels,
+  }),
+  writeCommand({
+    ...STEP,
+    id: 608,
+    name: ".range-purge",
+    cost: { work: "page", written: "arguments", reply: "small" },
+    arity: 2,
+    ranges: rangesOfPurge,
+    run: purge,
+  }),
 ];

@@ -63,6 +63,7 @@ const forms = FORMS.map(([name, script, since, summary], i): CommandSpec => {
   return (name.endsWith("_ro") ? readCommand : writeCommand)({
     id: 520 + i,
     name,
+    cost: { work: "script", written: name.endsWith("_ro") ? "nothing" : "collection", reply: "values" },
     script,
     syntax: `${script} numkeys [key [key ...]] [arg [arg ...]]`,
     doc: ["scripting", since, summary],
@@ -90,6 +91,7 @@ export const scriptCommands = (find: FindCommand): readonly CommandSpec[] => [
   writeCommand({
     id: 526,
     name: ".script",
+    cost: { work: "script", written: "collection", reply: "values" },
     arity: -7,
     keys: firstKey,
     peerVersion: SCRIPTS_VERSION,

@@ -41,6 +41,7 @@ const fields = (record: Readonly<Record<string, Reply | string>>): MapReply =>
 export const managingCommands: readonly CommandSpec[] = [
   writeCommand({
     ...facts(527, ".script-load", 2),
+    cost: { work: "page", written: "arguments", reply: "small" },
     validate: ([source]) => refuseLongSource(source!),
     *run(records, [source]) {
       const sha = sha1(source!);
@@ -54,26 +55,36 @@ export const managingCommands: readonly CommandSpec[] = [
   /** Of a script or a library that another shard has accepted. */
   writeCommand({
     ...facts(528, ".script-copy", 2),
+    cost: { work: "page", written: "arguments", reply: "small" },
     housekeeping: true,
     run: (records, [source]) => Number(storeSource(records, sha1(source!), source!)),
   }),
   readCommand({
     ...facts(529, ".script-source", 2),
+    cost: { work: "constant", written: "nothing", reply: "value" },
     run: (records, [sha]) => sourceOf(records, shaOf(sha!)) ?? librarySource(records, shaOf(sha!)) ?? null,
   }),
   readCommand({
     ...facts(530, ".script-exists", -2),
+    cost: { work: "arguments", written: "nothing", reply: "small" },
     run: (records, args) => mapped(args, (sha) => Number(hasSource(records, shaOf(sha)))),
   }),
-  writeCommand({ ...facts(531, ".script-flush", 1), frees: true, run: forgetSources }),
+  writeCommand({
+    ...facts(531, ".script-flush", 1),
+    cost: { work: "page", written: "arguments", reply: "small" },
+    frees: true,
+    run: forgetSources,
+  }),
   /** `.function-load policy [source ...]` */
   writeCommand({
     ...facts(532, ".function-load", -2),
+    cost: { work: "page", written: "arguments", reply: "small" },
     lasting: true,
     run: (records, [policy, ...sources]) => loadLibraries(records, optionName(policy!), sources),
   }),
   writeCommand({
     ...facts(533, ".function-delete", 2),
+    cost: { work: "page", written: "arguments", reply: "small" },
     lasting: true,
     frees: true,
     run(records, args) {
@@ -87,11 +98,17 @@ export const managingCommands: readonly CommandSpec[] = [
   }),
   readCommand({
     ...facts(534, ".function-find", 2),
+    cost: { work: "page", written: "nothing", reply: "small" },
     run: (records, args) => libraryWith(records, keyArg(args, 0)) ?? null,
   }),
-  readCommand({ ...facts(535, ".function-list", -1), run: list }),
+  readCommand({
+    ...facts(535, ".function-list", -1),
+    cost: { work: "page", written: "nothing", reply: "values" },
+    run: list,
+  }),
   readCommand({
     ...facts(536, ".function-stats", 1),
+    cost: { work: "page", written: "nothing", reply: "small" },
     run(records) {
       const all = allLibraries(records);
       const counts = {
@@ -103,6 +120,7 @@ export const managingCommands: readonly CommandSpec[] = [
   }),
   readCommand({
     ...facts(537, ".function-dump", 1),
+    cost: { work: "page", written: "nothing", reply: "value" },
     run: (records) => dumpOf(allLibraries(records).map(({ sha }) => librarySource(records, sha)!)),
   }),
 ];

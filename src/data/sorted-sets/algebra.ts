@@ -119,6 +119,7 @@ const syntaxOf = (form: Form): string =>
 const reading = (form: Form): CommandSpec =>
   readCommand({
     ...form,
+    cost: { work: "operands", written: "nothing", reply: "values" },
     syntax: `${syntaxOf(form)} ${form.output === "count" ? "[LIMIT limit]" : "[WITHSCORES]"}`,
     arity: -3,
     keys: (args) => countedKeys(args, 0),
@@ -136,6 +137,7 @@ const reading = (form: Form): CommandSpec =>
 const writing = (form: Form): CommandSpec =>
   writeCommand({
     ...form,
+    cost: { work: "operands", written: "collection", reply: "small" },
     syntax: `destination ${syntaxOf(form)}`,
     arity: -4,
     keys: (args) => [0, ...countedKeys(args, 1)],
@@ -207,6 +209,7 @@ export const algebraCommands: readonly CommandSpec[] = [
   readCommand({
     id: 321,
     name: ".zoperand",
+    cost: { work: "linear", written: "nothing", reply: "values" },
     arity: 2,
     keys: firstKey,
     peerVersion: 4,

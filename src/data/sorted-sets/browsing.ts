@@ -62,6 +62,7 @@ export const browsingCommands: readonly CommandSpec[] = [
   sortedSetRead({
     id: 298,
     name: "zrandmember",
+    cost: { work: "linear", written: "nothing", reply: "values" },
     syntax: "key [count [WITHSCORES]]",
     doc: ["sorted-set", "6.2.0", "Draws members at random"],
     arity: -2,
@@ -75,6 +76,7 @@ export const browsingCommands: readonly CommandSpec[] = [
   readCommand({
     id: 299,
     name: ".zscan",
+    cost: { work: "page", written: "nothing", reply: "values" },
     arity: 5,
     keys: firstKey,
     forClients: true,

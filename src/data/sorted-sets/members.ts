@@ -58,6 +58,7 @@ function whyNotMerging(addition: Addition | Failure): string | null {
 const rankCommand = (reverse: boolean, facts: CommandFacts): CommandSpec =>
   sortedSetRead({
     ...facts,
+    cost: { work: "constant", written: "nothing", reply: "small" },
     syntax: "key member",
     arity: 3,
     parse: (args) => args[1]!,
@@ -71,6 +72,7 @@ export const memberCommands: readonly CommandSpec[] = [
   sortedSetWrite({
     id: 288,
     name: "zadd",
+    cost: { work: "arguments", written: "arguments", reply: "small" },
     syntax: "key [NX|XX] [GT|LT] [CH] [INCR] score member [score member ...]",
     doc: ["sorted-set", "1.2.0", "Gives members their scores and counts the new ones"],
     arity: -4,
@@ -83,6 +85,7 @@ export const memberCommands: readonly CommandSpec[] = [
   sortedSetWrite({
     id: ZINCRBY,
     name: "zincrby",
+    cost: { work: "constant", written: "arguments", reply: "small" },
     syntax: "key increment member",
     doc: ["sorted-set", "1.2.0", "Adds to a member's score"],
     arity: 4,
@@ -94,6 +97,7 @@ export const memberCommands: readonly CommandSpec[] = [
   sortedSetWrite({
     id: 290,
     name: "zrem",
+    cost: { work: "arguments", written: "arguments", reply: "small" },
     syntax: "key member [member ...]",
     doc: ["sorted-set", "1.2.0", "Takes members out and counts those that were there"],
     arity: -3,
@@ -108,6 +112,7 @@ export const memberCommands: readonly CommandSpec[] = [
   sortedSetRead({
     id: 291,
     name: "zcard",
+    cost: { work: "constant", written: "nothing", reply: "small" },
     syntax: "key",
     doc: ["sorted-set", "1.2.0", "Counts the members"],
     arity: 2,
@@ -118,6 +123,7 @@ export const memberCommands: readonly CommandSpec[] = [
   sortedSetRead({
     id: 292,
     name: "zscore",
+    cost: { work: "constant", written: "nothing", reply: "small" },
     syntax: "key member",
     doc: ["sorted-set", "1.2.0", "Reads a member's score"],
     arity: 3,
@@ -127,6 +133,7 @@ export const memberCommands: readonly CommandSpec[] = [
   sortedSetRead({
     id: 293,
     name: "zmscore",
+    cost: { work: "arguments", written: "nothing", reply: "small" },
     syntax: "key member [member ...]",
     doc: ["sorted-set", "6.2.0", "Reads the scores of several members"],
     arity: -3,

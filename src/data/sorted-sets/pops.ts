@@ -29,6 +29,7 @@ const popCommand = (end: End, summary: string): CommandSpec =>
   sortedSetWrite({
     id: IDS[end],
     name: `zpop${end}`,
+    cost: { work: "linear", written: "arguments", reply: "values" },
     syntax: "key [count]",
     doc: ["sorted-set", "5.0.0", summary],
     arity: -2,

@@ -17,11 +17,19 @@ function* read(set: SortedSet, query: Query): Work {
 }
 
 const reading = (form: QueryForm, facts: CommandFacts): CommandSpec =>
-  sortedSetRead({ ...facts, arity: -4, pairs: true, parse: (args) => parseQuery(args, form), run: read });
+  sortedSetRead({
+    ...facts,
+    cost: { work: "linear", written: "nothing", reply: "values" },
+    arity: -4,
+    pairs: true,
+    parse: (args) => parseQuery(args, form),
+    run: read,
+  });
 
 const counting = (by: Range["by"], facts: CommandFacts): CommandSpec =>
   sortedSetRead({
     ...facts,
+    cost: { work: "constant", written: "nothing", reply: "small" },
     syntax: "key min max",
     arity: 4,
     parse: (args) => parseRange(by, args[1]!, args[2]!),
@@ -31,6 +39,7 @@ const counting = (by: Range["by"], facts: CommandFacts): CommandSpec =>
 const removing = (by: Range["by"], facts: CommandFacts): CommandSpec =>
   sortedSetWrite({
     ...facts,
+    cost: { work: "linear", written: "arguments", reply: "small" },
     syntax: by === "rank" ? "key start stop" : "key min max",
     arity: 4,
     keyFlags: ["RW delete"],
@@ -129,6 +138,7 @@ export const rangeCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 312,
     name: "zrangestore",
+    cost: { work: "linear", written: "collection", reply: "small" },
     syntax: "destination source start stop [BYSCORE|BYLEX] [REV] [LIMIT offset count]",
     doc: ["sorted-set", "6.2.0", "Writes the result of ZRANGE to a key"],
     arity: -5,
@@ -153,6 +163,7 @@ export const rangeCommands: readonly CommandSpec[] = [
   sortedSetRead({
     id: 313,
     name: ".zrange",
+    cost: { work: "linear", written: "nothing", reply: "values" },
     arity: -4,
     parse: parseSource,
     run: (set, query) => read(set, { ...query, withScores: true }),

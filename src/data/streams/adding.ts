@@ -128,6 +128,7 @@ export const addingCommands: readonly CommandSpec[] = [
   streamWrite({
     id: CAUSE.add,
     name: "xadd",
+    cost: { work: "linear", written: "arguments", reply: "small" },
     syntax:
       "key [NOMKSTREAM] [(MAXLEN|MINID) [=|~] threshold [LIMIT count]] (*|id) field value [field value ...]",
     doc: ["stream", "5.0.0", "Appends an entry to a stream"],
@@ -140,6 +141,7 @@ export const addingCommands: readonly CommandSpec[] = [
   streamWrite({
     id: CAUSE.addAndTrim,
     name: ".xadd-trim",
+    cost: { work: "linear", written: "arguments", reply: "small" },
     arity: -5,
     event: () => ["t xadd", "t xtrim"],
     run: add,
@@ -147,6 +149,7 @@ export const addingCommands: readonly CommandSpec[] = [
   streamWrite({
     id: CAUSE.trim,
     name: "xtrim",
+    cost: { work: "linear", written: "arguments", reply: "small" },
     syntax: "key (MAXLEN|MINID) [=|~] threshold [LIMIT count]",
     doc: ["stream", "5.0.0", "Removes the oldest entries"],
     arity: -4,

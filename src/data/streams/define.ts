@@ -4,6 +4,7 @@ import type { Reply } from "../../core/reply.ts";
 import { failureOrNull, optionName } from "../arguments.ts";
 import { because } from "../cannot-merge.ts";
 import type { Args, CommandSpec, SubcommandFacts } from "../contract.ts";
+import type { Cost } from "../cost.ts";
 import { type CommandFacts, firstKey, readCommand, secondKey, writeCommand } from "../define.ts";
 import { HELP, helpReply, refuseSubcommand } from "../subcommands.ts";
 import { isWork, type Work } from "../work.ts";
@@ -14,6 +15,7 @@ type Run = (streams: Streams, args: Args) => Reply | Work;
 
 export interface Definition extends CommandFacts {
   readonly arity: number;
+  readonly cost: Cost;
   readonly keys?: (args: Args) => readonly number[];
   /** Refuses what Redis refuses before it looks at the key. `run` does so too. */
   readonly check?: (args: Args) => unknown;
@@ -60,7 +62,7 @@ export function container(
   id: number,
   name: string,
   onKeys: Readonly<Record<string, Subcommand>>,
-): Definition {
+): Omit<Definition, "cost"> {
   const subcommands = new Map<string, Subcommand>();
   for (const [word, subcommand] of Object.entries(onKeys))
     subcommands.set(word, { ...subcommand, hasKey: true });

@@ -72,6 +72,7 @@ export const entryCommands: readonly CommandSpec[] = [
   streamWrite({
     id: CAUSE.delete,
     name: "xdel",
+    cost: { work: "arguments", written: "arguments", reply: "small" },
     syntax: "key id [id ...]",
     doc: ["stream", "5.0.0", "Removes entries by their ids"],
     arity: -3,
@@ -83,6 +84,7 @@ export const entryCommands: readonly CommandSpec[] = [
   streamWrite({
     id: CAUSE.setId,
     name: "xsetid",
+    cost: { work: "constant", written: "arguments", reply: "small" },
     syntax: "key last-id [ENTRIESADDED entries-added] [MAXDELETEDID max-deleted-id]",
     doc: ["stream", "5.0.0", "Sets the id that new entries must exceed"],
     arity: -3,
@@ -94,6 +96,7 @@ export const entryCommands: readonly CommandSpec[] = [
   streamRead({
     id: 373,
     name: "xlen",
+    cost: { work: "constant", written: "nothing", reply: "small" },
     syntax: "key",
     doc: ["stream", "5.0.0", "Counts the entries"],
     arity: 2,
@@ -103,6 +106,7 @@ export const entryCommands: readonly CommandSpec[] = [
   streamRead({
     id: 374,
     name: "xrange",
+    cost: { work: "linear", written: "nothing", reply: "values" },
     syntax: "key start end [COUNT count]",
     doc: ["stream", "5.0.0", "Reads the entries between two ids"],
     arity: -4,
@@ -111,6 +115,7 @@ export const entryCommands: readonly CommandSpec[] = [
   streamRead({
     id: 375,
     name: "xrevrange",
+    cost: { work: "linear", written: "nothing", reply: "values" },
     syntax: "key end start [COUNT count]",
     doc: ["stream", "5.0.0", "Reads the entries between two ids, newest first"],
     arity: -4,

@@ -125,5 +125,6 @@ export const infoCommand: CommandSpec = streamRead({
       run: describeConsumers,
     },
   }),
+  cost: { work: "linear", written: "nothing", reply: "values" },
   doc: ["stream", "5.0.0", "Describes a stream, its groups or their consumers"],
 });

@@ -123,15 +123,24 @@ const SUBCOMMANDS: Readonly<Record<string, Subcommand & { readonly id: number }>
 export const managingCommands: readonly CommandSpec[] = [
   streamWrite({
     ...container(385, "xgroup", SUBCOMMANDS),
+    cost: { work: "linear", written: "arguments", reply: "small" },
     doc: ["stream", "5.0.0", "Manages consumer groups"],
     keyFlags: ["RW update"],
   }),
-  streamWrite({ id: 391, name: ".xgroup-ensure", arity: 4, forClients: true, run: ensure }),
+  streamWrite({
+    id: 391,
+    name: ".xgroup-ensure",
+    cost: { work: "constant", written: "arguments", reply: "small" },
+    arity: 4,
+    forClients: true,
+    run: ensure,
+  }),
   // Each is also a command of its own, with its notification and with the key first, as the typed client sends it.
   ...Object.entries(SUBCOMMANDS).map(([word, { id, arity, run }]) =>
     streamWrite({
       id,
       name: `.xgroup-${word}`,
+      cost: { work: "linear", written: "arguments", reply: "small" },
       arity: arity - Math.sign(arity),
       event: `t xgroup-${word}`,
       forClients: true,

@@ -172,6 +172,7 @@ export const pendingCommands: readonly CommandSpec[] = [
   streamWrite({
     id: 380,
     name: "xack",
+    cost: { work: "arguments", written: "arguments", reply: "small" },
     syntax: "key group id [id ...]",
     doc: ["stream", "5.0.0", "Acknowledges entries: they are no longer pending"],
     arity: -4,
@@ -182,6 +183,7 @@ export const pendingCommands: readonly CommandSpec[] = [
   streamRead({
     id: 381,
     name: "xpending",
+    cost: { work: "linear", written: "nothing", reply: "values" },
     syntax: "key group [[IDLE min-idle-time] start end count [consumer]]",
     doc: ["stream", "5.0.0", "Counts or lists the entries that a group has not acknowledged"],
     arity: -3,
@@ -190,6 +192,7 @@ export const pendingCommands: readonly CommandSpec[] = [
   streamWrite({
     id: 382,
     name: "xclaim",
+    cost: { work: "linear", written: "collection", reply: "values" },
     syntax:
       "key group consumer min-idle-time id [id ...] [IDLE ms] [TIME unix-time-milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID lastid]",
     doc: ["stream", "5.0.0", "Hands pending entries to another consumer"],
@@ -201,6 +204,7 @@ export const pendingCommands: readonly CommandSpec[] = [
   streamWrite({
     id: 383,
     name: "xautoclaim",
+    cost: { work: "linear", written: "collection", reply: "values" },
     syntax: "key group consumer min-idle-time start [COUNT count] [JUSTID]",
     doc: ["stream", "6.2.0", "Finds entries that have been pending for long, and claims them"],
     arity: -6,

@@ -136,7 +136,7 @@ function waitForEntries(command: "xread" | "xreadgroup", args: Args): Blocking |
   };
 }
 
-const reader = (id: number, name: ReadName, arity: number): Definition => ({
+const reader = (id: number, name: ReadName, arity: number): Omit<Definition, "cost"> => ({
   id,
   name,
   arity,
@@ -154,18 +154,24 @@ const reader = (id: number, name: ReadName, arity: number): Definition => ({
 export const readingCommands: readonly CommandSpec[] = [
   streamRead({
     ...reader(376, "xread", -4),
+    cost: { work: "linear", written: "nothing", reply: "values" },
     syntax: "[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]",
     doc: ["stream", "5.0.0", "Reads the entries after an id in each stream, or waits for some"],
     blocking: (args) => waitForEntries("xread", args),
   }),
   streamWrite({
     ...reader(377, "xreadgroup", -7),
+    cost: { work: "linear", written: "collection", reply: "values" },
     syntax:
       "GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]",
     doc: ["stream", "5.0.0", "Delivers new entries to a consumer of a group, or its pending ones again"],
     frees: true,
     blocking: (args) => waitForEntries("xreadgroup", args),
   }),
-  streamRead(reader(378, ".xread", -4)),
-  streamWrite({ ...reader(379, ".xreadgroup", -7), frees: true }),
+  streamRead({ ...reader(378, ".xread", -4), cost: { work: "linear", written: "nothing", reply: "values" } }),
+  streamWrite({
+    ...reader(379, ".xreadgroup", -7),
+    cost: { work: "linear", written: "collection", reply: "values" },
+    frees: true,
+  }),
 ];

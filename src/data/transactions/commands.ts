@@ -46,6 +46,7 @@ export function versionedCommand(find: (name: string) => CommandSpec | undefined
   const versioned: CommandSpec = readCommand({
     id: 400,
     name: ".versioned",
+    cost: { work: "linear", written: "nothing", reply: "values" },
     arity: -3,
     keys: firstKey,
     forClients: true,
@@ -76,6 +77,7 @@ export function partCommand(find: (name: string) => CommandSpec | undefined): Co
   return writeCommand({
     id: 403,
     name: ".part",
+    cost: { work: "linear", written: "collection", reply: "values" },
     arity: -4,
     keys: firstKey,
     peerVersion: 4,
@@ -159,6 +161,7 @@ export const transferCommands: readonly CommandSpec[] = [
   readCommand({
     id: 401,
     name: ".export",
+    cost: { work: "linear", written: "nothing", reply: "value" },
     arity: 2,
     keys: firstKey,
     peerVersion: 4,
@@ -172,6 +175,7 @@ export const transferCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 402,
     name: ".import",
+    cost: { work: "linear", written: "collection", reply: "small" },
     arity: 3,
     keys: firstKey,
     peerVersion: 4,

@@ -46,6 +46,7 @@ export const preparedOf = (reply: Reply): PreparedPart[] =>
 export const preparedCommand: CommandSpec = readCommand({
   id: 701,
   name: ".prepared",
+  cost: { work: "page", written: "nothing", reply: "values" },
   arity: 3,
   keys: noKeys,
   peerVersion: 4,
