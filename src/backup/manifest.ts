@@ -28,6 +28,7 @@ export const specSchema = z.object({
   ack: z.enum(ACKS).exactOptional(),
   answer: z.enum(ANSWERS).exactOptional(),
   order: z.enum(ORDERINGS).exactOptional(),
+  minInSync: z.union([count, z.literal("majority")]).exactOptional(),
 });
 
 export const usersSchema = z

@@ -28,6 +28,7 @@ function differencesOf(options: KeyspaceOptions, actual: KeyspaceInfo): string[]
     actual.formerly?.includes(replication) === true &&
     replication !== actual.replication &&
     promisesOf(actual.replication).ordered;
+  // Without minInSync: operators lower it during an outage, and programs have to start then.
   const pairs = {
     ...(!hasMigrated && {
       replication: [replication, actual.replication],
@@ -61,7 +62,7 @@ export function missing(declared: Declarations, { keyspaces }: Topology): Keyspa
 
 /** Without what a JavaScript caller may have put there besides. */
 function definitionOf(name: string, descriptor: Descriptor): KeyspaceDefinition {
-  const { replication, replicas, limits, quorum, conflicts, placement, ack, answer, order } =
+  const { replication, replicas, limits, quorum, conflicts, placement, ack, answer, order, minInSync } =
     descriptor.options;
   const shards =
     descriptor.options.shards ?? (descriptor.kind === "opened" ? descriptor.defaultShards : undefined);
@@ -77,6 +78,7 @@ function definitionOf(name: string, descriptor: Descriptor): KeyspaceDefinition 
     ...(ack === undefined ? {} : { ack }),
     ...(answer === undefined ? {} : { answer }),
     ...(order === undefined ? {} : { order }),
+    ...(minInSync === undefined ? {} : { minInSync }),
   };
 }
 

@@ -131,6 +131,9 @@ export const ORDERINGS = ["sequencer", "agreed"] as const;
 
 export type Ordering = (typeof ORDERINGS)[number];
 
+/** The fewest replicas with which a shard takes writes, like `min.insync.replicas` in Kafka. */
+export type MinInSync = number | "majority";
+
 /** What a keyspace has chosen. */
 export interface ReplicationChoice {
   readonly replication: Replication;
@@ -143,4 +146,6 @@ export interface ReplicationChoice {
   /** Only where there are front ends. */
   readonly answer?: Answer;
   readonly order?: Ordering;
+  /** Only where there are views. `minInSyncOf` (in-sync.ts) says what holds without it. */
+  readonly minInSync?: MinInSync;
 }

@@ -5,7 +5,7 @@ import type { ErrorCode } from "../core/errors.ts";
 import type { GroupId, NodeId } from "../core/ids.ts";
 import type { Ack, Millis, PlainData } from "../core/machine.ts";
 import type { TimeAlone } from "../core/ordered.ts";
-import type { Consistency, QuorumSpec, ReplicationChoice } from "../core/replications.ts";
+import type { Consistency, MinInSync, QuorumSpec, ReplicationChoice } from "../core/replications.ts";
 import type { Failure, Reply } from "../core/reply.ts";
 import type { Seen } from "../core/seen.ts";
 import type { CommandCall, WatchedKey } from "../data/contract.ts";
@@ -111,6 +111,7 @@ export interface KeyspaceDeclaration extends Partial<
   readonly limits?: Partial<KeyspaceLimits>;
   readonly quorum?: Partial<QuorumSpec> | null;
   readonly ack?: Ack;
+  readonly minInSync?: MinInSync;
 }
 
 export interface ShardInfo {
@@ -282,6 +283,7 @@ export type AdminRequest =
       readonly name: string;
       readonly limits: Partial<KeyspaceLimits>;
       readonly ack?: Ack;
+      readonly minInSync?: MinInSync;
     }
   | { readonly type: "keyspace-drop"; readonly name: string }
   /** Spreads its shards evenly over the nodes that there are now. */

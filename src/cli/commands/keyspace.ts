@@ -42,6 +42,7 @@ interface CreateFlags extends LimitFlags, FrontEndFlags {
   readonly strict?: true;
   readonly conflicts?: string;
   readonly ack?: string;
+  readonly minInSync?: string;
   readonly placement?: string;
   readonly shards?: string;
 }
@@ -80,7 +81,11 @@ const addChoices = (to: Command): Command =>
     .option("--strict", "quorum: no other nodes stand in for replicas that cannot be reached")
     .option("--ack <who>", ACK_HELP)
     .option(...answerOption("first"))
-    .option(...ORDER_OPTION);
+    .option(...ORDER_OPTION)
+    .option(
+      "--min-in-sync <count>",
+      "primary, chain, active: with fewer replicas a shard refuses writes (default: majority; 1 with --ack primary)",
+    );
 
 function addCreate(keyspace: Command, context: CliContext): void {
   const create = command(keyspace, "create <name>")
@@ -153,6 +158,7 @@ function declarationOf(name: string, flags: CreateFlags): KeyspaceDeclaration {
   const conflicts = oneOf("--conflicts", CONFLICTS, flags.conflicts);
   const placement = oneOf("--placement", PLACEMENTS, flags.placement);
   const ack = oneOf("--ack", ACKS, flags.ack);
+  const minInSync = flags.minInSync === "majority" ? "majority" : count("--min-in-sync", flags.minInSync);
   return {
     name,
     ...(replication === undefined ? {} : { replication }),
@@ -162,6 +168,7 @@ function declarationOf(name: string, flags: CreateFlags): KeyspaceDeclaration {
     ...(conflicts === undefined ? {} : { conflicts }),
     ...(placement === undefined ? {} : { placement }),
     ...(ack === undefined ? {} : { ack }),
+    ...(minInSync === undefined ? {} : { minInSync }),
     ...frontEndChoice(flags),
   };
 }
@@ -211,19 +218,20 @@ function addAlter(keyspace: Command, context: CliContext): void {
     .option(...URL_OPTION)
     .action(async (name: string, flags: CreateFlags & { readonly wait: boolean; readonly cancel?: true }) => {
       const limits = limitsOf(flags);
-      const { name: _name, replication, ack, ...others } = declarationOf(name, flags);
-      const acks = ack && { ack };
+      const { name: _name, replication, ack, minInSync, ...others } = declarationOf(name, flags);
+      const acks = { ...(ack && { ack }), ...(minInSync && { minInSync }) };
       if (replication === undefined && Object.keys(others).length > 0)
         throw usage(
           "--r, --w, --strict, --answer and --order are chosen by a migration",
           "Give --replication too.",
         );
-      const alters = Object.keys(limits).length > 0 || (ack !== undefined && replication === undefined);
+      const alters =
+        Object.keys(limits).length > 0 || ((ack ?? minInSync) !== undefined && replication === undefined);
       const changes = [alters, replication, flags.cancel].filter(Boolean).length;
       if (changes === 0)
         throw usage(
           "there is nothing to change",
-          "Give --replication, --max-value-bytes, --max-key-bytes or --ack.",
+          "Give --replication, --max-value-bytes, --max-key-bytes, --ack or --min-in-sync.",
         );
       if (changes > 1)
         throw usage("limits, --replication and --cancel do not go together", "Give one at a time.");
@@ -240,6 +248,7 @@ function addAlter(keyspace: Command, context: CliContext): void {
   addHelp(alter, [
     ["kvorum keyspace alter carts --max-value-bytes 1MiB", ""],
     ["kvorum keyspace alter carts --replication chain", "while clients write"],
+    ["kvorum keyspace alter carts --min-in-sync 1", "go on with a single replica, and risk its disk"],
   ]);
 }
 

@@ -3,7 +3,14 @@
  * replication and limits. Only what is declared is compared with the cluster's catalog.
  */
 import type { Ack } from "../../core/machine.ts";
-import type { AckedReplication, Answer, Conflicts, Ordering, QuorumSpec } from "../../core/replications.ts";
+import type {
+  AckedReplication,
+  Answer,
+  Conflicts,
+  MinInSync,
+  Ordering,
+  QuorumSpec,
+} from "../../core/replications.ts";
 import type { KeyspaceLimits, Placement } from "../../node/api.ts";
 import type { Caller } from "../calls/caller.ts";
 import type { Names } from "../keyspaces/names.ts";
@@ -20,6 +27,7 @@ interface CommonOptions {
   readonly placement?: Placement;
   readonly answer?: never;
   readonly order?: never;
+  readonly minInSync?: never;
 }
 
 interface InOrder extends CommonOptions {
@@ -27,11 +35,20 @@ interface InOrder extends CommonOptions {
   readonly conflicts?: never;
 }
 
+/** The cluster leaves replicas out that fail, and takes them in again. */
+interface WithMinInSync extends Omit<InOrder, "minInSync"> {
+  /**
+   * With fewer replicas a shard refuses writes. Default: `majority`, and 1 with `ack: "primary"`. It counts when the
+   * keyspace is created: `connect` accepts a keyspace in which it was changed since.
+   */
+  readonly minInSync?: MinInSync;
+}
+
 /** A write is done when those have it on disk for whom it waits: by default a majority. Single writes can choose as well. */
-export type AckedOptions = InOrder & { readonly replication: AckedReplication; readonly ack?: Ack };
+export type AckedOptions = WithMinInSync & { readonly replication: AckedReplication; readonly ack?: Ack };
 
 /** All replicas execute a write and answer, and the first answer counts. */
-interface ActiveOptions extends Omit<InOrder, "answer" | "order"> {
+interface ActiveOptions extends Omit<WithMinInSync, "answer" | "order"> {
   readonly replication: "active";
   /** `first`, the default: one replica has it on disk and a majority in memory, so two faults at once can lose it. `uniform`: a majority has it on disk. */
   readonly answer?: Answer;
@@ -43,6 +60,7 @@ interface ActiveOptions extends Omit<InOrder, "answer" | "order"> {
 /** Linearizable. With `raft`, the default, a write is done when a majority of the replicas has it on disk; with `primary` that can be chosen, with `chain` all have it. */
 export type OrderedOptions =
   | (InOrder & { readonly replication?: "raft" | "chain"; readonly ack?: never })
+  | (WithMinInSync & { readonly replication: "chain"; readonly ack?: never })
   | AckedOptions
   | ActiveOptions;
 

@@ -7,12 +7,13 @@ import type { ErrorCode } from "../../core/errors.ts";
 import type { Ack } from "../../core/machine.ts";
 import { type GroupId, type NodeId, groupId, nodeId } from "../../core/ids.ts";
 import { firstAcceptors } from "../../core/per-key.ts";
-import { isExternal, promisesOf } from "../../core/replications.ts";
+import { IN_SYNC_VERSION } from "../../core/in-sync.ts";
+import { isExternal, type MinInSync, promisesOf } from "../../core/replications.ts";
 import type { Load } from "../../placement/spread.ts";
 import type { KeyspaceDeclaration, KeyspaceLimits } from "../api.ts";
 import { type AcceptorsMoved, withMoveEnded, withMovesBegun } from "./acceptors.ts";
 import { type ChannelCommand, changeChannels, withMembersOnly } from "./channels.ts";
-import { ackOf, checkLimits, keyspaceSpec, summaryOf } from "./keyspace.ts";
+import { ackOf, checkLimits, keptMinInSync, keyspaceSpec, summaryOf, withMinInSync } from "./keyspace.ts";
 import {
   followsNodes,
   placer,
@@ -61,6 +62,7 @@ export type CatalogCommand =
       readonly name: string;
       readonly limits: Partial<KeyspaceLimits>;
       readonly ack?: Ack;
+      readonly minInSync?: MinInSync;
     }
   | { readonly type: "keyspace-drop"; readonly name: string }
   | { readonly type: "keyspace-spread"; readonly name: string }
@@ -181,7 +183,8 @@ function disturbedBy({ keyspaces }: Catalog, command: CatalogCommand): readonly 
   const disturbs =
     command.type === "keyspace-drop" ||
     command.type === "keyspace-spread" ||
-    (command.type === "keyspace-alter" && (command.ack !== undefined || isShadow(command.name)));
+    (command.type === "keyspace-alter" &&
+      ((command.ack ?? command.minInSync) !== undefined || isShadow(command.name)));
   return disturbs ? keyspaces.filter(({ name }) => [name, shadowOf(name)].includes(command.name)) : [];
 }
 
@@ -325,7 +328,7 @@ export function createKeyspace(catalog: Catalog, wanted: KeyspaceDeclaration): C
     return refuse(catalog, "exists", `The keyspace "${wanted.name}" exists already.`);
   }
   const nodes = storingNodes(catalog);
-  const spec = keyspaceSpec(wanted, nodes.length);
+  const spec = keyspaceSpec(wanted, nodes.length, clusterVersion(catalog));
   if ("code" in spec) return refuse(catalog, spec.code, spec.message);
   // A leader of an older version logs this unchecked and then refuses it: so must every replica of the catalog.
   const awaited = awaitedVersion(catalog, spec);
@@ -374,7 +377,12 @@ function zoneCount(nodes: readonly CatalogNode[]): number {
 
 function alterKeyspace(
   catalog: Catalog,
-  { name, limits: changes, ack: wanted }: Extract<CatalogCommand, { readonly type: "keyspace-alter" }>,
+  {
+    name,
+    limits: changes,
+    ack: wanted,
+    minInSync,
+  }: Extract<CatalogCommand, { readonly type: "keyspace-alter" }>,
 ): CatalogChange {
   const keyspace = catalog.keyspaces.find((candidate) => candidate.name === name);
   if (keyspace === undefined) return refuse(catalog, "unknown-keyspace", `There is no keyspace "${name}".`);
@@ -383,7 +391,11 @@ function alterKeyspace(
   if (problem !== null) return refuse(catalog, "bad-request", problem);
   const ack = wanted === undefined ? keyspace.ack : ackOf(wanted, keyspace.replication);
   if (typeof ack === "object") return refuse(catalog, ack.code, ack.message);
-  const altered = { ...keyspace, limits, ...(ack === undefined ? {} : { ack }) };
+  const changed = { ...keyspace, limits, ...(ack === undefined ? {} : { ack }) };
+  const choosesAnew =
+    clusterVersion(catalog) >= IN_SYNC_VERSION && (minInSync !== undefined || ack !== keyspace.ack);
+  const altered = choosesAnew ? withMinInSync(changed, minInSync ?? keptMinInSync(keyspace)) : changed;
+  if ("code" in altered) return refuse(catalog, altered.code, altered.message);
   const keyspaces = catalog.keyspaces.map((other) => (other.name === name ? altered : other));
   const groups = catalog.groups.map((group) =>
     group.view === undefined || group.keyspace !== name || ack === keyspace.ack

@@ -1,10 +1,12 @@
 /** From what somebody declares of a keyspace to what it is: defaults, and everything that contradicts itself. */
+import { IN_SYNC_VERSION, majorityOf, waitsForAll } from "../../core/in-sync.ts";
 import type { Ack } from "../../core/machine.ts";
 import {
   ACKS,
   ANSWERS,
   ORDERINGS,
   type Conflicts,
+  type MinInSync,
   type QuorumSpec,
   type Replication,
   type ReplicationChoice,
@@ -33,11 +35,12 @@ const MIN_RANGE_BYTES = 1024;
 /** etcd takes requests of 1.5 MiB by default, and keeps all keys in memory. */
 const ETCD_LIMITS = { maxKeyBytes: 4096, maxValueBytes: 1024 * 1024 };
 
-/** How many of `count` outnumber the others. */
-export const majorityOf = (count: number): number => Math.floor(count / 2) + 1;
-
-/** The keyspace in a cluster of so many nodes, or why there cannot be one. */
-export function keyspaceSpec(wanted: KeyspaceDeclaration, nodes: number): KeyspaceSpec | Refusal {
+/** The keyspace in a cluster of so many nodes, or why there cannot be one. `version`: the cluster's. */
+export function keyspaceSpec(
+  wanted: KeyspaceDeclaration,
+  nodes: number,
+  version = IN_SYNC_VERSION,
+): KeyspaceSpec | Refusal {
   const { name, replication = "raft", placement = "spread" } = wanted;
   if (!KEYSPACE_NAME.test(name)) {
     return bad(
@@ -99,8 +102,34 @@ export function keyspaceSpec(wanted: KeyspaceDeclaration, nodes: number): Keyspa
     ...frontEnds,
     ...(placement === "range" && { layout: firstLayout(name, shards) }),
   };
-  return ack === undefined ? spec : { ...spec, ack };
+  const chosen = ack === undefined ? spec : { ...spec, ack };
+  return version < IN_SYNC_VERSION ? chosen : withMinInSync(chosen, wanted.minInSync);
 }
+
+/** The keyspace with this minimum, or with the default of a keyspace that is created now. */
+export function withMinInSync<Spec extends KeyspaceSpec>(
+  spec: Spec,
+  wanted: MinInSync | undefined,
+): Spec | Refusal {
+  const { minInSync: _before, ...rest } = spec;
+  const { replication, replicas } = spec;
+  if (wanted === undefined) return waitsForAll(spec) ? { ...spec, minInSync: "majority" } : (rest as Spec);
+  if (promisesOf(replication).views !== true)
+    return contradiction(
+      `minInSync cannot be chosen with ${replication}: leave it out, or choose replication primary, chain or active.`,
+    );
+  if (wanted !== "majority" && !isCount(wanted))
+    return bad('minInSync must be a whole number from 1, or "majority".');
+  if (wanted !== "majority" && wanted > replicas)
+    return contradiction(
+      `minInSync = ${wanted} asks for more replicas than there are: choose up to ${replicas}.`,
+    );
+  return { ...spec, minInSync: wanted };
+}
+
+/** A number outlasts changes of `ack` and of the protocol; otherwise the default of the new choice holds. */
+export const keptMinInSync = ({ minInSync }: ReplicationChoice): number | undefined =>
+  typeof minInSync === "number" ? minInSync : undefined;
 
 /** What is wrong with them; null: nothing. */
 export function checkLimits(
@@ -142,12 +171,14 @@ export function protocolText({
   ack,
   answer,
   order,
+  minInSync,
 }: ReplicationChoice): string {
   const choices = [
     ...(quorum === null ? [] : [`r ${quorum.r}`, `w ${quorum.w}`, quorum.sloppy ? "sloppy" : "strict"]),
     ...(conflicts === null || conflicts === "latest" ? [] : [conflicts]),
     ...(ack === undefined ? [] : [`ack ${ack}`]),
     ...(answer === undefined ? [] : [`answer ${answer}`, `order ${order}`]),
+    ...(typeof minInSync === "number" ? [`min in sync ${minInSync}`] : []),
   ];
   return choices.length === 0 ? replication : `${replication} (${choices.join(", ")})`;
 }

@@ -3,9 +3,11 @@
  * protocol it does not know, and have another catalog from then on.
  */
 import type { NodeId } from "../../core/ids.ts";
+import { IN_SYNC_VERSION, waitsForAll } from "../../core/in-sync.ts";
 import { CONFLICTS, isReplication, promisesOf } from "../../core/replications.ts";
 import type { KeyspaceDeclaration } from "../api.ts";
 import { laggards } from "../cluster/upgrade.ts";
+import type { CatalogCommand } from "./commands.ts";
 import { type Catalog, clusterVersion } from "./state.ts";
 
 /** Which nodes may not know the keyspace's protocol, and what to do; null: all do. `versionOf`: 0 for a node that cannot be reached. */
@@ -19,6 +21,19 @@ export function unknownTo(
   if (doubtful.length === 0) return null;
   const names = doubtful.map(({ name }) => name).join(", ");
   return `All nodes have to know the replication "${replication}", and ${names} cannot be asked or runs an older version: start or upgrade it, or remove it.`;
+}
+
+/** The command chooses a `minInSync` that older nodes would leave out, to another effect. */
+export function awaitsMinInSync(catalog: Catalog, command: CatalogCommand): boolean {
+  if (clusterVersion(catalog) >= IN_SYNC_VERSION) return false;
+  if (command.type === "keyspace-alter") return command.minInSync !== undefined;
+  if (command.type === "migration-start") return command.to.minInSync !== undefined;
+  if (command.type !== "keyspace-create") return false;
+  const { replication = "raft", ack, minInSync } = command.spec;
+  // A restore asks for 1 where the keyspace is older than the option, and older nodes create just that.
+  const { acks, frontEnds } = promisesOf(replication);
+  const goesOnAlone = acks ? ack === "all" : !frontEnds && waitsForAll({ replication });
+  return minInSync !== undefined && !(minInSync === 1 && goesOnAlone);
 }
 
 /** Which choice of the keyspace needs a version that all nodes have yet to commit to; null: none. */

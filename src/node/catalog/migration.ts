@@ -5,8 +5,14 @@ import type { LogIndex, Millis } from "../../core/machine.ts";
 import { isUnderWay, type Migration } from "../../core/migration.ts";
 import { isMerging, promisesOf, type Replication, type ReplicationChoice } from "../../core/replications.ts";
 import type { KeyspaceDeclaration } from "../api.ts";
-import { keyspaceSpec, protocolText } from "./keyspace.ts";
-import { type Catalog, type CatalogGroup, type CatalogKeyspace, DEFAULT_KEYSPACE } from "./state.ts";
+import { keptMinInSync, keyspaceSpec, protocolText } from "./keyspace.ts";
+import {
+  type Catalog,
+  type CatalogGroup,
+  type CatalogKeyspace,
+  clusterVersion,
+  DEFAULT_KEYSPACE,
+} from "./state.ts";
 import { firstView, preservedAck } from "./views.ts";
 import { withShadow } from "./shadow.ts";
 
@@ -14,7 +20,10 @@ export const MIGRATION_VERSION = 4;
 /** Each one pauses the keyspace. */
 const MAX_ATTEMPTS = 5;
 
-export type MigrationTarget = Pick<KeyspaceDeclaration, "ack" | "answer" | "order" | "quorum"> & {
+export type MigrationTarget = Pick<
+  KeyspaceDeclaration,
+  "ack" | "answer" | "order" | "quorum" | "minInSync"
+> & {
   readonly replication: Replication;
 };
 
@@ -109,6 +118,7 @@ const choiceOf = ({
   ack,
   answer,
   order,
+  minInSync,
 }: ReplicationChoice): ReplicationChoice => ({
   replication,
   quorum,
@@ -116,6 +126,7 @@ const choiceOf = ({
   ...(ack && { ack }),
   ...(answer && { answer }),
   ...(order && { order }),
+  ...(minInSync && { minInSync }),
 });
 
 function start(catalog: Catalog, subject: Subject, target: MigrationTarget): Subject | Refusal {
@@ -123,11 +134,16 @@ function start(catalog: Catalog, subject: Subject, target: MigrationTarget): Sub
   const { name, replicas, shards, placement, replication: from, migration: last } = keyspace;
   const never = whyNever(keyspace, target);
   if (never !== null && target.replication !== from) return contradiction(never);
-  const kept = target.replication === from && choiceOf(keyspace);
-  const spec = keyspaceSpec({ ...kept, ...target, name, replicas, shards, placement }, replicas);
+  const { minInSync: _minimum, ...choice } = choiceOf(keyspace);
+  const minInSync = promisesOf(target.replication).views && keptMinInSync(keyspace);
+  const kept = { ...(target.replication === from && choice), ...(minInSync && { minInSync }) };
+  const declared = { ...kept, ...target, name, replicas, shards, placement };
+  const spec = keyspaceSpec(declared, replicas, clusterVersion(catalog));
   if ("code" in spec) return spec;
   const to = choiceOf(spec);
-  if (protocolText(to) === protocolText(isUnderWay(last) ? last!.to : keyspace)) return subject;
+  const present = isUnderWay(last) ? last!.to : keyspace;
+  const keepsMinimum = (target.minInSync ?? present.minInSync) === present.minInSync;
+  if (protocolText(to) === protocolText(present) && keepsMinimum) return subject;
   const other = migrationInTheWay([keyspace]);
   if (other !== null) return notNow(other);
   if (never !== null) return contradiction(never);
@@ -237,7 +253,7 @@ const isSealed = ({ replicas, sealed }: CatalogGroup): boolean =>
   replicas.every((node) => sealed?.by.includes(node) === true);
 
 function switched(subject: Subject, step: number): Subject {
-  const { ack: _ack, answer: _answer, order: _order, ...rest } = subject.keyspace;
+  const { ack: _ack, answer: _answer, order: _order, minInSync: _minimum, ...rest } = subject.keyspace;
   const { from, to } = rest.migration!;
   const keyspace = { ...rest, ...to, formerly: [...new Set([...(rest.formerly ?? []), from])] };
   const groups = subject.groups.map(({ view: _view, ...group }): CatalogGroup => {

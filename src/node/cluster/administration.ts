@@ -1,6 +1,7 @@
 /** Changes of the catalog and transfers of leadership, decided where they have to be: here, or at the leader's node. */
 import type { ErrorCode } from "../../core/errors.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
+import { IN_SYNC_VERSION } from "../../core/in-sync.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { TimeAlone } from "../../core/ordered.ts";
 import { isExternal } from "../../core/replications.ts";
@@ -14,7 +15,7 @@ import { askEach, Questions, type Silence } from "../requests/questions.ts";
 import type { OrderedReplica } from "../../replication/log/ordered-replica.ts";
 import { Request } from "../../replication/request.ts";
 import type { RoutingTable } from "../requests/routing-table.ts";
-import { awaitedVersion, unknownTo } from "../catalog/known-everywhere.ts";
+import { awaitedVersion, awaitsMinInSync, unknownTo } from "../catalog/known-everywhere.ts";
 import { lackOfRoom } from "../catalog/room.ts";
 import { clusterVersion, DEFAULT_KEYSPACE } from "../catalog/state.ts";
 import { SeenRequests } from "../requests/seen-requests.ts";
@@ -96,6 +97,8 @@ const NEW_COMMANDS = [
   { prefix: "quarantine-", version: QUARANTINE_VERSION, what: "Quarantine", code: "upgrade-pending" },
   { prefix: "migration-", version: MIGRATION_VERSION, what: "A migration", code: "upgrade-pending" },
 ] as const;
+
+const MIN_IN_SYNC = { version: IN_SYNC_VERSION, what: "minInSync", code: "upgrade-pending" } as const;
 
 export class Administration {
   readonly announced: AnnouncedKeyspaces;
@@ -252,7 +255,9 @@ export class Administration {
   change(command: CatalogCommand, done: (result: CatalogResult) => void): void {
     const { catalog } = this.#host.table();
     // Here, as a leader of an older version would log it unchecked.
-    const novelty = NEW_COMMANDS.find(({ prefix }) => command.type.startsWith(prefix));
+    const novelty = awaitsMinInSync(catalog, command)
+      ? MIN_IN_SYNC
+      : NEW_COMMANDS.find(({ prefix }) => command.type.startsWith(prefix));
     if (novelty !== undefined && clusterVersion(catalog) < novelty.version) {
       done(failed(...whyNotYet(catalog, novelty, (node) => this.#host.versionOf(node))));
       return;

@@ -9,12 +9,12 @@ import {
   type Replication,
   promisesOf,
 } from "../../core/replications.ts";
+import { majorityOf } from "../../core/in-sync.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { TimeAlone } from "../../core/ordered.ts";
 import { SeededRandom } from "../../data/random.ts";
 import { type Legs, drawFrom, estimateStaleness } from "../../protocols/quorum/staleness.ts";
 import { type KeyspaceSpec } from "../api.ts";
-import { majorityOf } from "../catalog/keyspace.ts";
 import { DEFAULT_TIMINGS } from "../options.ts";
 import { ETCD_EXPLANATION, ETCD_REFUSES } from "./explain-etcd.ts";
 import { explainRanges, RANGES_REFUSE } from "./explain-ranges.ts";

@@ -13,6 +13,7 @@ import { BackupError, Interruption } from "../../backup/errors.ts";
 import { type Spec, specSchema, type Users } from "../../backup/manifest.ts";
 import { binaryBytes, binaryString, ByteWriter } from "../../core/bytes.ts";
 import type { ErrorCode } from "../../core/errors.ts";
+import { waitsForAll } from "../../core/in-sync.ts";
 import { promisesOf } from "../../core/replications.ts";
 import { Failure } from "../../core/reply.ts";
 import { FATE, type Piece, writePiece } from "../../data/backup/pieces.ts";
@@ -65,7 +66,13 @@ export class Restores implements RestoreEndpoint {
         r: Math.min(spec.quorum.r, replicas),
         w: Math.min(spec.quorum.w, replicas),
       };
-      await this.#administer({ type: "keyspace-create", spec: { ...spec, replicas, quorum } });
+      // Left out, it would become the default of a new keyspace.
+      const saved = spec.minInSync ?? (waitsForAll(spec) ? 1 : undefined);
+      const minInSync = typeof saved === "number" ? Math.min(saved, replicas) : saved;
+      await this.#administer({
+        type: "keyspace-create",
+        spec: { ...spec, replicas, quorum, ...(minInSync !== undefined && { minInSync }) },
+      });
       await currentKeyspaces(this.#node);
     }
     return specSchema.parse(this.#keyspace(spec.name));

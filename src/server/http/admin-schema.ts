@@ -23,6 +23,8 @@ const someLimits = z.strictObject({
   maxRangeLoad: count.exactOptional(),
 });
 
+const minInSync = z.union([count, z.literal("majority")]).exactOptional();
+
 const choices = {
   quorum: z
     .strictObject({
@@ -35,6 +37,7 @@ const choices = {
   ack: z.enum(ACKS).exactOptional(),
   answer: z.enum(ANSWERS).exactOptional(),
   order: z.enum(ORDERINGS).exactOptional(),
+  minInSync,
 };
 
 export const adminSchema = z.discriminatedUnion("type", [
@@ -56,6 +59,7 @@ export const adminSchema = z.discriminatedUnion("type", [
     name,
     limits: someLimits,
     ack: z.enum(ACKS).exactOptional(),
+    minInSync,
   }),
   z.strictObject({
     type: z.literal("migration-start"),

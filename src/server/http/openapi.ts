@@ -99,6 +99,7 @@ const keyspaceInfo = z.looseObject({
   conflicts: z.string().nullable(),
   answer: z.string().optional(),
   order: z.string().optional(),
+  minInSync: z.union([z.int(), z.literal("majority")]).optional(),
   placement: z.string(),
   limits: z.looseObject({ maxKeyBytes: z.int(), maxValueBytes: z.int() }),
   migration: z
