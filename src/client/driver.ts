@@ -143,7 +143,7 @@ export class ClientDriver {
     else this.#farewellTimer = this.clock.setTimer(FAREWELL_MS, () => this.#hangUp());
   }
 
-  /** For listeners of `onClose`: a last write to the command's key, which is tried once, to give back what a lease holds. */
+  /** A write to the command's key that gives back what a lease holds. It is tried once, also by listeners of `onClose`. */
   farewell(command: ClientCommand, key = command.args[0]!): void {
     const group = this.groupOfKey(key);
     const node = group === null ? undefined : (this.leaderOf(group) ?? this.nodes[0]);

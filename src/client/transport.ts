@@ -70,6 +70,8 @@ export interface Topology {
   readonly keyspaces: readonly KeyspaceInfo[];
   readonly sites?: ReadonlyMap<NodeId, Site>;
   readonly toldBy?: NodeId;
+  /** As in `WireTopology`. */
+  readonly clusterVersion?: number | undefined;
 }
 
 /**

@@ -43,7 +43,7 @@ const GIVEN: Readonly<Record<number, string>> = {
   389: ".xgroup-createconsumer .xgroup-delconsumer .xgroup-ensure",
 
   // Transactions
-  400: ".versioned .export .import .part",
+  400: ".versioned .export .import .part .turn-take .turn-end",
 
   // Locks
   416: ".weight lock.acquire lock.renew lock.release lock.check lock.info .lock-claim .lock-leave",

@@ -209,6 +209,8 @@ const WRITES = {
   ".xgroup-createconsumer": 389,
   ".xgroup-delconsumer": 390,
   ".xgroup-ensure": 391,
+  ".turn-take": 404,
+  ".turn-end": 405,
   "lock.acquire": 417,
   "lock.renew": 418,
   "lock.release": 419,

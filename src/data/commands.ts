@@ -39,6 +39,7 @@ import { stringPartCommands } from "./string-parts.ts";
 import { stringCommands } from "./strings.ts";
 import { preparedCommand } from "./transactions/in-doubt.ts";
 import { partCommand, transferCommands, versionedCommand } from "./transactions/commands.ts";
+import { turnCommands } from "./transactions/turns.ts";
 import { stepCommands } from "./ranges/steps.ts";
 import { sliceCommands } from "./ranges/transfer.ts";
 import { spanCommands } from "./ranges/scans.ts";
@@ -80,6 +81,7 @@ const all: readonly CommandSpec[] = [
   versionedCommand(findCommand),
   partCommand(findCommand),
   ...transferCommands,
+  ...turnCommands,
   preparedCommand,
   ...scriptCommands(findCommand),
   ...backupCommands,

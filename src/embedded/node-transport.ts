@@ -41,7 +41,8 @@ export class NodeTransport implements ClientTransport {
     this.#asked = false;
     const { id } = this.#node.status();
     if (this.#closed || id === null) return;
-    this.#listener!.onTopology({ nodes: [id], keyspaces: this.#node.keyspaces() });
+    const { clusterVersion } = this.#node;
+    this.#listener!.onTopology({ nodes: [id], keyspaces: this.#node.keyspaces(), clusterVersion });
   }
 
   /** Whatever node is named: it is asked here, and forwarded from here. */

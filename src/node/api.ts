@@ -539,6 +539,8 @@ export interface KvorumNode {
   metrics(): NodeMetrics;
   /** All nodes understand a `traceparent` in a request. */
   readonly takesTraces?: boolean;
+  /** The version of the protocol between nodes that all members have committed to. */
+  readonly clusterVersion?: number;
   /** Like `execute`: forwarded to where it has to be decided. */
   admin(request: AdminRequest, done: (result: AdminResult) => void): void;
   /** Is called when the node becomes ready, or at once if it is. */

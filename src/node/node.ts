@@ -277,6 +277,10 @@ export class Node implements KvorumNode {
     return this.#state.running?.router.redirect(group) ?? null;
   }
 
+  get clusterVersion(): number {
+    return this.#state.table.clusterVersion;
+  }
+
   keyspaces(): readonly KeyspaceInfo[] {
     return this.#report.keyspaces();
   }

@@ -37,6 +37,8 @@ export interface WireTopology {
   readonly keyspaces: readonly KeyspaceInfo[];
   /** All nodes understand a `traceparent` in a request. */
   readonly takesTraces?: boolean;
+  /** The version that all nodes have committed to; absent before 5. A node hangs up on a command that it does not know. */
+  readonly clusterVersion?: number | undefined;
 }
 
 export type ClientMessage<Call extends NumberedCall = CommandCall> =

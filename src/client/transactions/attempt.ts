@@ -10,6 +10,7 @@ import type { PlacedKey, Target } from "../machine/call.ts";
 import type { ClientCommand } from "../transport.ts";
 import { type Fence, fenceCheck } from "./fence.ts";
 import type { TransactionScope } from "./scope.ts";
+import type { Turns } from "./turns.ts";
 
 /** Replies to reads, all of one moment, by `nameOf` their commands. */
 export type Snapshot = ReadonlyMap<string, Reply>;
@@ -17,6 +18,8 @@ export type Snapshot = ReadonlyMap<string, Reply>;
 interface Touched extends PlacedKey {
   /** Null: it was not read. */
   version: number | null;
+  /** Transactions were taking turns at it when it was read. */
+  isContended: boolean;
   readonly writes: Operation<unknown>[];
 }
 
@@ -34,6 +37,8 @@ export class Attempt {
   #isOfOneMoment = true;
   /** Kept, as the function may have caught it. */
   #conflict: KvorumError | null = null;
+  /** The keys for whose sake it did not try to commit. */
+  #yielded: readonly Touched[] = [];
   #ended = false;
 
   constructor(caller: Caller, bounds: () => Bounds, snapshot: Snapshot | null) {
@@ -63,19 +68,20 @@ export class Attempt {
     if (this.#ended)
       throw new KvorumError("bad-request", "The transaction has ended: is an await missing in its function?");
     const name = binaryString(key);
-    const touched = this.#keys.get(name) ?? { keyspace, key, version: null, writes: [] };
+    const touched = this.#keys.get(name) ?? { keyspace, key, version: null, isContended: false, writes: [] };
     this.#keys.set(name, touched);
     return touched;
   }
 
   async #read<R>(keyspace: string | null, operation: Operation<R>): Promise<R> {
     const touched = this.#touch(keyspace, operation.key);
-    const [version, reply] = await (touched.writes.length === 0
+    const [version, reply, contended] = await (touched.writes.length === 0
       ? this.#readStored(touched, operation)
       : this.#readWritten(touched, operation));
     const now = numberOf(version!);
     touched.version ??= now;
-    if (touched.version !== now && !(isAbsent(touched.version) && isAbsent(now))) {
+    touched.isContended ||= contended !== undefined;
+    if (hasChanged(touched, now)) {
       this.#conflict = changed(touched);
       throw this.#conflict;
     }
@@ -105,12 +111,18 @@ export class Attempt {
     return this.#caller.read(at([key]), { kind: "command", ...read }, options);
   }
 
-  /** Throws `conflict` where something that was read has changed. */
-  async commit(fence: Fence | undefined): Promise<void> {
+  /**
+   * Throws `conflict` where something that was read has changed. `yields`: also instead of writing a key at which
+   * others wait for their turn, whom a client that commits in a loop would otherwise beat every time.
+   */
+  async commit(fence: Fence | undefined, turns: Turns, yields: boolean): Promise<void> {
     if (!this.writes && fence === undefined) return this.confirmReads();
     const watched = this.#end().map(({ key, version }) => ({ key, version: version! }));
+    const written = [...this.#keys.values()].filter(({ writes }) => writes.length > 0);
+    if (yields) this.#yielded = written.filter((key) => key.isContended && !turns.has(key));
+    if (this.#yielded.length > 0) throw conflictAt(this.#yielded[0]!, "is wanted by other transactions");
     const keys: PlacedKey[] = [...this.#keys.values()];
-    const calls = await commandsOf(this.#writes);
+    const calls = [...(await commandsOf(this.#writes)), ...turns.endsAt(written)];
     if (fence !== undefined) {
       calls.unshift(fenceCheck(fence));
       keys.push({ keyspace: null, key: calls[0]!.args[0]! });
@@ -123,6 +135,15 @@ export class Attempt {
       this.writes ? "conditional" : "harmless",
       { ...this.#bounds(), delivery: "exactly-once" },
     );
+    turns.onCommitted(written);
+  }
+
+  /** After a conflict: keys that others want too. Of very many that were read, the first are looked at. */
+  async contendedKeys(): Promise<readonly PlacedKey[]> {
+    if (this.#yielded.length > 0) return this.#yielded;
+    const read = this.#keysRead.slice(0, CHECKED_AT_ONCE);
+    const versions = await Promise.all(read.map((key) => this.#ask(key, versionOf(key))));
+    return read.filter((key, i) => hasChanged(key, numberOf(versions[i]!)));
   }
 
   /**
@@ -143,6 +164,10 @@ export class Attempt {
   #end(): readonly Touched[] {
     this.#ended = true;
     if (this.#conflict !== null) throw this.#conflict;
+    return this.#keysRead;
+  }
+
+  get #keysRead(): readonly Touched[] {
     return [...this.#keys.values()].filter(({ version }) => version !== null);
   }
 
@@ -165,9 +190,14 @@ const versionOf = ({ key }: PlacedKey): ClientCommand => ({ name: ".version", ar
 
 const isAbsent = (version: number): boolean => version % 2 === 1;
 
+const hasChanged = ({ version }: Touched, now: number): boolean =>
+  version !== now && !(isAbsent(version!) && isAbsent(now));
+
 const nameOf = ({ args }: ClientCommand): string => JSON.stringify(args.map(binaryString));
 
-function changed({ key }: PlacedKey): KvorumError {
+const changed = (key: PlacedKey): KvorumError => conflictAt(key, "has changed since the transaction read it");
+
+function conflictAt({ key }: PlacedKey, why: string): KvorumError {
   const name = JSON.stringify(new TextDecoder().decode(key));
-  return new KvorumError("conflict", `The key ${name} has changed since the transaction read it.`);
+  return new KvorumError("conflict", `The key ${name} ${why}.`);
 }

@@ -1,4 +1,7 @@
-/** Runs a transaction's function until it commits. Nothing is held while it runs, so a client that dies leaves nothing behind. */
+/**
+ * Runs a transaction's function until it commits: optimistically at first, and after a conflict in its turn. No key
+ * is held while it runs, so a client that dies blocks no read or write.
+ */
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { AbortSignalLike } from "../calls/abort-signal.ts";
@@ -8,6 +11,7 @@ import { type Backoff, pauseAfter } from "../machine/backoff.ts";
 import { Attempt, type Snapshot } from "./attempt.ts";
 import type { Fence } from "./fence.ts";
 import { type Transactional, type TransactionScope, WITHIN } from "./scope.ts";
+import { Turns } from "./turns.ts";
 
 export interface TransactionOptions {
   /** Milliseconds for all attempts together; at most ten minutes. Default 30 000. */
@@ -24,6 +28,8 @@ export type TransactionBody<Tx, R> = (tx: Tx, scope: TransactionScope) => R | Pr
 
 const DEFAULT_TIMEOUT_MS = 30_000;
 const BACKOFF: Backoff = { base: 2, cap: 250 };
+/** In its turn a transaction loses only to writers that take none, and others wait while it pauses. */
+const BACKOFF_IN_TURN: Backoff = { base: 1, cap: 8 };
 
 export async function transact<Tx, R>(
   caller: Caller,
@@ -39,18 +45,33 @@ export async function transact<Tx, R>(
     if (left > 0) return signal === undefined ? { timeout: left } : { timeout: left, signal };
     throw new KvorumError("aborted", `The transaction did not reach its commit within ${timeout} ms.`);
   };
+  const turns = new Turns(caller);
   let snapshot: Snapshot | null = null;
-  for (let made = 1; ; made++) {
-    const began = clock.now();
-    const attempt: Attempt = new Attempt(caller, bounds, snapshot);
-    const outcome = await run(attempt, () => body(viewOf(caller, attempt) as Tx, attempt.scope(null)), fence);
-    if (!(outcome instanceof KvorumError)) return outcome.result;
-    const pause = pauseAfter(made, BACKOFF, random.next());
-    // A conflict is a better end than a commit whose outcome the deadline leaves unknown.
-    if (made >= attempts || clock.now() + pause + 2 * (clock.now() - began) >= deadline) throw outcome;
-    await new Promise<void>((resolve) => void clock.setTimer(pause, resolve));
-    // Who reads many keys would otherwise never find all of them at rest.
-    snapshot = attempt.writes ? null : await attempt.snapshot();
+  try {
+    for (let made = 1; ; made++) {
+      const began = clock.now();
+      const attempt: Attempt = new Attempt(caller, bounds, snapshot);
+      const outcome = await run(
+        attempt,
+        () => body(viewOf(caller, attempt) as Tx, attempt.scope(null)),
+        () => attempt.commit(fence, turns, made < attempts && turns.areOffered),
+      );
+      if (!(outcome instanceof KvorumError)) return outcome.result;
+      // A conflict is a better end than a commit whose outcome the deadline leaves unknown.
+      const lastStart = deadline - 2 * (clock.now() - began);
+      if (made >= attempts || clock.now() >= lastStart) throw outcome;
+      const isNewInLine = attempt.writes && turns.areOffered && turns.addOneOf(await attempt.contendedKeys());
+      if (!isNewInLine) {
+        const pause = pauseAfter(made, turns.isEmpty ? BACKOFF : BACKOFF_IN_TURN, random.next());
+        if (clock.now() + pause >= lastStart) throw outcome;
+        await new Promise<void>((resolve) => void clock.setTimer(pause, resolve));
+      }
+      if (!(await turns.wait(lastStart, signal)) || clock.now() >= lastStart) throw outcome;
+      // Who reads many keys would otherwise never find all of them at rest.
+      snapshot = attempt.writes ? null : await attempt.snapshot();
+    }
+  } finally {
+    turns.end();
   }
 }
 
@@ -58,7 +79,7 @@ export async function transact<Tx, R>(
 async function run<R>(
   attempt: Attempt,
   body: () => R | Promise<R>,
-  fence: Fence | undefined,
+  commit: () => Promise<void>,
 ): Promise<{ readonly result: R } | KvorumError> {
   let result: R;
   try {
@@ -70,7 +91,7 @@ async function run<R>(
     throw thrown;
   }
   try {
-    await attempt.commit(fence);
+    await commit();
     return { result };
   } catch (error) {
     if (isConflict(error)) return error;

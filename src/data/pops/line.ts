@@ -1,11 +1,13 @@
-/** Who waits for the elements of a key, in order (SPEC.md). It is kept beside the key, which need not exist. */
+/**
+ * Who waits for the elements of a key, or for a transaction's turn at it, in order (SPEC.md). It is kept beside the
+ * key, which need not exist.
+ */
 import { binaryBytes, binaryString, ByteReader, ByteWriter } from "../../core/bytes.ts";
 import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
 import { Draft } from "../draft.ts";
 import { u64 } from "../header.ts";
 import { Tree } from "../tree/tree.ts";
 import { inPieces, PIECE, type Work } from "../work.ts";
-import type { Kind } from "./pop.ts";
 import { OWNER_LENGTH, PLACE_LEASE_MS } from "./turns.ts";
 import type { Span } from "../../placement/spans.ts";
 
@@ -14,6 +16,11 @@ const SPACE = "w";
 export const SINGLE_FILE_MS = 100;
 /** The first waiter has so long to come for its element. */
 const GRACE_MS = 2000;
+
+/** Records are named by the first letter. */
+const LINE_KINDS = ["list", "zset", "transaction"] as const;
+
+type LineKind = (typeof LINE_KINDS)[number];
 
 type Pair = readonly [number, number];
 
@@ -36,7 +43,15 @@ const MOST_LINES = 10_000;
 
 /** One record for each line of these keys; its id is for `Line.named`. */
 export const linesWithin = ({ from, to }: Span): RangeRequest[] =>
-  ["tl", "tz"].map((start) => ({ space: SPACE, from: start + from, to: start + to, limit: MOST_LINES }));
+  LINE_KINDS.map((kind) => `t${kind[0]}`).map((start) => ({
+    space: SPACE,
+    from: start + from,
+    to: start + to,
+    limit: MOST_LINES,
+  }));
+
+export const hasLine = (records: RecordReader, kind: LineKind, key: string): boolean =>
+  records.firstByte(SPACE, `t${kind[0]}${key}`) >= 0;
 
 /** Good for one command. */
 export class Line {
@@ -51,7 +66,7 @@ export class Line {
   #stockedAt = 0;
   #calledAt = 0;
 
-  constructor(records: RecordReader, kind: Kind, key: Uint8Array, now: number) {
+  constructor(records: RecordReader, kind: LineKind, key: Uint8Array, now: number) {
     const name = kind[0]! + binaryString(key);
     // All lines share the space, so its records are not counted.
     this.#draft = new Draft(records, SPACE, Infinity);
@@ -64,7 +79,8 @@ export class Line {
 
   /** For moving it to another shard. */
   static named(records: RecordReader, id: string): Line {
-    return new Line(records, id[1] === "l" ? "list" : "zset", binaryBytes(id.slice(2)), 0);
+    const kind = LINE_KINDS.find(([letter]) => letter === id[1])!;
+    return new Line(records, kind, binaryBytes(id.slice(2)), 0);
   }
 
   places(): LoadedRange["entries"] {
@@ -86,6 +102,11 @@ export class Line {
 
   get isSingleFile(): boolean {
     return this.#stockedAt === 0 || this.#now < this.#stockedAt + SINGLE_FILE_MS;
+  }
+
+  /** For how long the first waiter has been free to go on. */
+  get firstCalledForMs(): number {
+    return this.#calledAt === 0 ? 0 : Math.max(0, this.#now - this.#calledAt);
   }
 
   has(waiter: Uint8Array): boolean {

@@ -24,6 +24,7 @@ import {
   withNewCollectionId,
 } from "../header.ts";
 import { findKey, findKeyToReplace, keyVersion, storeKey, storeString } from "../keys.ts";
+import { hasLine } from "../pops/line.ts";
 import type { ShardContext } from "../shard-state.ts";
 import { PAGE_BYTES } from "../tree/page.ts";
 import { inPieces, isWork, type Work } from "../work.ts";
@@ -33,7 +34,10 @@ const NO_READ = new Failure("ERR only a read of one key can be asked for with it
 const NO_PART = new Failure("ERR that is no part of a command");
 const TOO_LARGE_TO_MOVE = new Failure("ERR the collection is too large to be brought to another shard");
 
-/** `.versioned key command [argument ...]` answers the key's version and the command's reply. */
+/**
+ * `.versioned key command [argument ...]` answers the key's version and the command's reply; and a third element
+ * while transactions take turns at the key.
+ */
 export function versionedCommand(find: (name: string) => CommandSpec | undefined): CommandSpec {
   const inner = ([key, name, ...rest]: Args): { spec: ReadCommand; args: Args } | Failure => {
     const spec = find(binaryString(name!));
@@ -61,7 +65,9 @@ export function versionedCommand(find: (name: string) => CommandSpec | undefined
       const read = inner(args);
       if (read instanceof Failure) return read;
       const result = read.spec.run(records, read.args, context);
-      return [keyVersion(records, context, keyArg(args, 0)), isWork(result) ? yield* result : result];
+      const key = keyArg(args, 0);
+      const reply = [keyVersion(records, context, key), isWork(result) ? yield* result : result];
+      return hasLine(records, "transaction", key) ? [...reply, 1] : reply;
     },
   });
   return versioned;

@@ -9,6 +9,7 @@ export function topologyOf(node: KvorumNode, access: Access): WireTopology {
   const { id, nodes } = node.status();
   return {
     self: id,
+    clusterVersion: node.clusterVersion,
     ...(node.takesTraces === true && { takesTraces: true }),
     nodes: nodes.map(({ id, name, resp, ...rest }) => ({ id, name, resp, ...siteOf(rest) })),
     keyspaces: visibleKeyspaces(node.keyspaces(), access),

@@ -180,11 +180,12 @@ export class SimulatedClientTransport implements ClientTransport {
         if (!node.ready) return;
         const { id: self, nodes } = node.status();
         const keyspaces = node.keyspaces();
+        const { clusterVersion } = node;
         this.#later(this.#delay(name), () => {
           if (this.#closed) return;
           this.#asking = false;
           for (const { id, name } of nodes) this.#names.set(id, name);
-          this.#listener!.onTopology(topologyFrom({ self, nodes, keyspaces }));
+          this.#listener!.onTopology(topologyFrom({ self, nodes, keyspaces, clusterVersion }));
         });
       });
     });
