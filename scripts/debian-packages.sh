@@ -10,9 +10,10 @@
 #   chromium                    the console and the playground
 #   nginx-light, wrk, procps    the runs of the benchmarks
 #   iproute2                    partitions between network namespaces
+#   e2fsprogs                   file systems whose power is cut
 set -eu
 packages=("$@")
-[ $# -gt 0 ] || packages=(redis-server redis-tools lua5.1 postgresql etcd-server chromium prometheus nginx-light wrk procps iproute2)
+[ $# -gt 0 ] || packages=(redis-server redis-tools lua5.1 postgresql etcd-server chromium prometheus nginx-light wrk procps iproute2 e2fsprogs)
 missing=()
 for package in "${packages[@]}"; do
   dpkg-query -W -f='${Status}' "$package" 2>/dev/null | grep -q "install ok installed" || missing+=("$package")

@@ -10,6 +10,7 @@ import { administer, fetchStatus } from "../cli/http-client.ts";
 import type { NodeStatus } from "../node/api.ts";
 import type { Place } from "./place.ts";
 import { redundancyMissing } from "./redundancy.ts";
+import type { Volume } from "./volumes.ts";
 
 export interface ChaosClusterSettings {
   readonly nodes: number;
@@ -18,6 +19,8 @@ export interface ChaosClusterSettings {
   readonly self: readonly [program: string, ...args: string[]];
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly place: Place;
+  /** One for each node; or none, and the data is in `directory`. */
+  readonly volumes: readonly Volume[];
   /** A node ended, and nobody had told it to. */
   readonly onDeath: (sentence: string) => void;
 }
@@ -30,15 +33,17 @@ const STOP_TIMEOUT_MS = 20_000;
 
 export class ChaosCluster {
   readonly #processes: readonly NodeProcess[];
+  readonly #volumes: readonly Volume[];
   #founded = false;
   #closed = false;
 
-  private constructor(processes: readonly NodeProcess[]) {
+  private constructor(processes: readonly NodeProcess[], volumes: readonly Volume[]) {
     this.#processes = processes;
+    this.#volumes = volumes;
   }
 
   static async create(settings: ChaosClusterSettings): Promise<ChaosCluster> {
-    const { nodes, directory, place } = settings;
+    const { nodes, directory, place, volumes } = settings;
     mkdirSync(join(directory, "logs"), { recursive: true });
     const ports = await place.ports(nodes);
     const processes = ports.map((own, index) => {
@@ -48,7 +53,7 @@ export class ChaosCluster {
         name,
         host: place.host(index + 1),
         ...own,
-        dataDir: join(directory, name),
+        dataDir: join(volumes[index]?.path ?? directory, name),
         logFile: join(directory, "logs", `${name}.log`),
       };
       return new NodeProcess({
@@ -65,7 +70,7 @@ export class ChaosCluster {
         },
       });
     });
-    return new ChaosCluster(processes);
+    return new ChaosCluster(processes, volumes);
   }
 
   get nodes(): readonly DevNode[] {
@@ -91,6 +96,14 @@ export class ChaosCluster {
 
   async kill(number: number): Promise<void> {
     await this.#process(number).kill();
+  }
+
+  /** Kills these nodes at one moment, and their volumes keep only what was synced. They can be started again. */
+  async cutPower(numbers: readonly number[]): Promise<void> {
+    if (this.#volumes.length === 0) throw new Error("the nodes have no volumes of their own");
+    await Promise.all(numbers.map((number) => this.kill(number)));
+    for (const number of numbers) this.#volumes[number - 1]!.cutPower();
+    for (const number of numbers) this.#volumes[number - 1]!.restorePower();
   }
 
   /** False: it had to be killed, as SIGTERM did not end it in time. */

@@ -7,9 +7,13 @@ interface ChaosFaultRow {
   readonly lasts: Range;
   /** Milliseconds until the node usually works again after that: no other fault is planned for a node of a majority. */
   readonly recovery: number;
-  /** Needs network namespaces: root and the `ip` program; `netem`: that queueing discipline in the kernel too. */
-  readonly needs?: "namespaces" | "netem";
+  readonly needs?: Need;
+  /** It strikes only when no node is hurt, and no other fault strikes until it is over. */
+  readonly alone?: true;
 }
+
+/** Network namespaces; those and the kernel's netem; a file system for each node. All take root. */
+export type Need = "namespaces" | "netem" | "volumes";
 
 export const CHAOS_FAULTS = {
   kill: {
@@ -31,6 +35,7 @@ export const CHAOS_FAULTS = {
     meaning: "kill -9 and the directory deleted; the node joins anew with nothing",
     lasts: { from: 300, to: 2000 },
     recovery: 8000,
+    alone: true,
   },
   partition: {
     meaning:
@@ -45,6 +50,26 @@ export const CHAOS_FAULTS = {
     recovery: 1000,
     needs: "netem",
   },
+  "long-cut": {
+    meaning: "one link or one node stays cut off, in both directions or in one; every shard has to go on",
+    lasts: { from: 15_000, to: 45_000 },
+    recovery: 3000,
+    needs: "namespaces",
+    alone: true,
+  },
+  power: {
+    meaning: "one node's power fails: its file system drops all that was not synced",
+    lasts: { from: 300, to: 4000 },
+    recovery: 3000,
+    needs: "volumes",
+  },
+  blackout: {
+    meaning: "the power of all nodes fails at once",
+    lasts: { from: 300, to: 2000 },
+    recovery: 5000,
+    needs: "volumes",
+    alone: true,
+  },
 } as const satisfies Record<string, ChaosFaultRow>;
 
 export type ChaosFault = keyof typeof CHAOS_FAULTS;
@@ -53,7 +78,8 @@ export const CHAOS_FAULT_NAMES = Object.keys(CHAOS_FAULTS) as readonly ChaosFaul
 
 export const isChaosFault = (name: string): name is ChaosFault => Object.hasOwn(CHAOS_FAULTS, name);
 
-export function needsOf(fault: ChaosFault): "namespaces" | "netem" | null {
-  const row: ChaosFaultRow = CHAOS_FAULTS[fault];
-  return row.needs ?? null;
-}
+const rowOf = (fault: ChaosFault): ChaosFaultRow => CHAOS_FAULTS[fault];
+
+export const needsOf = (fault: ChaosFault): Need | null => rowOf(fault).needs ?? null;
+
+export const strikesAlone = (fault: ChaosFault): boolean => rowOf(fault).alone === true;

@@ -1,6 +1,6 @@
-/** Carries out a schedule of faults on a real cluster, and never hurts more than a minority. */
+/** Carries out a schedule of faults on a real cluster, and hurts no more than a minority, except in a blackout. */
 import type { ChaosCluster } from "./cluster.ts";
-import type { ChaosFault } from "./faults.ts";
+import { type ChaosFault, strikesAlone } from "./faults.ts";
 import type { NodeNetwork } from "./network.ts";
 import { minorityOf, type ChaosStrike } from "./schedule.ts";
 
@@ -13,6 +13,8 @@ export interface NemesisSettings {
   readonly now: () => number;
   readonly tell: (what: string, node: string, text: string) => void;
   readonly onProblem: (sentence: string) => void;
+  /** The shards that take no write at any node within so many milliseconds. */
+  readonly unavailableShards: (limitMs: number) => Promise<readonly number[]>;
 }
 
 /** So long a strike waits for others to be well again before it is left out; longer if it is the first of its kind. */
@@ -20,6 +22,10 @@ const PATIENCE_MS = 10_000;
 const FIRST_PATIENCE_MS = 60_000;
 const READY_LIMIT_MS = 60_000;
 const POLL_MS = 50;
+/** A write may wait for its timeout of 5 s at one node, and for a change of leader at the next. */
+const AVAILABLE_LIMIT_MS = 15_000;
+/** Of long cuts, this share breaks one link; the rest cut a node off. */
+const LINK_SHARE = 0.7;
 
 export class ChaosNemesis {
   /** How often each fault struck. */
@@ -52,8 +58,9 @@ export class ChaosNemesis {
       const name = cluster.names[strike.node - 1]!;
       const obstacle = await this.#untilAllowed(strike);
       if (this.#abort.signal.aborted) break;
-      if (obstacle === null) strikes.push(this.#strike(strike, name));
-      else tell(strike.fault, name, `left out: ${obstacle}`);
+      if (obstacle !== null) tell(strike.fault, name, `left out: ${obstacle}`);
+      else if (strikesAlone(strike.fault)) await this.#strike(strike, name);
+      else strikes.push(this.#strike(strike, name));
       this.#due.delete(strike.fault);
     }
     await Promise.all(strikes);
@@ -74,8 +81,8 @@ export class ChaosNemesis {
       let obstacle: string | null = null;
       if (this.#hurt.has(strike.node)) obstacle = "it is not back yet";
       else if (hurt >= minorityOf(cluster.nodes.length)) obstacle = "as many as may be are hurt";
-      // Nobody's copy may be the last one.
-      else if (strike.fault === "wipe") obstacle = hurt > 0 ? "another is hurt" : await cluster.missing();
+      // For a wipe, nobody's copy may be the last one.
+      else if (strikesAlone(strike.fault)) obstacle = hurt > 0 ? "another is hurt" : await cluster.missing();
       if (obstacle === null || performance.now() > deadline || this.#abort.signal.aborted) return obstacle;
       await this.#sleep(POLL_MS);
     }
@@ -88,19 +95,33 @@ export class ChaosNemesis {
     this.struck.set(fault, (this.struck.get(fault) ?? 0) + 1);
     try {
       const { text, end } = await this.#begin(strike);
-      tell(fault, name, `${text}for ${(lasts / 1000).toFixed(1)} s`);
+      tell(fault, fault === "blackout" ? "" : name, `${text}for ${(lasts / 1000).toFixed(1)} s`);
       await this.#sleep(lasts);
+      if (fault === "long-cut" && !this.#abort.signal.aborted) await this.#checkAvailability(name, text);
       const endedAt = now();
       await end();
       const how = await this.#untilBack(strike);
       const took = `${((now() - endedAt) / 1000).toFixed(1)} s`;
-      if (how === null) tell("", name, `${fault === "wipe" ? "whole" : "ready"} again ${took} later`);
+      if (how === null)
+        tell(
+          "",
+          fault === "blackout" ? "" : name,
+          `${strikesAlone(fault) ? "whole" : "ready"} again ${took} later`,
+        );
       else if (!this.#abort.signal.aborted) onProblem(`${name} after ${fault}: ${how}, ${took} later`);
     } catch (error) {
       onProblem(`${fault} of ${name}: ${error instanceof Error ? error.message : String(error)}`);
     } finally {
       if (cluster.isAlive(node)) this.#hurt.delete(node);
     }
+  }
+
+  async #checkAvailability(name: string, cut: string): Promise<void> {
+    const { unavailableShards, onProblem, tell } = this.#settings;
+    const shards = await unavailableShards(AVAILABLE_LIMIT_MS);
+    if (shards.length === 0) tell("", "", "every shard takes writes meanwhile");
+    else if (!this.#abort.signal.aborted)
+      onProblem(`shards ${shards.join(", ")} take no write at any node, with ${name}: ${cut.trim()}`);
   }
 
   async #begin(strike: ChaosStrike): Promise<{ text: string; end: () => Promise<void> | void }> {
@@ -125,18 +146,23 @@ export class ChaosNemesis {
       case "pause":
         cluster.pause(node);
         return { text: "SIGSTOP ", end: () => cluster.resume(node) };
+      case "power":
+        await cluster.cutPower([node]);
+        return { text: "unsynced data dropped, down ", end: () => cluster.start(node) };
+      case "blackout":
+        await cluster.cutPower(cluster.nodes.map(({ number }) => number));
+        return { text: "unsynced data dropped at all nodes, down ", end: () => cluster.startAll() };
       case "partition":
+      case "long-cut":
       case "delay": {
         if (network === null) throw new Error("there are no network namespaces");
-        const text =
-          fault === "delay" ? network.delay(node, strike.variant) : network.partition(node, strike.variant);
-        return { text: `${text} `, end: () => network.heal(node) };
+        return { text: `${disturb(network, strike)} `, end: () => network.heal(node) };
       }
     }
   }
 
   /**
-   * Null: it works again, after a wipe with everything it held. Once everything is to be healed nobody waits here: then
+   * Null: it works again, after a fault that strikes alone with all replicas. Once everything is to be healed nobody waits here: then
    * the whole cluster is waited for.
    */
   async #untilBack({ fault, node }: ChaosStrike): Promise<string | null> {
@@ -144,7 +170,7 @@ export class ChaosNemesis {
     const deadline = performance.now() + READY_LIMIT_MS;
     for (;;) {
       const isReady = await cluster.isReady(node);
-      const missing = fault === "wipe" ? await cluster.missing() : isReady ? null : "it is not ready";
+      const missing = strikesAlone(fault) ? await cluster.missing() : isReady ? null : "it is not ready";
       if (missing === null || this.#abort.signal.aborted) return missing;
       if (!cluster.isAlive(node)) return "it does not run";
       if (performance.now() > deadline) return missing;
@@ -166,4 +192,12 @@ export class ChaosNemesis {
       signal.addEventListener("abort", wake);
     });
   }
+}
+
+/** Answers what was done, in words. */
+function disturb(network: NodeNetwork, { fault, node, variant }: ChaosStrike): string {
+  if (fault === "delay") return network.delay(node, variant);
+  if (fault === "partition") return network.partition(node, variant);
+  if (variant < LINK_SHARE) return network.breakLink(node, variant / LINK_SHARE);
+  return network.partition(node, (variant - LINK_SHARE) / (1 - LINK_SHARE));
 }

@@ -8,6 +8,7 @@
  */
 import { spawnSync } from "node:child_process";
 import type { Place } from "./place.ts";
+import { isLeftover, run, tryToRun } from "./programs.ts";
 
 const NAMESPACE = /^kvorum-chaos-(\d+)-n\d+$/;
 const BRIDGE = /^kvc(\d+)$/;
@@ -75,6 +76,17 @@ export class NodeNetwork implements Place {
       if (kind.in) this.#lose(other, node);
     }
     return kind.name;
+  }
+
+  /** Cuts the link between this node and one other, which both still reach the rest; says which. */
+  breakLink(node: number, variant: number): string {
+    const others = this.#others(node);
+    const choice = Math.floor(variant * 2 * others.length);
+    const other = others[choice >> 1]!;
+    this.#lose(node, other);
+    if (choice % 2 === 1) return `what it sends to n${other} is lost`;
+    this.#lose(other, node);
+    return `cut off from n${other} alone`;
   }
 
   /** Everything that this node sends comes late. */
@@ -168,20 +180,6 @@ const namesOf = (command: readonly string[]): readonly string[] =>
     .map((line) => line.split(" ", 1)[0]!)
     .filter((name) => name !== "");
 
-function isLeftover(pattern: RegExp, name: string): boolean {
-  const pid = pattern.exec(name)?.[1];
-  return pid !== undefined && Number(pid) !== process.pid && !isRunning(Number(pid));
-}
-
-function isRunning(pid: number): boolean {
-  try {
-    process.kill(pid, 0);
-    return true;
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code !== "ESRCH";
-  }
-}
-
 function endProcess(pid: number): void {
   try {
     process.kill(pid, "SIGKILL");
@@ -195,15 +193,3 @@ const namespaceOf = (pid: number, node: number): string => `kvorum-chaos-${pid}-
 const bridgeOf = (pid: number): string => `kvc${pid}`;
 /** The end of a node's cable that is plugged into the bridge. */
 const outsideOf = (pid: number, node: number): string => `${bridgeOf(pid)}n${node}`;
-
-function run(program: string, ...args: readonly string[]): void {
-  const failure = tryToRun(program, ...args);
-  if (failure !== null) throw new Error(`${program} ${args.join(" ")}: ${failure}`);
-}
-
-/** Null: it succeeded; else what it said. */
-function tryToRun(program: string, ...args: readonly string[]): string | null {
-  const { status, stderr, error } = spawnSync(program, args, { encoding: "utf8" });
-  if (error !== undefined) return error.message;
-  return status === 0 ? null : stderr.trim().split("\n")[0]!;
-}

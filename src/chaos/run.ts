@@ -11,15 +11,17 @@ import type { HistoryEvent } from "../sim/history/event.ts";
 import { formatHistory } from "../sim/history/write.ts";
 import type { Judgement } from "../sim/judge.ts";
 import { WORKLOADS, type WorkloadName } from "../sim/workloads/workloads.ts";
+import { unavailableShards } from "./availability.ts";
 import { words } from "./carry-out.ts";
 import { ChaosClients, type ClientConnection, type Door } from "./clients.ts";
 import { ChaosCluster } from "./cluster.ts";
-import type { ChaosFault } from "./faults.ts";
+import { type ChaosFault, needsOf } from "./faults.ts";
 import { ChaosNemesis } from "./nemesis.ts";
 import { NodeNetwork } from "./network.ts";
 import { LOOPBACK } from "./place.ts";
 import { drawChaosSchedule } from "./schedule.ts";
 import { acknowledgedBefore, exitCodeOf, judgeChaos, longestGap, type Gap } from "./verdict.ts";
+import { Volume } from "./volumes.ts";
 
 export interface ChaosOptions {
   readonly seed: number;
@@ -35,8 +37,6 @@ export interface ChaosOptions {
   /** Empty or not there. Data, logs and, unless `out` says otherwise, the history go there. */
   readonly directory: string;
   readonly out?: string;
-  /** Nodes in network namespaces of their own. */
-  readonly namespaces: boolean;
   readonly self: readonly [program: string, ...args: string[]];
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Clients go on after `seconds`, for up to a minute, until so many operations are acknowledged. */
@@ -62,6 +62,8 @@ export interface ChaosResult {
 
 const KEYSPACE = "chaos";
 const SHARDS = 4;
+/** For the writes that try each shard during a long cut, which are no part of the history. */
+const PROBES = { name: "probes", shards: SHARDS };
 /** A slow machine may need minutes; a node that does not run ends the waiting at once. */
 const START_LIMIT_MS = 600_000;
 const HEAL_LIMIT_MS = 60_000;
@@ -73,22 +75,30 @@ const HELLO_TIMEOUT_MS = 1000;
 /** A node that is ready lets a client connect within this time. */
 const CONNECT_LIMIT_MS = 5000;
 
-/** Rejects when the cluster cannot be started or `signal` ends the run. Leaves no process and no namespace behind. */
+/** Rejects when the cluster cannot be started or `signal` ends the run. Leaves no process, namespace or mount behind. */
 export async function runChaos(options: ChaosOptions): Promise<ChaosResult> {
   const { signal } = options;
-  const network = options.namespaces ? new NodeNetwork(options.nodes) : null;
+  const needs = new Set(options.faults.map(needsOf));
+  const network = needs.has("namespaces") || needs.has("netem") ? new NodeNetwork(options.nodes) : null;
+  const volumes: Volume[] = [];
   const problems: string[] = [];
   let cluster: ChaosCluster | null = null;
   // Also when this process ends in a way that nobody foresaw.
-  const lastResort = (): void => {
+  const cleanUp = (): void => {
     cluster?.closeNow();
     network?.remove();
+    for (const volume of volumes) volume.remove();
   };
-  process.on("exit", lastResort);
+  process.on("exit", cleanUp);
   try {
+    mkdirSync(options.directory, { recursive: true });
+    if (needs.has("volumes"))
+      for (let node = 1; node <= options.nodes; node++)
+        volumes.push(new Volume(join(options.directory, `n${node}.img`)));
     cluster = await ChaosCluster.create({
       ...options,
       place: network ?? LOOPBACK,
+      volumes,
       onDeath: (sentence) => problems.push(sentence),
     });
     const observed = await observe(options, cluster, network, problems);
@@ -96,8 +106,8 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosResult> {
     return observed;
   } finally {
     await cluster?.close();
-    network?.remove();
-    process.off("exit", lastResort);
+    cleanUp();
+    process.off("exit", cleanUp);
   }
 }
 
@@ -112,6 +122,8 @@ async function observe(
   const missing = await cluster.untilWhole(START_LIMIT_MS, signal);
   if (missing !== null) throw new Error(`the cluster did not start: ${[...problems, missing].join("; ")}`);
   await cluster.createKeyspace(KEYSPACE, checkedChoice(options), SHARDS);
+  if (options.faults.includes("long-cut"))
+    await cluster.createKeyspace(PROBES.name, checkedChoice(options), PROBES.shards);
   const incomplete = await cluster.untilWhole(START_LIMIT_MS, signal);
   if (incomplete !== null) throw new Error(`the keyspace did not come to life: ${incomplete}`);
 
@@ -127,7 +139,15 @@ async function observe(
     problems.push(sentence);
     say("PROBLEM", "", sentence);
   };
-  const nemesis = new ChaosNemesis({ cluster, network, schedule, now, tell: say, onProblem });
+  const nemesis = new ChaosNemesis({
+    cluster,
+    network,
+    schedule,
+    now,
+    tell: say,
+    onProblem,
+    unavailableShards: (limitMs) => unavailableShards(doors, PROBES, limitMs),
+  });
 
   clients.start();
   signal?.addEventListener("abort", () => nemesis.heal(), { once: true });

@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
-import { CHAOS_FAULTS, CHAOS_FAULT_NAMES, type ChaosFault } from "./faults.ts";
+import { CHAOS_FAULTS, CHAOS_FAULT_NAMES, type ChaosFault, strikesAlone } from "./faults.ts";
 import { BETWEEN_WIPES_MS, drawChaosSchedule, minorityOf, type ChaosStrike } from "./schedule.ts";
 
 const SEEDS = Array.from({ length: 100 }, (_, seed) => seed);
 
 const draw = (seed: number, nodes = 3, faults: readonly ChaosFault[] = CHAOS_FAULT_NAMES) =>
-  drawChaosSchedule(seed, { faults, nodes, duration: 60_000 });
+  drawChaosSchedule(seed, { faults, nodes, duration: 90_000 });
 
 const endOf = ({ at, lasts, fault }: ChaosStrike): number => at + lasts + CHAOS_FAULTS[fault].recovery;
 
@@ -30,16 +30,16 @@ describe("a schedule of faults", () => {
     }
   });
 
-  test("wipes a directory only when everybody is well, and long after the last time", () => {
+  test("has no other fault beside a wipe, a long cut or a blackout, and wipes long after the last time", () => {
     for (const seed of SEEDS) {
       const schedule = draw(seed, 5);
-      const wipes = schedule.filter(({ fault }) => fault === "wipe");
-      for (const [i, wipe] of wipes.entries()) {
-        const last = wipes[i - 1]?.at ?? -Infinity;
-        const others = schedule.filter((other) => other !== wipe);
-        expect(others.filter((other) => other.at < endOf(wipe) && endOf(other) > wipe.at)).toEqual([]);
-        expect(wipe.at - last).toBeGreaterThanOrEqual(BETWEEN_WIPES_MS);
+      for (const alone of schedule.filter(({ fault }) => strikesAlone(fault))) {
+        const others = schedule.filter((other) => other !== alone);
+        expect(others.filter((other) => other.at < endOf(alone) && endOf(other) > alone.at)).toEqual([]);
       }
+      const wipes = schedule.filter(({ fault }) => fault === "wipe");
+      for (const [i, wipe] of wipes.entries())
+        expect(wipe.at - (wipes[i - 1]?.at ?? -Infinity)).toBeGreaterThanOrEqual(BETWEEN_WIPES_MS);
     }
   });
 
@@ -47,14 +47,14 @@ describe("a schedule of faults", () => {
     for (const seed of SEEDS) {
       const schedule = draw(seed);
       expect(new Set(schedule.map(({ fault }) => fault))).toEqual(new Set(CHAOS_FAULT_NAMES));
-      expect(schedule.every(({ at, node }) => at < 60_000 && node >= 1 && node <= 3)).toBe(true);
+      expect(schedule.every(({ at, node }) => at < 90_000 && node >= 1 && node <= 3)).toBe(true);
       expect(schedule.length).toBeGreaterThan(5);
     }
   });
 
   test("goes on when the only fault has to wait", () => {
     const times = draw(1, 3, ["wipe"]).map(({ at }) => at);
-    expect(times.length).toBe(3);
+    expect(times.length).toBe(5);
   });
 
   test("is empty without faults, and for two nodes, of which none can be spared", () => {

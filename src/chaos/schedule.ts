@@ -3,7 +3,7 @@
  * processes make of it differs from run to run.
  */
 import { SimulatedRandom } from "../sim/simulated-random.ts";
-import { CHAOS_FAULTS, type ChaosFault } from "./faults.ts";
+import { CHAOS_FAULTS, type ChaosFault, strikesAlone } from "./faults.ts";
 
 export interface ChaosStrike {
   /** Milliseconds after clients have begun. */
@@ -42,8 +42,8 @@ interface Hurt {
 }
 
 /**
- * At most a minority is hurt at any time, recovery included; a wipe strikes only when nobody is hurt, and 20 s after the
- * last one. Every fault strikes once before one strikes twice, as far as there is room.
+ * Except in a blackout, at most a minority is hurt at any time, recovery included. A wipe strikes 20 s after the last one
+ * at the earliest. Every fault strikes once before one strikes twice, as far as there is room.
  */
 export function drawChaosSchedule(
   seed: number,
@@ -58,19 +58,22 @@ export function drawChaosSchedule(
 
   for (let at = FIRST_MS; at < duration;) {
     hurt = hurt.filter(({ until }) => until > at);
-    if (hurt.length >= minorityOf(nodes) || hurt.some(({ fault }) => fault === "wipe")) {
+    if (hurt.length >= minorityOf(nodes) || hurt.some(({ fault }) => strikesAlone(fault))) {
       at = Math.min(...hurt.map(({ until }) => until));
       continue;
     }
     if (round.length === 0) round = random.shuffle(faults);
     const index = round.findIndex(
-      (fault) => fault !== "wipe" || (hurt.length === 0 && at >= lastWipe + BETWEEN_WIPES_MS),
+      (fault) =>
+        (!strikesAlone(fault) || hurt.length === 0) &&
+        (fault !== "wipe" || at >= lastWipe + BETWEEN_WIPES_MS),
     );
     if (index < 0) {
-      // Only a wipe is left of this round: if there are other faults they go first.
+      // What is left of this round has to wait. While a wipe waits for its time, other faults go first.
       const others = faults.filter((fault) => fault !== "wipe");
-      if (others.length > 0 && at < lastWipe + BETWEEN_WIPES_MS) round.push(...random.shuffle(others));
-      else at = Math.max(lastWipe + BETWEEN_WIPES_MS, ...hurt.map(({ until }) => until));
+      const wipeAt = round.every((fault) => fault === "wipe") ? lastWipe + BETWEEN_WIPES_MS : at;
+      if (others.length > 0 && at < wipeAt) round.push(...random.shuffle(others));
+      else at = Math.max(wipeAt, ...hurt.map(({ until }) => until));
       continue;
     }
     const [fault] = round.splice(index, 1) as [ChaosFault];

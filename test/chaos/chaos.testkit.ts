@@ -40,7 +40,6 @@ export async function chaos(changes: Partial<ChaosOptions>): Promise<Run> {
     clients: 8,
     minAcknowledged: ACKNOWLEDGED_FLOOR + 1,
     directory: join(temporaryDirectory(), "cluster"),
-    namespaces: false,
     self: [process.execPath, ...extent({ gate: SHORT_LIVED, soak: [] }), MAIN],
     env: process.env,
     tell: (_at, what, node, text) => void told.push(`${what} ${node} ${text}`),

@@ -4,15 +4,25 @@ import { expect, test } from "vitest";
 import { whyNoNamespaces } from "../../src/chaos/network.ts";
 import { extent } from "../extent.ts";
 import { missing } from "../requirements.ts";
+import { soakTest } from "../soak.testkit.ts";
 import { chaos, problemsOf } from "./chaos.testkit.ts";
 
 test.skipIf(missing("network namespaces", whyNoNamespaces() !== null))(
   "when nodes are cut off from each other, then everything holds and no namespace is left",
   async () => {
     const seconds = extent({ gate: 7, soak: 60 });
-    const run = await chaos({ seed: 5, faults: ["partition"], namespaces: true, seconds });
+    const run = await chaos({ seed: 5, faults: ["partition"], seconds });
     expect(problemsOf(run)).toEqual([]);
     expect(run.struck.get("partition")).toBeGreaterThan(0);
     expect(existsSync(`/run/netns/kvorum-chaos-${process.pid}-n1`)).toBe(false);
+  },
+);
+
+soakTest.skipIf(missing("network namespaces", whyNoNamespaces() !== null)).each(["raft", "chain"] as const)(
+  "when a cut lasts, then every shard of %s takes writes meanwhile",
+  async (replication) => {
+    const run = await chaos({ seed: 2, faults: ["long-cut"], replication, seconds: 25 });
+    expect(problemsOf(run)).toEqual([]);
+    expect(run.told).toContain("every shard takes writes meanwhile");
   },
 );

@@ -9,11 +9,13 @@ import {
   CHAOS_FAULT_NAMES,
   type ChaosFault,
   isChaosFault,
+  type Need,
   needsOf,
 } from "../../chaos/faults.ts";
 import { whyNoNamespaces, whyNoNetem } from "../../chaos/network.ts";
 import { type ChaosOptions, type ChaosResult, runChaos } from "../../chaos/run.ts";
 import { summaryOf } from "../../chaos/summary.ts";
+import { whyNoVolumes } from "../../chaos/volumes.ts";
 import { WORKLOADS, WORKLOAD_NAMES, isWorkloadName } from "../../sim/workloads/workloads.ts";
 import type { CliContext } from "../context.ts";
 import { isEmpty } from "../dev/directory.ts";
@@ -40,7 +42,7 @@ interface ChaosFlags extends FrontEndFlags {
 /** What clients do here needs linearizable keys. */
 const PROTOCOLS = REPLICATIONS.filter((replication) => !isMerging(replication));
 
-const DEFAULTS = { nodes: 3, seconds: 60, clients: 8 };
+const DEFAULTS = { nodes: 3, seconds: 90, clients: 8 };
 
 export function defineChaos(chaos: Command, context: CliContext): void {
   chaos
@@ -67,7 +69,7 @@ export function defineChaos(chaos: Command, context: CliContext): void {
   addHelp(
     chaos,
     [
-      ["kvorum chaos", "a minute of every fault that this machine allows"],
+      ["kvorum chaos", "every fault that this machine allows"],
       ["kvorum chaos --faults kill,pause --workload counters", ""],
       ["kvorum chaos --nodes 5 --seconds 600 --out h.jsonl", "longer, and the history kept"],
       ["kvorum check h.jsonl --model register", "check that history again"],
@@ -95,7 +97,7 @@ async function run(flags: ChaosFlags, context: CliContext): Promise<void> {
   const seed =
     numberOf("--seed", flags.seed, { least: 0, most: Number.MAX_SAFE_INTEGER, whole: true }) ??
     Math.floor(Math.random() * 1e9);
-  const { faults, leftOut } = possibleFaults(wantedFaults(flags.faults), flags.faults === "all");
+  const { faults, leftOut } = possibleFaults(flags);
   const { directory, isTemporary } = directoryFor(flags.directory);
 
   const { stdout, style } = context;
@@ -119,7 +121,6 @@ async function run(flags: ChaosFlags, context: CliContext): Promise<void> {
       clients,
       directory,
       ...(flags.out === undefined ? {} : { out: resolve(flags.out) }),
-      namespaces: faults.some((fault) => needsOf(fault) !== null),
       self: context.self,
       env: context.env,
       signal: interruption.signal,
@@ -169,17 +170,26 @@ function wantedFaults(text: string): readonly ChaosFault[] {
   return [...new Set(names)];
 }
 
+const WHY_NOT: Readonly<Record<Need, () => string | null>> = {
+  namespaces: whyNoNamespaces,
+  netem: () => whyNoNamespaces() ?? whyNoNetem(),
+  volumes: whyNoVolumes,
+};
+
 /** What was asked for by name and cannot be is an error; of `all` it is left out, and said so. */
-function possibleFaults(
-  wanted: readonly ChaosFault[],
-  all: boolean,
-): { readonly faults: readonly ChaosFault[]; readonly leftOut: readonly string[] } {
+function possibleFaults(flags: ChaosFlags): {
+  readonly faults: readonly ChaosFault[];
+  readonly leftOut: readonly string[];
+} {
+  const all = flags.faults === "all";
   const faults: ChaosFault[] = [];
   const leftOut: string[] = [];
-  for (const fault of wanted) {
+  for (const fault of wantedFaults(flags.faults)) {
     const needs = needsOf(fault);
-    const why = needs === null ? null : (whyNoNamespaces() ?? (needs === "netem" ? whyNoNetem() : null));
-    if (why === null) faults.push(fault);
+    const why = needs === null ? null : WHY_NOT[needs]();
+    if (all && fault === "blackout" && flags.answer === "first")
+      leftOut.push(`${fault}, as --answer first may lose writes in one`);
+    else if (why === null) faults.push(fault);
     else if (all) leftOut.push(`${fault}, as ${why}`);
     else
       throw usage(
