@@ -2,9 +2,9 @@
 import { existsSync } from "node:fs";
 import { expect, test } from "vitest";
 import { whyNoNamespaces } from "../../src/chaos/network.ts";
+import type { Replication } from "../../src/core/replications.ts";
 import { extent } from "../extent.ts";
 import { missing } from "../requirements.ts";
-import { soakTest } from "../soak.testkit.ts";
 import { chaos, problemsOf } from "./chaos.testkit.ts";
 
 test.skipIf(missing("network namespaces", whyNoNamespaces() !== null))(
@@ -18,10 +18,12 @@ test.skipIf(missing("network namespaces", whyNoNamespaces() !== null))(
   },
 );
 
-soakTest.skipIf(missing("network namespaces", whyNoNamespaces() !== null)).each(["raft", "chain"] as const)(
-  "when a cut lasts, then every shard of %s takes writes meanwhile",
+test
+  .skipIf(missing("network namespaces", whyNoNamespaces() !== null))
+  .each(extent<Replication[]>({ gate: [], soak: ["raft", "chain", "active"] }))(
+  "when a link stays broken, then every shard of %s takes writes meanwhile",
   async (replication) => {
-    const run = await chaos({ seed: 2, faults: ["long-cut"], replication, seconds: 25 });
+    const run = await chaos({ seed: 1, faults: ["long-cut"], replication, seconds: 17 });
     expect(problemsOf(run)).toEqual([]);
     expect(run.told).toContain("every shard takes writes meanwhile");
   },

@@ -3,6 +3,7 @@ import { closeSync, existsSync, fsyncSync, openSync, readFileSync, writeSync } f
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { Volume, whyNoVolumes } from "../../src/chaos/volumes.ts";
+import type { Replication } from "../../src/core/replications.ts";
 import { extent } from "../extent.ts";
 import { missing } from "../requirements.ts";
 import { chaos, problemsOf, temporaryDirectory } from "./chaos.testkit.ts";
@@ -24,22 +25,19 @@ describe.skipIf(missing("loop devices with ext4", whyNoVolumes() !== null))("whe
     expect(existsSync(volume.path)).toBe(false);
   });
 
-  test.each(
-    extent({ gate: ["raft"], soak: ["raft", "primary", "paxos"] } as const) as readonly (
-      | "raft"
-      | "primary"
-      | "paxos"
-    )[],
-  )("at one node or at all, then %s loses no acknowledged write", async (replication) => {
-    const seconds = extent({ gate: 8, soak: 30 });
-    const run = await chaos({
-      seed: 3,
-      faults: ["power", "blackout"],
-      workload: "counters",
-      replication,
-      seconds,
-    });
-    expect(problemsOf(run)).toEqual([]);
-    expect([...run.struck.keys()].sort()).toEqual(["blackout", "power"]);
-  });
+  test.each(extent<Replication[]>({ gate: ["raft"], soak: ["raft", "primary", "paxos"] }))(
+    "at one node or at all, then %s loses no acknowledged write",
+    async (replication) => {
+      const seconds = extent({ gate: 8, soak: 30 });
+      const run = await chaos({
+        seed: 3,
+        faults: ["power", "blackout"],
+        workload: "counters",
+        replication,
+        seconds,
+      });
+      expect(problemsOf(run)).toEqual([]);
+      expect([...run.struck.keys()].sort()).toEqual(["blackout", "power"]);
+    },
+  );
 });

@@ -20,6 +20,7 @@ const STEP = {
   forClients: true,
   frees: true,
   housekeeping: true,
+  cost: { work: "constant", written: "arguments", reply: "small" },
 } as const;
 
 export const turnCommands: readonly CommandSpec[] = [
