@@ -21,8 +21,9 @@ import type { Batch, BatchObserver, Operation, Transaction } from "./batch.ts";
 import type { Args, CommandCall, WatchedKey } from "./contract.ts";
 import { digestOf } from "./digest.ts";
 import { NOTHING_TO_LOAD } from "./elements.ts";
+import { headerVersion } from "./header.ts";
 import type { History, HistoryLimits } from "./history.ts";
-import { keyVersion } from "./keys.ts";
+import { keyVersion, revisionOf } from "./keys.ts";
 import { OperationContext } from "./operation-context.ts";
 import { recall, remember } from "./remembered.ts";
 import { decodeShardState, encodeShardState, ShardState } from "./shard-state.ts";
@@ -112,6 +113,12 @@ export class ShardMachine {
   /** What has to end before a read that sees all acknowledged writes can be answered. */
   obstaclesTo(read: Operation, now: number, waited: boolean): readonly Obstacle<AttemptId>[] {
     return obstaclesToRead(this.#records, this.#state, read, now, waited);
+  }
+
+  /** Whether the key has been written since it had that version. */
+  isOutdated({ key, version }: WatchedKey): boolean {
+    const header = this.#records.get(this.#state.keySpace, binaryString(key));
+    return header !== undefined && headerVersion(header) > revisionOf(version);
   }
 
   /** A batch is under way. */

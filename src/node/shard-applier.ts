@@ -6,7 +6,7 @@ import type { Reply } from "../core/reply.ts";
 import type { Clock, TimerHandle } from "../core/world.ts";
 import { type ReadStep, ShardMachine } from "../data/apply.ts";
 import { type Operation, decodeBatch } from "../data/batch.ts";
-import type { CommandCall } from "../data/contract.ts";
+import type { CommandCall, WatchedKey } from "../data/contract.ts";
 import type { History, HistoryLimits } from "../data/history.ts";
 import type { ShardRecords } from "../storage/state/records.ts";
 import type { Applier, EarlyStep, ReadRun, Run, RunStep } from "../replication/hosting/applier.ts";
@@ -106,6 +106,10 @@ export class ShardApplier implements Applier {
 
   obstaclesTo(read: Operation, now: Millis, waited: boolean): readonly Obstacle<AttemptId>[] {
     return this.#machine.obstaclesTo(read, now, waited);
+  }
+
+  isOutdated(watched: WatchedKey): boolean {
+    return this.#machine.isOutdated(watched);
   }
 
   admits(index: LogIndex, command: Uint8Array): boolean {

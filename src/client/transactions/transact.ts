@@ -50,15 +50,21 @@ export async function transact<Tx, R>(
   try {
     for (let made = 1; ; made++) {
       const began = clock.now();
+      let commitBegan = Infinity;
       const attempt: Attempt = new Attempt(caller, bounds, snapshot);
       const outcome = await run(
         attempt,
         () => body(viewOf(caller, attempt) as Tx, attempt.scope(null)),
-        () => attempt.commit(fence, turns, made < attempts && turns.areOffered),
+        () => {
+          commitBegan = clock.now();
+          return attempt.commit(fence, turns, made < attempts && turns.areOffered);
+        },
       );
       if (!(outcome instanceof KvorumError)) return outcome.result;
-      // A conflict is a better end than a commit whose outcome the deadline leaves unknown.
-      const lastStart = deadline - 2 * (clock.now() - began);
+      // A conflict is a better end than a commit whose outcome the deadline leaves unknown. A commit that
+      // waited among many rivals says little about the next one.
+      const took = Math.min(clock.now(), commitBegan + timeout / 10) - began;
+      const lastStart = deadline - 2 * took;
       if (made >= attempts || clock.now() >= lastStart) throw outcome;
       const isNewInLine = attempt.writes && turns.areOffered && turns.addOneOf(await attempt.contendedKeys());
       if (!isNewInLine) {

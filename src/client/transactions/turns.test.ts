@@ -102,6 +102,19 @@ test.each([
   },
 );
 
+test("first runs that have lost fail together, not one round of the log after the other", async () => {
+  const shop = new Shop();
+  const story = async (): Promise<void> => {
+    const db = await shop.connect();
+    await db.stock.set("tea", 100);
+    const began = shop.now;
+    const sales = await Promise.allSettled(Array.from({ length: 100 }, () => shop.sell(db, { attempts: 1 })));
+    expect(sales.filter(({ status }) => status === "fulfilled")).toHaveLength(1);
+    expect(shop.now - began).toBeLessThan(60);
+  };
+  await passing(shop.cluster, story());
+});
+
 test("turns that write nothing end as quickly", async () => {
   const shop = new Shop();
   const { sold, took } = await passing(shop.cluster, shop.rush(4, 40, 3));

@@ -9,7 +9,7 @@ import { Line } from "../pops/line.ts";
 import type { TurnReply } from "../pops/turns.ts";
 
 /** A turn that ends without a change of its key wakes nobody, so waiters also ask again after some time. */
-const RETRY_MS_PER_PLACE = 4;
+const RETRY_MS_PER_PLACE = 10;
 const MAX_RETRY_MS = 250;
 
 /** Both take `key waiter`. */

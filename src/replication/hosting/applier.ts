@@ -3,6 +3,7 @@ import type { LogIndex, Millis } from "../../core/machine.ts";
 import type { LoadedRange, RangeRequest } from "../../core/records.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { Operation } from "../../data/batch.ts";
+import type { WatchedKey } from "../../data/contract.ts";
 import type { Obstacle } from "../../data/transactions/holds.ts";
 import type { Prepared } from "../../data/transactions/open.ts";
 import type { AttemptId } from "../../data/transactions/steps.ts";
@@ -42,6 +43,8 @@ export interface Applier {
   readonly prepared: ReadonlyMap<AttemptId, Prepared>;
   /** Those of them that a read has to wait for. `waited`: it has done so before. */
   obstaclesTo(read: Operation, now: Millis, waited: boolean): readonly Obstacle<AttemptId>[];
+  /** Whether the key has been written since it had that version, as far as the log is applied. */
+  isOutdated?(watched: WatchedKey): boolean;
   /** What has to survive besides the records; stored with the applied index, atomically. */
   meta(): Uint8Array;
   /** After a snapshot was installed: take over its records and meta. */

@@ -9,6 +9,7 @@ import type { LogIndex, Millis } from "../../core/machine.ts";
 import type { Clock } from "../../core/world.ts";
 import type { OrderedMachine } from "../../core/ordered.ts";
 import { decodeBatch, type Operation } from "../../data/batch.ts";
+import type { WatchedKey } from "../../data/contract.ts";
 import { claimOf, heldSentence, Holds, NO_CLAIM } from "../../data/transactions/holds.ts";
 import type { Prepared } from "../../data/transactions/open.ts";
 import type { AttemptId, Claim, Step } from "../../data/transactions/steps.ts";
@@ -29,6 +30,7 @@ export interface AdmissionHost {
   readonly clock: Clock;
   /** As far as the log is applied. */
   prepared(): ReadonlyMap<AttemptId, Prepared>;
+  isOutdated(watched: WatchedKey): boolean;
   /** What comes after that, in the log or on its way there. */
   unapplied(): readonly Operation[];
   order(request: Request): void;
@@ -79,7 +81,7 @@ export class Admission {
     else this.#consider({ request, claim: claimOf(operation), since: this.#host.clock.now() });
   }
 
-  #consider(waiter: Waiter): void {
+  #consider(waiter: Waiter, hasWaited = false): void {
     const { request, claim, since } = waiter;
     const step = stepOf(request.operation);
     const isInLine = step === undefined && request.operation.envelope === undefined && claim !== NO_CLAIM;
@@ -89,7 +91,7 @@ export class Admission {
       (isInLine ? this.#lines.get(request.origin) : undefined);
     request.heldKey = key ?? null;
     if (key === undefined) {
-      this.#note(step, claim, this.#heldSince);
+      if (!hasWaited || !this.#willBeRefused(request.operation)) this.#note(step, claim, this.#heldSince);
       this.#host.order(request);
       return;
     }
@@ -103,6 +105,12 @@ export class Admission {
     this.#waiters.push(waiter);
     this.#wanted.add(waiter, claim);
     if (isInLine) this.#lines.set(request.origin, key);
+  }
+
+  /** Such a prepare will hold nothing. Otherwise each loser at a contended key would take a round of the log. */
+  #willBeRefused(operation: Operation): boolean {
+    if (operation.kind !== "transaction" || operation.step?.type !== "prepare") return false;
+    return operation.watched.some((watched) => this.#host.isOutdated(watched));
   }
 
   #note(step: Step | undefined, claim: Claim, known: ReadonlyMap<AttemptId, Millis>): void {
@@ -161,7 +169,7 @@ export class Admission {
     if (!this.#mayMoveOn) return;
     if (this.#isOutdated) this.#update();
     this.#mayMoveOn = false;
-    for (const waiter of this.#clear()) if (!waiter.request.settled) this.#consider(waiter);
+    for (const waiter of this.#clear()) if (!waiter.request.settled) this.#consider(waiter, true);
   }
 
   /** Everybody who waits. */

@@ -422,7 +422,7 @@ export class OrderedReplica implements Hosted {
   flushTurn(): void {
     this.#turn++;
     if (this.#isStopped) return;
-    this.#writes.endTurn();
+    this.#stepper.guard(() => this.#writes.endTurn());
     this.#reads.endTurn();
     this.#pump();
   }

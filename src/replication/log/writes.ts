@@ -72,6 +72,7 @@ export class Writes {
       clock: host.clock,
       schedule: () => parts.schedule(),
       prepared: () => applier.prepared,
+      isOutdated: (watched) => applier.isOutdated?.(watched) === true,
       unapplied: () => [
         ...operationsAfter(machine, replica.appliedIndex),
         // A proposal of a front end may not have its place in the log yet.
