@@ -2,11 +2,13 @@
 import { SYSTEM_GROUP } from "../../core/ids.ts";
 import { promisesOf } from "../../core/replications.ts";
 import type { ClusterView, ShardView } from "./cluster-view.ts";
+import { Links } from "./links.ts";
 
 export type Outage =
   | "no-replica"
   | "no-majority"
   | "no-quorum"
+  | "partitioned"
   | "no-lease"
   | "no-leader"
   | "held-write"
@@ -23,6 +25,7 @@ export function outagesOf(view: ClusterView): ReadonlyMap<number, Outage> {
   const present = presentNodes(view);
   const held = new Set<number>(view.quarantine.held.map(({ group }) => group));
   const outages = new Map<number, Outage>();
+  const links = new Links(view, present);
   // The system group comes first, and its leader grants the leases.
   for (const shard of view.shards) {
     if (promisesOf(shard.replication).external) {
@@ -31,7 +34,7 @@ export function outagesOf(view: ClusterView): ReadonlyMap<number, Outage> {
       continue;
     }
     const isHeld = held.has(shard.group) && promisesOf(shard.replication).ordered;
-    const outage = isHeld ? "held-write" : outageOf(shard, present, !outages.has(SYSTEM_GROUP));
+    const outage = isHeld ? "held-write" : outageOf(shard, links, !outages.has(SYSTEM_GROUP));
     if (outage !== null) outages.set(shard.group, outage);
   }
   return outages;
@@ -57,12 +60,21 @@ export function shortageOf(shard: ShardView, present: ReadonlySet<string>): Outa
   return hasMajority(incoming) && hasMajority(shard.outgoing ?? incoming) ? null : "no-majority";
 }
 
-function outageOf(shard: ShardView, present: ReadonlySet<string>, hasLeases: boolean): Outage | null {
+function outageOf(shard: ShardView, links: Links, hasLeases: boolean): Outage | null {
   const promises = promisesOf(shard.replication);
+  const present = links.presentFor(shard);
   const shortage = shortageOf(shard, present);
   if (shortage !== null) return shortage;
   if (promises.views && !hasLeases) return "no-lease";
+  // Under views a replica takes part only with a lease, which it gets from the system group's leader.
+  const usable = promises.views ? links.withLease(present) : present;
+  const reachesEnough = (node: string): boolean =>
+    usable.has(node) && shortageOf(shard, links.reachedBy(node, usable)) === null;
+  // Requests are passed on to a replica, which has to reach the others itself.
+  if (!shard.replicas.some(({ node, role }) => role !== "stand-in" && reachesEnough(node)))
+    return "partitioned";
   // Without a term no replica has reported, and nothing is known about a leader.
   if (!promises.leader || shard.term === null) return null;
-  return shard.leader !== null && present.has(shard.leader) ? null : "no-leader";
+  // A sleeping leader does not know that it has lost its followers.
+  return shard.leader !== null && reachesEnough(shard.leader) ? null : "no-leader";
 }

@@ -80,6 +80,7 @@ const CAUSES: Readonly<Record<Exclude<Outage, "held-write" | "no-etcd">, string>
   "no-replica": "no replica is available",
   "no-majority": "no majority of the replicas is available",
   "no-quorum": "fewer replicas are available than R or W asks for",
+  partitioned: "enough replicas are running, but broken links keep them from working together",
   "no-lease": "the system group, which grants the leases, has no leader",
   "no-leader": "there is no leader",
 };

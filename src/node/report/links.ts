@@ -1,0 +1,40 @@
+/** Who reaches whom, by what the nodes report. A node that answers an operator may still be cut off from its peers. */
+import { SYSTEM_GROUP } from "../../core/ids.ts";
+import type { ClusterView, ShardView } from "./cluster-view.ts";
+
+const filtered = (names: ReadonlySet<string>, keeps: (name: string) => boolean): ReadonlySet<string> =>
+  new Set([...names].filter(keeps));
+
+export class Links {
+  readonly #present: ReadonlySet<string>;
+  /** By the nodes that gave a report: those that they do not reach. */
+  readonly #unreached = new Map<string, ReadonlySet<string>>();
+  readonly #systemLeader: string | null;
+
+  constructor({ nodes, shards }: ClusterView, present: ReadonlySet<string>) {
+    this.#present = present;
+    for (const { info, status } of nodes) {
+      if (status !== null)
+        this.#unreached.set(info.name, new Set(status.nodes.flatMap(({ name, up }) => (up ? [] : name))));
+    }
+    this.#systemLeader = shards.find(({ group }) => group === SYSTEM_GROUP)?.leader ?? null;
+  }
+
+  /** Without the nodes whose report lacks their replica of the shard: they are starting, or have lost their disk. */
+  presentFor({ replicas }: ShardView): ReadonlySet<string> {
+    const lacking = replicas.filter(({ node, role }) => role === "unreachable" && this.#unreached.has(node));
+    if (lacking.length === 0) return this.#present;
+    return filtered(this.#present, (name) => !lacking.some(({ node }) => node === name));
+  }
+
+  /** Itself included. A link is broken if either end says so. */
+  reachedBy(node: string, among: ReadonlySet<string>): ReadonlySet<string> {
+    const misses = (from: string, to: string): boolean => this.#unreached.get(from)?.has(to) === true;
+    return filtered(among, (other) => !misses(node, other) && !misses(other, node));
+  }
+
+  /** Those that reach the system group's leader; all, where no report names one. */
+  withLease(among: ReadonlySet<string>): ReadonlySet<string> {
+    return this.#systemLeader === null ? among : this.reachedBy(this.#systemLeader, among);
+  }
+}
