@@ -19,6 +19,11 @@ interface Promises {
   readonly external?: true;
   /** Of each shard one replica decides, and the others and all nodes know which. Otherwise any replica can be asked. */
   readonly leader: boolean;
+  /**
+   * Whom a write waits for, and so when a shard is available (availability.ts): a majority of its replicas; so many
+   * of a view as the keyspace has chosen; W of them; any one; another engine.
+   */
+  readonly needs: "majority" | "view" | "quorum" | "one" | "engine";
   /** What a read may ask for; the first one is what it gets otherwise. */
   readonly consistency: readonly Consistency[];
   /** What a write waits for can be chosen: for a keyspace, and for a single write (`ACKS`). */
@@ -33,13 +38,25 @@ interface Promises {
   readonly since?: number;
 }
 
-const MERGING = { ordered: false, merges: true, leader: false, consistency: ["stale"] } as const;
+const MERGING = {
+  ordered: false,
+  merges: true,
+  leader: false,
+  needs: "one",
+  consistency: ["stale"],
+} as const;
 
 const PROMISES = {
-  raft: { ordered: true, leader: true, consistency: ["linearizable", "sequential", "stale"] },
+  raft: {
+    ordered: true,
+    leader: true,
+    needs: "majority",
+    consistency: ["linearizable", "sequential", "stale"],
+  },
   primary: {
     ordered: true,
     leader: true,
+    needs: "view",
     consistency: ["linearizable", "sequential", "stale"],
     acks: true,
     views: true,
@@ -49,6 +66,7 @@ const PROMISES = {
     localReads: true,
     ordered: true,
     leader: true,
+    needs: "view",
     consistency: ["linearizable", "sequential", "stale"],
     views: true,
     since: 3,
@@ -56,15 +74,30 @@ const PROMISES = {
   active: {
     ordered: true,
     leader: true,
+    needs: "view",
     consistency: ["linearizable", "sequential", "stale"],
     frontEnds: true,
     views: true,
     since: 4,
   },
   gossip: MERGING,
-  quorum: MERGING,
-  paxos: { ordered: false, perKey: true, leader: false, consistency: ["linearizable"], since: 4 },
-  etcd: { ordered: false, external: true, leader: false, consistency: ["linearizable"], since: 4 },
+  quorum: { ...MERGING, needs: "quorum" },
+  paxos: {
+    ordered: false,
+    perKey: true,
+    leader: false,
+    needs: "majority",
+    consistency: ["linearizable"],
+    since: 4,
+  },
+  etcd: {
+    ordered: false,
+    external: true,
+    leader: false,
+    needs: "engine",
+    consistency: ["linearizable"],
+    since: 4,
+  },
 } as const satisfies Readonly<Record<string, Promises>>;
 
 export type Replication = keyof typeof PROMISES;

@@ -22,6 +22,8 @@ export interface ClientOptions {
   /** What each write waits for; null: what the keyspace says. */
   readonly ack: Ack | null;
   readonly onPlanned?: (operation: PlannedOperation) => void;
+  /** What it returns is told the outcome, in the moment in which the client has it; undefined: there is none. */
+  readonly onBegin?: (operation: PlannedOperation) => ((outcome: Outcome | undefined) => void) | undefined;
 }
 
 /** The node died or hangs: its client gives up. Longer than any request may take. */
@@ -197,6 +199,7 @@ export class Clients {
       this.events.push({ process: this.#processes++, type: "invoke", ...aftermath, time });
     }
     this.#open++;
+    const onOutcome = this.#options.onBegin?.(operation);
     let over = false;
     let abandon: ScheduledEvent | null = null;
     const finish = (alive: boolean): void => {
@@ -207,6 +210,7 @@ export class Clients {
     };
     const answered = (replies: Outcome): void => {
       if (over) return;
+      onOutcome?.(replies);
       const failure = replies?.find((reply) => reply instanceof Failure);
       if (failure === undefined) {
         const version = replies === null ? undefined : operation.version?.(replies);
@@ -236,6 +240,7 @@ export class Clients {
     }
     if (over) return;
     abandon = scheduler.after(ABANDON_AFTER_MS, () => {
+      onOutcome?.(undefined);
       note("info", value, { error: "no-answer" });
       finish(false);
     });

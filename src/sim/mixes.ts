@@ -105,6 +105,15 @@ export const MIXES = {
     duration: 40_000,
     slowdown: 4,
   },
+  "lasting-outages": {
+    meaning:
+      "more than a shard survives: its replicas go down one after the other, a link breaks, a disk is lost",
+    faults: ["outage", "outage", "outage", "wipe-in-outage", "broken-link"],
+    interval: 5000,
+    knobs: false,
+    duration: 50_000,
+    slowdown: 4,
+  },
 } as const satisfies Record<string, Mix>;
 
 export type MixName = keyof typeof MIXES;

@@ -1,9 +1,11 @@
-/** Carries out a schedule of faults on a simulated cluster, as far as the cluster can be expected to survive it. */
+/** Carries out a schedule of faults on a simulated cluster, as far as its data can be expected to survive it. */
 import { unreachable } from "../core/assert.ts";
+import { majorityOf } from "../core/in-sync.ts";
 import { promisesOf } from "../core/replications.ts";
 import { describeStrike, type Strike } from "./faults/schedule.ts";
 import { MembershipFaults } from "./faults/membership.ts";
 import { NetworkFaultsInTime } from "./faults/network.ts";
+import { shardHolders } from "./faults/shard-holders.ts";
 import type { SimulatedCluster } from "./simulated-cluster.ts";
 import type { SimulatedHost } from "./simulated-host.ts";
 import type { SimulatedRandom } from "./simulated-random.ts";
@@ -23,9 +25,9 @@ const MOMENT_LIMIT_MS = 3000;
 const RESTART_RETRY_MS = 300;
 
 /**
- * At most a minority of the machines is hurt at a time, except in a blackout (partitions come on top), and what loses a
- * disk or a member strikes only while all machines are well: losing a majority's disks loses data in every system. A
- * strike that must not be carried out is passed over.
+ * At most a minority of the machines is hurt at a time, except in blackouts and outages (partitions come on top). A
+ * second disk or member is lost only when the first has been replaced: losing a majority's disks loses data in every
+ * system. A strike that must not be carried out is passed over.
  */
 export class Nemesis {
   readonly done: StrikeReport[] = [];
@@ -36,6 +38,7 @@ export class Nemesis {
   readonly #membership: MembershipFaults;
   readonly #hurt = new Set<SimulatedHost>();
   #lastingPartitions = 0;
+  #outages = 0;
   #lostDisks = 0;
   #lastDiskLoss = Number.NEGATIVE_INFINITY;
   /** A write or sync of theirs is to fail, and they have not been restarted since. */
@@ -89,6 +92,19 @@ export class Nemesis {
   /** Nodes that were told to leave have left. */
   get settled(): boolean {
     return this.#membership.settled;
+  }
+
+  get hasLastingFault(): boolean {
+    return this.#lastingPartitions + this.#outages > 0;
+  }
+
+  /** Frames are slow or lost on every link. */
+  get isNetworkPoor(): boolean {
+    return this.#network.isPoor;
+  }
+
+  isHurt(host: SimulatedHost): boolean {
+    return this.#hurt.has(host);
   }
 
   #strike(strike: Strike & { readonly number: number }): void {
@@ -246,6 +262,31 @@ export class Nemesis {
         scheduler.after(lasts, () => this.#lastingPartitions--);
         note(this.#network.strike(strike, host.name, random));
         return;
+      case "outage": {
+        const { holders } = shardHolders(this.#cluster);
+        const working = holders.filter((each) => each.isUp && !this.#hurt.has(each));
+        if (holders.length - working.length >= majorityOf(holders.length) || working.length === 0) return;
+        const victim = working[Math.floor(strike.target * working.length)]!;
+        victim.crash("power");
+        note(victim.name);
+        this.#outages++;
+        this.#hurtFor(victim, lasts, () => {
+          this.#outages--;
+          this.#restart(victim);
+        });
+        return;
+      }
+      case "wipe-in-outage": {
+        const { holders, mayLoseDisk } = shardHolders(this.#cluster);
+        if (this.#outages === 0 || this.#lostDisks > 0 || !mayLoseDisk) return;
+        const victim = holders[Math.floor(strike.target * holders.length)]!;
+        this.#lostDisks++;
+        this.#lastDiskLoss = scheduler.now();
+        victim.wipe();
+        note(victim.name);
+        if (!this.#hurt.has(victim)) this.#hurtFor(victim, lasts, () => this.#restart(victim));
+        return;
+      }
       case "clock-jump":
         note(host.name);
         host.clock?.setWallOffset(amount);

@@ -38,6 +38,7 @@ import { checkedChoice } from "./checked-choice.ts";
 import { compareReplicas } from "./compare-replicas.ts";
 import { PEER_VERSION } from "../core/world.ts";
 import { Reshaper, SMALL_RANGES } from "./reshaper.ts";
+import { Oracle, type OracleCounts } from "./oracle/oracle.ts";
 import { Migrator } from "./migrator.ts";
 
 export interface SimulationOptions {
@@ -88,6 +89,8 @@ export interface SimulationResult {
   readonly moves?: number;
   /** Those that were completed, such as `raft to chain`. */
   readonly migrations?: readonly string[];
+  /** What the promises were checked against while the faults lasted. */
+  readonly oracle?: OracleCounts;
   /** What struck, in its order. */
   readonly strikes: readonly StrikeReport[];
   readonly knobs: readonly string[];
@@ -170,6 +173,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
     pause: workload.pause * (mix.slowdown ?? 1),
     ack: options.callAck ?? null,
     onPlanned: (operation) => reshaper?.note(operation),
+    onBegin: (operation) => oracle?.begin(operation),
   });
   const schedule =
     options.schedule ??
@@ -196,6 +200,13 @@ export function simulate(options: SimulationOptions): SimulationResult {
   createKeyspace(cluster, options, workload, problems);
   sample();
   const watchers = new Watchers(cluster, groupsOf(cluster), prefixes ?? []);
+  const oracle: Oracle | null = Oracle.start(cluster, nemesis, {
+    keyspace: KEYSPACE,
+    ack: options.callAck ?? null,
+    migratesTo: others ?? [],
+    hasFixedLayout: !placement && !migrator && !options.mesh,
+    startsCalm: Object.keys(world).length === 0 && options.cluster === undefined && !options.mesh,
+  });
   watchers.start();
   clients.start();
   nemesis.start();
@@ -204,6 +215,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
   reshaper?.start(options.placement === undefined ? 2000 : 300);
   scheduler.run(scheduler.now() + options.duration);
 
+  oracle?.stopProbing();
   nemesis.heal();
   clients.heal();
   const healedAt = scheduler.now();
@@ -249,7 +261,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
   );
   const watched =
     prefixes === undefined ? ACCEPTED : checkWatches(watchers.streams, operations, groupOfKeyIn(cluster));
-  for (const verdict of [...judged, lively, memory.verdict(), watched])
+  for (const verdict of [...judged, ...(oracle?.verdicts() ?? []), lively, memory.verdict(), watched])
     if (verdict.ok !== true) problems.push(formatVerdict(verdict));
   return {
     seed,
@@ -260,6 +272,7 @@ export function simulate(options: SimulationOptions): SimulationResult {
     acknowledged: clients.events.filter((event) => event.type === "ok").length,
     ...(reshaper?.layout && { moves: reshaper.layout.totals.moves }),
     ...(migrator && { migrations: [...migrator.switches.values()] }),
+    ...(oracle && { oracle: oracle.counts }),
     strikes: nemesis.done,
     knobs: turned,
     timeline: cluster.timeline.events,

@@ -58,6 +58,8 @@ export class SimulatedCluster {
   readonly retired: SimulatedHost[] = [];
   readonly #options: ClusterOptions;
   readonly timeline = new Timeline(400);
+  /** Is shown what becomes durable in the log of each machine. */
+  onDurable: ((host: string, bytes: Uint8Array) => void) | null = null;
   readonly #consensus = new ConsensusObserver();
   /** Machines that are about to be started. */
   #starting = 0;
@@ -182,6 +184,7 @@ export class SimulatedCluster {
         node: this.#options.node ?? {},
         requestTimeout: this.#options.requestTimeout ?? 2000,
         observe: (event) => this.#observe(name, event),
+        onDurable: (bytes) => this.onDurable?.(name, bytes),
       },
     );
     host.peerVersion = this.#options.peerVersion ?? null;

@@ -49,6 +49,7 @@ export interface HostOptions {
   /** Milliseconds that a request may take. */
   readonly requestTimeout: number;
   readonly observe: (event: ReplicaEvent) => void;
+  readonly onDurable?: (bytes: Uint8Array) => void;
 }
 
 /** Small enough that segments change, logs are compacted and snapshots are cut within a short run. */
@@ -349,6 +350,7 @@ export class SimulatedHost {
       clock: this.#machineClock(),
       random: this.#random.fork("disk"),
       openStore: (_folder, done) => this.#store.open(done),
+      onDurable: (bytes) => this.#options.onDurable?.(bytes),
       onFolderGone: (folder) => {
         if (folder === "state") this.#store = this.#makeStore();
       },

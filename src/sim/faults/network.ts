@@ -34,6 +34,8 @@ export class NetworkFaultsInTime {
   readonly #usual: NetworkFaults;
   readonly #cuts = new Set<readonly DirectedLink[]>();
   #healed = false;
+  /** A slow or lossy time is going on. */
+  isPoor = false;
 
   constructor(cluster: SimulatedCluster) {
     this.#cluster = cluster;
@@ -129,7 +131,9 @@ export class NetworkFaultsInTime {
   #change(faults: Partial<NetworkFaults>, milliseconds: number): void {
     const { network, scheduler } = this.#cluster;
     network.setFaults(faults);
+    this.isPoor = true;
     scheduler.after(milliseconds, () => {
+      this.isPoor = false;
       if (!this.#healed) network.setFaults(this.#usual);
     });
   }

@@ -10,8 +10,15 @@ export interface Range {
   readonly to: number;
 }
 
-/** A `lasting-partition` outlives every timeout and lease: the cluster has to serve in it, not just after it. */
-export type FaultArea = "process" | "disk" | "network" | "clock" | "cluster" | "lasting-partition";
+/** The `lasting-` ones outlive every timeout and lease: promises have to hold in them, not just afterwards. */
+export type FaultArea =
+  | "process"
+  | "disk"
+  | "network"
+  | "clock"
+  | "cluster"
+  | "lasting-partition"
+  | "lasting-outage";
 
 interface FaultRow {
   readonly area: FaultArea;
@@ -225,6 +232,19 @@ export const FAULTS = {
     area: "lasting-partition",
     meaning: "one node hears nobody and nobody hears it, for long",
     lasts: LASTING,
+    amount: NONE,
+  },
+  // More than a cluster survives
+  outage: {
+    area: "lasting-outage",
+    meaning: "one more replica of one shard loses its power for long, until a majority of them is down",
+    lasts: LASTING,
+    amount: NONE,
+  },
+  "wipe-in-outage": {
+    area: "lasting-outage",
+    meaning: "a replica of that shard loses its disk while machines are down; once in a history",
+    lasts: SHORT,
     amount: NONE,
   },
   // Clocks

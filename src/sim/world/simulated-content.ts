@@ -7,6 +7,9 @@ export type Change =
   | { readonly type: "write"; readonly position: number; readonly bytes: Uint8Array }
   | { readonly type: "truncate"; readonly length: number };
 
+/** Is shown the part of a file in which bytes have become durable, as the disk has it now. */
+export type DurableListener = (bytes: Uint8Array) => void;
+
 export class SimulatedContent {
   #visible = new SparseBytes();
   #durable = new SparseBytes();
@@ -32,22 +35,24 @@ export class SimulatedContent {
     this.#unsynced.push(change);
   }
 
-  sync(): void {
+  sync(listener?: DurableListener): void {
     for (const change of this.#unsynced) applyTo(this.#durable, change);
-    this.#unsynced = [];
+    this.#forgetUnsynced(listener);
   }
 
   /**
    * A sync that fails leaves its pages in the cache and marks them clean: readers see them, later syncs succeed without
    * writing them, a power failure loses them (the "fsyncgate" of 2018).
    */
-  failSync(random: Random, faults: DiskFaults): void {
+  failSync(random: Random, faults: DiskFaults, listener?: DurableListener): void {
     this.#settle(random, faults);
+    this.#forgetUnsynced(listener);
   }
 
   /** Each unsynced change survives by lot; the cache is gone. */
-  powerFailure(random: Random, faults: DiskFaults): void {
+  powerFailure(random: Random, faults: DiskFaults, listener?: DurableListener): void {
     this.#settle(random, faults);
+    this.#forgetUnsynced(listener);
     this.#visible = this.#durable.clone();
   }
 
@@ -65,7 +70,17 @@ export class SimulatedContent {
         for (const part of tear(change, random, faults.sectorBytes)) applyTo(this.#durable, part);
       }
     }
+  }
+
+  #forgetUnsynced(listener: DurableListener | undefined): void {
+    let [from, to] = [Infinity, 0];
+    for (const change of this.#unsynced) {
+      if (change.type !== "write") continue;
+      from = Math.min(from, change.position);
+      to = Math.max(to, change.position + change.bytes.length);
+    }
     this.#unsynced = [];
+    if (from < to) listener?.(this.#durable.read(from, to - from));
   }
 }
 

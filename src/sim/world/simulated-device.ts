@@ -2,6 +2,7 @@
 import { DiskError } from "../../core/world.ts";
 import type { Clock, Random } from "../../core/world.ts";
 import type { DiskFaults, LatencyRange } from "./disk-faults.ts";
+import type { DurableListener } from "./simulated-content.ts";
 
 /** `power`: the cache is lost. `process`: kill -9; the operating system lives on and keeps its cache. */
 export type CrashKind = "power" | "process";
@@ -26,6 +27,7 @@ export type PlannedFault = "write" | "sync" | "misdirect";
 export class SimulatedDevice {
   faults: DiskFaults;
   onBoundary: BoundaryHook | undefined;
+  onDurable: DurableListener | undefined;
   readonly random: Random;
   readonly #clock: Clock;
   readonly #used: () => number;

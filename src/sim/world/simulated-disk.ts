@@ -9,7 +9,7 @@ import { NO_DISK_FAULTS } from "./disk-faults.ts";
 import type { DiskFaults } from "./disk-faults.ts";
 import { checkPath } from "../../storage/disk/paths.ts";
 import { SimulatedContent, tear } from "./simulated-content.ts";
-import type { Change } from "./simulated-content.ts";
+import type { Change, DurableListener } from "./simulated-content.ts";
 import { SimulatedDevice } from "./simulated-device.ts";
 import type { BoundaryHook, CrashKind, Underway } from "./simulated-device.ts";
 import { SimulatedFile } from "./simulated-file.ts";
@@ -27,6 +27,8 @@ export interface SimulatedDiskOptions {
   readonly faults?: Partial<DiskFaults>;
   /** Called at the `n`-th boundary of this disk's life, from 1. It may call `crash`. */
   readonly onBoundary?: BoundaryHook;
+  /** For open files, such as the log. */
+  readonly onDurable?: DurableListener;
 }
 
 export class SimulatedDisk implements Disk {
@@ -42,6 +44,7 @@ export class SimulatedDisk implements Disk {
     const faults = { ...NO_DISK_FAULTS, ...options.faults };
     this.#device = new SimulatedDevice(options.clock, options.random, faults, () => this.used());
     this.#device.onBoundary = options.onBoundary;
+    this.#device.onDurable = options.onDurable;
     this.#openStore = options.openStore;
     this.#onFolderGone = options.onFolderGone ?? (() => undefined);
   }
@@ -253,7 +256,7 @@ export class SimulatedDisk implements Disk {
         if (!this.#files.has(path) && this.#device.random.next() < 0.5) this.#files.set(path, content);
       this.#discarded.clear();
       for (const content of this.#files.values())
-        content.powerFailure(this.#device.random, this.#device.faults);
+        content.powerFailure(this.#device.random, this.#device.faults, this.#device.onDurable);
     }
     const { rotProbability } = this.#device.faults;
     if (rotProbability > 0 && this.#device.random.next() < rotProbability) this.#rot();

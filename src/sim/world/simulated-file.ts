@@ -158,11 +158,11 @@ export class SimulatedFile implements DurableFile {
   #syncNow(done: Done): void {
     const error = this.#device.syncFault(this.#path);
     if (error !== null) {
-      this.#content.failSync(this.#device.random, this.#device.faults);
+      this.#content.failSync(this.#device.random, this.#device.faults, this.#device.onDurable);
       done(error);
       return;
     }
-    this.#content.sync();
+    this.#content.sync(this.#device.onDurable);
     if (!this.#device.crashesAt("sync-ended")) done(null);
   }
 

@@ -1,0 +1,88 @@
+/**
+ * On how many disks an acknowledged write is, and when a shard has to serve: two columns of the README's table, as
+ * functions of the rows in replications.ts. The simulator holds every protocol to them while faults last.
+ */
+import type { NodeId } from "./ids.ts";
+import { IN_SYNC_VERSION, majorityOf, minInSyncOf, promisedDisks } from "./in-sync.ts";
+import type { Ack } from "./machine.ts";
+import { promisesOf, type ReplicationChoice } from "./replications.ts";
+
+export interface ShardSpec {
+  readonly choice: ReplicationChoice;
+  /** As configured, however many of them are up. */
+  readonly replicas: readonly NodeId[];
+  readonly clusterVersion: number;
+  /** Under views: among any `enough` of these members, one has every acknowledged write. */
+  readonly lastView?: { readonly basis: readonly NodeId[]; readonly enough: number } | undefined;
+}
+
+/** The fewest disks that have a write when it is acknowledged, whatever has failed. `ack`: what the write asks for. */
+export function fewestDisks({ choice, replicas, clusterVersion }: ShardSpec, ack?: Ack): number {
+  switch (promisesOf(choice.replication).needs) {
+    case "majority":
+      return majorityOf(replicas.length);
+    case "view":
+      return clusterVersion < IN_SYNC_VERSION ? 1 : promisedDisks(choice, replicas.length, ack);
+    case "quorum":
+      return choice.quorum!.w;
+    case "one":
+    case "engine":
+      return 1;
+  }
+}
+
+/** Which nodes work, and which of them reach each other. */
+export interface Connectivity {
+  readonly up: readonly NodeId[];
+  /** In both directions. A node reaches itself. */
+  linked(a: NodeId, b: NodeId): boolean;
+  /** The node leads the system group, or reaches the node that does. */
+  reachesSystemLeader(node: NodeId): boolean;
+  /** The node has done so at some time since its process started, and so knows which keyspaces there are. */
+  knowsCatalog(node: NodeId): boolean;
+}
+
+export type Access = "read" | "write";
+
+/**
+ * Whether some node has to serve such requests, once these circumstances have lasted for a few seconds. A shard may
+ * well serve in worse ones.
+ */
+export function mustServe(shard: ShardSpec, access: Access, world: Connectivity): boolean {
+  const { choice, replicas, clusterVersion, lastView } = shard;
+  const up = replicas.filter((node) => world.up.includes(node));
+  const majority = majorityOf(replicas.length);
+  switch (promisesOf(choice.replication).needs) {
+    case "majority":
+      return hasLinkedSet(up.filter(world.knowsCatalog), majority, world);
+    case "view": {
+      const fewest = clusterVersion < IN_SYNC_VERSION ? 1 : minInSyncOf(choice, replicas.length);
+      const leased = up.filter(world.reachesSystemLeader);
+      // A majority always includes a replica that has everything. Fewer can only go on from the last view.
+      if (fewest >= majority || lastView === undefined) return hasLinkedSet(leased, fewest, world);
+      const current = leased.filter((node) => lastView.basis.includes(node));
+      return hasLinkedSet(current, Math.max(fewest, lastView.enough), world);
+    }
+    case "quorum": {
+      const { r, w, sloppy } = choice.quorum!;
+      return access === "read" ? hasLinkedSet(up, r, world) : hasLinkedSet(sloppy ? world.up : up, w, world);
+    }
+    case "one":
+      return up.length > 0;
+    case "engine":
+      return false;
+  }
+}
+
+/** Whether `size` of the nodes all reach each other. */
+export function hasLinkedSet(
+  nodes: readonly NodeId[],
+  size: number,
+  links: Pick<Connectivity, "linked">,
+): boolean {
+  if (size <= 0) return true;
+  return nodes.some((first, at) => {
+    const rest = nodes.slice(at + 1).filter((other) => links.linked(first, other));
+    return rest.length >= size - 1 && hasLinkedSet(rest, size - 1, links);
+  });
+}

@@ -1,0 +1,68 @@
+/** Outages in which the nodes answer `kvorum status`, though they cannot work together. */
+import { expect, test } from "vitest";
+import { REPLICATIONS } from "../../core/replications.ts";
+import { PEER_VERSION } from "../../core/world.ts";
+import { healthReports } from "../../sim/oracle/health.ts";
+import { Story } from "../../sim/stories.testkit.ts";
+import { partitions } from "../../transport/network-faults.ts";
+import type { KeyspaceDeclaration } from "../api.ts";
+import { outagesOf } from "./availability.ts";
+import { diagnose } from "./diagnosis.ts";
+
+function storyWith(nodes: number, specs: readonly KeyspaceDeclaration[]): Story {
+  const story = new Story({ nodes, peerVersion: PEER_VERSION, defaultShards: 1 });
+  for (const spec of specs)
+    expect(story.admin("n1", { type: "keyspace-create", spec: { ...spec, shards: 1 } }).ok).toBe(true);
+  story.pass(5000);
+  return story;
+}
+
+const statusOf = (story: Story) => healthReports(story.cluster)[0]!.view;
+
+function outageOf(story: Story, name: string): string | undefined {
+  const view = statusOf(story);
+  return outagesOf(view).get(view.shards.find(({ keyspace }) => keyspace === name)!.group);
+}
+
+/** The holders of the keyspace's shard, then the other nodes. */
+function byRole(story: Story, name: string): readonly string[] {
+  const { replicas } = statusOf(story).shards.find(({ keyspace }) => keyspace === name)!;
+  return [...new Set([...replicas.map(({ node }) => node), ...story.cluster.hosts.map((host) => host.name)])];
+}
+
+test("one node is down and the link between the others breaks, while all groups sleep", () => {
+  const story = storyWith(
+    3,
+    REPLICATIONS.map((name) => ({ name, replication: name })),
+  );
+  story.host("n3").crash();
+  story.pass(8000);
+  story.cluster.network.block(partitions.halves(["n1"], ["n2"]));
+  story.pass(3000);
+  expect(REPLICATIONS.filter((name) => outageOf(story, name) === undefined)).toEqual(["gossip"]);
+  expect(diagnose(statusOf(story)).problems.map(({ text }) => text)).toContain(
+    "Shard 0 of paxos cannot be served: enough replicas are running, but broken links keep them from working together.",
+  );
+  expect(REPLICATIONS.filter((name) => story.do("n1", `set ${name}:k v`) === "OK")).toEqual(["gossip"]);
+});
+
+test("a node that stands in for replicas of a quorum reaches two of them, but serves no read", () => {
+  const story = storyWith(4, [{ name: "data", replication: "quorum" }]);
+  const [a, b, c, other] = byRole(story, "data") as [string, string, string, string];
+  story.cluster.network.block([...partitions.halves([a], [b, c]), ...partitions.halves([b], [c])]);
+  story.pass(3000);
+  expect(story.do(a, "set data:k v")).toBe("OK");
+  expect(story.do(other, "get data:k")).not.toBe("v");
+  expect(outageOf(story, "data")).toBe("partitioned");
+});
+
+test("a node that has lost its disk and cannot join again is no replica", () => {
+  const story = storyWith(3, [{ name: "data", replication: "gossip", replicas: 1 }]);
+  const [holder, down] = byRole(story, "data") as [string, string];
+  story.host(down).crash();
+  story.host(holder).wipe();
+  story.host(holder).start();
+  story.pass(5000);
+  const { view } = healthReports(story.cluster).find(({ asked }) => asked !== holder)!;
+  expect(outagesOf(view).get(view.shards.at(-1)!.group)).toBe("no-replica");
+});

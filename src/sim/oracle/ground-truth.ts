@@ -1,0 +1,104 @@
+/** What the faults have really done to machines and links, and since when. No failure detector is asked. */
+import { type Connectivity, hasLinkedSet } from "../../core/availability.ts";
+import { type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
+import { majorityOf } from "../../core/in-sync.ts";
+import type { Millis } from "../../core/machine.ts";
+import type { Catalog } from "../../node/catalog/state.ts";
+import type { Running } from "../../node/running.ts";
+import { type DirectedLink, link } from "../../transport/network-faults.ts";
+import type { Nemesis } from "../nemesis.ts";
+import type { SimulatedCluster } from "../simulated-cluster.ts";
+import type { SimulatedHost } from "../simulated-host.ts";
+
+export class GroundTruth {
+  readonly #cluster: SimulatedCluster;
+  readonly #nemesis: Nemesis;
+  /** As they were before the first fault. A machine that loses its data returns with another id, and counts no more. */
+  readonly #hosts: ReadonlyMap<NodeId, SimulatedHost>;
+  readonly #systemVoters: readonly NodeId[];
+  /** Another one than at the last sample shows a restart in between. */
+  readonly #processes = new Map<NodeId, Running | null>();
+  readonly #lastUnwell = new Map<NodeId, Millis>();
+  readonly #lastBlocked = new Map<DirectedLink, Millis>();
+  #lastPoorNetwork = -Infinity;
+  #faults = "";
+  /** When a fault last began or ended. */
+  changedAt: Millis;
+
+  constructor(cluster: SimulatedCluster, nemesis: Nemesis, { nodes, systemVoters }: Catalog) {
+    this.#cluster = cluster;
+    this.#nemesis = nemesis;
+    this.#hosts = new Map(nodes.map(({ id, name }) => [id, cluster.host(name)]));
+    this.#systemVoters = systemVoters;
+    for (const [id, { node }] of this.#hosts) this.#processes.set(id, node?.running ?? null);
+    this.changedAt = cluster.scheduler.now();
+  }
+
+  sample(): void {
+    const now = this.#cluster.scheduler.now();
+    const faults: string[] = [];
+    for (const [id, host] of this.#hosts) {
+      const running = host.node?.running ?? null;
+      if (running !== this.#processes.get(id)) this.changedAt = now;
+      else if (running?.identity.node === id && !this.#nemesis.isHurt(host)) continue;
+      this.#processes.set(id, running);
+      this.#lastUnwell.set(id, now);
+      faults.push(host.name);
+    }
+    for (const blocked of this.#cluster.network.blockedLinks) {
+      this.#lastBlocked.set(blocked, now);
+      faults.push(blocked);
+    }
+    if (this.#nemesis.isNetworkPoor) this.changedAt = this.#lastPoorNetwork = now;
+    const described = faults.join(" ");
+    if (described !== this.#faults) this.changedAt = now;
+    this.#faults = described;
+  }
+
+  /** What is wrong at the moment, for a person. */
+  describe(): string {
+    return this.#faults === "" ? "no fault" : `down, replaced or blocked: ${this.#faults}`;
+  }
+
+  /** The machines and links that have worked without a break after `since`. */
+  connectivity(since: Millis): Connectivity {
+    const isWell = (id: NodeId): boolean =>
+      Math.max(this.#lastUnwell.get(id) ?? -Infinity, this.#lastPoorNetwork) < since;
+    const up = [...this.#hosts.keys()].filter(isWell);
+    const hears = (from: NodeId, to: NodeId): boolean =>
+      (this.#lastBlocked.get(link(this.#hosts.get(from)!.name, this.#hosts.get(to)!.name)) ?? -Infinity) <
+      since;
+    const linked = (a: NodeId, b: NodeId): boolean => hears(a, b) && hears(b, a);
+    const voters = this.#systemVoters.filter(isWell);
+    const canElect = hasLinkedSet(voters, majorityOf(this.#systemVoters.length), { linked });
+    const leader = canElect ? this.#systemLeader() : null;
+    const reachesSystemLeader = (id: NodeId): boolean =>
+      leader !== null && up.includes(leader) && linked(id, leader);
+    const knowsCatalog = (id: NodeId): boolean =>
+      this.#hosts.get(id)!.node?.ready === true || reachesSystemLeader(id);
+    return { up, linked, reachesSystemLeader, knowsCatalog };
+  }
+
+  /** Whether nothing that the machine reaches now is in touch with a majority of the system group. */
+  isCutOff({ name }: SimulatedHost): boolean {
+    const { hosts, network } = this.#cluster;
+    const reachedBy = (from: string): readonly SimulatedHost[] =>
+      hosts.filter((to) => to.isUp && !network.isBlocked(from, to.name) && !network.isBlocked(to.name, from));
+    const voters = this.#systemVoters.map((id) => this.#hosts.get(id)!);
+    return reachedBy(name).every(
+      (near) =>
+        reachedBy(near.name).filter((host) => voters.includes(host)).length < majorityOf(voters.length),
+    );
+  }
+
+  /** Of the latest term. Which node leads is the protocol's choice; that one does is checked like any shard. */
+  #systemLeader(): NodeId | null {
+    let latest: { readonly id: NodeId; readonly term: number } | null = null;
+    for (const [id, { node }] of this.#hosts) {
+      const replica = node?.running?.replicas.ordered(SYSTEM_GROUP);
+      if (replica?.isLeader === true && replica.machine.term > (latest?.term ?? 0))
+        latest = { id, term: replica.machine.term };
+    }
+    return latest?.id ?? null;
+  }
+}

@@ -1,0 +1,123 @@
+/** Holds a simulated cluster to the table of promises (src/core/replications.ts) while its faults last. */
+import type { Ack } from "../../core/machine.ts";
+import { fewestDisks, type ShardSpec } from "../../core/availability.ts";
+import { waitsForAll } from "../../core/in-sync.ts";
+import type { ReplicationChoice } from "../../core/replications.ts";
+import { Failure } from "../../core/reply.ts";
+import type { Node } from "../../node/node.ts";
+import type { Outcome } from "../carry-out.ts";
+import type { Verdict } from "../checkers/verdict.ts";
+import type { Nemesis } from "../nemesis.ts";
+import type { SimulatedCluster } from "../simulated-cluster.ts";
+import type { PlannedOperation } from "../workloads/workload.ts";
+import { DurabilityChecker } from "./durability.ts";
+import { GroundTruth } from "./ground-truth.ts";
+import { ServiceChecker } from "./service.ts";
+import { shardSpecOf } from "./shard-spec.ts";
+
+const TICK_MS = 250;
+
+export interface OracleOptions {
+  /** Where the clients work. */
+  readonly keyspace: string;
+  /** What each of their writes waits for; null: what the keyspace says. */
+  readonly ack: Ack | null;
+  /** What else the keyspace becomes during the history. */
+  readonly migratesTo: readonly Pick<ReplicationChoice, "replication" | "answer" | "order">[];
+  /** Each key stays in its shard, and nodes talk to each other directly. Otherwise only durability is checked. */
+  readonly hasFixedLayout: boolean;
+  /** Until the first fault no frame is lost or late, so that no replica can be taken for missing. */
+  readonly startsCalm: boolean;
+}
+
+/** How much there was to judge. */
+export interface OracleCounts {
+  readonly acknowledgements: number;
+  readonly outages: number;
+}
+
+export class Oracle {
+  readonly #cluster: SimulatedCluster;
+  readonly #nemesis: Nemesis;
+  readonly #node: Node;
+  /** The disks that each write is promised: whatever has failed, and before anything has. */
+  readonly #disks: { readonly always: number; readonly withoutFaults: number };
+  readonly #truth: GroundTruth;
+  readonly #durability: DurabilityChecker;
+  readonly #service: ServiceChecker | null;
+  #isStopped = false;
+
+  /** Begins to watch. Null: no node knows the keyspace. */
+  static start(cluster: SimulatedCluster, nemesis: Nemesis, options: OracleOptions): Oracle | null {
+    const node = cluster.hosts.find((host) =>
+      host.node?.running?.host.table().keyspace(options.keyspace),
+    )?.node;
+    return node ? new Oracle(cluster, nemesis, options, node) : null;
+  }
+
+  private constructor(cluster: SimulatedCluster, nemesis: Nemesis, options: OracleOptions, node: Node) {
+    const table = node.running!.host.table();
+    this.#cluster = cluster;
+    this.#nemesis = nemesis;
+    this.#node = node;
+    const shard = shardSpecOf(table.catalog, table.keyspace(options.keyspace)!.groups[0]!);
+    const others = options.migratesTo.map((other) => ({ quorum: null, conflicts: null, ...other }));
+    const choices = [shard.choice, ...others];
+    const always = Math.min(
+      ...choices.map((choice) => fewestDisks({ ...shard, choice }, options.ack ?? undefined)),
+    );
+    this.#disks = { always, withoutFaults: isOnAllDisks(shard, options) ? shard.replicas.length : always };
+    this.#truth = new GroundTruth(cluster, nemesis, table.catalog);
+    this.#durability = new DurabilityChecker(choices);
+    this.#service = options.hasFixedLayout
+      ? new ServiceChecker(cluster, this.#truth, node, table.catalog)
+      : null;
+    cluster.onDurable = (host, bytes) => this.#durability.onDurable(host, bytes);
+    this.#tick();
+  }
+
+  /** The faults are over: no more probes. Acknowledgements are still judged. */
+  stopProbing(): void {
+    this.#isStopped = true;
+  }
+
+  /** A client begins an operation. The result is to be told its outcome; undefined: it got none. */
+  begin({ calls, watch, consistency }: PlannedOperation): (outcome: Outcome | undefined) => void {
+    // What a transaction writes after it has read is not known beforehand.
+    const writes = watch === undefined ? calls.map((call) => this.#durability.begin(call)) : [];
+    return (outcome) => {
+      const isServed = outcome !== undefined && !outcome?.some((reply) => reply instanceof Failure);
+      writes.forEach((write, at) => {
+        if (write === null) return;
+        const reply = isServed ? outcome?.[at] : undefined;
+        const disks = this.#nemesis.done.length === 0 ? this.#disks.withoutFaults : this.#disks.always;
+        this.#durability.end(write, reply, disks, this.#cluster.scheduler.now());
+      });
+      const [call] = calls;
+      if (call === undefined || outcome === null || watch !== undefined || consistency !== undefined) return;
+      const key = call.args[call.spec.keys(call.args)[0] ?? -1];
+      const group = key === undefined ? null : this.#node.groupOfKey(key);
+      if (group !== null)
+        this.#service?.noteOutcome(group, call.spec.access === "write" ? "write" : "read", isServed);
+    };
+  }
+
+  verdicts(): readonly Verdict[] {
+    return [this.#durability.verdict(), ...(this.#service?.refusals() ?? [])];
+  }
+
+  get counts(): OracleCounts {
+    return { acknowledgements: this.#durability.checked, outages: this.#service?.outages ?? 0 };
+  }
+
+  #tick(): void {
+    if (this.#isStopped || this.#service === null) return;
+    this.#truth.sample();
+    this.#service.tick(this.#nemesis.hasLastingFault);
+    this.#cluster.scheduler.after(TICK_MS, () => this.#tick());
+  }
+}
+
+/** "All replicas that are there" can be counted only as long as nobody can have been left out. */
+const isOnAllDisks = ({ choice }: ShardSpec, { ack, startsCalm, migratesTo }: OracleOptions): boolean =>
+  startsCalm && migratesTo.length === 0 && (ack === null ? waitsForAll(choice) : ack === "all");

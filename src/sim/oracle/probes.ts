@@ -1,0 +1,102 @@
+/** Finds out since when a group has not served reads, or writes, through any node. */
+import type { Access } from "../../core/availability.ts";
+import { binaryBytes } from "../../core/bytes.ts";
+import { type GroupId, SYSTEM_GROUP } from "../../core/ids.ts";
+import type { Millis } from "../../core/machine.ts";
+import { promisesOf, type Replication } from "../../core/replications.ts";
+import { Failure } from "../../core/reply.ts";
+import type { CommandCall } from "../../data/contract.ts";
+import type { Node } from "../../node/node.ts";
+import type { SimulatedCluster } from "../simulated-cluster.ts";
+import { commandCall } from "../workloads/workload.ts";
+
+/** Longer than it takes a group to fall asleep, so that faults also meet groups that sleep. */
+const QUIET_MS = 2500;
+const ROUND_MS = 1000;
+
+/** Calls back only if it was served. */
+type Attempt = (node: Node, served: () => void) => void;
+
+export class Probe {
+  readonly group: GroupId;
+  readonly access: Access;
+  readonly #cluster: SimulatedCluster;
+  readonly #attempt: Attempt;
+  servedAt: Millis;
+  /** From then on it was tried through all nodes, in vain. */
+  failingSince: Millis | null = null;
+  /** A client has failed since it was last served. */
+  isSuspect = false;
+  #rounds = 0;
+  #nextRoundAt: Millis = 0;
+
+  constructor(cluster: SimulatedCluster, group: GroupId, access: Access, attempt: Attempt) {
+    this.#cluster = cluster;
+    this.group = group;
+    this.access = access;
+    this.#attempt = attempt;
+    this.servedAt = cluster.scheduler.now();
+  }
+
+  /** A client's success is as good as a probe's: a busy shard is never probed. */
+  noteServed(): void {
+    this.servedAt = this.#cluster.scheduler.now();
+    this.failingSince = null;
+    this.isSuspect = false;
+    this.#rounds = 0;
+  }
+
+  /** Without a lasting fault or a failed client nothing is sent, and idle groups sleep on. */
+  isDue(hasLastingFault: boolean): boolean {
+    const now = this.#cluster.scheduler.now();
+    if (now < this.servedAt + QUIET_MS || now < this.#nextRoundAt) return false;
+    return hasLastingFault || this.isSuspect || this.#rounds > 0;
+  }
+
+  /** The first round asks one node, which is mostly enough. Later ones ask all. */
+  sendRound(): void {
+    const now = this.#cluster.scheduler.now();
+    const running = this.#cluster.hosts.filter(({ node }) => node !== null);
+    const turn = (Math.floor(now / ROUND_MS) + this.group) % Math.max(1, running.length);
+    const isFirst = this.#rounds++ === 0;
+    this.#nextRoundAt = now + ROUND_MS;
+    if (!isFirst) this.failingSince ??= now;
+    for (const { node, clock } of isFirst ? running.slice(turn, turn + 1) : running)
+      clock!.deliver(() => this.#attempt(node!, () => this.noteServed()));
+  }
+}
+
+/** The system group is read, and asked to drop a keyspace that does not exist. */
+export function systemProbes(cluster: SimulatedCluster): readonly Probe[] {
+  return [
+    new Probe(cluster, SYSTEM_GROUP, "read", ({ running }, served) =>
+      running?.readCatalog((isCurrent) => isCurrent && served()),
+    ),
+    new Probe(cluster, SYSTEM_GROUP, "write", (node, served) =>
+      node.admin({ type: "keyspace-drop", name: "probe" }, (result) => {
+        if (!result.ok && result.code === "unknown-keyspace") served();
+      }),
+    ),
+  ];
+}
+
+export function shardProbes(
+  cluster: SimulatedCluster,
+  node: Node,
+  { name, replication }: { readonly name: string; readonly replication: Replication },
+  group: GroupId,
+): readonly Probe[] {
+  let number = 0;
+  while (node.groupOfKey(binaryBytes(`${name}:probe${number}`)) !== group) number++;
+  const key = `${name}:probe${number}`;
+  // A log takes every command, so there the probe need leave nothing that watchers and scans would see.
+  const write = (): CommandCall =>
+    promisesOf(replication).ordered ? commandCall("del", key) : commandCall("set", key, String(++number));
+  const probe = (access: Access, call: () => CommandCall): Probe =>
+    new Probe(cluster, group, access, (through, served) =>
+      through.execute(call(), { timeout: ROUND_MS }, (reply) => {
+        if (!(reply instanceof Failure)) served();
+      }),
+    );
+  return [probe("read", () => commandCall("get", key)), probe("write", write)];
+}

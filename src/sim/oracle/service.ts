@@ -1,0 +1,182 @@
+/** While faults last: every shard whose stated condition holds serves, and health tells which ones do not. */
+import { type Access, mustServe, type ShardSpec } from "../../core/availability.ts";
+import { type GroupId, SYSTEM_GROUP } from "../../core/ids.ts";
+import type { Millis } from "../../core/machine.ts";
+import type { Catalog } from "../../node/catalog/state.ts";
+import type { Node } from "../../node/node.ts";
+import { outagesOf } from "../../node/report/availability.ts";
+import { refused, type Refused } from "../checkers/verdict.ts";
+import type { SimulatedCluster } from "../simulated-cluster.ts";
+import type { SimulatedHost } from "../simulated-host.ts";
+import type { GroundTruth } from "./ground-truth.ts";
+import { admitsOutage, describeReport, healthReports } from "./health.ts";
+import { type Probe, shardProbes, systemProbes } from "./probes.ts";
+import { shardSpecOf } from "./shard-spec.ts";
+
+/** Time to notice a silent link (a little over two seconds), and then to elect a leader or to make a view. */
+const GRACE_MS = 5000;
+/** A node without leaders stays ready for five seconds on purpose. */
+const READINESS_GRACE_MS = GRACE_MS + 5000;
+const HEALTH_INTERVAL_MS = 3000;
+
+type Property = "availability" | "hidden outage" | "false alarm" | "readiness";
+
+export class ServiceChecker {
+  readonly #cluster: SimulatedCluster;
+  readonly #truth: GroundTruth;
+  /** As it was before the first fault. */
+  readonly #catalog: Catalog;
+  readonly #probes: readonly Probe[];
+  /** The first of each property. */
+  readonly #refusals = new Map<Property, Refused>();
+  /** Findings count once the next round of probes has failed too: the shard may just have recovered. */
+  readonly #unconfirmed = new Map<Probe, { readonly at: Millis; readonly found: Map<Property, Refused> }>();
+  readonly #cutOffSince = new Map<SimulatedHost, Millis>();
+  #lastHealth: { readonly at: Millis; readonly outages: ReadonlyMap<number, unknown> } | null = null;
+  /** How often a shard was judged that had not served for longer than the grace period. */
+  outages = 0;
+
+  constructor(cluster: SimulatedCluster, truth: GroundTruth, node: Node, catalog: Catalog) {
+    this.#cluster = cluster;
+    this.#truth = truth;
+    this.#catalog = catalog;
+    this.#probes = [
+      ...systemProbes(cluster),
+      ...catalog.keyspaces.flatMap((keyspace) =>
+        keyspace.groups.flatMap((group) => shardProbes(cluster, node, keyspace, group)),
+      ),
+    ];
+  }
+
+  noteOutcome(group: GroupId, access: Access, isServed: boolean): void {
+    const probe = this.#probes.find((each) => each.group === group && each.access === access);
+    if (isServed) probe?.noteServed();
+    else if (probe !== undefined) probe.isSuspect = true;
+  }
+
+  tick(hasLastingFault: boolean): void {
+    for (const probe of this.#probes) {
+      if (!probe.isDue(hasLastingFault)) continue;
+      this.#judge(probe);
+      probe.sendRound();
+    }
+    if (hasLastingFault) {
+      this.#checkReadiness();
+      this.#checkFalseAlarms();
+    } else this.#cutOffSince.clear();
+  }
+
+  refusals(): readonly Refused[] {
+    return [...this.#refusals.values()];
+  }
+
+  #refuse(property: Property, refusal: Refused): void {
+    if (!this.#refusals.has(property)) this.#refusals.set(property, refusal);
+  }
+
+  #judge(probe: Probe): void {
+    const { group, access, failingSince, servedAt } = probe;
+    const now = this.#cluster.scheduler.now();
+    const earlier = this.#unconfirmed.get(probe);
+    this.#unconfirmed.delete(probe);
+    if (failingSince === null || now - failingSince < GRACE_MS) return;
+    if (earlier !== undefined && servedAt < earlier.at)
+      for (const [property, refusal] of earlier.found) this.#refuse(property, refusal);
+    this.outages++;
+    const found = new Map<Property, Refused>();
+    const title = this.#titleOf(group);
+    const facts = [
+      `no ${access} from ${Math.round(servedAt)} to ${Math.round(now)} ms`,
+      this.#truth.describe(),
+    ];
+    const shard = this.#replicasOf(group);
+    if (shard !== null && mustServe(shard, access, this.#truth.connectivity(now - GRACE_MS)))
+      found.set(
+        "availability",
+        refused(`${title} serves no ${access}s through any node, though its stated condition holds`, [
+          ...facts,
+          `replicas: ${shard.replicas.map((id) => this.#catalog.nodes.find((node) => node.id === id)!.name).join(" ")}`,
+        ]),
+      );
+    const isSteady = now - this.#truth.changedAt >= GRACE_MS;
+    const silent = isSteady && healthReports(this.#cluster).find((report) => !admitsOutage(report, group));
+    if (silent)
+      found.set(
+        "hidden outage",
+        refused(`${title} serves no ${access}s through any node, and health does not say so`, [
+          ...facts,
+          ...describeReport(silent),
+        ]),
+      );
+    this.#unconfirmed.set(probe, { at: now, found });
+  }
+
+  /** Null: nodes were added or removed, and which replicas count is up to the change of members. */
+  #replicasOf(group: GroupId): ShardSpec | null {
+    const first = this.#catalog;
+    const latest = this.#cluster.hosts
+      .flatMap(({ node }) => node?.running?.host.table().catalog ?? [])
+      .reduce((a, b) => (b.version > a.version ? b : a), first);
+    if (!this.#hasFirstMembers(latest)) return null;
+    return { ...shardSpecOf(first, group), lastView: latest.groups.find(({ id }) => id === group)?.view };
+  }
+
+  #hasFirstMembers({ nodes }: Catalog): boolean {
+    const { hosts, retired } = this.#cluster;
+    const count = this.#catalog.nodes.length;
+    return nodes.length === count && hosts.length === count && retired.length === 0;
+  }
+
+  /** Load balancers must stop sending clients to a node that is cut off from the majority. */
+  #checkReadiness(): void {
+    const now = this.#cluster.scheduler.now();
+    for (const host of this.#cluster.hosts) {
+      if (host.node === null || host.clock!.paused || !this.#truth.isCutOff(host)) {
+        this.#cutOffSince.delete(host);
+        continue;
+      }
+      const since = this.#cutOffSince.get(host) ?? now;
+      this.#cutOffSince.set(host, since);
+      if (now - since < READINESS_GRACE_MS || host.node.gauges()["ready"] === 0) continue;
+      if (this.#replicasOf(SYSTEM_GROUP) === null) continue;
+      this.#refuse(
+        "readiness",
+        refused(`${host.name} is cut off from the majority, and says that it is ready`, [
+          `from ${Math.round(since)} to ${Math.round(now)} ms`,
+          this.#truth.describe(),
+        ]),
+      );
+    }
+  }
+
+  /** Health that is always red would hide nothing, and say nothing either. */
+  #checkFalseAlarms(): void {
+    const now = this.#cluster.scheduler.now();
+    const last = this.#lastHealth;
+    if (now - this.#truth.changedAt < GRACE_MS) this.#lastHealth = null;
+    else if (last === null || now - last.at >= HEALTH_INTERVAL_MS) {
+      const report = healthReports(this.#cluster).find(({ by }) => by === "kvorum status");
+      if (report === undefined) return;
+      const outages = outagesOf(report.view);
+      this.#lastHealth = { at: now, outages };
+      for (const group of outages.keys()) {
+        const probes = this.#probes.filter((probe) => probe.group === group);
+        if (last?.outages.has(group) !== true || probes.length === 0) continue;
+        if (probes.some(({ servedAt }) => servedAt <= last.at)) continue;
+        this.#refuse(
+          "false alarm",
+          refused(`${this.#titleOf(group as GroupId)} serves reads and writes, and health denies it`, [
+            `from ${Math.round(last.at)} to ${Math.round(now)} ms`,
+            this.#truth.describe(),
+            ...describeReport(report),
+          ]),
+        );
+      }
+    }
+  }
+
+  #titleOf(group: GroupId): string {
+    const shard = this.#catalog.groups.find(({ id }) => id === group);
+    return shard === undefined ? "the system group" : `shard ${shard.keyspace}/${shard.shard}`;
+  }
+}

@@ -1,0 +1,18 @@
+import type { ShardSpec } from "../../core/availability.ts";
+import { type GroupId, SYSTEM_GROUP } from "../../core/ids.ts";
+import { type Catalog, clusterVersion } from "../../node/catalog/state.ts";
+
+const RAFT = { replication: "raft", quorum: null, conflicts: null } as const;
+
+/** What the promises of a group depend on. */
+export function shardSpecOf(catalog: Catalog, group: GroupId): ShardSpec {
+  // Views do not go by their minimum of replicas yet.
+  const version = Math.min(4, clusterVersion(catalog));
+  if (group === SYSTEM_GROUP)
+    return { choice: RAFT, replicas: catalog.systemVoters, clusterVersion: version };
+  return {
+    choice: catalog.keyspaces.find(({ groups }) => groups.includes(group))!,
+    replicas: catalog.groups.find(({ id }) => id === group)!.replicas,
+    clusterVersion: version,
+  };
+}
