@@ -24,6 +24,7 @@ import type { Crossing } from "../core/crossings.ts";
 import type { Layout } from "../placement/layout.ts";
 import type { RangeRequest } from "./catalog/ranges.ts";
 import type { Inquiries } from "./report/inquiries.ts";
+import type { SeenPositions } from "./requests/seen-positions.ts";
 import type { Migration } from "../core/migration.ts";
 import type { MigrationRequest } from "./catalog/migration.ts";
 
@@ -34,6 +35,11 @@ export interface CallOptions {
   readonly consistency?: Consistency;
   /** For other reads than linearizable ones: what the caller has seen in replies, to read its own writes and never go back. */
   readonly atLeast?: Seen;
+  /**
+   * In place of `atLeast`, for a connection: the node notes there what replies show, and its sequential reads see that.
+   * Default: positions that all callers of this node share who give neither.
+   */
+  readonly positions?: SeenPositions | undefined;
   /** For stale reads: milliseconds. They see everything that was acknowledged so long before the node took them. */
   readonly maxStaleness?: Millis;
   /**

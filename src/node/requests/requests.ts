@@ -34,6 +34,7 @@ import type { Replica } from "../../replication/replica.ts";
 import { Request, type RequestSpec } from "../../replication/request.ts";
 import type { Router } from "./router.ts";
 import type { RoutingTable } from "./routing-table.ts";
+import { SeenPositions } from "./seen-positions.ts";
 import type { Tracer } from "./tracer.ts";
 import { watchAnew } from "./watch-anew.ts";
 import type { Commit } from "../transactions/attempt.ts";
@@ -88,6 +89,8 @@ export class Requests {
   readonly shards: Shards;
   readonly ranges: RangeRouting;
   readonly #whole: WholeKeyspace;
+  /** Of callers that keep no positions of their own, such as HTTP clients. */
+  readonly #sharedPositions = new SeenPositions(Infinity);
   /** A transaction or a scan of ranges is one, however many steps it takes. */
   inFlight = 0;
   /** Since the start. */
@@ -114,10 +117,11 @@ export class Requests {
     };
     this.ranges = new RangeRouting(once);
     this.#whole = new WholeKeyspace({ ...once, change: host.change }, this.ranges);
-    this.shards = this.#shardsUnder(undefined);
+    this.shards = this.#shardsFor({});
   }
 
-  #shardsUnder(traceparent: string | undefined): Shards {
+  /** The steps are part of the caller's trace, and its sequential reads wait for the parts that they prepare. */
+  #shardsFor({ traceparent, positions }: CallOptions): Shards {
     const host = this.#host;
     return {
       clock: host.clock,
@@ -127,6 +131,7 @@ export class Requests {
         const options = {
           timeout: Math.max(1, deadline - host.clock.now()),
           traceparent,
+          positions,
           ...(ack && { ack }),
         };
         // A catalog from before the start may not know yet what a write has to wait for.
@@ -304,7 +309,7 @@ export class Requests {
     if (groups.length === 1) this.#submit(groups[0]!, transaction, true, options, answered);
     else {
       const decider = options.decider ?? deciderOf(table, calls, groups);
-      const shards = options.traceparent === undefined ? undefined : this.#shardsUnder(options.traceparent);
+      const shards = this.#shardsFor(options);
       const tooNew = this.#host.refuseNovelty(transaction, groups.length);
       if (tooNew !== null) this.#answer(tooNew, done);
       else this.#commit({ transaction, groupOf, groups, decider, deadline, ack, shards }, answered);
@@ -403,14 +408,16 @@ export class Requests {
     const deadline = this.#host.clock.now() + timeout;
     const counts = !isStep && (operation.kind === "command" || operation.step === undefined);
     if (counts) this.inFlight++;
-    const { envelope } = options;
+    const { envelope, consistency = "linearizable" } = options;
+    const positions = this.#positionsOf(group, options);
+    const wanted = positions !== null && !write && consistency === "sequential" ? positions.of(group) : 0;
     const request = new Request(
       {
         group,
         operation: envelope === undefined ? operation : inEnvelope(operation, envelope),
         write,
-        consistency: options.consistency ?? "linearizable",
-        atLeast: options.atLeast ?? 0,
+        consistency,
+        atLeast: options.atLeast ?? wanted,
         maxStaleness: options.maxStaleness ?? null,
         quorum: options.quorum ?? null,
         ack: isLasting(operation)
@@ -422,6 +429,7 @@ export class Requests {
       (reply, failure, seen) => {
         if (counts) this.inFlight--;
         if (counts && reply instanceof Failure) this.meter.failed(reply);
+        if (typeof seen === "number") positions?.note(group, seen, wanted);
         if (failure === null) done(reply, seen);
         else this.#answer(failureReply(failure.error, failure.detail), done, counts);
       },
@@ -434,6 +442,12 @@ export class Requests {
     if (write && this.pause.holds(group) && stepOf(operation) === undefined)
       this.#submitLater(router, request);
     else router.submit(request);
+  }
+
+  /** Null: the caller keeps track of what it has seen. */
+  #positionsOf(group: GroupId, { atLeast, positions }: CallOptions): SeenPositions | null {
+    if (atLeast !== undefined) return null;
+    return positions?.admits(group) === true ? positions : this.#sharedPositions;
   }
 
   #submitLater(router: Router, request: Request): void {

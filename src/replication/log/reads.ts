@@ -348,6 +348,20 @@ export class Reads {
     this.#waiting = this.#waiting.filter(isAwaited);
     this.#toLoad = this.#toLoad.filter(isAwaited);
     this.#passOn();
+    this.#serveLostPositions();
+  }
+
+  /**
+   * A client may have seen entries that were lost with a primary, and the log may not get that long again for hours. A
+   * linearizable read shows all that is left of what it has seen.
+   */
+  #serveLostPositions(): void {
+    if (!this.#host.leads()) return;
+    const isLost = ({ asked, index, reads }: WaitingReads): boolean =>
+      asked === null && index > this.#host.lastIndex() && reads[0]?.consistency === "sequential";
+    const lost = this.#waiting.filter(isLost);
+    this.#waiting = this.#waiting.filter((waiting) => !isLost(waiting));
+    for (const { reads } of lost) this.add(reads[0]!);
   }
 
   #refuseHeld(): void {

@@ -64,6 +64,8 @@ import { ScriptCalls } from "./script-calls.ts";
 import { runsAsScript } from "../../data/scripts/scope.ts";
 import { DirectWriter } from "../../transport/direct-writer.ts";
 import { ClientLimits } from "./client-limits.ts";
+import { optionsByConsistency } from "./session/call-options.ts";
+import { SeenPositions } from "../../node/requests/seen-positions.ts";
 
 /** What a connection needs from its server beyond what commands may see. */
 export interface ConnectionHost extends ServerContext {
@@ -106,6 +108,7 @@ export class Connection implements MultiClient {
   libraryVersion = "";
   version: RespVersion = 2;
   consistency: Consistency = "linearizable";
+  callOptions = optionsByConsistency(new SeenPositions());
   quorum: { readonly r: number; readonly w: number } | null = null;
   ack: Ack | null = null;
   replyMode: ReplyMode = "on";
@@ -227,6 +230,10 @@ export class Connection implements MultiClient {
     this.replyMode = "on";
     this.cluster = this.server.door.keyspace;
     this.principal = null;
+  }
+
+  awaitEarlierCommands(): void {
+    this.#order.fence();
   }
 
   closeAfterReply(): void {

@@ -4,7 +4,7 @@ import { Failure, type Reply } from "../../core/reply.ts";
 import type { Args } from "../../data/contract.ts";
 import { internalCall } from "../../data/internal-call.ts";
 import { renewalPeriod } from "../../data/locks/limits.ts";
-import type { KvorumNode } from "../../node/api.ts";
+import type { CallOptions, KvorumNode } from "../../node/api.ts";
 
 const MOST_KEPT = 1000;
 
@@ -29,7 +29,12 @@ export class KeptLocks {
   }
 
   /** Answers as the first renewal does. `isAllowed` is asked before each further one. */
-  keep(given: Args, isAllowed: (args: Args) => boolean, done: (reply: Reply) => void): void {
+  keep(
+    given: Args,
+    options: CallOptions,
+    isAllowed: (args: Args) => boolean,
+    done: (reply: Reply) => void,
+  ): void {
     const args = given.map((arg) => Uint8Array.from(arg));
     const id = idOf(args);
     if (this.#kept.size >= MOST_KEPT && !this.#kept.has(id)) {
@@ -45,7 +50,7 @@ export class KeptLocks {
           if (reply instanceof Failure && (reply.code ?? "fenced") === "fenced") this.forget(args);
         });
     };
-    this.#node.execute(renewal, {}, (reply) => {
+    this.#node.execute(renewal, options, (reply) => {
       if (!(reply instanceof Failure)) {
         this.forget(args);
         const timer = setInterval(renew, renewalPeriod(Number(binaryString(args[2]!))));

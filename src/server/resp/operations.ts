@@ -57,6 +57,10 @@ function spansShards({ server: { node } }: OperationClient, keys: readonly Uint8
   return keys.some((key) => node.groupOfKey(key) !== group);
 }
 
+/** A sequential read behind a read that asks the leader would overtake it, and could show an older state. */
+const accessOfLinearizableRead = ({ consistency }: Session): Access =>
+  consistency === "sequential" ? "exclusive" : "read";
+
 export abstract class Running extends Operation implements Slot {
   readonly connection: OperationClient;
   readonly version: RespVersion;
@@ -267,7 +271,7 @@ export class OrderedOperation extends Running {
 }
 
 export class WatchOperation extends Running {
-  readonly access = "read";
+  readonly access: Access;
   readonly #watches: Watches;
 
   constructor(
@@ -278,6 +282,7 @@ export class WatchOperation extends Running {
     bytes: number,
   ) {
     super(connection, command, args, bytes);
+    this.access = accessOfLinearizableRead(connection);
     this.#watches = watches;
   }
 
@@ -290,7 +295,7 @@ export class WatchOperation extends Running {
     let missing = this.args.length;
     let failure: Reply = OK;
     for (const key of this.args) {
-      node.execute({ spec: probe.spec, args: [key] }, {}, (reply) => {
+      node.execute({ spec: probe.spec, args: [key] }, this.connection.callOptions.linearizable, (reply) => {
         if (typeof reply === "number") this.#watches.keys.push({ key, version: reply });
         else {
           this.#watches.failed = true;
@@ -316,9 +321,10 @@ export class ExecOperation extends Running {
     watches: Watches,
   ) {
     super(connection, command, NO_ARGS, transaction.bytes);
-    this.access = spansShards(connection, transaction.keys(watches).map(binaryBytes))
+    const access = spansShards(connection, transaction.keys(watches).map(binaryBytes))
       ? "barrier"
       : transaction.access(watches);
+    this.access = access === "read" ? accessOfLinearizableRead(connection) : access;
     this.#transaction = transaction;
     this.#options = transaction.options(connection);
     this.#watches = watches;

@@ -37,6 +37,25 @@ export abstract class Operation {
   held: readonly string[] | null = null;
 }
 
+/** A barrier that does nothing. */
+class Fence extends Operation {
+  readonly access = "barrier";
+  readonly #order: CommandOrder;
+
+  constructor(order: CommandOrder) {
+    super();
+    this.#order = order;
+  }
+
+  keys(): readonly string[] {
+    return [];
+  }
+
+  start(): void {
+    this.#order.finished(this);
+  }
+}
+
 class KeyQueue {
   access: Access;
   /** How many operations hold the key, all of this access. */
@@ -109,6 +128,11 @@ export class CommandOrder {
     if (this.#barrierRuns || this.#behindHead < this.#behind.length) this.#behind.push(operation);
     else this.#admit(operation);
     this.#run();
+  }
+
+  /** Later operations wait for all earlier ones. */
+  fence(): void {
+    if (!(this.#behind.at(-1) instanceof Fence)) this.submit(new Fence(this));
   }
 
   finished(operation: Operation): void {

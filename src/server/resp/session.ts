@@ -5,7 +5,7 @@ import { binaryString } from "../../core/bytes.ts";
 import type { Failure, Reply } from "../../core/reply.ts";
 import type { Logger } from "../../core/world.ts";
 import type { Args, CommandCall, CommandSpec, KeyFlags, SubcommandFacts } from "../../data/contract.ts";
-import type { KvorumNode } from "../../node/api.ts";
+import type { CallOptions, KvorumNode } from "../../node/api.ts";
 import type { Role } from "../../node/catalog/users.ts";
 import type { Access } from "../security/access.ts";
 import type { Principal, Security } from "../security/security.ts";
@@ -52,6 +52,8 @@ export interface Session {
   libraryVersion: string;
   version: RespVersion;
   consistency: Consistency;
+  /** All of them carry the connection's positions, so that a sequential read also sees what came before `READONLY`. */
+  readonly callOptions: Readonly<Record<Consistency, CallOptions>>;
   /** For calls in quorum keyspaces; null: what the keyspace says. */
   quorum: { readonly r: number; readonly w: number } | null;
   /** What writes wait for where they can choose it; null: what the keyspace says. */
@@ -64,6 +66,8 @@ export interface Session {
   /** Null while CLIENT TRACKING is off. */
   tracker: Tracker | null;
 
+  /** Commands from now on start when all earlier ones are answered. */
+  awaitEarlierCommands(): void;
   /** Sends what it listens to, behind the replies that are owed. A client that falls too far behind is disconnected. */
   hear(message: Output): void;
   /** Sends the message to `target` after the replies of all of this client's reads that have started. */

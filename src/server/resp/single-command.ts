@@ -6,6 +6,7 @@ import { failureReply } from "../../data/failures.ts";
 import type { Principal } from "../security/security.ts";
 import type { Connection } from "./connection.ts";
 import { type Output, Pushes, ReplyWriter } from "./writer.ts";
+import { optionsByConsistency } from "./session/call-options.ts";
 
 export interface SingleCommand {
   /** The name and the arguments. */
@@ -50,6 +51,8 @@ export function runSingle(
     const connection = connect(socket, new ReplyTaker(done));
     connection.principal = principal;
     connection.name = "http";
+    // Later HTTP reads have to see what it writes.
+    connection.callOptions = optionsByConsistency(undefined);
     socket.once("close", () => done(DISCONNECTED));
     // A pop that has just won an element still answers it.
     signal.addEventListener("abort", () => connection.blocked.unblock(STOPPED) || done(STOPPED));

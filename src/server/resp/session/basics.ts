@@ -5,6 +5,7 @@ import type { Args } from "../../../data/contract.ts";
 import { NOT_AN_INTEGER, wrongArity } from "../failures.ts";
 import type { ImmediateCommand, Session, SessionCommand } from "../session.ts";
 import { bulk, bulks, integer } from "../values.ts";
+import { chooseConsistency } from "./call-options.ts";
 
 const PONG = new Status("PONG");
 const RESET = new Status("RESET");
@@ -175,7 +176,7 @@ function consistencySwitch(name: "readonly" | "readwrite", summary: string): Imm
     summary,
     multi: "queue",
     run(session) {
-      session.consistency = name === "readonly" ? "sequential" : "linearizable";
+      chooseConsistency(session, name === "readonly" ? "sequential" : "linearizable");
       return OK;
     },
   };

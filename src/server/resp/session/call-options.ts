@@ -1,23 +1,31 @@
 import { type Consistency, promisesOf } from "../../../core/replications.ts";
 import type { CallOptions } from "../../../node/api.ts";
+import type { SeenPositions } from "../../../node/requests/seen-positions.ts";
 import type { CommandCall } from "../../../data/contract.ts";
 import type { Session } from "../session.ts";
 import { mayPublish } from "../authorise.ts";
 
 /** Linearizable is what a connection begins with, not what it asks of keyspaces that have no such reads. */
-const CALL_OPTIONS: Readonly<Record<Consistency, CallOptions>> = {
-  linearizable: {},
-  sequential: { consistency: "sequential" },
-  stale: { consistency: "stale" },
-};
+export const optionsByConsistency = (positions: SeenPositions | undefined): Session["callOptions"] => ({
+  linearizable: { positions },
+  sequential: { positions, consistency: "sequential" },
+  stale: { positions, consistency: "stale" },
+});
 
 const NOTHING_CHOSEN: CallOptions = {};
 
-type Chooser = Pick<Session, "consistency" | "quorum" | "ack" | "server" | "tracker">;
+type Chooser = Pick<Session, "consistency" | "quorum" | "ack" | "server" | "tracker" | "callOptions">;
+
+export function chooseConsistency(session: Session, consistency: Consistency): void {
+  // A sequential read would overtake linearizable ones that are under way, and show an older state behind them.
+  if (consistency === "sequential" && session.consistency !== consistency) session.awaitEarlierCommands();
+  session.consistency = consistency;
+}
 
 /** How a connection's calls are to be done. A stale reply would stay in a client's cache for good. */
-export const callOptionsOf = (session: Pick<Session, "consistency" | "tracker">): CallOptions =>
-  CALL_OPTIONS[session.tracker === null ? session.consistency : "linearizable"];
+export const callOptionsOf = (
+  session: Pick<Session, "consistency" | "tracker" | "callOptions">,
+): CallOptions => session.callOptions[session.tracker === null ? session.consistency : "linearizable"];
 
 /** The same of a call with keys, with what the connection has chosen for keyspaces such as theirs. */
 export function callOptionsFor(session: Chooser, { spec, args }: CommandCall): CallOptions {
@@ -30,12 +38,13 @@ export function callOptionsFor(session: Chooser, { spec, args }: CommandCall): C
 
 /** What a transaction waits for. */
 export function transactionOptions(session: Chooser, calls: readonly CommandCall[]): CallOptions {
-  if (!hasChosen(session)) return NOTHING_CHOSEN;
+  const options = session.callOptions.linearizable;
+  if (!hasChosen(session)) return options;
   for (const { spec, args } of calls) {
     const position = spec.keys(args)[0];
-    if (position !== undefined) return choicesFor(session, args[position]!, "write");
+    if (position !== undefined) return { ...options, ...choicesFor(session, args[position]!, "write") };
   }
-  return NOTHING_CHOSEN;
+  return options;
 }
 
 /** Roles in keyspaces are checked before a script runs; whether it publishes shows only then. */

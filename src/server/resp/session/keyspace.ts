@@ -125,8 +125,7 @@ function flush(name: "flushall" | "flushdb"): OrderedCommand {
         done(portions);
         return;
       }
-      const flushOne = (portion: Portion, flushed: Done): void =>
-        flushKeys(session.server.node, portion, flushed);
+      const flushOne = (portion: Portion, flushed: Done): void => flushKeys(session, portion, flushed);
       onEach(portions, flushOne, (replies) => {
         const failed = replies.filter((reply) => reply instanceof Failure);
         if (failed.length === 0) done(OK);

@@ -15,6 +15,7 @@ import type { OrderedCommand, Session } from "../session.ts";
 import { WIRE_VERSION } from "../../../wire/messages.ts";
 import { bulk, container, integer, word } from "../values.ts";
 import { shardOfKey } from "../../../placement/layout.ts";
+import { chooseConsistency } from "./call-options.ts";
 
 export const KVORUM = container(
   { name: "kvorum", group: "kvorum", since: "0.1.0", summary: "Kvorum's own settings and reports" },
@@ -37,7 +38,7 @@ export const KVORUM = container(
         if (wanted !== "linearizable" && wanted !== "sequential" && wanted !== "stale") {
           return new Failure("ERR consistency is one of: linearizable, sequential, stale");
         }
-        session.consistency = wanted;
+        chooseConsistency(session, wanted);
         return OK;
       },
     },

@@ -14,6 +14,7 @@ export const LOCK_KEEP: OrderedCommand = {
   run: (session, args, done) =>
     session.keptLocks.keep(
       args,
+      session.callOptions.linearizable,
       (kept) => refusalOf(LOCK_KEEP, kept, session.access, session.server.node) === null,
       done,
     ),

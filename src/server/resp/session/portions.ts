@@ -89,7 +89,9 @@ export function randomKeyOf(
   });
 }
 
-export function flushKeys(node: KvorumNode, portion: Portion, done: (reply: Reply) => void): void {
+export function flushKeys(session: Session, portion: Portion, done: (reply: Reply) => void): void {
+  const { node } = session.server;
+  const options = session.callOptions.linearizable;
   const keyspace = node.keyspaces().find(({ name }) => name === portion.keyspace);
   if (keyspace?.replication === "paxos" || (keyspace?.replication === "etcd" && portion.slots !== null)) {
     // All shards are flushed at once, and share one page's worth of requests.
@@ -97,7 +99,7 @@ export function flushKeys(node: KvorumNode, portion: Portion, done: (reply: Repl
     return;
   }
   if (portion.slots === null) {
-    onShard(node, portion.group, ".flush", [], {}, done);
+    onShard(node, portion.group, ".flush", [], options, done);
     return;
   }
   const finish = (failure: Failure | null): void => done(failure);
@@ -105,7 +107,7 @@ export function flushKeys(node: KvorumNode, portion: Portion, done: (reply: Repl
     const keys = keysIn(portion, page);
     if (keys.length === 0) goOn(true);
     else
-      onShard(node, portion.group, "unlink", keys, {}, (reply) =>
+      onShard(node, portion.group, "unlink", keys, options, (reply) =>
         goOn(reply instanceof Failure ? reply : true),
       );
   });

@@ -1,0 +1,39 @@
+/**
+ * How far a client has seen each shard's log, in replies to its reads and writes. Its `sequential` reads wait for that
+ * position, so it reads its own writes and never goes back. The typed client keeps positions itself (`atLeast`).
+ */
+import type { GroupId } from "../../core/ids.ts";
+import type { LogIndex } from "../../core/machine.ts";
+
+/** Bounds the memory of a connection. For further shards it uses the positions that the node's other callers share. */
+const MAX_SHARDS_OF_CONNECTION = 128;
+
+export class SeenPositions {
+  readonly #indexes = new Map<GroupId, LogIndex>();
+  readonly #maxShards: number;
+
+  constructor(maxShards = MAX_SHARDS_OF_CONNECTION) {
+    this.#maxShards = maxShards;
+  }
+
+  /** Whether this shard's position is kept here. It is from the first call on, or never. */
+  admits(group: GroupId): boolean {
+    if (this.#indexes.has(group)) return true;
+    if (this.#indexes.size >= this.#maxShards) return false;
+    this.#indexes.set(group, 0);
+    return true;
+  }
+
+  of(group: GroupId): LogIndex {
+    return this.#indexes.get(group) ?? 0;
+  }
+
+  /**
+   * A reply has shown the log up to `index`, for a request that asked for `wanted`. An index below that means that the
+   * shard has lost the end of its log, as `ack: primary` allows: later reads must not wait for the lost position.
+   */
+  note(group: GroupId, index: LogIndex, wanted: LogIndex): void {
+    const known = this.of(group);
+    if (index > known || (index < wanted && known === wanted)) this.#indexes.set(group, index);
+  }
+}
