@@ -19,6 +19,7 @@ import type { LoadedRange, RangeRequest, RecordWriter } from "../core/records.ts
 import { NULL_ARRAY, type Reply } from "../core/reply.ts";
 import type { Batch, BatchObserver, Operation, Transaction } from "./batch.ts";
 import type { Args, CommandCall, WatchedKey } from "./contract.ts";
+import type { Serial } from "./delivery.ts";
 import { digestOf } from "./digest.ts";
 import { NOTHING_TO_LOAD } from "./elements.ts";
 import { headerVersion } from "./header.ts";
@@ -232,8 +233,10 @@ export class BatchRun {
     if (loaded !== undefined) this.#context.loaded = loaded;
     const { operations } = this.#batch;
     while (this.#replies.length < operations.length) {
-      const step = this.#advance(operations[this.#replies.length]!);
+      const operation = operations[this.#replies.length]!;
+      const step = this.#advance(operation);
       if (step !== null) return step;
+      if (operation.serial !== undefined) this.#rememberNumbered(operation.serial);
       this.#state.history.commit(this.#state.version);
       this.#observer?.onOperationDone();
     }
@@ -336,11 +339,23 @@ export class BatchRun {
 
   /** True: it was done before, or may not be done any more, and has its reply. */
   #answerFromMemory(operation: Operation): boolean {
-    if (operation.envelope === undefined) return false;
-    const reply = recall(this.#records, this.#state, operation.envelope, () => digestOf(operation));
+    const reply =
+      operation.serial === undefined
+        ? this.#recallByEnvelope(operation)
+        : this.#state.nodeSessions.recall(this.#records, operation.serial);
     if (reply === undefined) return false;
     this.#replies.push(reply);
     return true;
+  }
+
+  #recallByEnvelope(operation: Operation): Reply | undefined {
+    if (operation.envelope === undefined) return undefined;
+    return recall(this.#records, this.#state, operation.envelope, () => digestOf(operation));
+  }
+
+  #rememberNumbered(serial: Serial): void {
+    const { nodeSessions, logTime } = this.#state;
+    nodeSessions.remember(this.#records, serial, this.#replies[this.#replies.length - 1]!, logTime);
   }
 
   #finish(operation: Operation, reply: Reply): void {

@@ -8,6 +8,7 @@
  *              | 1 | envelope | operation           not more than once (delivery.ts); the operation has no envelope of its own
  *              | 2 or 3 | watched | calls                                        an atomic transaction, a rehearsal
  *              | 4 | step | transaction (0 or 2)                                 of two-phase commit (transactions/steps.ts)
+ *              | 5 | serial | operation             numbered by a node (node-sessions.ts); likewise without an envelope
  * arguments    = count varint | (length varint | bytes) × count
  * watched      = count varint | (key length varint | key | version varint) × count
  * calls        = count varint | (id varint | arguments) × count
@@ -16,7 +17,14 @@
 import { ByteReader, ByteWriter, CodecError } from "../core/bytes.ts";
 import { commandById } from "./commands.ts";
 import type { CommandCall, WatchedKey } from "./contract.ts";
-import { decodeEnvelope, encodeEnvelope, type Envelope } from "./delivery.ts";
+import {
+  decodeEnvelope,
+  decodeSerial,
+  encodeEnvelope,
+  encodeSerial,
+  type Envelope,
+  type Serial,
+} from "./delivery.ts";
 import { admitsArguments } from "./arguments.ts";
 import { decodeStep, encodeStep, type Step } from "./transactions/steps.ts";
 
@@ -25,6 +33,7 @@ const FORMAT_VERSIONS: readonly number[] = [1, 4, 5];
 const TRANSACTION = 0;
 const ENVELOPE = 1;
 const STEP = 4;
+const SERIAL = 5;
 const MODES = { atomic: 2, rehearsal: 3 } as const;
 
 const TIME_OFFSET = 1;
@@ -74,6 +83,8 @@ export type Operation<Call extends NumberedCall = CommandCall> = (
 ) & {
   /** Not to be done more than once. Absent: as often as it is ordered. */
   readonly envelope?: Envelope;
+  /** In place of an envelope, from cluster version 5 on. */
+  readonly serial?: Serial | undefined;
 };
 
 export type Transaction = Extract<Operation, { readonly kind: "transaction" }>;
@@ -87,6 +98,14 @@ export const inEnvelope = (operation: Operation, envelope: Envelope): Operation 
   operation.kind === "command"
     ? { kind: "command", spec: operation.spec, args: operation.args, envelope }
     : { ...operation, envelope };
+
+export const withSerial = (operation: Operation, serial: Serial | undefined): Operation =>
+  operation.kind === "command"
+    ? { kind: "command", spec: operation.spec, args: operation.args, serial }
+    : { ...operation, serial };
+
+export const opensSession = (operation: Operation): boolean =>
+  operation.kind === "command" && operation.spec.name === ".session-open";
 
 export const isLasting = (operation: Operation): boolean =>
   operation.kind === "command"
@@ -146,6 +165,9 @@ export function encodeOperation(writer: ByteWriter, operation: Operation<Numbere
   if (operation.envelope !== undefined) {
     writer.varint(ENVELOPE);
     encodeEnvelope(writer, operation.envelope);
+  } else if (operation.serial !== undefined) {
+    writer.varint(SERIAL);
+    encodeSerial(writer, operation.serial);
   }
   if (operation.kind === "command") {
     writeCall(writer, operation);
@@ -225,6 +247,10 @@ export function callOfWrongArity(operation: Operation): CommandCall | undefined 
 /** For requests of clients, which get an answer if a command has too few or too many arguments. */
 export function decodeUncheckedOperation(reader: ByteReader): Operation {
   const id = reader.varint();
+  if (id === SERIAL) {
+    const serial = decodeSerial(reader);
+    return withSerial(decodeBare(reader, reader.varint()), serial);
+  }
   if (id !== ENVELOPE) return decodeBare(reader, id);
   const envelope = decodeEnvelope(reader);
   return inEnvelope(decodeBare(reader, reader.varint()), envelope);

@@ -4,6 +4,7 @@
  * A **session** (Ongaro's thesis, section 6.3; RIFL, Lee et al. 2015) is opened at a shard and numbers its operations. The
  * shard does a number at most once and answers a repetition with the reply that it remembers, until the client
  * has acknowledged it. An **idempotency key** does the same for callers without a session, for a limited time.
+ * A write without an envelope gets a **serial** from the node at which it enters, which then repeats it.
  */
 import { type ByteReader, type ByteWriter, CodecError } from "../core/bytes.ts";
 
@@ -25,6 +26,19 @@ export interface IdempotencyEnvelope {
 }
 
 export type Envelope = SessionEnvelope | IdempotencyEnvelope;
+
+/** A write's place in the session of a node at one shard (`node-sessions.ts`). Only nodes send these. */
+export interface Serial {
+  readonly node: number;
+  /** Tells the node's processes apart; below 2^32. */
+  readonly epoch: number;
+  /** From 1 on; one number for one write, however often it is sent. */
+  readonly sequence: number;
+  /** It may be done only after this write. The node has given up or finished those in between. */
+  readonly after: number;
+  /** The node waits for no number below. */
+  readonly acknowledged: number;
+}
 
 /** Numbers of a session that may be open at a time: from `acknowledged` on. */
 export const SESSION_WINDOW = 1024;
@@ -62,6 +76,30 @@ export function decodeEnvelope(reader: ByteReader): Envelope {
     return { kind: "idempotency", key, lifetime: reader.varint() };
   }
   throw new CodecError(`unknown kind of envelope ${kind}`);
+}
+
+export function encodeSerial(
+  writer: ByteWriter,
+  { node, epoch, sequence, after, acknowledged }: Serial,
+): void {
+  writer.varint(node);
+  writer.u32(epoch);
+  writer.varint(sequence);
+  writer.varint(sequence - after);
+  writer.varint(sequence - acknowledged);
+}
+
+export function decodeSerial(reader: ByteReader): Serial {
+  const node = reader.varint();
+  const epoch = reader.u32();
+  const sequence = reader.varint();
+  return {
+    node,
+    epoch,
+    sequence,
+    after: sequence - reader.varint(),
+    acknowledged: sequence - reader.varint(),
+  };
 }
 
 /** Null, or why no shard would take it. */

@@ -75,6 +75,7 @@ export function checkRecords({ records, machine }: Shard): void {
   const elementSpaces = owners.map(elementSpace).filter((space) => !records.dropped.has(space));
   const replySpaces = sessions.map(({ token }) => `r${token}`);
   const known = [
+    "a",
     "s",
     "i",
     "d",

@@ -6,6 +6,7 @@ import { ByteReader, ByteWriter, CodecError } from "../core/bytes.ts";
 import type { CommandContext } from "./contract.ts";
 import { keySpaceOf, expirySpaceOf } from "./header.ts";
 import { History, type HistoryLimits } from "./history.ts";
+import { NodeSessions } from "./node-sessions.ts";
 import { Timeline } from "./timeline.ts";
 import type { RecordReader } from "../core/records.ts";
 import { OpenTransactions } from "./transactions/open.ts";
@@ -13,7 +14,9 @@ import type { Scope } from "./scripts/scope.ts";
 import { Ownership } from "./ranges/ownership.ts";
 
 /** Format 1 had no removals, format 2 no sessions and idempotency keys. Format 3 has no transactions, and is written while there are none: older nodes read it. Format 5 is for shards whose keys move. */
-const META_FORMAT = 5;
+const RANGES_FORMAT = 5;
+/** For shards with sessions of nodes. */
+const META_FORMAT = 6;
 
 const REMOVAL_CLASSES = 64;
 
@@ -38,6 +41,7 @@ export class ShardState {
   sessions = 0;
   /** Remembered ones. */
   idempotencyKeys = 0;
+  readonly nodeSessions = new NodeSessions();
   garbage: Garbage[] = [];
   readonly transactions = new OpenTransactions();
   /** Null: no key has ever moved here or away. */
@@ -135,8 +139,9 @@ export interface ShardContext extends CommandContext {
 
 export function encodeShardState(state: ShardState): Uint8Array {
   const writer = new ByteWriter(48);
-  const { transactions, ownership } = state;
-  const format = ownership !== null ? META_FORMAT : transactions.isBlank ? 3 : 4;
+  const { transactions, ownership, nodeSessions } = state;
+  const olderFormat = ownership !== null ? RANGES_FORMAT : transactions.isBlank ? 3 : 4;
+  const format = nodeSessions.size > 0 ? META_FORMAT : olderFormat;
   writer.u8(format);
   writer.varint(state.logTime);
   writer.varint(state.version);
@@ -159,6 +164,10 @@ export function encodeShardState(state: ShardState): Uint8Array {
   writer.varint(state.sessions);
   writer.varint(state.idempotencyKeys);
   if (format >= 4) transactions.encodeMeta(writer);
+  if (format >= 6) {
+    nodeSessions.encode(writer);
+    writer.u8(ownership === null ? 0 : 1);
+  }
   ownership?.encode(writer);
   return writer.finish();
 }
@@ -192,7 +201,8 @@ export function decodeShardState(
     state.idempotencyKeys = reader.varint();
   }
   if (format >= 4) state.transactions.decodeMeta(reader, records);
-  if (format >= 5) state.ownership = Ownership.decode(reader);
+  if (format >= 6) state.nodeSessions.decode(reader);
+  if (format >= 6 ? reader.u8() === 1 : format === RANGES_FORMAT) state.ownership = Ownership.decode(reader);
   reader.end();
   state.history.begin(state.version);
   state.timeline.note(state.version, state.logTime);

@@ -6,6 +6,7 @@ import type { Ack, Millis } from "../core/machine.ts";
 import { Failure, type Reply } from "../core/reply.ts";
 import type { Seen } from "../core/seen.ts";
 import type { Operation } from "../data/batch.ts";
+import { OUT_OF_ORDER } from "../data/node-sessions.ts";
 
 export interface RequestFailure {
   readonly error: ErrorCode;
@@ -88,8 +89,13 @@ export class Request {
   elsewhere = false;
   /** It was sent to a replica in this node's zone, which gets one attempt. */
   triedNearby = false;
-  /** An earlier attempt may have been done. Only an operation in an envelope is sent again after that. */
+  /** An earlier attempt may have been done. Only writes with an envelope or a number are sent again then. */
   doubtful = false;
+  /** It goes in this node's session with its shard (`numbered-writes.ts`), under `number`; 0: it has none yet. */
+  isNumbered = false;
+  number = 0;
+  /** It waits in the router for its next attempt. */
+  isParked = false;
   /** The key of a transaction that it was last seen waiting for. */
   heldKey: string | null = null;
   trace: RequestTrace | null = null;
@@ -119,18 +125,15 @@ export class Request {
 
   succeed(reply: Reply, seen: Seen): void {
     if (this.settled) return;
-    if (
-      this.doubtful &&
-      reply instanceof Failure &&
-      (reply.code === "session-expired" ||
-        reply.code === "contended" ||
-        reply.code === "quarantined" ||
-        reply.code === "wrong-shard")
-    ) {
-      this.giveUp("unknown");
-      return;
-    }
-    this.#settle(reply, null, seen);
+    if (reply === OUT_OF_ORDER) this.fail("overwritten");
+    else if (this.doubtful && reply instanceof Failure && this.#leavesDoubt(reply)) this.giveUp("unknown");
+    else this.#settle(reply, null, seen);
+  }
+
+  /** Whether the refusal says nothing about earlier attempts. A node's session remembers those by the shard's state. */
+  #leavesDoubt({ code }: Failure): boolean {
+    if (code === "quarantined") return true;
+    return !this.isNumbered && (code === "session-expired" || code === "contended" || code === "wrong-shard");
   }
 
   /** An attempt failed: the request goes on with another one where that is safe. */

@@ -1,6 +1,6 @@
 /** A simulated client with a life of its own, for what is more than one request and its answer. */
 import type { Ack } from "../core/machine.ts";
-import type { HistoryKey, HistoryValue, Outcome } from "./history/event.ts";
+import type { HistoryEvent, HistoryKey, HistoryValue, Outcome } from "./history/event.ts";
 import type { SimulatedCluster } from "./simulated-cluster.ts";
 import type { SimulatedRandom } from "./simulated-random.ts";
 
@@ -13,7 +13,12 @@ export interface Stage {
   /** A number that nobody else gets. */
   unique(): number;
   /** Begins an operation of the history, and returns the function that ends it. One that is never ended has an unknown outcome. */
-  invoke(f: string, key: HistoryKey, value: HistoryValue): (outcome: Outcome, result?: HistoryValue) => void;
+  invoke(
+    f: string,
+    key: HistoryKey,
+    value: HistoryValue,
+    session?: string,
+  ): (outcome: Outcome, result?: HistoryValue, more?: Pick<HistoryEvent, "error" | "version">) => void;
 }
 
 export interface Actor {

@@ -115,10 +115,11 @@ export class Clients {
       random: this.#random.fork(`actor ${place}`),
       ack: this.#options.ack,
       unique: () => ++this.#unique,
-      invoke: (f, key, input) => {
+      invoke: (f, key, input, session) => {
         const process = this.#processes++;
-        const note = (type: HistoryEvent["type"], value: HistoryValue = null): void => {
-          this.#record({ process, type, f, key, value, time: scheduler.now() });
+        const note = (type: HistoryEvent["type"], value: HistoryValue = null, more = {}): void => {
+          const event = { process, type, f, key, value, time: scheduler.now() };
+          this.#record(Object.assign(event, session === undefined ? null : { session }, more));
         };
         note("invoke", input);
         return note;

@@ -3,6 +3,7 @@ import type { PlantedBug } from "./bug.ts";
 import { ACTIVE_BUGS } from "./bugs/active.ts";
 import { CHAIN_BUGS } from "./bugs/chain.ts";
 import { CLIENT_BUGS } from "./bugs/client.ts";
+import { CONNECTION_BUGS } from "./bugs/connections.ts";
 import { DAMAGE_BUGS } from "./bugs/damage.ts";
 import { DATA_BUGS } from "./bugs/data.ts";
 import { DOOR_BUGS } from "./bugs/doors.ts";
@@ -41,6 +42,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...LEDGER_BUGS,
   ...RANGE_BUGS,
   ...MIGRATION_BUGS,
+  ...CONNECTION_BUGS,
   ...LOCK_BUGS,
   ...DIRECTORY_BUGS,
   ...POP_BUGS,

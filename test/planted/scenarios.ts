@@ -101,6 +101,9 @@ const OVER_SHARDS = {
   cluster: { limits: SHORT_LOGS, network: { delayMin: 1, delayMax: 10 } },
 } as const;
 
+/** Nodes of version 4 do not number writes, so nothing hides a write that comes twice. */
+const UNNUMBERED = { peerVersion: 4 };
+
 const SCENARIOS = {
   partitions: {
     ...USUAL,
@@ -209,6 +212,23 @@ const SCENARIOS = {
     faults: [...CRASHES, "isolate", "halves"],
     lasts: 0.2,
   },
+  "unnumbered-counters": {
+    ...USUAL,
+    meaning: "counters at nodes of version 4, with crashes, partitions and frames that come twice",
+    workload: "counters",
+    faults: [...CRASHES, "isolate", "halves"],
+    lasts: 0.2,
+    cluster: { ...UNNUMBERED, network: { duplicateProbability: 0.05 } },
+  },
+  connections: {
+    ...USUAL,
+    meaning: "Redis connections, while nodes crash, links break and frames are lost",
+    workload: "connections",
+    duration: 3000,
+    faults: ["crash"],
+    lasts: 0.2,
+    cluster: { network: { delayMin: 1, delayMax: 5, resetProbability: 0.002, dropProbability: 0.005 } },
+  },
   transactions: {
     ...USUAL,
     meaning: "transactions, with crashes and partitions",
@@ -221,6 +241,7 @@ const SCENARIOS = {
   moves: { ...OVER_SHARDS, meaning: "commands over several shards; crashes, partitions", workload: "moves" },
   migrating: MIGRATING,
   "migrating-appends": { ...MIGRATING, workload: "appends" },
+  "unnumbered-migrating-appends": { ...MIGRATING, workload: "appends", cluster: UNNUMBERED },
   "moving-registers": { ...MOVING, workload: "registers" },
   "moving-scans": { ...MOVING, workload: "scans" },
   "moving-retries": { ...MOVING, workload: "retries" },
@@ -377,6 +398,14 @@ const SCENARIOS = {
     workload: "list-pops",
     faults: ["lossy"],
     shards: 1,
+  },
+  "unnumbered-list-pops": {
+    ...USUAL,
+    meaning: "list-pops at nodes of version 4",
+    workload: "list-pops",
+    faults: ["lossy"],
+    shards: 1,
+    cluster: UNNUMBERED,
   },
   streams: {
     ...USUAL,

@@ -208,6 +208,7 @@ export class Report {
         leader_moves_requests_total: running?.leaderships.moves.requests ?? 0,
         leader_moves_preferred_total: running?.leaderships.moves.preferred ?? 0,
         leader_moves_disk_full_total: running?.leaderships.moves["disk-full"] ?? 0,
+        writes_repeated_total: running?.router.repeatedTotal ?? 0,
         requests_forwarded_total: running?.router.forwardedTotal ?? 0,
         peer_frames_dropped_total: this.counters.framesDropped,
         mesh_relayed_total: this.#host.transport.counters.relayed,

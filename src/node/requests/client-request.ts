@@ -62,6 +62,8 @@ function refuse(node: KvorumNode, { group, operation, write }: ClientRequest): F
   if (hidden !== undefined) return failureReply("bad-request", `'${hidden.spec.name}' is not for clients.`);
   if (operation.kind === "transaction" && operation.step !== undefined)
     return failureReply("bad-request", "Steps of two-phase commit are not for clients.");
+  if (operation.serial !== undefined)
+    return failureReply("bad-request", "Sessions of nodes are not for clients.");
   const writes = operation.kind === "transaction" || operation.spec.access === "write";
   if (writes !== write)
     return failureReply("bad-request", "The request says of itself wrongly whether it writes.");

@@ -7,7 +7,7 @@ import type { GroupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { Failure, NullArray, type Reply } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
-import { inEnvelope, isLasting, type Operation } from "../../data/batch.ts";
+import { inEnvelope, isLasting, opensSession, type Operation } from "../../data/batch.ts";
 import type { CommandCall, WatchedKey } from "../../data/contract.ts";
 import { isAbsentVersion } from "../../data/keys.ts";
 import type { CallOptions, ReplyCallback } from "../api.ts";
@@ -435,6 +435,9 @@ export class Requests {
       },
     );
     request.leaderOnly = leaderOnly;
+    // Steps and clients' sessions have retries of their own, and must not wait in line with other writes.
+    if (write && counts && envelope === undefined && !opensSession(operation))
+      request.isNumbered = this.#host.table().takesNumberedWrites(group);
     if (this.#tracer !== undefined && options.traceparent !== undefined)
       this.trace(request, options.traceparent);
     this.deadlines.watch(request, timeout);

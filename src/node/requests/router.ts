@@ -1,9 +1,10 @@
 /**
  * Brings every request to the replica that decides it, here or on another node, and tries again where that is safe: after
- * every **definite** failure that another leader may not share, until the deadline.
+ * every **definite** failure that another leader may not share, until the deadline. Reads, writes in an envelope and
+ * numbered writes are also repeated when their outcome is unknown.
  */
-import { ERRORS, type ErrorCode } from "../../core/errors.ts";
-import type { Operation } from "../../data/batch.ts";
+import { ERRORS, type ErrorCode, mayPass } from "../../core/errors.ts";
+import { type Operation, opensSession, withSerial } from "../../data/batch.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Seen } from "../../core/seen.ts";
@@ -20,6 +21,7 @@ import type { Replica } from "../../replication/replica.ts";
 import { Request, type RequestSpec, type RetryPolicy } from "../../replication/request.ts";
 import type { ExternalEngine } from "../external.ts";
 import { Answers } from "./answers.ts";
+import { NumberedWrites } from "./numbered-writes.ts";
 import { Questions } from "./questions.ts";
 import { SeenRequests } from "./seen-requests.ts";
 import { MAX_GATHERED_BYTES, MAX_OPERATION_BYTES } from "../../core/sizes.ts";
@@ -104,6 +106,7 @@ export class Router {
   readonly #forwards: Questions<Forward>;
   readonly #outgoing = new Map<NodeId, Outgoing>();
   readonly #answers: Answers;
+  readonly #numbered: NumberedWrites;
   readonly #seen = new SeenRequests();
   /** Who leads a group of which this node has no replica, as the last refusal said or the last write showed. */
   readonly #hints = new Map<GroupId, NodeId>();
@@ -118,10 +121,19 @@ export class Router {
   #laneCleared = false;
   /** Requests sent to another node since the start, each attempt counted. */
   forwardedTotal = 0;
+  /** Numbered writes whose outcome became unknown, since the start. */
+  repeatedTotal = 0;
 
   constructor(host: RouterHost) {
     this.#host = host;
     this.#answers = new Answers(host);
+    const { clock, self, epoch } = host;
+    this.#numbered = new NumberedWrites({
+      clock,
+      self,
+      epoch,
+      repeat: (group, requests) => this.#repeat(group, requests),
+    });
     this.#forwards = new Questions<Forward>(host.clock, host.epoch, (forward) => {
       this.#leaveLane(forward);
       // What was sent there may have been done: writes are indefinite now, reads are simply asked again.
@@ -165,7 +177,8 @@ export class Router {
   submit(request: Request): void {
     if (request.settled || this.#host.quarantine.refuses(request)) return;
     const { group, write, forwarded } = request;
-    if (write && !forwarded && this.#parkedWrites.has(group)) {
+    if (request.isNumbered && request.number === 0) this.#numbered.add(request);
+    if (write && !forwarded && this.#waitsInLine(request)) {
       this.#park(request);
       return;
     }
@@ -196,6 +209,10 @@ export class Router {
     }
   }
 
+  #waitsInLine(write: Request): boolean {
+    return this.#parkedWrites.has(write.group) || (write.isNumbered && this.#numbered.holdsBack(write));
+  }
+
   #give(request: Request, replica: Replica): void {
     if (this.#host.quarantine.delays(request)) {
       this.#park(request);
@@ -208,6 +225,7 @@ export class Router {
         request.fail(refusal.error, refusal.detail);
         return;
       }
+      if (request.isNumbered) this.#numbered.stamp(request);
     }
     request.trace?.enter(!request.write ? "read" : replica.kind === "ordered" ? "queue" : "replicate");
     replica.take(request);
@@ -217,9 +235,10 @@ export class Router {
     const successor = request.forwarded ? undefined : this.#host.successorOf(request.group);
     if (successor === undefined) return false;
     const { operation } = request;
-    const opensSession = operation.kind === "command" && operation.spec.name === ".session-open";
     // A typed client then fetches the topology, and makes its calls anew without a session.
-    if (opensSession || operation.envelope?.kind === "session") request.giveUp("wrong-shard");
+    if (opensSession(operation) || operation.envelope?.kind === "session") request.giveUp("wrong-shard");
+    // Only the old group knew whether it was done.
+    else if (request.isNumbered && request.doubtful) request.giveUp("unknown");
     else if (
       operation.kind !== "command" ||
       operation.envelope !== undefined ||
@@ -229,6 +248,8 @@ export class Router {
       request.giveUp("contradiction", MERGES_NOW);
     else {
       request.group = successor;
+      request.isNumbered = false;
+      request.operation = withSerial(operation, undefined);
       this.submit(request);
     }
     return true;
@@ -346,6 +367,7 @@ export class Router {
     if (lane !== null) lane.open++;
     this.forwardedTotal++;
     outgoing.ids.push(id);
+    if (request.isNumbered) this.#numbered.stamp(request);
     const { trace } = request;
     trace?.enter("forward", peer);
     outgoing.builder.add({
@@ -371,6 +393,7 @@ export class Router {
       if (outgoing.ids.length > 0) this.#flushTo(peer, outgoing);
     }
     this.#answers.flush();
+    if (this.#numbered.takeDrained()) this.#host.clock.defer(() => this.retryParked());
   }
 
   #flushTo(peer: NodeId, outgoing: Outgoing): void {
@@ -392,7 +415,8 @@ export class Router {
 
   /** Waits for a leader: tried again soon, and at once when one is heard of. */
   #park(request: Request): void {
-    if (request.settled) return;
+    if (request.settled || request.isParked) return;
+    request.isParked = true;
     request.trace?.enter("wait for leader");
     this.#parked.push(request);
     if (request.write) this.#parkedWrites.add(request.group);
@@ -410,22 +434,47 @@ export class Router {
     const parked = this.#parked.sort((a, b) => a.sequence - b.sequence);
     this.#parked = [];
     this.#parkedWrites.clear();
-    for (const request of parked) this.submit(request);
+    for (const request of parked) {
+      request.isParked = false;
+      this.submit(request);
+    }
   }
 
-  /** The retry policy of this node's own requests. Reads, and operations in envelopes, are safe to repeat after any failure. */
+  /** What the former leader does not answer soon is sent to the new one. */
+  onLeaderChange(group: GroupId): void {
+    this.#numbered.drain(group);
+    this.retryParked();
+  }
+
+  /** Their earlier attempts stay open: the first reply counts. */
+  #repeat(group: GroupId, requests: readonly Request[]): void {
+    this.#lanes.delete(group);
+    for (const request of requests) {
+      this.#doubt(request);
+      this.#park(request);
+    }
+    this.retryParked();
+  }
+
+  #doubt(write: Request): void {
+    if (write.isNumbered && !write.doubtful) this.repeatedTotal++;
+    write.doubtful = true;
+    write.exposed = true;
+  }
+
+  /** The retry policy of this node's own requests. */
   readonly retry: RetryPolicy = (request, error, leader) => {
-    const isRepeatable = !request.write || request.operation.envelope !== undefined;
-    if (!RETRIED.has(error) && !(isRepeatable && RETRIED_IF_REPEATABLE.has(error))) return false;
+    if (!isRetried(request, error)) return false;
     if (leader !== null) this.#hints.set(request.group, leader);
     else this.#hints.delete(request.group);
     if (error === "behind") {
       request.behind = true;
       request.elsewhere = !request.elsewhere;
     }
-    if (request.write && !ERRORS[error].definite) request.doubtful = true;
+    if (request.write && !ERRORS[error].definite) this.#doubt(request);
     request.exposed = request.doubtful;
     this.#park(request);
+    if (request.isNumbered) this.#numbered.drain(request.group);
     return true;
   };
 
@@ -500,7 +549,15 @@ export class Router {
       this.#leaveLane(forward);
     }
     this.#parked = this.#parked.filter((request) => !request.settled);
+    this.#numbered.sweep();
   }
+}
+
+function isRetried({ write, operation, isNumbered, doubtful }: Request, error: ErrorCode): boolean {
+  if (RETRIED.has(error)) return true;
+  // Giving up would leave the outcome unknown, and the client has no session in which to ask again.
+  if (isNumbered && doubtful && mayPass(error)) return true;
+  return (!write || isNumbered || operation.envelope !== undefined) && RETRIED_IF_REPEATABLE.has(error);
 }
 
 /** A reply that does not fit into a frame cannot be told; what was done stays done. */

@@ -24,6 +24,7 @@ export class RoutingTable {
   readonly #keyspaces: ReadonlyMap<string, CatalogKeyspace>;
   readonly #groups: ReadonlyMap<GroupId, CatalogGroup>;
   readonly #merging: ReadonlySet<GroupId>;
+  readonly #numbering: ReadonlySet<GroupId>;
   readonly #zones: ReadonlyMap<NodeId, string | undefined>;
   readonly #default: CatalogKeyspace | undefined;
 
@@ -38,6 +39,8 @@ export class RoutingTable {
       return replication !== undefined && isMerging(replication);
     };
     this.#merging = new Set(catalog.groups.filter(merges).map(({ id }) => id));
+    const ordered = catalog.keyspaces.filter(({ replication }) => promisesOf(replication).ordered);
+    this.#numbering = new Set(this.clusterVersion >= 5 ? ordered.flatMap(({ groups }) => groups) : []);
     this.#zones = new Map(catalog.nodes.map(({ id, zone }) => [id, zone]));
     this.#default = this.#keyspaces.get(DEFAULT_KEYSPACE);
   }
@@ -45,6 +48,11 @@ export class RoutingTable {
   /** All nodes understand a `traceparent` in a request. */
   get takesTraces(): boolean {
     return this.clusterVersion >= 4;
+  }
+
+  /** The group keeps sessions of nodes, so that these can repeat writes. */
+  takesNumberedWrites(id: GroupId): boolean {
+    return this.#numbering.has(id);
   }
 
   group(id: GroupId): CatalogGroup | undefined {

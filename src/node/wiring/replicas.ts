@@ -157,7 +157,7 @@ function onLeaderChange(running: Running, replica: OrderedReplica): void {
       era,
       term: machine.term,
     });
-  running.router.retryParked();
+  running.router.onLeaderChange(group);
   if (group === SYSTEM_GROUP) running.views.onSystemLeader();
   if (group === SYSTEM_GROUP) running.ranges.tend();
   running.migrations.hurry();

@@ -84,7 +84,9 @@ export class Admission {
   #consider(waiter: Waiter, hasWaited = false): void {
     const { request, claim, since } = waiter;
     const step = stepOf(request.operation);
-    const isInLine = step === undefined && request.operation.envelope === undefined && claim !== NO_CLAIM;
+    const { envelope, serial } = request.operation;
+    const isInLine =
+      serial !== undefined || (step === undefined && envelope === undefined && claim !== NO_CLAIM);
     const held = this.#held.obstacleTo(claim);
     const key =
       (held ?? this.#wanted.obstacleTo(claim))?.key ??

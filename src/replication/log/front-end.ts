@@ -53,11 +53,12 @@ export class FrontEnd {
   }
 
   /** Of a write. Those from other nodes are the leader's: were some taken here and some refused, they would lose their order. */
-  placeOf({ forwarded, operation }: Request, canLog: boolean): Place {
+  placeOf({ forwarded, operation, isNumbered, doubtful }: Request, canLog: boolean): Place {
     if (this.#host.leads()) return "here";
     if (forwarded) return "leader";
     if (canLog && stepOf(operation) === undefined && this.isOpen) return "here";
-    if (this.#host.isIdle()) return "leader";
+    // A numbered write that is repeated may itself be among those without an answer, and its shard keeps the order.
+    if (this.#host.isIdle() || (isNumbered && doubtful)) return "leader";
     // By way of the leader it could overtake them.
     this.#isAwaited = true;
     return "nowhere";

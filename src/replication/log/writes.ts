@@ -3,8 +3,9 @@ import type { ErrorCode } from "../../core/errors.ts";
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { Ack, LogIndex } from "../../core/machine.ts";
 import type { OrderedProtocol } from "../../core/ordered.ts";
-import type { Reply } from "../../core/reply.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
 import { BatchBuilder, isLasting } from "../../data/batch.ts";
+import { OUT_OF_ORDER } from "../../data/node-sessions.ts";
 import type { Place } from "../hosted.ts";
 import type { ReplicaHost } from "../replica.ts";
 import type { Request } from "../request.ts";
@@ -172,7 +173,10 @@ export class Writes {
 
   /** Another member has executed it first. */
   onAnswered(id: RequestId, result: Uint8Array, index: LogIndex): void {
-    this.#answer(this.#proposals.get(id)?.requests ?? [], decodeResult(result), index);
+    const replies = decodeResult(result);
+    // A write that came out of order is sent again when it hears so, which must happen once: when it is applied here.
+    if (replies.some((reply) => reply instanceof Failure && reply.code === OUT_OF_ORDER.code)) return;
+    this.#answer(this.#proposals.get(id)?.requests ?? [], replies, index);
   }
 
   onApplied(entry: CommandEntry, replies: readonly Reply[]): void {

@@ -13,6 +13,8 @@ export const METRIC_HELP: Readonly<Record<string, string>> = {
   requests_forwarded: "Requests sent to a leader on another node and not yet answered.",
   requests_forwarded_total:
     "Requests sent on to a leader on another node. A high share of commands_total costs throughput: use a cluster-aware or typed client.",
+  writes_repeated_total:
+    "Writes that this node sent again because their outcome was unknown. Each is done once.",
 
   transactions_committed_total: "Transactions over several shards that this node coordinated and committed.",
   transactions_failed_total:

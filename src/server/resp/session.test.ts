@@ -348,6 +348,32 @@ describe("KVORUM", () => {
     expect(JSON.parse(String(await call("KVORUM", "STATUS")))).toMatchObject({ name: "n1", ready: true });
   });
 
+  test("all commands of a connection share its positions, also those before READONLY", async () => {
+    await call("SET", "a", "1");
+    const { positions } = node.lastOptions;
+    expect(positions).toBeDefined();
+    await call("READONLY");
+    for (const commands of [[["GET", "a"]], [["WATCH", "a"]], [["MULTI"], ["INCR", "a"], ["EXEC"]]]) {
+      await client.pipeline(...commands);
+      expect(node.lastOptions.positions).toBe(positions);
+    }
+    await (await running.connect()).call("GET", "a");
+    expect(node.lastOptions.positions).not.toBe(positions);
+  });
+
+  test.each([
+    "GET a\r\nREADONLY\r\nGET a\r\n",
+    "READONLY\r\nWATCH a\r\nGET a\r\n",
+    "READONLY\r\nMULTI\r\nGET a\r\nEXEC\r\nGET a\r\n",
+  ])("a sequential read does not overtake a linearizable one: %j", async (pipeline) => {
+    node.held = [];
+    client.write(pipeline);
+    await expect.poll(() => node.calls).toBeGreaterThan(0);
+    expect(node.calls).toBe(1);
+    node.release();
+    await expect.poll(() => node.calls).toBe(2);
+  });
+
   test("CONSISTENCY and READONLY choose how this connection reads, and RESET takes it back", async () => {
     expect(await call("KVORUM", "CONSISTENCY")).toBe("linearizable");
     expect(await call("READONLY")).toBe("+OK");
@@ -384,21 +410,21 @@ describe("KVORUM", () => {
     expect(await call("KVORUM", "ACK", "All")).toBe("+OK");
     expect(await call("KVORUM", "ACK")).toBe("all");
     await call("SET", "other:a", "1");
-    expect(node.lastOptions).toEqual({ ack: "all" });
+    expect(node.lastOptions.ack).toBe("all");
     await call("GET", "other:a");
-    expect(node.lastOptions).toEqual({});
+    expect(node.lastOptions.ack).toBe(undefined);
     await call("SET", "a", "1");
-    expect(node.lastOptions).toEqual({});
+    expect(node.lastOptions.ack).toBe(undefined);
     await call("MULTI");
     await call("GET", "other:a");
     await call("EXEC");
-    expect(node.lastOptions).toEqual({ ack: "all" });
+    expect(node.lastOptions.ack).toBe("all");
     expect(await call("WAIT", "1", "0")).toBe(1);
     await call("KVORUM", "ACK", "primary");
     expect(await call("WAIT", "1", "0")).toBe(0);
     expect(await call("KVORUM", "ACK", "default")).toBe("+OK");
     await call("SET", "other:a", "1");
-    expect(node.lastOptions).toEqual({});
+    expect(node.lastOptions.ack).toBe(undefined);
     await call("KVORUM", "ACK", "primary");
     await call("RESET");
     expect(await call("KVORUM", "ACK")).toBe("default");

@@ -52,6 +52,13 @@ test("a call is run with its options, and its reply comes back whole", async () 
   expect(refused).toMatchObject({ message: expect.stringMatching(/^WRONGTYPE/), code: null });
 });
 
+test("a client cannot write in the session of a node", async () => {
+  const node = new FakeNode();
+  const serial = { node: 1, epoch: 1, sequence: 1, after: 0, acknowledged: 1 };
+  const refused = await send(node, node.groupOf("a"), { ...command("incr", "a"), serial });
+  expect([codeOf(refused), node.calls]).toEqual(["bad-request", 0]);
+});
+
 test("a transaction comes back as its replies", async () => {
   const node = new FakeNode();
   const calls = [call("incr", "a"), call("incr", "a")];

@@ -2,6 +2,7 @@
 import { promisesOf, type Replication } from "../../core/replications.ts";
 import { appends } from "./appends.ts";
 import { bank } from "./bank.ts";
+import { connections } from "./connections.ts";
 import { counters } from "./counters.ts";
 import { directory } from "./directory.ts";
 import { expiry } from "./expiry.ts";
@@ -113,6 +114,10 @@ export const WORKLOADS = {
   scans: {
     meaning: "ordered scans and counts while ranges split, merge and move: they miss nothing",
     make: scans,
+  },
+  connections: {
+    meaning: "Redis connections: writes count once and in order through failovers, and READONLY sees them",
+    make: connections,
   },
   "merging-counters": { meaning: "counters that grow at every node", make: mergingCounters },
   "merging-sets": {

@@ -8,7 +8,7 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
     file: "replica-set.ts",
     find: `inherit(writes)`,
     replace: `inherit([...writes, ...writes])`,
-    scenarios: ["migrating-appends"],
+    scenarios: ["unnumbered-migrating-appends"],
   },
   {
     name: "answered-behind-seal",

@@ -16,15 +16,15 @@ export const NODE_BUGS: readonly PlantedBug[] = [
     file: "seen-requests.ts",
     find: `if (id <= seen.highest - WINDOW || ids.has(id)) return false;`,
     replace: `if (id <= seen.highest - WINDOW) return false;`,
-    scenarios: ["lossy", "counters"],
+    scenarios: ["unnumbered-counters"],
   },
   {
     name: "retry-after-indefinite-failure",
     breaks: "A write of which nobody knows whether it was done is tried again: it may be done twice.",
     file: "router.ts",
-    find: `const isRepeatable = !request.write || request.operation.envelope !== undefined;`,
-    replace: `const isRepeatable = true;`,
-    scenarios: ["counters", "partitions"],
+    find: `(!write || isNumbered || operation.envelope !== undefined) && RETRIED_IF_REPEATABLE.has(error)`,
+    replace: `RETRIED_IF_REPEATABLE.has(error)`,
+    scenarios: ["unnumbered-counters"],
   },
   {
     name: "lost-leader-is-definite",
@@ -32,7 +32,7 @@ export const NODE_BUGS: readonly PlantedBug[] = [
     file: "router.ts",
     find: `forward.request.fail(forward.request.exposed ? "unknown" : "not-leader");`,
     replace: `forward.request.fail("not-leader");`,
-    scenarios: ["counters", "partitions"],
+    scenarios: ["unnumbered-counters"],
   },
   {
     name: "timeout-is-definite",

@@ -8,7 +8,7 @@ export const POP_BUGS: readonly PlantedBug[] = [
     file: "commands.ts",
     find: `repeatable: false,`,
     replace: `repeatable: true,`,
-    scenarios: ["list-pops"],
+    scenarios: ["unnumbered-list-pops"],
   },
   {
     name: "deadline-drops-the-element",

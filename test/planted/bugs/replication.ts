@@ -104,7 +104,7 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
     file: "apply-queue.ts",
     find: `if (entry.index > this.#appliedIndex) this.#apply(entry);`,
     replace: `if (entry.kind === "command") this.#applier.apply(entry.index, entry.command).next();\n      if (entry.index > this.#appliedIndex) this.#apply(entry);`,
-    scenarios: ["counters"],
+    scenarios: ["unnumbered-counters"],
   },
   {
     name: "reads-before-apply",

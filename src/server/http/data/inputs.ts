@@ -96,7 +96,8 @@ const keyEncoding = z.enum(["utf8", "base64url"]).default("utf8").meta({
 
 const consistency = z.enum(["linearizable", "sequential", "stale"]).meta({
   description:
-    "What a read sees: the latest value (default), a replica's state in order, or any past state. Leave it out in keyspaces that merge.",
+    "What a read sees: the latest value (default), at least what this node has answered before, " +
+    "or any past state. Leave it out in keyspaces that merge.",
 });
 
 const maxStaleness = duration.meta({

@@ -1,0 +1,155 @@
+/**
+ * Numbers the writes that enter at this node without a session, shard by shard, so that the router can repeat them
+ * after any failure: the shard does each number once, and in order (`data/node-sessions.ts`).
+ *
+ * ```
+ *            a write is to be repeated, or the leader changes
+ *   sending ───────────────────────────────────────────────────▶ draining: nothing is sent
+ *      ▲                                                            │
+ *      └── all attempts are answered, or the rest is taken back ────┘
+ * ```
+ *
+ * The router then sends all open writes in their order. Draining keeps a handover free of second copies, and keeps new
+ * writes from being refused behind those that are still to be repeated.
+ */
+import type { GroupId, NodeId } from "../../core/ids.ts";
+import type { Clock, TimerHandle } from "../../core/world.ts";
+import { withSerial } from "../../data/batch.ts";
+import type { Request } from "../../replication/request.ts";
+
+/** Attempts are taken back when none was answered for this long: their leader is paused, cut off or deposed. */
+const DRAIN_TIMEOUT_MS = 250;
+/** Settled requests are dropped from the front in steps of at least this many. */
+const MIN_DROPPED = 64;
+
+export interface NumberedWritesHost {
+  readonly clock: Clock;
+  readonly self: NodeId;
+  /** Tells this router's numbers from those of the node's earlier ones. */
+  readonly epoch: number;
+  /** These may have been done, and are to be sent again. */
+  repeat(group: GroupId, requests: readonly Request[]): void;
+}
+
+interface Session {
+  next: number;
+  /** In the order of their numbers. Those before `head` are settled, and others may be. */
+  readonly open: Request[];
+  head: number;
+  /** Set while it drains. */
+  timer: TimerHandle | null;
+}
+
+const isUnderWay = ({ isNumbered, settled, isParked }: Request): boolean =>
+  isNumbered && !settled && !isParked;
+
+export class NumberedWrites {
+  readonly #host: NumberedWritesHost;
+  /** 31 bits, which V8 keeps unboxed. */
+  readonly #epoch: number;
+  /** Never forgotten: a number must not be given out twice. */
+  readonly #sessions = new Map<GroupId, Session>();
+  /** Those that drain and hold a write back. */
+  readonly #awaited = new Set<Session>();
+
+  constructor(host: NumberedWritesHost) {
+    this.#host = host;
+    this.#epoch = host.epoch >>> 1;
+  }
+
+  /** Gives a new write its number. */
+  add(request: Request): void {
+    let session = this.#sessions.get(request.group);
+    if (session === undefined) {
+      session = { next: 1, open: [], head: 0, timer: null };
+      this.#sessions.set(request.group, session);
+    }
+    dropSettled(session);
+    request.number = session.next++;
+    session.open.push(request);
+  }
+
+  /** True: it has to wait until earlier attempts are answered. */
+  holdsBack(request: Request): boolean {
+    const session = this.#sessions.get(request.group)!;
+    if (session.timer === null) return false;
+    const waits = session.open.some((other) => other !== request && isUnderWay(other));
+    if (waits) this.#awaited.add(session);
+    else this.#endDrain(session);
+    return waits;
+  }
+
+  /** Puts into its operation what the shard has to know of this attempt. */
+  stamp(request: Request): void {
+    const session = this.#sessions.get(request.group)!;
+    const { open } = session;
+    while (open[session.head]!.settled) session.head++;
+    let before = positionOf(request, session) - 1;
+    while (before > session.head && open[before]!.settled) before--;
+    const acknowledged = open[session.head]!.number;
+    request.operation = withSerial(request.operation, {
+      node: this.#host.self,
+      epoch: this.#epoch,
+      sequence: request.number,
+      after: before < session.head ? acknowledged - 1 : open[before]!.number,
+      acknowledged,
+    });
+  }
+
+  drain(group: GroupId): void {
+    const session = this.#sessions.get(group);
+    if (session?.timer === null) this.#awaitAnswers(group, session, Infinity);
+  }
+
+  #awaitAnswers(group: GroupId, session: Session, countBefore: number): void {
+    const underWay = session.open.filter(isUnderWay);
+    const { length } = underWay;
+    if (length > 0 && length < countBefore) {
+      session.timer = this.#host.clock.setTimer(DRAIN_TIMEOUT_MS, () =>
+        this.#awaitAnswers(group, session, length),
+      );
+      return;
+    }
+    this.#endDrain(session);
+    if (length > 0) this.#host.repeat(group, underWay);
+  }
+
+  /** True, once: writes that were held back can go on. */
+  takeDrained(): boolean {
+    const before = this.#awaited.size;
+    if (before === 0) return false;
+    for (const session of this.#awaited) if (!session.open.some(isUnderWay)) this.#endDrain(session);
+    return this.#awaited.size < before;
+  }
+
+  #endDrain(session: Session): void {
+    session.timer?.cancel();
+    session.timer = null;
+    this.#awaited.delete(session);
+  }
+
+  sweep(): void {
+    for (const session of this.#sessions.values()) dropSettled(session);
+  }
+}
+
+function dropSettled(session: Session): void {
+  const { open } = session;
+  while (open.length > 0 && open[open.length - 1]!.settled) open.pop();
+  if (open.length === 0) session.head = 0;
+  else if (session.head >= MIN_DROPPED && 2 * session.head >= open.length) {
+    open.splice(0, session.head);
+    session.head = 0;
+  }
+}
+
+function positionOf(request: Request, { open, head }: Session): number {
+  let high = open.length - 1;
+  if (open[high] === request) return high;
+  for (let low = head; low < high;) {
+    const middle = (low + high) >>> 1;
+    if (open[middle]!.number < request.number) low = middle + 1;
+    else high = middle;
+  }
+  return high;
+}

@@ -1,0 +1,50 @@
+/** Sequential reads of callers that keep no positions themselves: Redis connections and HTTP. */
+import { expect, test } from "vitest";
+import { groupId } from "../../core/ids.ts";
+import { link } from "../../transport/network-faults.ts";
+import type { CallOptions } from "../api.ts";
+import { TransactionStory } from "../transactions/transactions.testkit.ts";
+import { SeenPositions } from "./seen-positions.ts";
+
+const sequential = (options: CallOptions): CallOptions => ({ ...options, consistency: "sequential" });
+
+test.each(["raft", "primary", "chain", "active"] as const)(
+  "%s: at every node a caller reads its writes, its transactions over shards and its scripts",
+  (replication) => {
+    const story = new TransactionStory({ replication });
+    for (const { name } of story.cluster.hosts) {
+      for (const options of [{ positions: new SeenPositions() }, {}]) {
+        const read = (key: string): number => Number(story.do(name, `get ${key}`, sequential(options)));
+        expect(story.do(name, "incr a:n", options)).toBe(read("a:n"));
+        expect(story.exec(name, "incr a:n; incr b:n", options)).toEqual([read("a:n"), read("b:n")]);
+        expect(story.do(name, "eval return(redis.call('incr',KEYS[1])) 1 c:n", options)).toBe(read("c:n"));
+      }
+    }
+  },
+);
+
+test("a connection at a node that is cut off reads on, unless its own write has not arrived there", () => {
+  const story = new TransactionStory();
+  const [writer, reader] = [{ positions: new SeenPositions() }, { positions: new SeenPositions() }];
+  const followers = story.cluster.hosts.filter((host) => host !== story.leaderOf("a:n"));
+  const { name } = followers[0]!;
+  expect(story.do(name, "set a:n 1", writer)).toBe("OK");
+  story.cluster.network.block(story.cluster.hosts.map((other) => link(other.name, name)));
+  expect(story.do(name, "get a:n", sequential(reader))).toBe(null);
+  expect(story.do(name, "get a:n", sequential(writer))).toMatch(/^CLUSTERDOWN/);
+});
+
+test("a position that was lost with a primary holds up one read, not all until the log is that long again", () => {
+  const story = new TransactionStory({ replication: "primary", ack: "primary" });
+  const options = { positions: new SeenPositions() };
+  story.do("n2", "set a:n 1", options);
+  const group = story.host("n2").node!.groupOfKey(new TextEncoder().encode("a:n"))!;
+  options.positions.note(group, 1000, 0);
+  expect(story.do("n2", "get a:n", sequential(options))).toBe("1");
+  expect(options.positions.of(group)).toBeLessThan(1000);
+});
+
+test("a connection keeps the positions of a limited number of shards", () => {
+  const positions = new SeenPositions(2);
+  expect([1, 2, 3, 1].map((group) => positions.admits(groupId(group)))).toEqual([true, true, false, true]);
+});

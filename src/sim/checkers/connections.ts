@@ -1,0 +1,34 @@
+/** What a node promises a client that has no session of its own, such as a Redis connection. */
+import { describeOperation } from "../history/describe.ts";
+import type { Operation } from "../history/event.ts";
+import { ACCEPTED, refused, type Verdict } from "./verdict.ts";
+
+/** The error recorded for a write that a running node left with an unknown outcome before its deadline. */
+export const NOT_REPEATED = "not-repeated";
+
+/** A node repeats a write until it knows the outcome or the deadline has passed. */
+export function checkWritesAreRepeated(operations: readonly Operation[]): Verdict {
+  const write = operations.find(({ error }) => error === NOT_REPEATED);
+  if (write === undefined) return ACCEPTED;
+  return refused(
+    "a node that stayed up left the outcome of a write unknown before its deadline",
+    [describeOperation(write)],
+    [write],
+  );
+}
+
+/** A session's operations on one key take effect in the order in which they were sent, also when they overlap. */
+export function checkPipelineOrder(operations: readonly Operation[]): Verdict {
+  const latest = new Map<string, Operation>();
+  for (const operation of operations.toSorted((a, b) => a.call - b.call)) {
+    const { session, key, version } = operation;
+    if (version === undefined) continue;
+    const id = JSON.stringify([session, key]);
+    const earlier = latest.get(id);
+    latest.set(id, operation);
+    if (earlier === undefined || earlier.version! <= version) continue;
+    const both = [earlier, operation];
+    return refused("a command overtook an earlier one of its connection", both.map(describeOperation), both);
+  }
+  return ACCEPTED;
+}
