@@ -11,9 +11,11 @@
 #   nginx-light, wrk, procps    the runs of the benchmarks
 #   iproute2                    partitions between network namespaces
 #   e2fsprogs                   file systems whose power is cut
+#   spin, gcc, libc6-dev        the models of views, migration and ranges
 set -eu
 packages=("$@")
-[ $# -gt 0 ] || packages=(redis-server redis-tools lua5.1 postgresql etcd-server chromium prometheus nginx-light wrk procps iproute2 e2fsprogs)
+[ $# -gt 0 ] || packages=(redis-server redis-tools lua5.1 postgresql etcd-server chromium prometheus nginx-light wrk procps iproute2 e2fsprogs
+  spin gcc libc6-dev)
 missing=()
 for package in "${packages[@]}"; do
   dpkg-query -W -f='${Status}' "$package" 2>/dev/null | grep -q "install ok installed" || missing+=("$package")

@@ -32,6 +32,8 @@ const PROGRAMS = {
   promtool: () => onPath("promtool"),
   nginx: () => onPath("nginx"),
   wrk: () => onPath("wrk"),
+  spin: () => onPath("spin"),
+  gcc: () => onPath("gcc"),
 } as const;
 
 export type Requirement = keyof typeof PROGRAMS;
