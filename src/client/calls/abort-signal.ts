@@ -10,3 +10,8 @@ export interface AbortSignalLike {
 export type RealAbortSignal = typeof globalThis extends { AbortSignal: { prototype: infer Signal } }
   ? Signal
   : AbortSignalLike & { throwIfAborted(): void };
+
+/** What the caller gave to `abort`, in words. */
+export function abortReason({ reason }: AbortSignalLike): string {
+  return reason instanceof Error ? reason.message : `The caller aborted: ${String(reason)}`;
+}

@@ -10,7 +10,7 @@ import type { Delivery, Repetition } from "../machine/outcome.ts";
 import { encodeText } from "../schema/codec.ts";
 import type { ClientOperation } from "../transport.ts";
 import { mergingRepetition, readProblem, writeProblem } from "./merging.ts";
-import type { AbortSignalLike } from "./abort-signal.ts";
+import { abortReason } from "./abort-signal.ts";
 import type { Bounds, CallDefaults, OfAck, OfQuorum, ReadOptions, WriteOptions } from "./options.ts";
 import { arrayOf } from "./replies.ts";
 import { type Fence, fenceCheck } from "../transactions/fence.ts";
@@ -227,8 +227,3 @@ const isRepeatedOtherwise = (delivery: Delivery | undefined): boolean =>
 
 const refusal = (code: "aborted" | "bad-request" | "contradiction", detail: string): Promise<never> =>
   Promise.reject(new KvorumError(code, detail));
-
-/** What the caller gave to `abort`, in words. */
-export function abortReason({ reason }: AbortSignalLike): string {
-  return reason instanceof Error ? reason.message : `The caller aborted: ${String(reason)}`;
-}

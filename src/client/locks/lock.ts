@@ -1,7 +1,6 @@
 /** A lock that is held, as the application has it. */
 import { KvorumError } from "../../core/errors.ts";
-import type { AbortSignalLike, RealAbortSignal } from "../calls/abort-signal.ts";
-import { abortReason } from "../calls/caller.ts";
+import { abortReason, type AbortSignalLike, type RealAbortSignal } from "../calls/abort-signal.ts";
 import type { ClientDriver } from "../driver.ts";
 import type { Fence } from "../transactions/fence.ts";
 import { LeaseKeeper, type LeaseTerms } from "./lease-keeper.ts";

@@ -2,8 +2,7 @@
 import { KvorumError, mayPass } from "../../core/errors.ts";
 import { KeyWaits, type NotYet, SOON } from "../../core/key-waits.ts";
 import type { Millis } from "../../core/machine.ts";
-import type { AbortSignalLike } from "../calls/abort-signal.ts";
-import { abortReason } from "../calls/caller.ts";
+import { abortReason, type AbortSignalLike } from "../calls/abort-signal.ts";
 import type { ClientDriver } from "../driver.ts";
 import { ShardWatch } from "./shard-watch.ts";
 import { rangedShards } from "../../placement/layout.ts";

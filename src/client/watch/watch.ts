@@ -1,8 +1,7 @@
 /** The changes of a whole keyspace as an async iterator: bounded, and good to go on from anywhere. */
 import { KvorumError } from "../../core/errors.ts";
 import type { ShardInfo, WatchedChange, WatchEvent } from "../../node/api.ts";
-import type { AbortSignalLike } from "../calls/abort-signal.ts";
-import { abortReason } from "../calls/caller.ts";
+import { abortReason, type AbortSignalLike } from "../calls/abort-signal.ts";
 import type { ClientDriver } from "../driver.ts";
 import { CompactedError, InvalidValueError } from "../errors.ts";
 import type { Names } from "../keyspaces/names.ts";
