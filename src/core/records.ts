@@ -39,6 +39,11 @@ export interface RangeRequest {
   readonly bytes?: number;
   /** All of it is needed: up to 64 MiB, where other ranges end after 8 MiB. */
   readonly whole?: true;
+  /**
+   * Of all ranges of one load, which each say so. They are loaded a few at a time, so the records must not change
+   * meanwhile; once they exceed this, the others stay empty, with `more`.
+   */
+  readonly totalBytes?: number;
   /** All values in the space are empty, so that nobody has to read them. */
   readonly valueless?: boolean;
 }

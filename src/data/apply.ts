@@ -17,7 +17,7 @@ import { invariant, InvariantError } from "../core/assert.ts";
 import { binaryString } from "../core/bytes.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../core/records.ts";
 import { NULL_ARRAY, type Reply } from "../core/reply.ts";
-import type { Batch, BatchObserver, Operation, Transaction } from "./batch.ts";
+import { type Batch, type BatchObserver, callsOf, type Operation, type Transaction } from "./batch.ts";
 import type { Args, CommandCall, WatchedKey } from "./contract.ts";
 import type { Serial } from "./delivery.ts";
 import { digestOf } from "./digest.ts";
@@ -37,6 +37,8 @@ import { isAllOrNothing } from "./transactions/perform.ts";
 import type { AttemptId } from "./transactions/steps.ts";
 import { transact } from "./transactions/transact.ts";
 import { NOT_HERE, type Ownership } from "./ranges/ownership.ts";
+import { Meter } from "./meter.ts";
+import { amplifiesWrites, COSTS_VERSION, MAX_ENTRY_BYTES } from "./cost.ts";
 
 export type RunStep =
   | LoadStep
@@ -88,7 +90,7 @@ export class ShardMachine {
     this.#records = records;
     this.#state = meta === undefined ? new ShardState(history) : decodeShardState(meta, records, history);
     this.#applying = new OperationContext(this.#state, noteExpiry);
-    this.#reading = new OperationContext(this.#state, noteExpiry);
+    this.#reading = readingContext(this.#state, noteExpiry);
     this.#noteExpiry = noteExpiry;
   }
 
@@ -157,25 +159,47 @@ export class ShardMachine {
       return { type: "done", reply: NOT_HERE };
     const context = this.#reading;
     context.beginRead(now);
+    // Such a read alone can neither pause nor reach a limit.
+    if (spec.cost.work === "constant" && spec.ranges === undefined)
+      return answered(spec.run(this.#records, args, context) as Reply, context);
+    const { meter } = context;
+    meter.begin();
     if (loaded === undefined) {
-      const requests = spec.ranges?.(this.#records, args, context) ?? NOTHING_TO_LOAD;
-      if (context.early > 0) return { type: "early", time: context.early };
-      if (requests.length > 0) return { type: "load", requests };
+      const requests = meter.ranges(spec, this.#records, args, context);
+      if (context.early > 0 || requests.length > 0) {
+        meter.end();
+        return context.early > 0 ? { type: "early", time: context.early } : { type: "load", requests };
+      }
     } else {
       context.loaded = loaded;
     }
-    const result = spec.run(this.#records, args, context);
-    return isWork(result) ? this.#goOn(result, context) : answered(result, context);
+    const result = meter.run(spec, this.#records, args, context);
+    if (isWork(result)) return this.#goOn(result, context);
+    meter.end();
+    return answered(result, context);
   }
 
   #goOn(work: Work, context: OperationContext): ReadStep {
     const { done, value } = work.next();
     if (done === true) return answered(value, context);
     // Other reads may come in between.
-    if (context === this.#reading) this.#reading = new OperationContext(this.#state, this.#noteExpiry);
+    if (context === this.#reading) this.#reading = readingContext(this.#state, this.#noteExpiry);
     return { type: "pause", next: () => this.#goOn(work, context) };
   }
 }
+
+const readingContext = (state: ShardState, noteExpiry: (at: number) => void): OperationContext =>
+  new OperationContext(state, noteExpiry, new Meter({ outsideLog: true }));
+
+const ENTRY_FULL = failureReply(
+  "overloaded",
+  `The commands that came together with this one have written or answered ${MAX_ENTRY_BYTES / 2 ** 20} MiB already.`,
+);
+
+/** Steps of a two-phase commit are never left out: other shards rely on them. */
+const mayBeLarge = (operation: Operation): boolean =>
+  (operation.kind === "command" || operation.step === undefined) &&
+  callsOf(operation).some(({ spec: { cost } }) => amplifiesWrites(cost) || cost.reply !== "small");
 
 const ownsAll = (ownership: Ownership, keys: readonly number[], args: Args): boolean =>
   keys.every((at) => ownership.owns(binaryString(args[at]!)));
@@ -221,6 +245,8 @@ export class BatchRun {
     this.#batch = batch;
     this.#observer = observer;
     this.#finished = finished;
+    // A run that was abandoned must leave no trace in the costs of this one.
+    context.meter.end();
   }
 
   /** Goes on until a pause, until ranges have to be loaded, or to the end. `loaded` answers the last `load` step, and only that. */
@@ -239,7 +265,9 @@ export class BatchRun {
       if (operation.serial !== undefined) this.#rememberNumbered(operation.serial);
       this.#state.history.commit(this.#state.version);
       this.#observer?.onOperationDone();
+      if (this.#replies.length < operations.length && this.#context.meter.endsPiece()) return PAUSE;
     }
+    this.#context.meter.end();
     this.#done = true;
     this.#finished();
     return { type: "done", replies: this.#replies };
@@ -256,6 +284,15 @@ export class BatchRun {
       return null;
     }
     if (atStart && this.#state.transactions.holds.size > 0 && this.#refuseHeld(operation)) return null;
+    const { meter } = this.#context;
+    if (atStart) {
+      meter.begin((this.#batch.clusterVersion ?? 1) >= COSTS_VERSION);
+      if (meter.isEntryFull && meter.inForce && mayBeLarge(operation)) {
+        // That is not remembered, so the same request can come again.
+        this.#replies.push(ENTRY_FULL);
+        return null;
+      }
+    }
     if (operation.kind === "command") {
       const step = this.#perform(operation);
       if (step === null) this.#finish(operation, this.#reply);
@@ -271,8 +308,8 @@ export class BatchRun {
       const step = this.#perform(operation.calls[this.#collected.length]!);
       if (step !== null) return step;
       this.#collected.push(this.#reply);
-      if (this.#collected.length % PIECE === 0 && this.#collected.length < operation.calls.length)
-        return PAUSE;
+      if (this.#collected.length === operation.calls.length) break;
+      if (meter.endsPiece() || this.#collected.length % PIECE === 0) return PAUSE;
     }
     const collected = this.#collected;
     this.#collected = [];
@@ -310,7 +347,7 @@ export class BatchRun {
       const requests = this.#prepare(call);
       if (requests.length > 0) return { type: "load", requests };
       this.#state.history.command = call.spec.id;
-      const result = call.spec.run(this.#records, call.args, this.#context);
+      const result = this.#context.meter.run(call.spec, this.#records, call.args, this.#context);
       if (!isWork(result)) {
         this.#reply = result;
         return null;
@@ -327,7 +364,9 @@ export class BatchRun {
   #performScript(call: CommandCall): LoadStep | PauseStep | null {
     if (this.#script === null) {
       this.#prepare(call);
-      this.#script = call.spec.task!(this.#records, call.args, this.#context);
+      this.#script = this.#context.meter.script(call.spec.cost, this.#records, (records) =>
+        call.spec.task!(records, call.args, this.#context),
+      );
     }
     const { done, value } = this.#script.next(this.#waiting ? this.#context.loaded : undefined);
     this.#waiting = done !== true && value.type === "load";
@@ -374,7 +413,7 @@ export class BatchRun {
     }
     this.#state.version++;
     this.#context.begin(this.#batch, this.#position++);
-    const requests = spec.ranges?.(this.#records, args, this.#context) ?? NOTHING_TO_LOAD;
+    const requests = this.#context.meter.ranges(spec, this.#records, args, this.#context);
     this.#waiting = requests.length > 0;
     return requests;
   }

@@ -10,7 +10,17 @@ import { EMPTY, findKeyToReplace, removeKey, storeString } from "./keys.ts";
 import type { ShardContext } from "./shard-state.ts";
 import { findStrings, type Operand, withStrings } from "./string-operands.ts";
 import { answering } from "./transactions/plans.ts";
-import { atOnce, PIECE, PIECE_BYTES, type Work } from "./work.ts";
+import {
+  atOnce,
+  charge,
+  endsPiece,
+  expectWork,
+  PIECE,
+  PIECE_BYTES,
+  stepsOfBytes,
+  type Work,
+} from "./work.ts";
+import { binaryString } from "../core/bytes.ts";
 
 const ONE_SOURCE = new Failure("ERR BITOP NOT must be called with a single source key.");
 
@@ -19,6 +29,8 @@ function validate(args: Args): Failure | null {
   if (operator === "not") return args.length === 3 ? null : ONE_SOURCE;
   return ["and", "or", "xor"].includes(operator) ? null : SYNTAX_ERROR;
 }
+
+const stepsOfFolding = (bytes: number): number => Math.floor((2 * PIECE * bytes) / PIECE_BYTES);
 
 function fold(operator: string, target: Uint8Array, source: Uint8Array): void {
   const { length } = source;
@@ -36,11 +48,19 @@ function* combine(args: Args, operands: Iterable<Operand>): Work<Uint8Array | Fa
   let shortest = Infinity;
   let seen = 0;
   let sincePause = 0;
+  const repeats = new Map<string, number>();
+  for (const key of args.slice(2).map(binaryString)) repeats.set(key, (repeats.get(key) ?? 0) + 1);
   for (const operand of operands) {
     if (operand instanceof Failure) return operand;
     const source = operand ?? EMPTY;
+    // A key that is named many times is refused at its first.
+    const key = binaryString(args[2 + seen]!);
+    const left = repeats.get(key)!;
+    repeats.set(key, left - 1);
+    expectWork(left * stepsOfFolding(source.length));
     shortest = Math.min(shortest, source.length);
     if (source.length > result.length) {
+      charge(stepsOfBytes(source.length));
       const longer = new Uint8Array(source.length);
       longer.set(result);
       result = longer;
@@ -48,11 +68,12 @@ function* combine(args: Args, operands: Iterable<Operand>): Work<Uint8Array | Fa
     for (let at = 0; at < source.length; at += PIECE_BYTES) {
       const piece = source.subarray(at, at + PIECE_BYTES);
       fold(seen === 0 && operator === "and" ? "or" : operator, result.subarray(at), piece);
+      charge(stepsOfFolding(piece.length));
       sincePause += piece.length;
       if (sincePause >= PIECE_BYTES) yield;
       sincePause %= PIECE_BYTES;
     }
-    if (++seen % PIECE === 0) yield;
+    if (endsPiece(++seen)) yield;
   }
   return operator === "and" ? result.fill(0, shortest) : result;
 }

@@ -10,6 +10,7 @@ import { bodyOffset, stringValue } from "./header.ts";
 import { EMPTY, findKey, findKeyToWrite, isString, storeKey } from "./keys.ts";
 import type { ShardContext } from "./shard-state.ts";
 import { fromBack, resolveSpan, stretchedString } from "./string-parts.ts";
+import { charge, isPieceFull, PIECE, PIECE_BYTES, type Work } from "./work.ts";
 
 export const BAD_OFFSET = new Failure("ERR bit offset is not an integer or out of range");
 const BAD_BIT = new Failure("ERR bit is not an integer or out of range");
@@ -60,7 +61,7 @@ function getbit(records: RecordReader, args: Args, context: ShardContext): Reply
 }
 
 /** Redis looks at the key before it reads the rest, so none of this is in a `validate`. */
-function bitcount(records: RecordReader, args: Args, context: ShardContext): Reply {
+function bitcount(records: RecordReader, args: Args, context: ShardContext): Reply | Work {
   const header = findKey(records, context, keyArg(args, 0));
   if (header === undefined) return 0;
   if (!isString(header)) return WRONG_TYPE;
@@ -81,15 +82,28 @@ function bitcount(records: RecordReader, args: Args, context: ShardContext): Rep
     : countBits(value.subarray(span.start, span.end + 1));
 }
 
-function countBitSpan(value: Uint8Array, start: number, end: number): number {
+function* countBitSpan(value: Uint8Array, start: number, end: number): Work<number> {
   const first = start >>> 3;
   const last = end >>> 3;
   const outsideFirst = value[first]! & ~(0xff >> (start & 7));
   const outsideLast = value[last]! & (0x7f >> (end & 7));
-  return countBits(value.subarray(first, last + 1)) - bitsOf(outsideFirst) - bitsOf(outsideLast);
+  return (yield* countBits(value.subarray(first, last + 1))) - bitsOf(outsideFirst) - bitsOf(outsideLast);
 }
 
-function countBits(bytes: Uint8Array): number {
+const stepsOfScanning = (bytes: number): number => Math.floor((bytes * PIECE) / PIECE_BYTES);
+
+function* countBits(bytes: Uint8Array): Work<number> {
+  let count = 0;
+  for (let at = 0; at < bytes.length; at += PIECE_BYTES) {
+    if (isPieceFull()) yield;
+    const piece = bytes.subarray(at, at + PIECE_BYTES);
+    count += bitsIn(piece);
+    charge(stepsOfScanning(piece.length));
+  }
+  return count;
+}
+
+function bitsIn(bytes: Uint8Array): number {
   let count = 0;
   for (let i = 0; i < bytes.length; i++) count += bitsOf(bytes[i]!);
   return count;
@@ -107,7 +121,7 @@ function parseBitposBit(arg: Uint8Array): number | Failure {
   return NOT_A_BIT;
 }
 
-function bitpos(records: RecordReader, args: Args, context: ShardContext): Reply {
+function* bitpos(records: RecordReader, args: Args, context: ShardContext): Work {
   const bit = parseBitposBit(args[1]!);
   if (bit instanceof Failure) return bit;
   const header = findKey(records, context, keyArg(args, 0));
@@ -128,7 +142,13 @@ function bitpos(records: RecordReader, args: Args, context: ShardContext): Reply
   if (from > to) return -1;
   const firstBit = unit === "bit" ? from : from * 8;
   const lastBit = unit === "bit" ? to : to * 8 + 7;
-  const found = findBit(value, bit, firstBit, lastBit);
+  let found = -1;
+  for (let at = firstBit; found === -1 && at <= lastBit; at += 8 * PIECE_BYTES) {
+    if (isPieceFull()) yield;
+    const last = Math.min(lastBit, at + 8 * PIECE_BYTES - 1);
+    found = findBit(value, bit, at, last);
+    charge(stepsOfScanning(((found === -1 ? last : found) - at) / 8));
+  }
   // Without an explicit end the string counts as followed by zeros.
   return found === -1 && bit === 0 && args.length < 4 ? value.length * 8 : found;
 }

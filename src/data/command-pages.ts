@@ -2,6 +2,18 @@
 import { allCommands, publicCommands } from "./commands.ts";
 import type { CommandSpec } from "./contract.ts";
 import { mergingCommand } from "./merging/commands.ts";
+import {
+  ELEMENT_BYTES,
+  MAX_ENTRY_BYTES,
+  MAX_LOADED_BYTES,
+  MAX_REPLY_BYTES,
+  MAX_REPLY_ELEMENTS,
+  MAX_UNPAUSED_WORK,
+  MAX_WORK,
+  MAX_WRITTEN_BYTES,
+} from "./cost.ts";
+import { MAX_PATTERN_BYTES, MAX_SEARCHED_TOKENS } from "./glob.ts";
+import { MAX_OPERATION_BYTES } from "../core/sizes.ts";
 
 /** `command-ids.ts`. */
 export function clientTable(): string {
@@ -35,13 +47,16 @@ export function commandPage(): string {
     [
       `## Group \`${group}\``,
       "",
-      "| command | what it does | flags | in Redis since | in keyspaces that merge |",
-      "|---|---|---|---|---|",
+      "| command | what it does | flags | work / writes / reply | in Redis since | in keyspaces that merge |",
+      "|---|---|---|---|---|---|",
       ...publicCommands.filter(({ doc }) => doc?.[0] === group).flatMap(rowsOf),
     ].join("\n"),
   );
   return `${[INTRODUCTION, ...sections].join("\n\n")}\n`;
 }
+
+const count = (amount: number): string => String(amount).replace(/\B(?=(\d{3})+$)/g, ",");
+const mib = (bytes: number): string => `${bytes / 2 ** 20} MiB`;
 
 const INTRODUCTION = `# Commands
 
@@ -54,7 +69,37 @@ The commands that read and write keys. [REDIS.md](REDIS.md) has those of connect
 | per shard | with keys in several shards, each shard does its part on its own; between \`MULTI\` and \`EXEC\` it is atomic |
 | frees | taken also when the disk is nearly full |
 | lasting | never acknowledged in a way that can be lost, whatever \`ack\` or \`answer\` says |
-| guard | if it fails between \`MULTI\` and \`EXEC\`, nothing of the transaction happens |`;
+| guard | if it fails between \`MULTI\` and \`EXEC\`, nothing of the transaction happens |
+
+## Costs
+
+Every command states how its work, its writes and its reply grow. Long work is done in pieces: its own shard waits, and
+the node serves all others. A command that would exceed a limit is refused (\`too-large\`) before it writes anything.
+
+| | cost | meaning |
+|---|---|---|
+| work | constant, arguments | a few records; as many for each argument |
+| | page | as many records as its type allows in one call |
+| | linear | grows with a value or a collection, of any size |
+| | operands | grows with all its keys together, or with their product |
+| | script | has [limits of its own](SCRIPTS.md#limits), towards which its commands' work counts |
+| writes | nothing, arguments | at most about its arguments |
+| | value, collection | up to a whole value or collection, however short the command is |
+| reply | small, value, values | numbers and names; one stored value; many |
+
+| limit | of | at most |
+|---|---|---|
+| work | a command with \`arguments\` or \`operands\`; a transaction | ${count(MAX_WORK)} steps: one for each record and each 4 KiB of it, or for about a microsecond of computing |
+| | combining keys of several shards | ${count(MAX_UNPAUSED_WORK)} steps |
+| operands | sets that a command reads whole | ${mib(MAX_LOADED_BYTES)} together |
+| reply | a command; a transaction | ${mib(MAX_REPLY_BYTES)}, with ${ELEMENT_BYTES} bytes for each element; ${mib(MAX_OPERATION_BYTES)} from another node or to the typed client |
+| | a transaction | ${count(MAX_REPLY_ELEMENTS)} elements |
+| writes | the commands with \`value\` or \`collection\` in a transaction | ${mib(MAX_WRITTEN_BYTES)} |
+| such writes and replies | requests that arrive together at a shard | ${mib(MAX_ENTRY_BYTES)}; further ones are \`overloaded\`, and may be repeated |
+| pattern | \`KEYS\`, \`MATCH\`, \`PSUBSCRIBE\`, … | ${MAX_PATTERN_BYTES / 1024} KiB, and ${MAX_SEARCHED_TOKENS} characters between two stars |
+
+Once a transaction has passed a limit, its further commands of that kind are refused. Between \`MULTI\` and \`EXEC\` in one
+shard the others are done, as after any error; over several shards, and in the typed client, nothing is.`;
 
 function rowsOf(spec: CommandSpec): readonly string[] {
   const { name, syntax, doc, access, acrossShards, subcommands } = spec;
@@ -68,6 +113,7 @@ function rowsOf(spec: CommandSpec): readonly string[] {
       `\`${name.toUpperCase()} ${args}\``,
       summary,
       flags.join(", "),
+      `${spec.cost.work} / ${spec.cost.written} / ${spec.cost.reply}`,
       doc?.[1] ?? "–",
       merges(spec),
     ];

@@ -39,6 +39,12 @@ export const COSTS_VERSION = 5;
 /** Of a command or a transaction, in steps. A step is one access to a record, or about a microsecond of computing. */
 export const MAX_WORK = 30_000_000;
 
+/** Of what a node computes from operands in several shards, which it does in one piece. */
+export const MAX_UNPAUSED_WORK = 4_000_000;
+
+/** Of the collections that one command loads whole. */
+export const MAX_LOADED_BYTES = 256 * MIB;
+
 /** Of a command or a transaction, with `ELEMENT_BYTES` for each element. */
 export const MAX_REPLY_BYTES = 256 * MIB;
 export const ELEMENT_BYTES = 32;

@@ -1,7 +1,7 @@
 /** One command's changes to the element space of a key. They reach the shard together, or not at all: after a refusal, and in a read. */
 import { invariant } from "../core/assert.ts";
 import type { RecordReader, RecordWriter } from "../core/records.ts";
-import { PIECE } from "./work.ts";
+import { endsPiece, PIECE } from "./work.ts";
 
 /** A record that may change several times in a command, and is encoded once. */
 interface Encodable {
@@ -64,7 +64,7 @@ export class Draft {
     let written = 0;
     for (const [id, value] of this.#changes) {
       this.#write(records, id, value);
-      if (++written % PIECE === 0) yield;
+      if (endsPiece(++written)) yield;
     }
   }
 

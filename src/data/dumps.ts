@@ -123,7 +123,7 @@ export const dumpCommands: readonly CommandSpec[] = [
   readCommand({
     id: 200,
     name: "dump",
-    cost: { work: "linear", written: "nothing", reply: "value" },
+    cost: { work: "linear", written: "nothing", reply: "values" },
     syntax: "key",
     doc: ["generic", "2.6.0", "Serialises a value for RESTORE, here or in Redis"],
     arity: 2,

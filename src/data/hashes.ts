@@ -13,7 +13,7 @@ import { VALUE_TOO_LARGE, WRONG_TYPE, wrongArity } from "./failures.ts";
 import { copyOf, elementCount, elementSpace, HASH, headerType, type Header } from "./header.ts";
 import { elementSpaceToWrite, findKeyToWrite, storeCollection } from "./keys.ts";
 import type { ShardContext } from "./shard-state.ts";
-import { inPieces, mapped, type Work } from "./work.ts";
+import { inPieces, mapped, valuesOf, type Work } from "./work.ts";
 
 export function findHash(
   records: RecordReader,
@@ -128,7 +128,7 @@ function hget(records: RecordReader, args: Args, context: ShardContext): Reply {
 function* hmget(records: RecordReader, args: Args, context: ShardContext): Work {
   const hash = findHash(records, args, context);
   if (hash instanceof Failure) return hash;
-  return yield* mapped(args.slice(1), (field) => valueOf(records, hash, field) ?? null);
+  return yield* valuesOf(args.slice(1), (field) => valueOf(records, hash, field) ?? null);
 }
 
 function hexists(records: RecordReader, args: Args, context: ShardContext): Reply {

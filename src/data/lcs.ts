@@ -11,9 +11,13 @@ import { EMPTY, findKey, isString } from "./keys.ts";
 import { clampToSafe } from "./numbers.ts";
 import type { ShardContext } from "./shard-state.ts";
 import { answering, type Plan } from "./transactions/plans.ts";
+import { atOnce, charge, isPieceFull, type Work } from "./work.ts";
 
 /** Cells of the table: the work that one call may cost. Enough for the longest numbers, of 4,933 digits. */
 const MOST_CELLS = 25_000_000;
+
+const CELLS_PER_STEP = 128;
+const CELLS_PER_FILL = 1024 * CELLS_PER_STEP;
 
 const NOT_STRINGS = new Failure("ERR The specified keys must contain string values");
 const BOTH_FORMS = new Failure("ERR If you want both the length and indexes, please just use IDX.");
@@ -52,7 +56,7 @@ function operand(records: RecordReader, context: ShardContext, key: Uint8Array):
   return isString(header) ? stringValue(header) : NOT_STRINGS;
 }
 
-function lcs(records: RecordReader, args: Args, context: ShardContext): Reply {
+function lcs(records: RecordReader, args: Args, context: ShardContext): Reply | Work {
   const a = operand(records, context, args[0]!);
   if (a instanceof Failure) return a;
   const b = operand(records, context, args[1]!);
@@ -63,16 +67,18 @@ const lcsApart = (args: Args): Plan => ({
   asks: args.slice(0, 2).map((key) => ["get", key]),
   acts(values) {
     const [a, b] = values.map((value) => value ?? EMPTY);
-    return answering(a instanceof Uint8Array && b instanceof Uint8Array ? compare(a, b, args) : NOT_STRINGS);
+    return answering(
+      a instanceof Uint8Array && b instanceof Uint8Array ? atOnce(compare(a, b, args)) : NOT_STRINGS,
+    );
   },
 });
 
-function compare(a: Uint8Array, b: Uint8Array, args: Args): Reply {
+function* compare(a: Uint8Array, b: Uint8Array, args: Args): Work {
   const options = parseOptions(args);
   if (options instanceof Failure) return options;
   if ((a.length + 1) * (b.length + 1) > MOST_CELLS) return TOO_MUCH_WORK;
 
-  const lengths = lengthTable(a, b);
+  const lengths = yield* lengthTable(a, b);
   const total = lengths.at(-1)!;
   if (options.length) return total;
   const { common, matches } = traceBack(a, b, lengths, total);
@@ -90,17 +96,31 @@ const MATCHES = Uint8Array.from("matches", (char) => char.charCodeAt(0));
 const LENGTH = Uint8Array.from("len", (char) => char.charCodeAt(0));
 
 /** Row i, column j: the length for the first i bytes of `a` and the first j of `b`. */
-function lengthTable(a: Uint8Array, b: Uint8Array): Uint32Array {
+function* lengthTable(a: Uint8Array, b: Uint8Array): Work<Uint16Array> {
   const width = b.length + 1;
-  const table = new Uint32Array((a.length + 1) * width);
-  for (let i = 1; i <= a.length; i++) {
-    for (let j = 1; j <= b.length; j++) {
-      const at = i * width + j;
-      table[at] =
-        a[i - 1] === b[j - 1] ? table[at - width - 1]! + 1 : Math.max(table[at - width]!, table[at - 1]!);
-    }
+  // No length exceeds that of the shorter string, which is at most the root of MOST_CELLS.
+  const table = new Uint16Array((a.length + 1) * width);
+  for (let at = width; at < table.length; at += CELLS_PER_FILL) {
+    const end = Math.min(table.length, at + CELLS_PER_FILL);
+    fill(table, a, b, at, end);
+    charge(Math.floor((end - at) / CELLS_PER_STEP));
+    if (isPieceFull()) yield;
   }
   return table;
+}
+
+function fill(table: Uint16Array, a: Uint8Array, b: Uint8Array, from: number, to: number): void {
+  const width = b.length + 1;
+  let i = Math.floor(from / width);
+  for (let at = from, j = from % width; at < to; at++, j++) {
+    if (j === width) {
+      i++;
+      j = 0;
+    }
+    if (j === 0) continue;
+    table[at] =
+      a[i - 1] === b[j - 1] ? table[at - width - 1]! + 1 : Math.max(table[at - width]!, table[at - 1]!);
+  }
 }
 
 /** Both strings agree on `length` bytes that end at `aEnd` and `bEnd` (inclusive). */
@@ -114,7 +134,7 @@ interface Match {
 function traceBack(
   a: Uint8Array,
   b: Uint8Array,
-  lengths: Uint32Array,
+  lengths: Uint16Array,
   total: number,
 ): { readonly common: Uint8Array; readonly matches: readonly Match[] } {
   const width = b.length + 1;

@@ -5,6 +5,7 @@
  */
 
 import { binaryString } from "../core/bytes.ts";
+import { charge } from "./work.ts";
 
 /** significand × 2^exponent. */
 export interface FiniteLongDouble {
@@ -97,6 +98,7 @@ export function formatLongDouble({ significand, exponent }: FiniteLongDouble): s
   const scaled = (negative ? -significand : significand) * 10n ** 17n;
   const units = exponent >= 0 ? scaled << BigInt(exponent) : halfToEven(scaled, 1n << BigInt(-exponent));
   const digits = units.toString().padStart(18, "0");
+  charge(digits.length >>> 5);
   const fraction = digits.slice(-17).replace(/0+$/, "");
   const text = fraction === "" ? digits.slice(0, -17) : `${digits.slice(0, -17)}.${fraction}`;
   return negative && units !== 0n ? `-${text}` : text;
@@ -104,7 +106,9 @@ export function formatLongDouble({ significand, exponent }: FiniteLongDouble): s
 
 /** numerator / denominator × 2^exponent, to 64 significant bits. */
 function rounded(numerator: bigint, denominator: bigint, exponent: number): FiniteLongDouble {
-  let scale = bitLength(numerator) - bitLength(denominator) - PRECISION;
+  const [above, below] = [bitLength(numerator), bitLength(denominator)];
+  charge((above + below) >>> 7);
+  let scale = above - below - PRECISION;
   let quotient = scaledQuotient(numerator, denominator, scale);
   // One bit too many when the numerator's leading digits are the larger ones, or when rounding carried.
   if (bitLength(quotient) > PRECISION) quotient = scaledQuotient(numerator, denominator, ++scale);

@@ -4,6 +4,7 @@ import type { BatchHeader } from "./batch.ts";
 import { SeededRandom } from "./random.ts";
 import type { ShardContext, ShardState } from "./shard-state.ts";
 import type { Scope } from "./scripts/scope.ts";
+import { Meter } from "./meter.ts";
 
 /** What ranges loaded, for commands that asked for nothing. */
 const NOTHING_LOADED: readonly LoadedRange[] = [];
@@ -15,6 +16,7 @@ const READ_LIMIT = 512 * 1024 * 1024;
 export class OperationContext implements ShardContext {
   readonly shard: ShardState;
   readonly noteExpiry: (at: number) => void;
+  readonly meter: Meter;
   time = 0;
   clock = 0;
   /** The latest expiry among the keys met that `clock` has reached and the log time has not; 0: there is none. */
@@ -30,7 +32,8 @@ export class OperationContext implements ShardContext {
   #seeded = false;
   #reads = 0;
 
-  constructor(shard: ShardState, noteExpiry: (at: number) => void) {
+  constructor(shard: ShardState, noteExpiry: (at: number) => void, meter = new Meter()) {
+    this.meter = meter;
     this.shard = shard;
     this.noteExpiry = noteExpiry;
   }

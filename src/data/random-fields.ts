@@ -10,9 +10,16 @@ import { COUNT_TOO_LARGE, OUT_OF_RANGE, SYNTAX_ERROR } from "./failures.ts";
 import { findHash } from "./hashes.ts";
 import { elementCount, elementSpace } from "./header.ts";
 import { LONG_MAX, parseInteger } from "./numbers.ts";
-import { chooseDistinct, chooseOne, chooseRepeatedly, sampleOf, sampleRanges } from "./sampling.ts";
+import {
+  chooseDistinct,
+  chooseOne,
+  chooseRepeatedly,
+  repliesOfChosen,
+  sampleOf,
+  sampleRanges,
+} from "./sampling.ts";
 import type { ShardContext } from "./shard-state.ts";
-import { mapped, type Work } from "./work.ts";
+import type { Work } from "./work.ts";
 
 interface Options {
   /** Null: one field, not in an array. Negative: fields may repeat. */
@@ -59,9 +66,11 @@ function* hrandfield(records: RecordReader, args: Args, context: ShardContext): 
   }
   if (Math.min(Math.abs(count), count > 0 ? elementCount(hash) : Infinity) > MOST_ELEMENTS)
     return COUNT_TOO_LARGE;
-  const chosen = count > 0 ? chooseDistinct(sample, count, random) : chooseRepeatedly(sample, -count, random);
-  return yield* mapped(
+  const chosen =
+    count > 0 ? chooseDistinct(sample, count, random) : yield* chooseRepeatedly(sample, -count, random);
+  return yield* repliesOfChosen(
     chosen,
+    ({ id, value }) => id.length + (withValues ? value.length : 0),
     ({ id, value }): Reply => (withValues ? [binaryBytes(id), value] : binaryBytes(id)),
   );
 }

@@ -11,7 +11,14 @@ import { findCollection, MOST_ELEMENTS, NOTHING_TO_LOAD } from "./elements.ts";
 import { COUNT_TOO_LARGE, SYNTAX_ERROR } from "./failures.ts";
 import { elementCount, elementSpace, SET } from "./header.ts";
 import { removeKey } from "./keys.ts";
-import { chooseDistinct, chooseOne, chooseRepeatedly, sampleOf, sampleRanges } from "./sampling.ts";
+import {
+  chooseDistinct,
+  chooseOne,
+  chooseRepeatedly,
+  repliesOfChosen,
+  sampleOf,
+  sampleRanges,
+} from "./sampling.ts";
 import { findSetToWrite, removeMembers } from "./sets.ts";
 import type { ShardContext } from "./shard-state.ts";
 import { mapped, type Work } from "./work.ts";
@@ -82,8 +89,13 @@ function* srandmember(records: RecordReader, args: Args, context: ShardContext):
   }
   if (Math.min(Math.abs(count), count > 0 ? elementCount(set) : Infinity) > MOST_ELEMENTS)
     return COUNT_TOO_LARGE;
-  const chosen = count > 0 ? chooseDistinct(sample, count, random) : chooseRepeatedly(sample, -count, random);
-  return yield* mapped(chosen, ({ id }) => binaryBytes(id));
+  const chosen =
+    count > 0 ? chooseDistinct(sample, count, random) : yield* chooseRepeatedly(sample, -count, random);
+  return yield* repliesOfChosen(
+    chosen,
+    ({ id }) => id.length,
+    ({ id }) => binaryBytes(id),
+  );
 }
 
 export const randomMemberCommands: readonly CommandSpec[] = [

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { MapRecords } from "./data.testkit.ts";
 import { chooseDistinct, chooseOne, chooseRepeatedly, sampleOf, sampleRanges, SMALL } from "./sampling.ts";
+import { atOnce } from "./work.ts";
 
 /** 1,100 records whose ids are spread evenly over the first byte. */
 function spread(): MapRecords {
@@ -43,13 +44,13 @@ describe("choosing", () => {
     expect([
       chooseOne([], Math.random),
       chooseDistinct([], 3, Math.random),
-      chooseRepeatedly([], 3, Math.random),
+      atOnce(chooseRepeatedly([], 3, Math.random)),
     ]).toEqual([undefined, [], []]);
   });
 
   test("distinct ones never repeat; at the largest random number the last one is chosen", () => {
     expect(chooseDistinct([1, 2, 3, 4], 3, () => 1 - 2 ** -53)).toEqual([4, 1, 2]);
     expect(chooseOne([1, 2, 3], () => 1 - 2 ** -53)).toBe(3);
-    expect(chooseRepeatedly([7], 3, () => 0.5)).toEqual([7, 7, 7]);
+    expect(atOnce(chooseRepeatedly([7], 3, () => 0.5))).toEqual([7, 7, 7]);
   });
 });

@@ -7,9 +7,14 @@
  * loading a collection of millions for one member.
  */
 import type { LoadedRange, RangeRequest } from "../core/records.ts";
+import { charge, expectReply, isPieceFull, mapped, type Work } from "./work.ts";
+import type { Reply } from "../core/reply.ts";
+import { ELEMENT_BYTES } from "./cost.ts";
 
 /** Up to this many elements all of them are loaded. */
 export const SMALL = 1000;
+
+const CHOICES_PER_STEP = 16;
 
 type Entry = LoadedRange["entries"][number];
 type Random = () => number;
@@ -57,6 +62,29 @@ export function chooseDistinct<T>(from: readonly T[], count: number, random: Ran
 }
 
 /** `count` independent choices. */
-export function chooseRepeatedly<T>(from: readonly T[], count: number, random: Random): readonly T[] {
-  return from.length === 0 ? [] : Array.from({ length: count }, () => chooseOne(from, random)!);
+export function* chooseRepeatedly<T>(from: readonly T[], count: number, random: Random): Work<readonly T[]> {
+  const chosen: T[] = [];
+  while (from.length > 0 && chosen.length < count) {
+    if (chosen.push(chooseOne(from, random)!) % CHOICES_PER_STEP === 0) charge(1);
+    if (isPieceFull()) yield;
+  }
+  return chosen;
+}
+
+/**
+ * The replies for chosen elements, of `bytesOf` each. All are counted before any is made, and an element that was chosen
+ * several times is made once.
+ */
+export function repliesOfChosen<T>(
+  chosen: readonly T[],
+  bytesOf: (element: T) => number,
+  replyOf: (element: T) => Reply,
+): Work<Reply[]> {
+  expectReply(chosen.reduce((sum, element) => sum + bytesOf(element) + ELEMENT_BYTES, 0));
+  const made = new Map<T, Reply>();
+  return mapped(chosen, (element) => {
+    const reply = made.get(element) ?? replyOf(element);
+    if (made.size < 2 * SMALL) made.set(element, reply);
+    return reply;
+  });
 }

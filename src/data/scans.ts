@@ -23,10 +23,11 @@ import {
   typeName,
   type CollectionType,
 } from "./header.ts";
-import { compileGlob } from "./glob.ts";
+import { compileGlob, refuseGlobs } from "./glob.ts";
 import { findKey } from "./keys.ts";
 import { chooseOne, sampleOf, sampleRanges } from "./sampling.ts";
 import type { ShardContext } from "./shard-state.ts";
+import { isPieceFull, type Work } from "./work.ts";
 
 /** One step looks at no more records than this, whatever COUNT says. */
 const MOST_PER_STEP = 10_000;
@@ -39,14 +40,24 @@ export function stepSize(arg: Uint8Array): number | Failure {
 }
 
 /** [where to go on, or null at the end; what was found]. */
-function stepReply(
-  loaded: LoadedRange | undefined,
-  items: (entries: readonly Entry[]) => readonly Reply[],
-): Reply {
-  if (loaded === undefined) return [null, []];
-  const last = loaded.entries.at(-1);
-  const next = loaded.more && last !== undefined ? binaryBytes(`${last.id}\0`) : null;
-  return [next, items(loaded.entries)];
+function stepReply(loaded: LoadedRange | undefined, items: readonly Reply[]): Reply {
+  const last = loaded?.entries.at(-1);
+  return [loaded?.more === true && last !== undefined ? binaryBytes(`${last.id}\0`) : null, items];
+}
+
+/** The entries of a step that are wanted. It pauses by what their pattern has cost. */
+export function* matching(entries: readonly Entry[], isWanted: (entry: Entry) => boolean): Work<Entry[]> {
+  const found: Entry[] = [];
+  for (const entry of entries) {
+    if (isPieceFull()) yield;
+    if (isWanted(entry)) found.push(entry);
+  }
+  return found;
+}
+
+/** The size of a step, unless that or its pattern is refused. Logs from before the limits have any pattern. */
+export function parseStep(count: Uint8Array, pattern: Uint8Array, areLimitsInForce = true): number | Failure {
+  return (areLimitsInForce ? refuseGlobs([pattern]) : null) ?? stepSize(count);
 }
 
 /** An empty pattern matches everything. */
@@ -62,18 +73,19 @@ function rangesOfScan(_records: RecordReader, args: Args, context: ShardContext)
     : [{ space: context.shard.keySpace, from: keyArg(args, 0), limit }];
 }
 
-function scan(_records: RecordReader, args: Args, context: ShardContext): Reply {
-  const limit = stepSize(args[1]!);
+function* scan(_records: RecordReader, args: Args, context: ShardContext): Work {
+  const limit = parseStep(args[1]!, args[2]!, context.meter.inForce);
   if (limit instanceof Failure) return limit;
   const matches = matcher(args[2]!);
   const type = binaryString(args[3]!).toLowerCase();
-  return stepReply(context.loaded[0], (entries) =>
-    entries
-      .filter(
-        ({ id, value }) =>
-          !context.isDue(expireAt(value)) && (type === "" || typeName(value) === type) && matches(id),
-      )
-      .map(({ id }) => binaryBytes(id)),
+  const found = yield* matching(
+    context.loaded[0]?.entries ?? [],
+    ({ id, value }) =>
+      !context.isDue(expireAt(value)) && (type === "" || typeName(value) === type) && matches(id),
+  );
+  return stepReply(
+    context.loaded[0],
+    found.map(({ id }) => binaryBytes(id)),
   );
 }
 
@@ -93,17 +105,17 @@ function elementScan(type: CollectionType, facts: CommandFacts): CommandSpec {
         return NOTHING_TO_LOAD;
       return [{ space: elementSpace(header), from: keyArg(args, 1), limit }];
     },
-    run(records, args, context) {
+    *run(records, args, context) {
       const header = findCollection(records, context, keyArg(args, 0), type);
-      const limit = stepSize(args[2]!);
+      const limit = parseStep(args[2]!, args[3]!, context.meter.inForce);
       if (header instanceof Failure) return header;
       if (limit instanceof Failure) return limit;
       const matches = matcher(args[3]!);
-      return stepReply(context.loaded[0], (entries) => {
-        const found = entries.filter(({ id }) => matches(id));
-        if (type === SET) return found.map(({ id }) => binaryBytes(id));
-        return found.flatMap(({ id, value }) => [binaryBytes(id), value]);
-      });
+      const found = yield* matching(context.loaded[0]?.entries ?? [], ({ id }) => matches(id));
+      return stepReply(
+        context.loaded[0],
+        found.flatMap(({ id, value }) => (type === SET ? [binaryBytes(id)] : [binaryBytes(id), value])),
+      );
     },
   });
 }
@@ -124,8 +136,9 @@ const indexScan = (type: IndexedType, facts: CommandFacts): CommandSpec =>
     },
     run: (records, args, context) =>
       failureOrNull(stepSize(args[1]!)) ??
-      stepReply(context.loaded[0], (entries) =>
-        entries
+      stepReply(
+        context.loaded[0],
+        (context.loaded[0]?.entries ?? [])
           .filter(({ id }) => findKey(records, context, id) !== undefined)
           .map(({ id }) => binaryBytes(id)),
       ),

@@ -15,7 +15,7 @@ import { elementCount, newCollectionHeader, newElementSpace, SET, type Header } 
 import { EMPTY, findKeyToWrite, removeKey, storeKey } from "./keys.ts";
 import { hasMember } from "./sets.ts";
 import type { ShardContext } from "./shard-state.ts";
-import { atOnce, filtered, inPieces, mapped, type Work } from "./work.ts";
+import { charge, filteredByAll, inPieces, isMetered, isPieceFull, mapped, type Work } from "./work.ts";
 import { type Acts, answering, type Plan, type Words } from "./transactions/plans.ts";
 
 type Operands = readonly (Header | undefined)[];
@@ -27,8 +27,8 @@ interface Operation {
   needs(sets: Operands): readonly Header[];
   /** Members in byte order, given what `needs` asked for. */
   combine(records: RecordReader, sets: Operands, loaded: readonly (readonly string[])[]): Members;
-  /** The same of two sets that are both at hand, in byte order. */
-  of(one: readonly string[], other: readonly string[]): readonly string[];
+  /** The same of sets that are all at hand, in byte order. */
+  of(sets: readonly (readonly string[])[]): readonly string[];
 }
 
 function membersOf(one: readonly string[], other: readonly string[], areInOther: boolean): readonly string[] {
@@ -36,16 +36,19 @@ function membersOf(one: readonly string[], other: readonly string[], areInOther:
   return one.filter((member) => others.has(member) === areInOther);
 }
 
+/** A set that is named again changes no result. */
+const distinct = (sets: Operands): Operands => (isMetered() ? [...new Set(sets)] : sets);
+
 const intersection: Operation = {
-  of: (one, other) => membersOf(one, other, true),
+  of: (sets) => sets.reduce((one, other) => membersOf(one, other, true)),
   needs(sets) {
     const smallest = smallestOf(sets);
     return smallest === undefined ? [] : [smallest];
   },
   *combine(records, sets, [candidates = []]) {
     const smallest = smallestOf(sets);
-    const others = sets.filter((set) => set !== smallest);
-    return yield* filtered(candidates, (member) => others.every((set) => hasMember(records, set, member)));
+    const others = distinct(sets.filter((set) => set !== smallest));
+    return yield* filteredByAll(candidates, others, (member, set) => hasMember(records, set, member));
   },
 };
 
@@ -60,12 +63,23 @@ function smallestOf(sets: Operands): Header | undefined {
 }
 
 const union: Operation = {
-  of: (one, other) => atOnce(merged(one, other)),
+  of: (sets) => [...new Set(sets.flat())].sort(),
   needs: (sets) => [...new Set(sets)].filter((set) => set !== undefined),
-  *combine(_records, _sets, [first = [], ...others]) {
-    let members = first;
-    for (const other of others) members = yield* merged(members, other);
-    return members;
+  *combine(_records, _sets, loaded) {
+    const lists = [...loaded];
+    let at = 0;
+    for (; at + 1 < lists.length; at++) {
+      const members = yield* merged(lists[at]!, lists[at + 1]!);
+      lists[at] = [];
+      lists[at + 1] = members;
+      if (!isMetered()) continue;
+      // The result waits behind the others, so that each member is merged log n times, not n times.
+      lists[++at] = [];
+      lists.push(members);
+      charge(1 + (members.length >>> 4));
+      if (isPieceFull()) yield;
+    }
+    return lists[at] ?? [];
   },
 };
 
@@ -82,21 +96,27 @@ function* merged(one: readonly string[], other: readonly string[]): Members {
 }
 
 const difference: Operation = {
-  of: (one, other) => membersOf(one, other, false),
+  of: ([first = [], ...others]) => membersOf(first, others.flat(), false),
   needs: ([first]) => (first === undefined ? [] : [first]),
   *combine(records, sets, [candidates = []]) {
-    const others = sets.slice(1);
-    return yield* filtered(candidates, (member) => !others.some((set) => hasMember(records, set, member)));
+    const others = distinct(sets.slice(1));
+    return yield* filteredByAll(candidates, others, (member, set) => !hasMember(records, set, member));
   },
 };
 
-/** All types are checked before anything else happens, also behind a missing key. */
+/**
+ * All types are checked before anything else happens, also behind a missing key. Under the limits a key that is named again
+ * gets the same header object: whether the records give that depends on their caches.
+ */
 function findOperands(records: RecordReader, context: ShardContext, keys: Args): Operands | Failure {
   const sets: (Header | undefined)[] = [];
+  const byName = new Map<string, Header | undefined>();
   for (const key of keys) {
-    const set = findCollection(records, context, binaryString(key), SET);
+    const name = binaryString(key);
+    const set = findCollection(records, context, name, SET);
     if (set instanceof Failure) return set;
-    sets.push(set);
+    if (!byName.has(name) || !context.meter.inForce) byName.set(name, set);
+    sets.push(byName.get(name));
   }
   return sets;
 }
@@ -132,14 +152,17 @@ function* evaluate(
 
 /** Sets of several shards are all read whole. */
 const apart = (operation: Operation, keys: Args, use: (members: Args) => Acts): Plan => ({
-  asks: keys.map((key) => ["smembers", key]),
+  asks: [keys[0]!, ...new Map(keys.slice(1).map((key) => [binaryString(key), key])).values()].map((key) => [
+    "smembers",
+    key,
+  ]),
   acts(answers) {
     const refusal = answers.find((answer) => answer instanceof Failure);
     if (refusal !== undefined) return answering(refusal);
     const sets = answers.map((set): readonly string[] =>
       ((set as SetReply).members as Args).map(binaryString).sort(),
     );
-    return use(sets.reduce((one, other) => operation.of(one, other)).map(binaryBytes));
+    return use(operation.of(sets).map(binaryBytes));
   },
 });
 

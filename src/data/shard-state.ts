@@ -12,6 +12,7 @@ import type { RecordReader } from "../core/records.ts";
 import { OpenTransactions } from "./transactions/open.ts";
 import type { Scope } from "./scripts/scope.ts";
 import { Ownership } from "./ranges/ownership.ts";
+import type { Meter } from "./meter.ts";
 
 /** Format 1 had no removals, format 2 no sessions and idempotency keys. Format 3 has no transactions, and is written while there are none: older nodes read it. Format 5 is for shards whose keys move. */
 const RANGES_FORMAT = 5;
@@ -127,6 +128,8 @@ export interface ShardContext extends CommandContext {
   readonly shard: ShardState;
   /** As in `BatchHeader`. */
   readonly clusterVersion: number;
+  /** Runs the commands of the operation, and adds up their costs. */
+  readonly meter: Meter;
   /** The keys that it may read without declaring them. Null unless the operation claims its whole shard. */
   readonly scope: Scope | null;
   /**

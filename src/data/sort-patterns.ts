@@ -9,7 +9,7 @@ import { elementSpace, HASH, headerType, STRING, stringValue } from "./header.ts
 import { findKey } from "./keys.ts";
 import { refuseKey } from "./scripts/scope.ts";
 import type { ShardContext } from "./shard-state.ts";
-import { PIECE, type Work } from "./work.ts";
+import { endsPiece, type Work } from "./work.ts";
 
 interface KeyPattern {
   readonly prefix: string;
@@ -48,7 +48,7 @@ export function* lookUp(
       if (cell instanceof Failure) return cell;
       bytes += cell?.length ?? 0;
       if (bytes > MAX_VALUE_BYTES) return COUNT_TOO_LARGE;
-      if (cells.push(cell) % PIECE === 0) yield;
+      if (endsPiece(cells.push(cell))) yield;
     }
   }
   return cells;

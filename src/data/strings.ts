@@ -21,7 +21,7 @@ import {
 } from "./keys.ts";
 import { CHECKS_ITSELF, whyKeyStays } from "./protected-keys.ts";
 import type { ShardContext } from "./shard-state.ts";
-import { inPieces, mapped, type Work } from "./work.ts";
+import { inPieces, valuesOf, type Work } from "./work.ts";
 import { parseStringOptions } from "./string-options.ts";
 import { setAll, setAllIfAbsent } from "./transactions/plans.ts";
 
@@ -42,7 +42,7 @@ function strlen(records: RecordReader, args: Args, context: ShardContext): Reply
 }
 
 function mget(records: RecordReader, args: Args, context: ShardContext): Work {
-  return mapped(args, (key) => {
+  return valuesOf(args, (key) => {
     const value = valueReply(findKey(records, context, binaryString(key)));
     return value instanceof Failure ? null : value;
   });

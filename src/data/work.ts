@@ -42,12 +42,52 @@ export const PIECE = 1000;
 /** The same for what goes through a string byte by byte. */
 export const PIECE_BYTES = 1024 * 1024;
 
+/** Steps (`cost.ts`) after which a piece ends, however few elements it had. */
+export const PIECE_WORK = 4 * PIECE;
+
+/** Reading, copying or writing so many bytes at once. */
+export const stepsOfBytes = (bytes: number): number => Math.floor(bytes / 4096);
+
+/** Making a binary string of so many bytes, and looking it up. */
+export const stepsOfName = (bytes: number): number => bytes >>> 9;
+
+/** Where the costs of the running command are counted. The last three throw when the command is to be refused. */
+export interface Account {
+  readonly isPieceFull: boolean;
+  charge(steps: number): void;
+  expect(steps: number): void;
+  expectReply(bytes: number): void;
+}
+
+/**
+ * Set by `meter.ts` for as long as a piece runs. Null in scripts from before `COSTS_VERSION`: they are charged for every
+ * pause and every access, so commands must make exactly those that they made then.
+ */
+export const running: { account: Account | null } = { account: null };
+
+export const isMetered = (): boolean => running.account !== null;
+
+/** The piece has cost enough: the command should pause. */
+export const isPieceFull = (): boolean => running.account?.isPieceFull === true;
+
+/** Whether to pause after so many elements. */
+export const endsPiece = (elements: number): boolean => elements % PIECE === 0 || isPieceFull();
+
+/** Counts computing. Accesses to records count by themselves. */
+export const charge = (steps: number): void => running.account?.charge(steps);
+
+/** Refuses the command now if so many further steps would be too many. */
+export const expectWork = (steps: number): void => running.account?.expect(steps);
+
+/** Announces a part of the reply, and refuses the command now if that gets too large. */
+export const expectReply = (bytes: number): void => running.account?.expectReply(bytes);
+
 export function* inPieces<T>(
   items: readonly T[],
   use: (item: T, at: number) => void,
 ): Generator<void, void, unknown> {
   for (let at = 0; at < items.length; at++) {
-    if (at > 0 && at % PIECE === 0) yield;
+    if (at > 0 && endsPiece(at)) yield;
     use(items[at]!, at);
   }
 }
@@ -55,7 +95,7 @@ export function* inPieces<T>(
 export function* mapped<T, U>(items: readonly T[], map: (item: T) => U): Generator<void, U[], unknown> {
   const results: U[] = [];
   for (let at = 0; at < items.length; at++) {
-    if (at > 0 && at % PIECE === 0) yield;
+    if (at > 0 && endsPiece(at)) yield;
     results.push(map(items[at]!));
   }
   return results;
@@ -66,6 +106,34 @@ export function* filtered<T>(items: readonly T[], keep: (item: T) => boolean): G
   yield* inPieces(items, (item) => {
     if (keep(item)) results.push(item);
   });
+  return results;
+}
+
+/** A stored value for each item. They may all name the same large one, so the reply is checked as it grows. */
+export const valuesOf = <T, U extends Reply>(items: readonly T[], find: (item: T) => U): Work<U[]> =>
+  mapped(items, (item) => {
+    const value = find(item);
+    if (value instanceof Uint8Array) expectReply(value.length);
+    return value;
+  });
+
+/** The items that pass the test with every one of `others`. */
+export function* filteredByAll<T, U>(
+  items: readonly T[],
+  others: readonly U[],
+  passes: (item: T, other: U) => boolean,
+): Work<T[]> {
+  expectWork(items.length * others.length);
+  const results: T[] = [];
+  for (let at = 0; at < items.length; at++) {
+    if (at > 0 && at % PIECE === 0) yield;
+    let nth = 0;
+    for (; nth < others.length; nth++) {
+      if (isPieceFull()) yield;
+      if (!passes(items[at]!, others[nth]!)) break;
+    }
+    if (nth === others.length) results.push(items[at]!);
+  }
   return results;
 }
 

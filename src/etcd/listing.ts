@@ -3,7 +3,7 @@ import { binaryBytes, binaryString } from "../core/bytes.ts";
 import { Failure, type Reply } from "../core/reply.ts";
 import type { Args } from "../data/contract.ts";
 import { typeName } from "../data/header.ts";
-import { matcher, stepSize } from "../data/scans.ts";
+import { matcher, parseStep } from "../data/scans.ts";
 import { keyOfRow, rowOfKey } from "./layout.ts";
 import { within } from "./messages.ts";
 import { chunks, MOST_ROWS, type Store } from "./store.ts";
@@ -20,7 +20,7 @@ export async function scan(
   keyspace: string,
   [from, count, pattern, type]: Args,
 ): Promise<Reply> {
-  const wanted = stepSize(count!);
+  const wanted = parseStep(count!, pattern!);
   if (wanted instanceof Failure) return wanted;
   const limit = Math.min(wanted, PAGE_KEYS);
   const keys = await keysFrom(store, keyspace, binaryString(from!), limit + 1);

@@ -22,7 +22,7 @@ import {
 import { findKey, findKeyToReplace, storeKey } from "../keys.ts";
 import { numberArg } from "../ranges/define.ts";
 import type { ShardContext } from "../shard-state.ts";
-import { inPieces, PIECE, type Work } from "../work.ts";
+import { endsPiece, inPieces, PIECE, type Work } from "../work.ts";
 import { FATE, linkTo, type Piece, piecesOf } from "./pieces.ts";
 
 const BACKUP_VERSION = 4;
@@ -95,7 +95,7 @@ function* restore(records: RecordWriter, args: Args, context: ShardContext): Wor
       directory.skipAhead();
       directory.save(records);
     }
-    if (fates.push(fate) % PIECE === 0) yield;
+    if (endsPiece(fates.push(fate))) yield;
   }
   return fates;
 }

@@ -12,9 +12,17 @@ import { findKeyToWrite, storeKey } from "../keys.ts";
 import type { ShardContext } from "../shard-state.ts";
 import { findString, findStrings, type Operand, withStrings } from "../string-operands.ts";
 import { answering } from "../transactions/plans.ts";
-import { atOnce, mapped, type Work } from "../work.ts";
+import { atOnce, charge, isPieceFull, mapped, type Work } from "../work.ts";
 import { estimate, observe, REGISTERS } from "./estimate.ts";
-import { cachedCount, isDense, isSketch, mergeInto, sketchOf, withObservations } from "./sketch.ts";
+import {
+  cachedCount,
+  isDense,
+  isSketch,
+  mergeInto,
+  SKETCH_STEPS,
+  sketchOf,
+  withObservations,
+} from "./sketch.ts";
 
 const NO_SKETCH = new Failure("WRONGTYPE Key is not a valid HyperLogLog string value.");
 const KEEP_TTL = binaryBytes("keepttl");
@@ -31,7 +39,7 @@ function* ofUnion<T>(
   let dense = false;
   let seen = 0;
   for (const operand of operands) {
-    if (++seen % SKETCHES_PER_PIECE === 0) yield;
+    if (++seen % SKETCHES_PER_PIECE === 0 || isPieceFull()) yield;
     const sketch = asSketch(operand);
     if (sketch === null) continue;
     if (sketch instanceof Failure) return sketch;
@@ -39,6 +47,7 @@ function* ofUnion<T>(
     if (refusal !== null) return refusal;
     dense ||= isDense(sketch);
   }
+  charge(SKETCH_STEPS);
   return use(registers, dense);
 }
 

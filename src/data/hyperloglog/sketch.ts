@@ -9,6 +9,7 @@ import { binaryBytes, ByteWriter } from "../../core/bytes.ts";
 import { Failure } from "../../core/reply.ts";
 import { fitting, type Int } from "../numbers.ts";
 import { type Observation, REGISTERS } from "./estimate.ts";
+import { charge } from "../work.ts";
 
 const CORRUPT = new Failure("INVALIDOBJ Corrupted HLL object detected");
 
@@ -22,6 +23,9 @@ const DENSE_BYTES = HEAD_BYTES + (REGISTERS * 6) / 8;
 /** Redis' default for hll-sparse-max-bytes. */
 const MOST_SPARSE_BYTES = 3000;
 const HIGHEST_SPARSE_RANK = 32;
+
+/** Of one pass over the registers. */
+export const SKETCH_STEPS = 32;
 
 export const isDense = (sketch: Uint8Array): boolean => sketch[ENCODING_AT] === DENSE;
 
@@ -59,6 +63,7 @@ function raiseDense(sketch: Uint8Array, index: number, rank: number): void {
 
 /** Raises `registers`, a byte each, to those of the sketch. */
 export function mergeInto(registers: Uint8Array, sketch: Uint8Array): Failure | null {
+  charge(Math.ceil((SKETCH_STEPS * Math.min(sketch.length, DENSE_BYTES)) / DENSE_BYTES));
   if (isDense(sketch)) {
     for (let i = 0; i < REGISTERS; i++) registers[i] = Math.max(registers[i]!, denseRank(sketch, i));
     return null;
@@ -91,6 +96,7 @@ function sparseSketch(registers: Uint8Array): Uint8Array | null {
 }
 
 export function sketchOf(registers: Uint8Array, dense: boolean): Uint8Array {
+  charge(SKETCH_STEPS);
   const sparse = dense ? null : sparseSketch(registers);
   if (sparse !== null) return sparse;
   const sketch = blank(DENSE, DENSE_BYTES);

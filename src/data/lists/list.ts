@@ -9,7 +9,7 @@ import { elementCount, type Header, LIST } from "../header.ts";
 import { elementSpaceToWrite, findKeyToWrite, storeCollection } from "../keys.ts";
 import type { ShardContext } from "../shard-state.ts";
 import { Tree } from "../tree/tree.ts";
-import { PIECE } from "../work.ts";
+import { endsPiece } from "../work.ts";
 
 export type End = "left" | "right";
 
@@ -60,7 +60,7 @@ export class List {
       const element = place.value();
       bytes += element.length;
       if (bytes > MOST_BYTES) return COUNT_TOO_LARGE;
-      if (found.push(element) % PIECE === 0) yield;
+      if (endsPiece(found.push(element))) yield;
     }
     return found;
   }
@@ -74,7 +74,7 @@ export class List {
       const other = place.value();
       if (other.length === element.length && other.every((byte, i) => byte === element[i]))
         found.push(first + step * seen);
-      if (++seen % PIECE === 0) yield;
+      if (endsPiece(++seen)) yield;
     }
     return found;
   }

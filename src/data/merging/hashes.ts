@@ -7,7 +7,7 @@ import type { Args } from "../contract.ts";
 import { VALUE_TOO_LARGE, WOULD_OVERFLOW, wrongArity } from "../failures.ts";
 import { fromBytes } from "../lattices/index.ts";
 import { addIntegers } from "../numbers.ts";
-import { inPieces, mapped, type Work } from "../work.ts";
+import { inPieces, mapped, valuesOf, type Work } from "../work.ts";
 import { FIELD, type SCORE, splitAddress } from "./address.ts";
 import { adding, cells, numberOf } from "./cells.ts";
 import type { Entries, Look, MergingCommand, Writing } from "./look.ts";
@@ -80,7 +80,7 @@ function hincrby(work: Writing, args: Args): Reply {
 }
 
 /** A read of fields by their names. */
-function reading(reply: (look: Look, key: string, args: Args) => Reply): MergingCommand {
+function reading(reply: (look: Look, key: string, args: Args) => Reply | Work): MergingCommand {
   return {
     access: "read",
     run(look, args) {
@@ -115,7 +115,7 @@ export const hashCommands: Readonly<Record<string, MergingCommand>> = {
   hdel: { access: "write", run: (work, args) => removeCells(work, args, FIELD) },
   hincrby: { access: "write", run: hincrby },
   hget: reading((look, key, args) => field(look, key, keyArg(args, 1))),
-  hmget: reading((look, key, args) => args.slice(1).map((arg) => field(look, key, binaryString(arg)))),
+  hmget: reading((look, key, args) => valuesOf(args.slice(1), (arg) => field(look, key, binaryString(arg)))),
   hexists: reading((look, key, args) => (field(look, key, keyArg(args, 1)) === null ? 0 : 1)),
   hstrlen: reading((look, key, args) => field(look, key, keyArg(args, 1))?.length ?? 0),
   hlen: {

@@ -14,7 +14,7 @@ import type { LoadedRange, RangeRequest, RecordWriter } from "../../core/records
 import { Slabs } from "../../core/slabs.ts";
 import { u64 } from "../header.ts";
 import type { Dot } from "../lattices/index.ts";
-import { inPieces, PIECE } from "../work.ts";
+import { charge, inPieces, PIECE, stepsOfBytes, stepsOfName } from "../work.ts";
 import { type Kind, MEMBER, type Span, STAMPED, STRING } from "./address.ts";
 import { Ages } from "./ages.ts";
 import { type Cell, expiryOf, SMALL_BYTES } from "./cells.ts";
@@ -124,7 +124,9 @@ export class Items {
 
   /** The record, at rest. */
   bytes(address: string): Uint8Array | undefined {
-    return this.#records.get(ITEMS, address);
+    const record = this.#records.get(ITEMS, address);
+    charge(1 + stepsOfName(address.length) + stepsOfBytes(record?.length ?? 0));
+    return record;
   }
 
   /** As it is now, for a look. */

@@ -33,13 +33,13 @@ function* del(work: Writing, args: Args): Work {
   return removed;
 }
 
-function exists(look: Look, args: Args): Reply {
+function* exists(look: Look, args: Args): Work {
   let found = 0;
-  for (const arg of args) {
+  yield* inPieces(args, (arg) => {
     const key = binaryString(arg);
     look.traceKey(key);
     if (look.has(key, ...KINDS)) found++;
-  }
+  });
   return found;
 }
 

@@ -1,21 +1,42 @@
 /** A command that reads. Most need neither ranges nor pauses, and are done without a generator. */
-import type { LoadedRange } from "../../core/records.ts";
+import type { LoadedRange, RecordWriter } from "../../core/records.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { Args } from "../contract.ts";
 import { isWork, PAUSE, type PauseStep, type Work } from "../work.ts";
 import type { LoadStep, ReadDone, ReadRun } from "./contract.ts";
 import type { Look, ReadCommand } from "./look.ts";
 import type { Trace } from "./reading.ts";
+import { Meter, type Metered } from "../meter.ts";
+import type { Cost } from "../cost.ts";
 
 export class CommandRead implements ReadRun {
-  readonly #command: ReadCommand;
+  readonly #command: Metered<Look>;
+  readonly #records: RecordWriter;
+  /** Null for a read of constant cost, which can neither pause nor reach a limit. */
+  readonly #meter: Meter | null;
   readonly #args: Args;
   readonly #look: Look;
   readonly #trace: Trace | null;
   #work: Work | null = null;
 
-  constructor(command: ReadCommand, args: Args, look: Look, trace: Trace | null) {
-    this.#command = command;
+  constructor(
+    command: ReadCommand,
+    cost: Cost,
+    records: RecordWriter,
+    args: Args,
+    look: Look,
+    trace: Trace | null,
+  ) {
+    // A look has its own way to the records, and `Items` charges for it.
+    this.#command = {
+      cost,
+      ranges: () => command.ranges?.(look, args) ?? [],
+      run: () => command.run(look, args),
+    };
+    this.#records = records;
+    this.#meter =
+      cost.work === "constant" && command.ranges === undefined ? null : new Meter({ outsideLog: true });
+    this.#meter?.begin();
     this.#args = args;
     this.#look = look;
     this.#trace = trace;
@@ -25,11 +46,14 @@ export class CommandRead implements ReadRun {
     if (this.#work === null) {
       const look = this.#look;
       if (loaded === undefined) {
-        const requests = this.#command.ranges?.(look, this.#args);
+        const requests = this.#meter?.ranges(this.#command, this.#records, this.#args, look);
         if (requests !== undefined && requests.length > 0) return { type: "load", requests };
       } else look.loaded = loaded;
       look.trace = this.#trace;
-      const result = this.#command.run(look, this.#args);
+      const result =
+        this.#meter === null
+          ? this.#command.run(this.#records, this.#args, look)
+          : this.#meter.run(this.#command, this.#records, this.#args, look);
       if (!isWork(result)) return this.#done(result);
       this.#work = result;
     }

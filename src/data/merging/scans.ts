@@ -6,8 +6,15 @@ import { keyArg } from "../arguments.ts";
 import type { Args } from "../contract.ts";
 import { COUNT_TOO_LARGE } from "../failures.ts";
 import { sampleCount } from "../random-members.ts";
-import { chooseDistinct, chooseOne, chooseRepeatedly, sampleOf, sampleRanges } from "../sampling.ts";
-import { matcher, stepSize } from "../scans.ts";
+import {
+  chooseDistinct,
+  chooseOne,
+  chooseRepeatedly,
+  repliesOfChosen,
+  sampleOf,
+  sampleRanges,
+} from "../sampling.ts";
+import { matcher, matching, parseStep, stepSize } from "../scans.ts";
 import {
   addressOf,
   type ElementKind,
@@ -22,16 +29,18 @@ import { fieldOf, valueOf } from "./hashes.ts";
 import { ITEMS, KEYS, spaceOf } from "./items.ts";
 import { typeOf } from "./keys.ts";
 import { type Entries, type Look, type MergingCommand, MOST_ELEMENTS } from "./look.ts";
+import type { Work } from "../work.ts";
 
 const NOTHING_FOUND: Reply = [null, []];
 
-function scan(look: Look, args: Args): Reply {
-  const limit = stepSize(args[1]!);
+function* scan(look: Look, args: Args): Work {
+  const limit = parseStep(args[1]!, args[2]!);
   if (limit instanceof Failure) return limit;
   const range = look.loaded[0]!;
   const matches = matcher(args[2]!);
   const type = binaryString(args[3]!).toLowerCase();
-  const found = range.entries.filter(
+  const found = yield* matching(
+    range.entries,
     ({ id }) => matches(id) && look.has(id, ...KINDS) && (type === "" || typeOf(look, id).text === type),
   );
   const next = range.more ? binaryBytes(`${range.entries.at(-1)!.id}\0`) : null;
@@ -57,10 +66,10 @@ export function elementScan(
       if (limit instanceof Failure || size instanceof Failure || size === 0) return [];
       return [{ space: spaceOf(kind), from: addressOf(keyArg(args, 0), kind, keyArg(args, 1)), limit }];
     },
-    run(look, args) {
+    *run(look, args) {
       const kind = kindIn(look);
       const key = keyArg(args, 0);
-      const limit = stepSize(args[2]!);
+      const limit = parseStep(args[2]!, args[3]!);
       if (limit instanceof Failure) return limit;
       const size = look.size(key, kind);
       if (size instanceof Failure) return size;
@@ -74,7 +83,7 @@ export function elementScan(
       const next = more ? `${entries.at(-1)!.id}\0` : null;
       look.trace?.span({ from, to: next ?? span.to });
       const matches = matcher(args[3]!);
-      const found = entries.filter(({ id }) => matches(splitAddress(id).part));
+      const found = yield* matching(entries, ({ id }) => matches(splitAddress(id).part));
       return [
         next === null ? null : binaryBytes(next.slice(addressOf(key, kind).length)),
         found.flatMap((entry) => shown(entry, look)),
@@ -94,7 +103,7 @@ function rangesOfSample(look: Look, args: Args): readonly RangeRequest[] {
   return ranges.map((range) => ({ ...range, from: prefix + range.from }));
 }
 
-function srandmember(look: Look, args: Args): Reply {
+function* srandmember(look: Look, args: Args): Work {
   const count = sampleCount(args);
   if (count instanceof Failure) return count;
   const key = keyArg(args, 0);
@@ -108,7 +117,13 @@ function srandmember(look: Look, args: Args): Reply {
   const members = sampleOf(look.loaded.map((range) => within(range, span))).map(fieldOf);
   const random = (): number => look.random();
   if (count === null) return chooseOne(members, random) ?? null;
-  return count > 0 ? chooseDistinct(members, count, random) : chooseRepeatedly(members, -count, random);
+  const chosen =
+    count > 0 ? chooseDistinct(members, count, random) : yield* chooseRepeatedly(members, -count, random);
+  return yield* repliesOfChosen(
+    chosen,
+    ({ length }) => length,
+    (member) => member,
+  );
 }
 
 const TOO_MANY = new Failure(

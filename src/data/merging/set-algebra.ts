@@ -6,28 +6,33 @@ import type { Args } from "../contract.ts";
 import { parseSintercard } from "../set-algebra.ts";
 import { type Look, type MergingCommand, MOST_ELEMENTS, TOO_LARGE } from "./look.ts";
 import { membersOf } from "./sets.ts";
+import { filteredByAll, mapped, sorted, type Work } from "../work.ts";
 
 interface Operation {
   /** Those of the keys whose sets have to be loaded. */
   needs(sizes: ReadonlyMap<string, number>, keys: readonly string[]): readonly string[];
-  combine(look: Look, keys: readonly string[], loaded: readonly (readonly string[])[]): readonly string[];
+  combine(
+    look: Look,
+    keys: readonly string[],
+    loaded: readonly (readonly string[])[],
+  ): Work<readonly string[]>;
 }
 
 const union: Operation = {
   needs: (sizes) => [...sizes.keys()],
-  combine: (_look, _keys, loaded) => [...new Set(loaded.flat())].sort(),
+  combine: (_look, _keys, loaded) => sorted([...new Set(loaded.flat())], (a, b) => (a < b ? -1 : 1)),
 };
 
 const intersection: Operation = {
   needs: (sizes) => [[...sizes].reduce((least, one) => (one[1] < least[1] ? one : least))[0]],
   combine: (look, keys, [candidates = []]) =>
-    candidates.filter((member) => keys.every((key) => look.hasMember(key, member))),
+    filteredByAll(candidates, [...new Set(keys)], (member, key) => look.hasMember(key, member)),
 };
 
 const difference: Operation = {
   needs: (_sizes, [first]) => [first!],
   combine: (look, keys, [candidates = []]) =>
-    candidates.filter((member) => !keys.slice(1).some((key) => look.hasMember(key, member))),
+    filteredByAll(candidates, [...new Set(keys.slice(1))], (member, key) => !look.hasMember(key, member)),
 };
 
 /** What to load, or why nothing comes of it. All kinds are checked before anything else happens. */
@@ -48,7 +53,11 @@ function rangesOf(operation: Operation, look: Look, keys: readonly string[]): re
   return needed instanceof Failure ? [] : needed.flatMap((key) => look.whole(key, look.memberKind));
 }
 
-function evaluate(operation: Operation, look: Look, keys: readonly string[]): readonly string[] | Failure {
+function* evaluate(
+  operation: Operation,
+  look: Look,
+  keys: readonly string[],
+): Work<readonly string[] | Failure> {
   const needed = plan(operation, look, keys);
   if (needed instanceof Failure) return needed;
   const loaded: (readonly string[])[] = [];
@@ -59,7 +68,7 @@ function evaluate(operation: Operation, look: Look, keys: readonly string[]): re
     if (entries.length > 0) at++;
     loaded.push(membersOf(entries));
   }
-  return operation.combine(look, keys, loaded);
+  return yield* operation.combine(look, keys, loaded);
 }
 
 const keysOf = (args: Args): string[] => args.map(binaryString);
@@ -68,9 +77,9 @@ function command(operation: Operation): MergingCommand {
   return {
     access: "read",
     ranges: (look, args) => rangesOf(operation, look, keysOf(args)),
-    run(look, args) {
-      const members = evaluate(operation, look, keysOf(args));
-      return members instanceof Failure ? members : new SetReply(members.map(binaryBytes));
+    *run(look, args) {
+      const members = yield* evaluate(operation, look, keysOf(args));
+      return members instanceof Failure ? members : new SetReply(yield* mapped(members, binaryBytes));
     },
   };
 }
@@ -85,10 +94,10 @@ export const setAlgebraCommands: Readonly<Record<string, MergingCommand>> = {
       const query = parseSintercard(args);
       return query instanceof Failure ? [] : rangesOf(intersection, look, keysOf(query.keys));
     },
-    run(look, args) {
+    *run(look, args) {
       const query = parseSintercard(args);
       if (query instanceof Failure) return query;
-      const members = evaluate(intersection, look, keysOf(query.keys));
+      const members = yield* evaluate(intersection, look, keysOf(query.keys));
       if (members instanceof Failure) return members;
       return query.limit === 0 ? members.length : Math.min(members.length, query.limit);
     },

@@ -133,7 +133,14 @@ export class MergingShard implements MergingShardState {
     const look = new Look(this.#records, this.#items, this.#meta, this.#work.conflicts);
     look.now = now;
     look.seed(now >>> 0, this.#reads++);
-    return new CommandRead(command, call.args, look, trace ? new Trace() : null);
+    return new CommandRead(
+      command,
+      call.spec.cost,
+      this.#records,
+      call.args,
+      look,
+      trace ? new Trace() : null,
+    );
   }
 
   describe(trace: Trace): DescriptionRun {

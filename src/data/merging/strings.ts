@@ -12,7 +12,7 @@ import { negated } from "../lattices/index.ts";
 import { addIntegers, type Int } from "../numbers.ts";
 import { parseStringOptions } from "../string-options.ts";
 import { parseSpan, partOf } from "../string-parts.ts";
-import { inPieces, type Work } from "../work.ts";
+import { inPieces, valuesOf, type Work } from "../work.ts";
 import { kindOf, STRING } from "./address.ts";
 import { adding, expiryOf, numberOf } from "./cells.ts";
 import type { Look, MergingCommand, Writing } from "./look.ts";
@@ -155,7 +155,7 @@ export const stringCommands: Readonly<Record<string, MergingCommand>> = {
   mget: {
     access: "read",
     run: (look, args) =>
-      args.map((arg) => {
+      valuesOf(args, (arg) => {
         const value = get(look, binaryString(arg));
         return value instanceof Failure ? null : value;
       }),

@@ -17,6 +17,7 @@ import { EMPTY } from "../keys.ts";
 import { OperationContext } from "../operation-context.ts";
 import { ShardState } from "../shard-state.ts";
 import { Receipts } from "./receipts.ts";
+import { Meter } from "../meter.ts";
 
 /** Counts the sessions of a shard. No client can name it: their keys begin with the keyspace's name. */
 export const SESSIONS_KEY = "";
@@ -79,7 +80,8 @@ export interface InterpreterHost {
 
 export class KeyInterpreter implements Interpreter<Operation, Reply> {
   readonly #state = new ShardState({ bytes: 0, changes: 0 });
-  readonly #context = new OperationContext(this.#state, ignore);
+  /** Only the proposer runs a command, so the limits hold whatever version the others have. */
+  readonly #context = new OperationContext(this.#state, ignore, new Meter({ outsideLog: true }));
   readonly #host: InterpreterHost;
 
   constructor(host: InterpreterHost) {

@@ -5,7 +5,7 @@ import { Failure, type Reply } from "../../core/reply.ts";
 import type { CommandSpec } from "../contract.ts";
 import type { ShardContext } from "../shard-state.ts";
 import { answering, type Plan, type Words } from "../transactions/plans.ts";
-import { isWork, PIECE, type Work } from "../work.ts";
+import { endsPiece, isWork, type Work } from "../work.ts";
 import { TURN } from "./line-commands.ts";
 import type { Pop } from "./pop.ts";
 import type { TurnReply } from "./turns.ts";
@@ -61,7 +61,7 @@ export function* carryOut(
   const answers: Reply[] = [];
   for (const words of plan.asks) {
     const result = start(words);
-    if (answers.push(isWork(result) ? yield* result : result) % PIECE === 0) yield;
+    if (endsPiece(answers.push(isWork(result) ? yield* result : result))) yield;
   }
   const acts = plan.acts(answers);
   const replies: Reply[] = [];
@@ -69,7 +69,7 @@ export function* carryOut(
     const result = start(words);
     const reply = isWork(result) ? yield* result : result;
     if (reply instanceof Failure) return reply;
-    if (replies.push(reply) % PIECE === 0) yield;
+    if (endsPiece(replies.push(reply))) yield;
   }
   return acts.reply(replies);
 }

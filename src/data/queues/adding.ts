@@ -2,7 +2,7 @@
 import { binaryBytes } from "../../core/bytes.ts";
 import { type Reply, Status } from "../../core/reply.ts";
 import { copyOf } from "../header.ts";
-import { PIECE, type Work } from "../work.ts";
+import { endsPiece, type Work } from "../work.ts";
 import { checkSize, queueWrite } from "./define.ts";
 import { current } from "./due.ts";
 import { isGeneratedId, type Job, type Settings } from "./job.ts";
@@ -117,7 +117,7 @@ function* run(queue: Queue, additions: readonly Addition[]): Work {
   const replies: Reply[] = [];
   let done = 0;
   for (const addition of additions) {
-    if (++done % PIECE === 0) yield;
+    if (endsPiece(++done)) yield;
     // The children of a duplicate came with the original.
     if (addition.under !== undefined && addition.under.job === undefined) continue;
     const outcome = add(queue, addition);

@@ -1,12 +1,14 @@
 /** Expands Lehmann's LZF: `000 length:5` before literal bytes, or `length:3 distance:5 [length:8] distance:8` to repeat earlier ones. */
 import { ByteReader } from "../../core/bytes.ts";
 import { check } from "./value.ts";
+import { charge } from "../work.ts";
 
 /** Three bytes stand for at most 264. */
 const BEST_RATIO = 88;
 
 export function expand(compressed: Uint8Array, length: number): Uint8Array {
   check(length <= compressed.length * BEST_RATIO, "LZF cannot expand that much");
+  charge(length >>> 8);
   const input = new ByteReader(compressed);
   const output = new Uint8Array(length);
   for (let at = 0; at < length;) {

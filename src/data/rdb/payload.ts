@@ -1,6 +1,6 @@
 /** The frame of a dump: body | RDB version, 16 bits | CRC-64 of both; little-endian. */
 import type { ByteWriter } from "../../core/bytes.ts";
-import { PIECE_BYTES, type Work } from "../work.ts";
+import { charge, PIECE_BYTES, type Work } from "../work.ts";
 
 /** Redis 7.0's. */
 const WRITTEN_VERSION = 10;
@@ -35,6 +35,7 @@ function* crc64(bytes: Uint8Array): Work<Uint8Array> {
   const crc = new Uint8Array(CRC_BYTES);
   for (let at = 0; at < bytes.length; at += PIECE_BYTES) {
     if (at > 0) yield;
+    charge(Math.min(bytes.length - at, PIECE_BYTES) >>> 9);
     advanceCrc(new DataView(crc.buffer), bytes.subarray(at, at + PIECE_BYTES));
   }
   return crc;

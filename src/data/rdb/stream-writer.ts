@@ -1,7 +1,7 @@
 /** Writes a stream as Redis 7.0 does (see stream-reader.ts), but shares no field names. */
 import type { ByteWriter } from "../../core/bytes.ts";
 import { encodeId, LAST_SEQUENCE } from "../streams/ids.ts";
-import { inPieces, PIECE, type Work } from "../work.ts";
+import { endsPiece, inPieces, type Work } from "../work.ts";
 import { listpackOf, writeInteger } from "./packed.ts";
 import { writeLength, writeLong, writeString } from "./strings.ts";
 import type { GroupValue, StreamValue } from "./value.ts";
@@ -51,7 +51,7 @@ export function* writeStream(output: ByteWriter, stream: StreamValue): Work<void
   const { entries, groups } = stream;
   writeLength(output, Math.ceil(entries.length / NODE_ENTRIES));
   for (let at = 0; at < entries.length; at += NODE_ENTRIES) {
-    if (at > 0 && at % PIECE === 0) yield;
+    if (at > 0 && endsPiece(at)) yield;
     writeNode(output, entries.slice(at, at + NODE_ENTRIES));
   }
   writeLength(output, entries.length);

@@ -153,6 +153,9 @@ function* runScript(
     if (!(error instanceof LuaLimit || error instanceof ScriptLimit)) throw error;
     workspace.discard();
     return [limitFailure(error.limit), isNew, [], execution.logged];
+  } finally {
+    // For the sum of a transaction.
+    context.meter.charge(workspace.accesses);
   }
 }
 
@@ -167,10 +170,12 @@ function* runInScope(
   const { time, maxValueBytes, clusterVersion } = outer;
   context.beginUnder({ time, seed: 0, maxValueBytes, clusterVersion }, outer.version);
   context.scope = scope;
-  const requests = spec.ranges?.(records, args, context) ?? [];
+  const { meter } = context;
+  meter.begin(outer.meter.inForce);
+  const requests = meter.ranges(spec, records, args, context);
   if (requests.length > 0) context.loaded = (yield { type: "load", requests })!;
   context.shard.history.command = spec.id;
-  const result = spec.run(records, args, context);
+  const result = meter.run(spec, records, args, context);
   if (!isWork(result)) return result;
   for (;;) {
     const { done, value } = result.next();

@@ -6,7 +6,7 @@ import { keyArg, optionName } from "../arguments.ts";
 import type { Args, CommandSpec } from "../contract.ts";
 import { type CommandFacts, noKeys, readCommand, writeCommand } from "../define.ts";
 import { quotedAtEnd } from "../failures.ts";
-import { compileGlob } from "../glob.ts";
+import { compileGlob, refuseGlobs } from "../glob.ts";
 import { mapped } from "../work.ts";
 import { dumpOf } from "./dump.ts";
 import { allLibraries, keepOnly, librarySource, libraryWith, loadLibraries } from "./libraries.ts";
@@ -104,6 +104,7 @@ export const managingCommands: readonly CommandSpec[] = [
   readCommand({
     ...facts(535, ".function-list", -1),
     cost: { work: "page", written: "nothing", reply: "values" },
+    validate: refuseGlobs,
     run: list,
   }),
   readCommand({
@@ -120,12 +121,14 @@ export const managingCommands: readonly CommandSpec[] = [
   }),
   readCommand({
     ...facts(537, ".function-dump", 1),
-    cost: { work: "page", written: "nothing", reply: "value" },
+    cost: { work: "page", written: "nothing", reply: "values" },
     run: (records) => dumpOf(allLibraries(records).map(({ sha }) => librarySource(records, sha)!)),
   }),
 ];
 
 function list(records: RecordReader, args: Args): Reply {
+  const refusal = refuseGlobs(args);
+  if (refusal !== null) return refusal;
   let withCode = false;
   let pattern: string | undefined;
   for (let at = 0; at < args.length; at++) {

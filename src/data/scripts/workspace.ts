@@ -48,6 +48,8 @@ export class Workspace implements RecordWriter {
   readonly #counts: { readonly keys: number; readonly collections: number };
   /** Spaces that were loaded as a whole, as they were before the script. */
   #loaded: Map<string, LoadedRange> | undefined;
+  /** Since `COSTS_VERSION` a command is also charged for what it computes, and has the limits of a command. */
+  readonly #isMetered: boolean;
   #accesses = 0;
   #nextPause = ACCESSES_PER_TURN;
 
@@ -60,6 +62,7 @@ export class Workspace implements RecordWriter {
     this.#trial = new TrialRecords(this.#earlier);
     this.#context = new OperationContext(shard, (at) => context.noteExpiry(at));
     this.#context.scope = scope;
+    this.#isMetered = context.meter.inForce;
     this.#counts = { keys: shard.keys, collections: shard.collections };
     shard.history.holdBack();
   }
@@ -101,6 +104,10 @@ export class Workspace implements RecordWriter {
     this.#trial.drop(space);
   }
 
+  get accesses(): number {
+    return this.#accesses;
+  }
+
   count(accesses: number): void {
     this.#accesses += accesses;
     if (this.#accesses > MOST_ACCESSES) throw new ScriptLimit("accesses");
@@ -110,23 +117,32 @@ export class Workspace implements RecordWriter {
     if (this.#endsTurn()) yield PAUSE;
     const context = this.#context;
     context.beginUnder(this.conditions, ++context.shard.version);
+    const meter = this.#isMetered ? context.meter : null;
+    const start = this.#accesses;
+    meter?.begin(true);
     if (spec.ranges !== undefined) {
       const loaded: LoadedRange[] = [];
-      for (const request of spec.ranges(this, args, context))
+      for (const request of meter?.ranges(spec, this, args, context) ?? spec.ranges(this, args, context))
         loaded.push(yield* this.#range(request, args[0]));
       context.loaded = loaded;
     }
     context.shard.history.command = spec.id;
-    const result = spec.run(this, args, context);
+    const result = meter === null ? spec.run(this, args, context) : meter.run(spec, this, args, context);
+    this.#countAtLeast(start + context.meter.work);
     if (!isWork(result)) return result;
     for (;;) {
       const before = this.#accesses;
       const { done, value } = result.next();
+      this.#countAtLeast(start + context.meter.work);
       if (done === true) return value;
-      // Some pieces only compute.
-      this.count(Math.max(0, before + PIECE - this.#accesses));
+      // Some pieces only compute; the meter has counted them.
+      if (meter === null) this.#countAtLeast(before + PIECE);
       if (this.#endsTurn()) yield PAUSE;
     }
+  }
+
+  #countAtLeast(accesses: number): void {
+    if (accesses > this.#accesses) this.count(accesses - this.#accesses);
   }
 
   /** Not after every piece of a command: each pause costs another pass through the Lua code. */

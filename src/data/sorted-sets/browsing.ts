@@ -9,9 +9,9 @@ import { firstKey, readCommand } from "../define.ts";
 import { MOST_ELEMENTS, NOTHING_TO_LOAD } from "../elements.ts";
 import { COUNT_TOO_LARGE } from "../failures.ts";
 import { parseDraw } from "../random-fields.ts";
-import { matcher, stepSize } from "../scans.ts";
+import { matcher, parseStep, stepSize } from "../scans.ts";
 import type { ShardContext } from "../shard-state.ts";
-import { inPieces, PIECE, type Work } from "../work.ts";
+import { endsPiece, inPieces, type Work } from "../work.ts";
 import type { Scored } from "./arguments.ts";
 import { sortedSetRead } from "./define.ts";
 import { entriesReply } from "./replies.ts";
@@ -27,7 +27,7 @@ function* draw(set: SortedSet, count: number, context: ShardContext): Work<Score
   // Fisher and Yates, keeping only the ranks that have moved.
   const moved = new Map<number, number>();
   for (let i = 0; i < Math.abs(count) && drawn.fits; i++) {
-    if (i % PIECE === PIECE - 1) yield;
+    if (endsPiece(i + 1)) yield;
     const first = count > 0 ? i : 0;
     const place = first + Math.floor(context.random() * (size - first));
     drawn.add(set.at(moved.get(place) ?? place));
@@ -40,7 +40,7 @@ function* draw(set: SortedSet, count: number, context: ShardContext): Work<Score
 function* scan(records: RecordReader, args: Args, context: ShardContext): Work {
   const set = openSortedSet(records, context, args[0]!);
   if (set instanceof Failure) return set;
-  const limit = stepSize(args[2]!);
+  const limit = parseStep(args[2]!, args[3]!, context.meter.inForce);
   if (limit instanceof Failure) return limit;
   const matches = matcher(args[3]!);
   const found: Reply[] = [];

@@ -1,7 +1,16 @@
 /** Union, intersection and difference. Scores are added from the smallest operand to the largest, which gives Redis' rounding. */
 import { binaryString } from "../../core/bytes.ts";
 import { Failure } from "../../core/reply.ts";
-import { filtered, inPieces, type Work } from "../work.ts";
+import {
+  charge,
+  expectWork,
+  filteredByAll,
+  inPieces,
+  isPieceFull,
+  PIECE,
+  stepsOfName,
+  type Work,
+} from "../work.ts";
 import type { Scored } from "./arguments.ts";
 import type { Operand } from "./operands.ts";
 import { Gathered } from "./sorted-set.ts";
@@ -42,17 +51,33 @@ export const union: Operation = {
   *combine(operands, { weights, aggregate }) {
     const byMember = new Map<string, { readonly member: Uint8Array; score: number }>();
     const all = new Gathered();
+    // Each entry is read, and then looked up.
+    expectWork(2 * operands.reduce((sum, { size }) => sum + size, 0));
+    /** What the entries of an operand have become, for when it is named again. */
+    const read = new Map<Operand, (readonly [score: number, sum: { score: number }])[]>();
+    const hasRepeats = new Set(operands).size < operands.length;
     for (const { operand, weight } of bySize(operands, weights)) {
-      const entries = yield* operand.entries();
-      if (entries instanceof Failure) return entries;
-      yield* inPieces(entries, ({ member, score }) => {
-        const name = binaryString(member);
-        const entry = { member, score: orZero(score * weight) };
-        const known = byMember.get(name);
-        if (known !== undefined) known.score = aggregate(known.score, entry.score);
-        else if (all.add(entry)) byMember.set(name, entry);
-      });
+      const again = read.get(operand);
+      if (again === undefined) {
+        const entries = yield* operand.entries();
+        if (entries instanceof Failure) return entries;
+        if (hasRepeats) read.set(operand, []);
+        yield* inPieces(entries, ({ member, score }) => {
+          charge(stepsOfName(4 * member.length));
+          const name = binaryString(member);
+          const entry = { member, score: orZero(score * weight) };
+          const known = byMember.get(name);
+          if (known !== undefined) known.score = aggregate(known.score, entry.score);
+          else if (all.add(entry)) byMember.set(name, entry);
+          read.get(operand)?.push([score, known ?? entry]);
+        });
+      } else {
+        yield* inPieces(again, ([score, sum]) => (sum.score = aggregate(sum.score, orZero(score * weight))));
+      }
       if (!all.fits) break;
+      // Operands that are too small to pause add up too.
+      charge(operand.size % PIECE);
+      if (isPieceFull()) yield;
     }
     return all.result;
   },
@@ -64,17 +89,19 @@ export const intersection: Operation = {
     const [smallest, ...others] = bySize(operands, weights);
     const candidates = yield* smallest!.operand.entries();
     if (candidates instanceof Failure) return candidates;
-    const common: Scored[] = [];
-    yield* inPieces(candidates, ({ member, score: first }) => {
-      let score = orZero(first * smallest!.weight);
-      for (const { operand, weight } of others) {
-        const next = operand.score(member);
-        if (next === undefined) return;
-        score = aggregate(score, next * weight);
-      }
-      common.push({ member, score });
+    const scored = candidates.map(({ member, score }) => ({
+      member,
+      score: orZero(score * smallest!.weight),
+    }));
+    /** For each operand, the last entry that was looked up there: it may be named again. */
+    const last = new Map<Operand, readonly [entry: Scored, score: number | undefined]>();
+    return yield* filteredByAll(scored, others, (entry, { operand, weight }) => {
+      if (last.get(operand)?.[0] === entry) charge(1);
+      else last.set(operand, [entry, operand.score(entry.member)]);
+      const next = last.get(operand)![1];
+      if (next !== undefined) entry.score = aggregate(entry.score, next * weight);
+      return next !== undefined;
     });
-    return common;
   },
 };
 
@@ -83,8 +110,10 @@ export const difference: Operation = {
   *combine([first, ...others]) {
     const candidates = yield* first!.entries();
     if (candidates instanceof Failure) return candidates;
-    return yield* filtered(candidates, ({ member }) =>
-      others.every((other) => other.score(member) === undefined),
+    return yield* filteredByAll(
+      candidates,
+      [...new Set(others)],
+      ({ member }, other) => other.score(member) === undefined,
     );
   },
 };

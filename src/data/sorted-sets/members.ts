@@ -6,7 +6,7 @@ import type { CommandFacts } from "../define.ts";
 import { VALUE_TOO_LARGE } from "../failures.ts";
 import { removes } from "../key-events.ts";
 import type { ShardContext } from "../shard-state.ts";
-import { filtered, mapped, PIECE, type Work } from "../work.ts";
+import { endsPiece, filtered, mapped, type Work } from "../work.ts";
 import { type Addition, parseAddition } from "./arguments.ts";
 import { afterKey } from "../collection-commands.ts";
 import { sortedSetRead, sortedSetWrite } from "./define.ts";
@@ -21,7 +21,7 @@ export function* add(set: SortedSet, addition: Addition, context: ShardContext):
   let counted = 0;
   let result: number | undefined;
   for (let at = 0; at < entries.length; at++) {
-    if (at % PIECE === PIECE - 1) yield;
+    if (endsPiece(at + 1)) yield;
     const { member, score: given } = entries[at]!;
     if (member.length > context.maxValueBytes) return VALUE_TOO_LARGE;
     const old = set.score(member);

@@ -1,7 +1,7 @@
 /** What unions, intersections and differences work on: sorted sets, sets (all scores are 1), and what another shard has sent. */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { RangeRequest, RecordReader } from "../../core/records.ts";
-import type { Failure } from "../../core/reply.ts";
+import { Failure } from "../../core/reply.ts";
 import type { Args } from "../contract.ts";
 import { MOST_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "../elements.ts";
 import { COLLECTION_TOO_LARGE, WRONG_TYPE } from "../failures.ts";
@@ -9,7 +9,7 @@ import { elementCount, type Header, headerType, SET, SORTED_SET } from "../heade
 import { findKey } from "../keys.ts";
 import { hasMember } from "../sets.ts";
 import type { ShardContext } from "../shard-state.ts";
-import { mapped, type Work } from "../work.ts";
+import { isMetered, mapped, type Work } from "../work.ts";
 import type { Scored } from "./arguments.ts";
 import { SortedSet } from "./sorted-set.ts";
 
@@ -70,15 +70,25 @@ export function openOperands(
   walked: (all: readonly Operand[]) => readonly Operand[],
 ): Opened {
   const operands: Operand[] = [];
+  // A key that is named again is the same operand, so that it is loaded and read once.
+  const byName = new Map<string, Operand>();
   for (const key of keys) {
-    const header = findKey(records, context, binaryString(key));
-    if (header === undefined || headerType(header) === SORTED_SET)
-      operands.push(new SortedSet(records, context, header));
-    else if (headerType(header) === SET) operands.push(new PlainSet(records, context, header));
-    else return { operands: WRONG_TYPE, ranges: NOTHING_TO_LOAD };
+    const name = binaryString(key);
+    const operand = byName.get(name) ?? openOperand(records, context, name);
+    if (operand instanceof Failure) return { operands: operand, ranges: NOTHING_TO_LOAD };
+    if (isMetered()) byName.set(name, operand);
+    operands.push(operand);
   }
-  const sets = walked(operands).filter((operand) => operand instanceof PlainSet);
+  const named = walked(operands).filter((operand) => operand instanceof PlainSet);
+  const sets = [...new Set(named)];
   sets.forEach((set, place) => (set.place = place));
-  const fits = sets.reduce((sum, { size }) => sum + size, 0) <= MOST_ELEMENTS;
+  const fits = named.reduce((sum, { size }) => sum + size, 0) <= MOST_ELEMENTS;
   return { operands, ranges: fits ? sets.map(({ header }) => wholeCollection(header)) : NOTHING_TO_LOAD };
+}
+
+function openOperand(records: RecordReader, context: ShardContext, key: string): Operand | Failure {
+  const header = findKey(records, context, key);
+  if (header === undefined || headerType(header) === SORTED_SET)
+    return new SortedSet(records, context, header);
+  return headerType(header) === SET ? new PlainSet(records, context, header) : WRONG_TYPE;
 }

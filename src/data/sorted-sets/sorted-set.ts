@@ -18,7 +18,7 @@ import type { ShardContext } from "../shard-state.ts";
 import type { Cursor } from "../tree/cursor.ts";
 import { compareBytes } from "../tree/page.ts";
 import { Tree } from "../tree/tree.ts";
-import { inPieces, PIECE, type Work } from "../work.ts";
+import { charge, endsPiece, inPieces, PIECE, type Work } from "../work.ts";
 import type { Scored } from "./arguments.ts";
 import { beyondScore, decodeScore, encodeScore, SCORE_BYTES } from "./scores.ts";
 import type { Ranked, Span } from "./spans.ts";
@@ -64,6 +64,7 @@ export class SortedSet implements Ranked {
       const record = this.#draft.find(idOf(member));
       return record && decodeScore(record);
     }
+    charge(1);
     const { page } = this.#tree.at(0);
     for (let index = 0; index < page.size; index++) {
       const from = page.keyStart(index) + SCORE_BYTES;
@@ -112,7 +113,7 @@ export class SortedSet implements Ranked {
     if (count === 0) return;
     const at = this.#tree.at(reverse ? from + count - 1 : from);
     for (let seen = 1; use(entryAt(at)) !== false && seen < count; seen++) {
-      if (seen % PIECE === 0) yield;
+      if (endsPiece(seen)) yield;
       at.move(reverse ? -1 : 1);
     }
   }

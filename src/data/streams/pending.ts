@@ -5,7 +5,7 @@ import { optionName } from "../arguments.ts";
 import type { Args, CommandSpec } from "../contract.ts";
 import { SYNTAX_ERROR } from "../failures.ts";
 import { parseInteger } from "../numbers.ts";
-import { filtered, inPieces, mapped, PIECE, type Work } from "../work.ts";
+import { endsPiece, filtered, inPieces, mapped, type Work } from "../work.ts";
 import { streamRead, streamWrite } from "./define.ts";
 import { type Consumer, Group } from "./group.ts";
 import { boundArg, decodeId, type Id, ID_BYTES, idArg, idReply, parseId } from "./ids.ts";
@@ -164,7 +164,7 @@ function* autoClaim(streams: Streams, args: Args): Work {
     if (id === 0n || looks === most * LOOKS_PER_CLAIM || claimed.length + deleted.length === most)
       return [idReply(id), claimed, deleted];
     claims.consider(id);
-    if (++looks % PIECE === 0) yield;
+    if (endsPiece(++looks)) yield;
   }
 }
 

@@ -1,7 +1,7 @@
 /** Going through the trees of a stream. */
 import type { Cursor } from "../tree/cursor.ts";
 import type { Tree } from "../tree/tree.ts";
-import { PIECE, type Work } from "../work.ts";
+import { endsPiece, type Work } from "../work.ts";
 import { encodeId, type Id, LAST_ID } from "./ids.ts";
 
 export interface Walk {
@@ -23,7 +23,7 @@ export function* collect<T>(
   const at = tree.at(reverse ? to - 1 : from);
   const picked: T[] = [];
   for (let seen = 1; seen <= to - from && picked.length < count; seen++) {
-    if (seen % PIECE === 0) yield;
+    if (endsPiece(seen)) yield;
     const item = pick(at);
     if (item !== undefined) picked.push(item);
     at.move(reverse ? -1 : 1);

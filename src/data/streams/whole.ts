@@ -4,7 +4,7 @@ import { type Header, newCollectionHeader, STREAM } from "../header.ts";
 import { findKeyToReplace, storeKey } from "../keys.ts";
 import type { GroupValue, StreamValue } from "../rdb/value.ts";
 import type { ShardContext } from "../shard-state.ts";
-import { inPieces, PIECE, type Work } from "../work.ts";
+import { endsPiece, inPieces, type Work } from "../work.ts";
 import { Group } from "./group.ts";
 import { decodeId } from "./ids.ts";
 import { Stream, Streams } from "./stream.ts";
@@ -53,11 +53,11 @@ export function* replaceByStream(
       const consumer = group.see(name, seenAt);
       for (const { id, time, count } of pending) {
         group.deliver(id, consumer, time, count);
-        if (++steps % PIECE === 0) yield;
+        if (endsPiece(++steps)) yield;
       }
-      if (++steps % PIECE === 0) yield;
+      if (endsPiece(++steps)) yield;
     }
-    if (++steps % PIECE === 0) yield;
+    if (endsPiece(++steps)) yield;
   }
   yield* stream.draft.writeInPieces(records);
   const old = findKeyToReplace(records, context, key);

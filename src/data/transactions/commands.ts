@@ -167,7 +167,7 @@ export const transferCommands: readonly CommandSpec[] = [
   readCommand({
     id: 401,
     name: ".export",
-    cost: { work: "linear", written: "nothing", reply: "value" },
+    cost: { work: "linear", written: "nothing", reply: "values" },
     arity: 2,
     keys: firstKey,
     peerVersion: 4,

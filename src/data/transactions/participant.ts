@@ -49,6 +49,7 @@ function* add(
   const replies = yield* perform({ ...site, conditions }, calls, {
     keeps: false,
     stops: isAllOrNothing(part),
+    isPrepared: true,
   });
   if (replies instanceof Failure) return [VERDICT.answered, replies];
   const intent = encodeIntent({ conditions, writes: calls.filter(({ spec }) => spec.access === "write") });
@@ -64,6 +65,7 @@ export function* finish(site: Site, { id, commit }: StepOf<"finish">): Task<Verd
   if (commit) {
     // Watchers have passed the numbers of its commands: it needs a revision of its own.
     shard.version++;
+    site.context.meter.beginTried();
     const { conditions, writes } = decodeIntent(prepared.intent);
     yield* perform({ ...site, conditions }, writes, { keeps: true, stops: false });
   }

@@ -53,42 +53,47 @@ interface Manner {
   readonly keeps: boolean;
   /** The first refusal is the result. */
   readonly stops: boolean;
+  /** So is a refusal for its cost: when the transaction is done later, nothing is refused for that any more. */
+  readonly isPrepared?: true;
 }
 
 export function* perform(
   site: Site,
   calls: readonly VersionedCall[],
-  { keeps, stops }: Manner,
+  { keeps, stops, isPrepared }: Manner,
 ): Task<Reply[] | Failure> {
   const trial = keeps ? null : new TrialRecords(site.records);
   const records = trial ?? site.records;
+  const { meter } = site.context;
   const context = keeps
-    ? new OperationContext(site.context.shard, (at) => site.context.noteExpiry(at))
-    : new OperationContext(site.context.shard.scratch(), () => undefined);
+    ? new OperationContext(site.context.shard, (at) => site.context.noteExpiry(at), meter)
+    : new OperationContext(site.context.shard.scratch(), () => undefined, meter);
   const replies: Reply[] = [];
   // The commands of a script take further numbers, and those behind it need higher ones. No prepared transaction has a script.
   let isBehindScript = false;
   for (const { spec, args, version } of calls) {
-    if (replies.length > 0 && replies.length % PIECE === 0) yield PAUSE;
+    if (replies.length > 0 && (meter.endsPiece() || replies.length % PIECE === 0)) yield PAUSE;
     context.beginUnder(site.conditions, isBehindScript ? ++context.shard.version : version);
     if (spec.task !== undefined) {
       isBehindScript = true;
-      const outcome = yield* onTrial(spec.task(records, args, context), trial);
+      const script = meter.script(spec.cost, records, (metered) => spec.task!(metered, args, context));
+      const outcome = yield* onTrial(script, trial);
       const reply = outcome instanceof Failure ? outcome : outcome[0];
       if (stops && reply instanceof Failure) return reply;
       replies.push(outcome);
       continue;
     }
-    const wanted = spec.ranges?.(records, args, context) ?? [];
+    const wanted = meter.ranges(spec, records, args, context);
     if (wanted.length > 0) context.loaded = yield* load(wanted, trial);
     context.shard.history.command = spec.id;
-    let result = spec.run(records, args, context);
+    let result = meter.run(spec, records, args, context);
     while (isWork(result)) {
       const piece = result.next();
       if (piece.done === true) result = piece.value;
       else yield PAUSE;
     }
     if (stops && result instanceof Failure) return result;
+    if (isPrepared && meter.refusal !== null) return meter.refusal;
     replies.push(result);
   }
   return replies;
@@ -121,6 +126,7 @@ export function* performWhole(site: Site, transaction: Transaction): Task<Reply>
   ) {
     const tried = yield* perform(site, calls, { keeps: false, stops });
     if (tried instanceof Failure) return tried;
+    site.context.meter.beginTried();
   }
   return yield* perform(site, calls, { keeps: true, stops });
 }

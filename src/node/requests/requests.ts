@@ -44,6 +44,8 @@ import type { ErrandHost } from "../ranges/errand.ts";
 import { RangeRouting, type RoutingHost } from "../ranges/routing.ts";
 import { WholeKeyspace } from "../ranges/whole-keyspace.ts";
 import { Meter } from "../report/meter.ts";
+import { REPLY_TOO_LARGE, sizeOfReply } from "../../data/meter.ts";
+import { MAX_REPLY_BYTES } from "../../data/cost.ts";
 
 export interface RequestsHost {
   readonly clock: Clock;
@@ -193,9 +195,12 @@ export class Requests {
     }
     const replies: Reply[] = [];
     let open = parts.length;
+    let bytes = 0;
     parts.forEach((part, i) => {
       this.#submit(part.group, { kind: "command", ...part.call }, write, options, (reply) => {
-        replies[i] = reply;
+        // Each shard bounds only its own part.
+        bytes += sizeOfReply(reply);
+        replies[i] = !write && bytes > MAX_REPLY_BYTES ? REPLY_TOO_LARGE : reply;
         if (--open === 0) done(mergeReplies(call, parts, replies), null);
       });
     });

@@ -7,7 +7,8 @@ import type { GroupId } from "../../core/ids.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { commandNamed } from "../../data/commands.ts";
 import type { CommandCall } from "../../data/contract.ts";
-import type { Acts, Plan, Words } from "../../data/transactions/plans.ts";
+import { type Acts, answering, type Plan, type Words } from "../../data/transactions/plans.ts";
+import { withoutPause } from "../../data/meter.ts";
 
 export type GroupOf = (key: Uint8Array) => GroupId;
 
@@ -92,7 +93,11 @@ export class Rounds {
         return false;
       } else if (acts === null) {
         const answers = giveAll(plan.asks);
-        this.#collectors.push(() => void (pending.acts = plan.acts(answers())));
+        this.#collectors.push(() => {
+          const planned = withoutPause(() => plan.acts(answers()));
+          pending.acts = planned instanceof Failure ? answering(planned) : planned;
+          return undefined;
+        });
       } else {
         const replies = giveAll(
           acts.asWhole ? acts.commands.map((words) => partOf(call, words)) : acts.commands,

@@ -29,6 +29,11 @@ const PATIENCE_MS = 500;
  */
 const MOST_LOADING = 4;
 
+/** After so long, the reads that are still due wait for the next turn, so that many long ones do not add up. */
+const MAX_SERVING_MS = 20;
+/** Reads of constant cost between two looks at the clock. */
+const READS_PER_LOOK = 16;
+
 interface AskedReads {
   /** Nothing that is still to be applied changes what they read. */
   readonly clean: boolean;
@@ -55,6 +60,9 @@ interface WaitingReads {
 /** Any state will do for it, also one without transactions that have been acknowledged. */
 const takesAnyState = ({ consistency, maxStaleness, atLeast }: Request): boolean =>
   consistency !== "linearizable" && maxStaleness === null && indexOf(atLeast) === 0;
+
+const hasConstantCost = ({ operation }: Request): boolean =>
+  operation.kind === "command" && operation.spec.cost.work === "constant";
 
 export interface ReadsHost {
   readonly clock: Clock;
@@ -92,6 +100,8 @@ export class Reads {
   #loading = 0;
   /** Reads that have to load as well, and wait for one of those to be done. */
   #toLoad: WaitingReads[] = [];
+  /** Reads have had their share of this turn. */
+  #isYielding = false;
   #freshAt: Millis = -Infinity;
 
   constructor(
@@ -205,8 +215,9 @@ export class Reads {
 
   /** Serves all that can be, as often as that makes room for others. */
   serve(): void {
-    while (!this.#queue.isSuspended && this.#waiting.length > 0) {
-      this.#serveOnce();
+    let until: Millis | undefined;
+    while (!this.#queue.isSuspended && !this.#isYielding && this.#waiting.length > 0) {
+      this.#serveOnce((until ??= this.#host.clock.now() + MAX_SERVING_MS));
       // Some have their answer without loading anything, or need none any more.
       const free = this.#roomToLoad;
       if (free <= 0 || this.#toLoad.length === 0) break;
@@ -234,11 +245,12 @@ export class Reads {
    * for the log: its leader orders that, and then nobody sees the key any more, whoever leads and whatever his clock shows. A lease is checked against the clock **after** the reads have seen the
    * state: whatever pause came before, they then saw it while no other leader could exist.
    */
-  #serveOnce(): void {
+  #serveOnce(until: Millis): void {
     const due = this.#waiting.filter((waiting) => this.#isServed(waiting));
     if (due.length === 0) return;
     if (due.length === this.#waiting.length) this.#waiting.length = 0;
     else this.#waiting = this.#waiting.filter((waiting) => !this.#isServed(waiting));
+    let count = 0;
     for (const waiting of due) {
       const { reads, validUntil, asked, clean } = waiting;
       // Without a leader the log stands still: a read of whatever there is does not wait for it.
@@ -248,7 +260,12 @@ export class Reads {
       /** Of each that is served: its reply, or what lets a long one answer. */
       const outcomes: (Reply | (() => void))[] = [];
       const index = this.#queue.appliedIndex;
-      for (const request of reads) {
+      for (let at = 0; at < reads.length; at++) {
+        if (this.#isYielding) {
+          this.#waiting.push({ ...waiting, reads: reads.slice(at) });
+          break;
+        }
+        const request = reads[at]!;
         if (request.settled) continue;
         request.heldKey = null;
         if (this.#applier.prepared.size > 0 && !takesAnyState(request)) {
@@ -265,11 +282,14 @@ export class Reads {
         }
         const run = this.#applier.read(request.operation, now);
         const step = forOneTurn(this.#host.clock, this.#records, run);
+        const mayBeLong = ++count % READS_PER_LOOK === 0 || !hasConstantCost(request);
+        if (mayBeLong && this.#host.clock.now() > until) this.#yieldTurn();
         if (step.type === "early") {
           this.#waiting.push({ ...waiting, now, logTime: step.time, reads: [request] });
           continue;
         }
-        if (step.type === "load" && this.#roomToLoad <= 0) {
+        // One that has paused holds memory as one that loads does, so it begins again when there is room.
+        if (step.type !== "done" && this.#roomToLoad <= 0) {
           this.#toLoad.push({ ...waiting, now, reads: [request] });
           continue;
         }
@@ -297,6 +317,14 @@ export class Reads {
     }
   }
 
+  #yieldTurn(): void {
+    this.#isYielding = true;
+    this.#host.clock.defer(() => {
+      this.#isYielding = false;
+      if (this.#waiting.length > 0) this.#host.guard(() => this.#host.onProgress());
+    });
+  }
+
   /** What is unfinished may have been applied by others: for them its time has come. */
   #now(clean: boolean): Millis {
     const now = this.#host.clock.wall();
@@ -313,7 +341,8 @@ export class Reads {
     let permitted = false;
     let settle: (() => void) | null = null;
     const goOn = (step: RunStep | EarlyStep): void => {
-      if (step.type === "load" || step.type === "pause") {
+      // A read that has timed out is given up, so that it holds up its shard no longer.
+      if ((step.type === "load" || step.type === "pause") && !waiting.reads[0]!.settled) {
         this.#runs.prepareNext(step, (loaded) =>
           this.#host.guard(() => goOn(forOneTurn(this.#host.clock, this.#records, run, loaded))),
         );
@@ -323,7 +352,7 @@ export class Reads {
       this.#waiting.push(...this.#toLoad.splice(0, 1));
       settle = () => {
         if (step.type === "done") waiting.reads[0]!.succeed(step.replies[0]!, index);
-        else this.#waiting.push({ ...waiting, logTime: step.time });
+        else if (step.type === "early") this.#waiting.push({ ...waiting, logTime: step.time });
       };
       if (permitted) settle();
       if (this.#loading === 0) this.#host.onIdle();

@@ -42,6 +42,11 @@ const ENTRIES_IN_TURN = 32;
 /** Looks that may wait for the state to be at rest; beyond it a request is refused as overloaded. */
 const MAX_LOOKS = 100_000;
 
+/** Looks that load or have paused at the same time: each may hold much memory. */
+const MAX_LOOKING = 16;
+/** After so long, further looks wait for the next turn, so that many long ones do not add up. */
+const MAX_LOOKING_MS = 20;
+
 export class Turns {
   readonly #clock: Clock;
   readonly #records: ShardRecords;
@@ -54,6 +59,8 @@ export class Turns {
   #suspended = false;
   /** Looks that wait for records from the disk. */
   #looking = 0;
+  /** Looks have had their share of this turn. */
+  #isYielding = false;
   #pumping = false;
   #entriesInTurn = 0;
 
@@ -97,14 +104,35 @@ export class Turns {
           this.#parts.apply(entry);
           continue;
         }
-        const looks = this.#looks;
-        if (looks.length === 0) break;
-        this.#looks = [];
+        if (this.#looks.length === 0 || !this.#mayLook()) break;
         this.#entriesInTurn = 0;
-        for (const look of looks) look.run();
+        this.#runLooks();
       }
     });
     this.#pumping = false;
+  }
+
+  #mayLook(): boolean {
+    return !this.#isYielding && this.#looking < MAX_LOOKING;
+  }
+
+  #runLooks(): void {
+    const looks = this.#looks;
+    this.#looks = [];
+    const until = this.#clock.now() + MAX_LOOKING_MS;
+    let at = 0;
+    while (at < looks.length && this.#mayLook()) {
+      looks[at++]!.run();
+      if (this.#clock.now() <= until) continue;
+      this.#isYielding = true;
+      this.#clock.defer(() => {
+        this.#isYielding = false;
+        if (!this.#parts.runs()) return;
+        this.pump();
+        this.#parts.schedule();
+      });
+    }
+    if (at < looks.length) this.#looks = looks.slice(at).concat(this.#looks);
   }
 
   /** A long queue of entries must not hold up reads either. */

@@ -6,7 +6,7 @@ import type { Operation } from "../../data/batch.ts";
 import type { CommandCall } from "../../data/contract.ts";
 import { internalCall } from "../../data/internal-call.ts";
 import { SESSIONS_KEY } from "../../data/per-key/interpreter.ts";
-import { matcher, stepSize } from "../../data/scans.ts";
+import { matcher, parseStep } from "../../data/scans.ts";
 import type { Page } from "../../protocols/paxos/messages.ts";
 import { together } from "../../protocols/paxos/together.ts";
 
@@ -65,7 +65,7 @@ function scan(
   { args: [from, count, pattern, type] }: CommandCall,
   done: (reply: Reply) => void,
 ): void {
-  const limit = stepSize(count!);
+  const limit = parseStep(count!, pattern!);
   if (limit instanceof Failure) return done(limit);
   if (!["", "string"].includes(binaryString(type!).toLowerCase())) return done([null, []]);
   existing(shard, binaryString(from!), limit, (keys, next) =>

@@ -410,6 +410,16 @@ describe("clients that ask for more than they take", () => {
     expect(running.server.stats.bufferedBytes).toBe(0);
   });
 
+  test("one reply over that limit is an error, and the connection stays", async () => {
+    await running.close();
+    running = await startServer({ node, options: { maxOutputBytes: 8 << 20 } });
+    client = await running.connect();
+    await client.call("SET", "large", "x".repeat(1 << 20));
+    const refusal = await client.call("MGET", ...Array<string>(9).fill("large"));
+    expect(refusal).toMatch(/limits.maxOutputBytes. It was not done/);
+    expect(await client.call("STRLEN", "large")).toBe(1 << 20);
+  });
+
   test("when all buffers together are over the limit, the largest client goes", async () => {
     await running.close();
     running = await startServer({ node, options: { maxBufferedBytes: 1 << 20 } });

@@ -66,6 +66,7 @@ import { DirectWriter } from "../../transport/direct-writer.ts";
 import { ClientLimits } from "./client-limits.ts";
 import { optionsByConsistency } from "./session/call-options.ts";
 import { SeenPositions } from "../../node/requests/seen-positions.ts";
+import { failureReply } from "../../data/failures.ts";
 
 /** What a connection needs from its server beyond what commands may see. */
 export interface ConnectionHost extends ServerContext {
@@ -426,8 +427,10 @@ export class Connection implements MultiClient {
   }
 
   /** The reply of an operation; later ones of the same operation are ignored. */
-  answer(operation: Running, reply: Reply): void {
+  answer(operation: Running, given: Reply): void {
     if (operation.answered) return;
+    const bytes = replyBytes(given);
+    const reply = bytes > this.server.options.maxOutputBytes ? this.#tooLong(operation, bytes) : given;
     operation.answered = true;
     operation.reply = reply;
     this.#count(operation.command, operation.args, operation.startedAt, reply);
@@ -435,13 +438,21 @@ export class Connection implements MultiClient {
     operation.args = NO_ARGS;
     this.#countFailure(reply);
     this.#inputBytes -= operation.bytes;
-    operation.bytes = replyBytes(reply);
+    operation.bytes = reply === given ? bytes : replyBytes(reply);
     this.#replyBytes += operation.bytes;
     this.#order.finished(operation);
     this.#window.answered(operation.bytes);
     if (this.#closed) return;
     if (this.#replyBytes > this.server.options.maxOutputBytes) this.#overflow();
     else if (this.#slots[this.#head] === operation) this.#scheduleFlush();
+  }
+
+  /** In the place of a reply that alone would close the connection. What was done stays done. */
+  #tooLong(operation: Running, bytes: number): Failure {
+    return failureReply(
+      operation.calls().some(({ spec }) => spec.access === "write") ? "reply-forgotten" : "too-large",
+      `The reply has ${bytes} bytes, over the ${this.server.options.maxOutputBytes} of limits.maxOutputBytes.`,
+    );
   }
 
   /** Sends what is answered, from the front. */

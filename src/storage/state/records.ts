@@ -12,6 +12,7 @@ import type { ScanHost } from "./indexed-space.ts";
 import { idOf, type KeyRange, LookupKey, spaceRange } from "./keys.ts";
 import { loadRange } from "./range-load.ts";
 import { ABSENT, firstByteOf, UNKNOWN } from "./record-index.ts";
+import { bytesOf, loadInGroups, totalBytesOf } from "./group-load.ts";
 
 /** The same at every node: what is applied depends on it. */
 const WHOLE_BYTES = 64 * 1024 * 1024;
@@ -196,7 +197,9 @@ export class ShardRecords implements RecordWriter {
       if (entries === undefined || entries.length > request.limit) return undefined;
       loaded.push({ entries, more: false });
     }
-    return loaded;
+    // Where `load` would stop early, the result must not depend on the cache.
+    const totalBytes = totalBytesOf(requests);
+    return totalBytes !== undefined && bytesOf(loaded) > totalBytes ? undefined : loaded;
   }
 
   /**
@@ -208,6 +211,8 @@ export class ShardRecords implements RecordWriter {
     requests: readonly RangeRequest[],
     done: (error: DiskError | null, loaded?: readonly LoadedRange[]) => void,
   ): void {
+    const totalBytes = totalBytesOf(requests);
+    if (totalBytes !== undefined) return loadInGroups(this, requests, totalBytes, done);
     const state = this.#state;
     const host = this.#host;
     const limitBytes = ({ whole, bytes = Infinity }: RangeRequest): number =>

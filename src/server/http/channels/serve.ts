@@ -13,6 +13,7 @@ import { beginStream, EVENT_STREAM } from "../event-stream.ts";
 import { problem } from "../problems.ts";
 import { Listening, messageEvent } from "./listening.ts";
 import { pageOfSubscriptions, subscriptionsPage, subscriptionsQuery } from "./subscriptions.ts";
+import { refuseGlobs } from "../../../data/glob.ts";
 
 const MOST_STREAMS = 256;
 /** The largest message fits in base64. */
@@ -107,6 +108,8 @@ function serveListening(app: FastifyInstance, node: KvorumNode, authentication: 
     if (isPattern === (channel !== undefined))
       throw malformed("the query", "expected either channel or pattern");
     const name = decodeName(channel ?? pattern!, "the name", keyEncoding);
+    const tooLong = isPattern ? refuseGlobs([name]) : null;
+    if (tooLong !== null) throw problemOf(tooLong);
     const failure = await new Promise<Failure | null>((done) => node.channels.join(name, done));
     if (failure !== null) throw problemOf(failure);
     if (open.size >= MOST_STREAMS)

@@ -1,7 +1,7 @@
 /** COMMAND: what clients and redis-cli learn about our commands, derived from the commands themselves. */
 import { Failure, MapReply, SetReply, Status, type Reply } from "../../../core/reply.ts";
 import type { Args, CommandSpec, KeyFlags } from "../../../data/contract.ts";
-import { compileGlob } from "../../../data/glob.ts";
+import { compileGlob, refuseGlobs } from "../../../data/glob.ts";
 import { SYNTAX_ERROR, textOf } from "../failures.ts";
 import type { Command, CommandCatalog, CommandManual } from "../session.ts";
 import { bulk, bulks, container } from "../values.ts";
@@ -253,6 +253,8 @@ function list(commands: CommandCatalog, args: Args): Reply {
     case "aclcat":
       return named(({ access, manual }) => access === value || categoryOf(manual) === value);
     case "pattern": {
+      const refusal = refuseGlobs(args.slice(2));
+      if (refusal !== null) return refusal;
       const matches = compileGlob(value);
       return named(({ name }) => matches(name));
     }

@@ -1,7 +1,7 @@
 /** CONFIG: what clients ask for at connect, answered with what is true here. */
 import { Failure, MapReply, OK, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/contract.ts";
-import { compileGlob } from "../../../data/glob.ts";
+import { compileGlob, refuseGlobs } from "../../../data/glob.ts";
 import { SYNTAX_ERROR, textOf } from "../failures.ts";
 import type { RespStats } from "../options.ts";
 import type { Session } from "../session.ts";
@@ -20,6 +20,8 @@ export const CONFIG = container(
       arity: -3,
       help: ["GET <pattern> [<pattern> ...]", "Reads settings by name; *, ? and [] are wildcards."],
       run(session, args) {
+        const refusal = refuseGlobs(args);
+        if (refusal !== null) return refusal;
         const found = new Map<string, string>();
         for (const arg of args) {
           const pattern = textOf(arg).toLowerCase();

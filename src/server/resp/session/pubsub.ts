@@ -2,7 +2,7 @@
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/contract.ts";
-import { compileGlob } from "../../../data/glob.ts";
+import { compileGlob, refuseGlobs } from "../../../data/glob.ts";
 import type { NodeListeners } from "../../../node/api.ts";
 import { isShardChannel, shardChannel, shardChannelName } from "../../../data/shard-channels.ts";
 import { clusterView } from "../cluster/view.ts";
@@ -57,8 +57,11 @@ export const PUBSUB_COMMANDS: readonly SessionCommand[] = [
     name: "psubscribe",
     arity: -2,
     summary: "Joins channels by pattern",
-    run: (session, args, done) =>
-      listen(session, args, done, () => session.subscriber.subscribePatterns(args, done)),
+    run(session, args, done) {
+      const refusal = refuseGlobs(args);
+      if (refusal !== null) done(refusal);
+      else listen(session, args, done, () => session.subscriber.subscribePatterns(args, done));
+    },
   },
   {
     ...facts,
@@ -135,6 +138,8 @@ export const PUBSUB_LATER: readonly OrderedCommand[] = [
 ];
 
 function activeChannels(nodes: readonly NodeListeners[], [pattern]: Args, sharded = false): Reply {
+  const refusal = refuseGlobs(pattern === undefined ? [] : [pattern]);
+  if (refusal !== null) return refusal;
   const matches = pattern === undefined ? () => true : compileGlob(binaryString(pattern));
   return [...new Set(nodes.flatMap(({ channels }) => [...channels]))]
     .filter((channel) => isShardChannel(channel) === sharded)
