@@ -15,7 +15,7 @@ import { meshLayout } from "./meshes.ts";
 import { Clients } from "./clients.ts";
 import { BoundedChecker } from "./checkers/bounded.ts";
 import { checkLiveness } from "./checkers/liveness.ts";
-import { checkWatches } from "./checkers/watches.ts";
+import { checkWatches, checkWatchesAcrossLosses } from "./checkers/watches.ts";
 import type { AdminRequest, AdminResult, KeyspaceInfo } from "../node/api.ts";
 import { ACCEPTED, formatVerdict } from "./checkers/verdict.ts";
 import { drawSchedule, type Strike } from "./faults/schedule.ts";
@@ -31,6 +31,7 @@ import { CLOCK_DRIFT, type SimulatedHost } from "./simulated-host.ts";
 import { SimulatedRandom } from "./simulated-random.ts";
 import { memoryLimits } from "./memory-limits.ts";
 import type { TimelineEvent } from "./timeline.ts";
+import { ResidentWatchers } from "./resident-watchers.ts";
 import { Watchers } from "./watchers.ts";
 import { WORKLOADS, type WorkloadName } from "./workloads/workloads.ts";
 import type { Circumstances, Workload } from "./workloads/workload.ts";
@@ -208,6 +209,8 @@ export function simulate(options: SimulationOptions): SimulationResult {
     startsCalm: Object.keys(world).length === 0 && options.cluster === undefined && !options.mesh,
   });
   watchers.start();
+  const residents = new ResidentWatchers(cluster, prefixes === undefined ? [] : groupsOf(cluster));
+  residents.start();
   clients.start();
   nemesis.start();
   migrator?.start();
@@ -216,6 +219,8 @@ export function simulate(options: SimulationOptions): SimulationResult {
   scheduler.run(scheduler.now() + options.duration);
 
   oracle?.stopProbing();
+  residents.stop();
+  problems.push(...residents.problems);
   nemesis.heal();
   clients.heal();
   const healedAt = scheduler.now();
@@ -232,7 +237,9 @@ export function simulate(options: SimulationOptions): SimulationResult {
   if (!scheduler.runUntil(allReady, deadline)) problems.push(notReady(cluster));
   problems.push(...(reshaper?.settle(HEAL_LIMIT_MS) ?? []));
   problems.push(...(migrator?.settle(HEAL_LIMIT_MS) ?? []));
-  problems.push(...failedReplicas(cluster), ...cluster.violations());
+  // Where writes are lost, logs differ in entries that were committed.
+  const losesWrites = workload.toleratesLoss === true && (options.ack === "primary" || own.answer === "first");
+  problems.push(...failedReplicas(cluster), ...(losesWrites ? [] : cluster.violations()));
   if (workload.settle !== undefined) scheduler.run(scheduler.now() + workload.settle);
 
   const recoveredAt = scheduler.now();
@@ -260,7 +267,11 @@ export function simulate(options: SimulationOptions): SimulationResult {
     ({ verdict }) => verdict,
   );
   const watched =
-    prefixes === undefined ? ACCEPTED : checkWatches(watchers.streams, operations, groupOfKeyIn(cluster));
+    prefixes === undefined
+      ? ACCEPTED
+      : losesWrites
+        ? checkWatchesAcrossLosses(watchers.streams)
+        : checkWatches(watchers.streams, operations, groupOfKeyIn(cluster));
   for (const verdict of [...judged, ...(oracle?.verdicts() ?? []), lively, memory.verdict(), watched])
     if (verdict.ok !== true) problems.push(formatVerdict(verdict));
   return {

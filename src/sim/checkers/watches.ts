@@ -53,6 +53,32 @@ export function checkWatches(
   return problem === null ? ACCEPTED : refused(`watchers: ${problem}`);
 }
 
+/**
+ * Where acknowledged writes may be lost: a revision still names one change, and a watcher that was told of a lost
+ * change hears `compacted` afterwards. So what it was told since its last gap is what all others were told.
+ */
+export function checkWatchesAcrossLosses(streams: readonly Stream[]): Verdict {
+  for (const same of groupsOf(streams).values()) {
+    const told = new Map<number, ToldChange>();
+    const kept = new Map(same.flatMap(sinceLastGap).map((change) => [change.revision, change]));
+    const problems = [
+      ...same.map((stream) => disorder(stream) ?? disagreement(stream, told)),
+      ...same.map((stream) => missing(stream, kept) ?? lag(stream, same)),
+    ];
+    const problem = problems.find((each) => each !== null);
+    if (problem !== undefined) return refused(`watchers: ${problem}`);
+  }
+  return ACCEPTED;
+}
+
+const groupsOf = (streams: readonly Stream[]): ReadonlyMap<GroupId, readonly Stream[]> =>
+  new Map(streams.map(({ group }) => [group, streams.filter((other) => other.group === group)]));
+
+function sinceLastGap({ told, gaps }: Stream): readonly ToldChange[] {
+  const after = Math.max(0, ...gaps.map((gap) => gap.after));
+  return told.filter(({ revision }) => revision > after);
+}
+
 const text = ({ revision, kind, key, value }: ToldChange): string =>
   `${revision} ${kind} ${key} ${String(value)}`;
 

@@ -94,6 +94,8 @@ export interface Workload {
   verdicts?(operations: readonly Operation[], circumstances: Circumstances): readonly Verdict[];
   /** Watchers wander through a simulated cluster meanwhile, one for each of these prefixes. */
   readonly watched?: readonly string[];
+  /** Its checkers also hold in keyspaces that may lose acknowledged writes. */
+  readonly toleratesLoss?: boolean;
   /** In the end, all replicas of a simulated shard must hold the same records. */
   readonly comparesReplicas?: boolean;
   /** The size of the largest values. Default: small ones. */

@@ -13,6 +13,7 @@ import { lists } from "./lists.ts";
 import { locks } from "./locks.ts";
 import { moves } from "./moves.ts";
 import { pops } from "./pops.ts";
+import { positions } from "./positions.ts";
 import { queues } from "./queues.ts";
 import { registers } from "./registers.ts";
 import { retries } from "./retries.ts";
@@ -142,6 +143,10 @@ export const WORKLOADS = {
     make: mergingSessions,
   },
   vanishing: { meaning: "registers that are deleted, forgotten, and used again", make: vanishing },
+  positions: {
+    meaning: "versions and watch positions name one state for good, also where acknowledged writes are lost",
+    make: positions,
+  },
   idle: {
     meaning: "a few operations a minute: what goes wrong when nothing happens",
     make: (prefix) => registers(prefix, { keys: 2, pause: 4000 }),

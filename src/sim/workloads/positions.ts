@@ -1,0 +1,53 @@
+/**
+ * Registers with the versions that compare-and-set would use, and watchers. It asks nothing about lost writes, so it
+ * also runs with `--ack primary` and `--answer first`, where a new primary must not give out the same numbers again.
+ */
+import type { Reply } from "../../core/reply.ts";
+import { checkVersions } from "../checkers/versions.ts";
+import type { HistoryKey } from "../history/event.ts";
+import {
+  commandCall,
+  type MakeWorkload,
+  numberedKeys,
+  pick,
+  type PlannedOperation,
+  textOf,
+} from "./workload.ts";
+
+const version = (replies: readonly Reply[]): number => replies[1] as number;
+
+const read = (key: HistoryKey): PlannedOperation => ({
+  f: "read",
+  key,
+  value: null,
+  calls: [commandCall("get", String(key)), commandCall(".version", String(key))],
+  output: (replies) => textOf(replies?.[0]),
+  version,
+});
+
+const write = (key: string, value: string): PlannedOperation => ({
+  f: "write",
+  key,
+  value,
+  calls: [commandCall("set", key, value), commandCall(".version", key)],
+  output: () => null,
+  version,
+});
+
+export const positions: MakeWorkload = (prefix) => {
+  const keys = numberedKeys(prefix, 2);
+  return {
+    name: "positions",
+    model: null,
+    keys,
+    pause: 25,
+    watched: ["", ""],
+    toleratesLoss: true,
+    plan(dice, unique) {
+      const key = pick(dice, keys);
+      return dice.next() < 0.2 ? read(key) : write(key, `v${unique}`);
+    },
+    lastRead: read,
+    verdicts: (operations) => [checkVersions(operations)],
+  };
+};
