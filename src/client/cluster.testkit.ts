@@ -148,6 +148,8 @@ export class FakeCluster {
   readonly scheduler = new Scheduler();
   readonly random: SimulatedRandom;
   faults: Faults = NO_FAULTS;
+  /** With another one, it is another cluster for clients. */
+  tag = 1;
   /** Requests as they reached a node, in order. */
   readonly seen: { readonly node: NodeId; readonly request: ClientRequest }[] = [];
   /** What no client may ever do. */
@@ -230,7 +232,7 @@ export class FakeCluster {
         leader: this.#shards.get(group)!.leader,
       })),
     }));
-    return { nodes: NODES, keyspaces };
+    return { nodes: NODES, keyspaces, cluster: this.tag };
   }
 
   connect(): ClientTransport {

@@ -2,12 +2,13 @@ import type { WireTopology } from "../wire/messages.ts";
 import type { Topology } from "./transport.ts";
 
 /** What a node has told, as the machine wants it. */
-export function topologyFrom({ self, nodes, keyspaces, clusterVersion }: WireTopology): Topology {
+export function topologyFrom({ self, nodes, keyspaces, clusterVersion, cluster }: WireTopology): Topology {
   return {
     nodes: nodes.map(({ id }) => id),
     keyspaces,
     clusterVersion,
     sites: new Map(nodes.map((node) => [node.id, node])),
+    ...(cluster !== undefined && { cluster }),
     ...(self !== null && { toldBy: self }),
   };
 }

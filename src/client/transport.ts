@@ -70,6 +70,8 @@ export interface Topology {
   readonly keyspaces: readonly KeyspaceInfo[];
   readonly sites?: ReadonlyMap<NodeId, Site>;
   readonly toldBy?: NodeId;
+  /** Tells clusters apart; older nodes do not say. */
+  readonly cluster?: number;
   /** As in `WireTopology`. */
   readonly clusterVersion?: number | undefined;
 }

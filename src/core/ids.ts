@@ -50,3 +50,6 @@ const NODES_IN_REPLICA_IDS = 2 ** 22;
 const LIVES = 2 ** 31;
 
 export const SYSTEM_GROUP: GroupId = groupId(0);
+
+/** Enough of a cluster's id to tell its watch positions from those of another one, with the same group numbers. */
+export const clusterTag = (cluster: string): number => Number.parseInt(cluster.slice(0, 8), 16) || 0;

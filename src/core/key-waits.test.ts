@@ -109,7 +109,7 @@ test.each(["ends", "falls silent"])("a watch that %s is replaced", (fate) => {
   shelf.take("a");
   shelf.take("b");
   shelf.pass(100);
-  if (fate === "ends") for (const listener of shelf.watches.keys()) listener.onEnd();
+  if (fate === "ends") for (const listener of shelf.watches.keys()) listener.onEnd("closing", "");
   shelf.watches.clear();
   shelf.put(1);
   shelf.pass(fate === "ends" ? 200 : LONGEST_SILENCE_MS);

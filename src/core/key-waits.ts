@@ -9,6 +9,8 @@
  * for several keys stands in a line at each.
  */
 import { binaryBytes, binaryString } from "./bytes.ts";
+import { isCutOff } from "./cut-off.ts";
+import type { ErrorCode } from "./errors.ts";
 import type { GroupId } from "./ids.ts";
 import type { Millis } from "./machine.ts";
 import type { Clock, TimerHandle } from "./world.ts";
@@ -36,6 +38,8 @@ export interface Wait {
   attempt(tried: (notYet: NotYet | null) => void): void;
   /** Once, and never during an attempt: one that succeeds after the deadline or a cancellation is still `done`. */
   ended(end: WaitEnd): void;
+  /** Nothing is heard of a key's shard any more, and why. The wait goes on unless it is cancelled. */
+  onCutOff?(detail: string): void;
 }
 
 type Changes = readonly ({ readonly kind: "flush" } | { readonly key: Uint8Array })[];
@@ -43,7 +47,7 @@ type Changes = readonly ({ readonly kind: "flush" } | { readonly key: Uint8Array
 interface ShardListener {
   onStart(): void;
   onEvents(events: readonly { readonly changes: Changes }[]): void;
-  onEnd(): void;
+  onEnd(error: ErrorCode, detail: string): void;
 }
 
 export interface KeyWaitsHost {
@@ -55,7 +59,7 @@ export interface KeyWaitsHost {
   watch(group: GroupId, prefix: Uint8Array, listener: ShardListener): { close(): void };
 }
 
-/** A replica that is cut off reports no changes and no error: a watch that is silent for so long is opened anew. */
+/** Nodes of older versions do not say that they are cut off: a watch that is silent for so long is opened anew. */
 export const LONGEST_SILENCE_MS = 10_000;
 /** After a failure that passes. */
 export const SOON: NotYet & { readonly retryAfter: Millis } = { retryAfter: 100, refreshAfter: 100 };
@@ -300,9 +304,12 @@ export class KeyWaits {
         }
         return this.#wake(changed);
       },
-      onEnd: () => {
+      onEnd: (error, detail) => {
         watch.since = 0;
         this.#review(watch, SOON.retryAfter);
+        if (!isCutOff(error, detail)) return;
+        const lines = [...watch.keys].flatMap((waited) => [...waited.lines.values()]);
+        for (const { wait } of new Set(lines.flatMap(({ waiters }) => waiters))) wait.onCutOff?.(detail);
       },
     });
     this.#review(watch, LONGEST_SILENCE_MS);
@@ -313,9 +320,9 @@ export class KeyWaits {
     const groups = this.#host.reachOf?.(group);
     if (groups === undefined) return this.#host.watch(group, prefix, listener);
     const close = (): void => handles.forEach((handle) => handle.close());
-    const onEnd = (): void => {
+    const onEnd = (error: ErrorCode, detail: string): void => {
       close();
-      listener.onEnd();
+      listener.onEnd(error, detail);
     };
     const handles = groups.map((each) => this.#host.watch(each, prefix, { ...listener, onEnd }));
     return { close };

@@ -79,6 +79,8 @@ export interface GroupMembers {
   readonly view?: View;
   /** Only where each key is agreed on by itself. */
   readonly acceptors?: Acceptors;
+  /** Only in a shard that has begun a new history: its command numbers go on above this. */
+  readonly floor?: number;
   readonly ack?: Ack;
 }
 

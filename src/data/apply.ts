@@ -99,6 +99,15 @@ export class ShardMachine {
     return this.#state.logTime;
   }
 
+  get commandNumber(): number {
+    return this.#state.version;
+  }
+
+  /** Where the shard's present history began. */
+  get floor(): number {
+    return this.#state.floor;
+  }
+
   /** Keys of the shard, including those that are due but not yet freed. */
   get keys(): number {
     return this.#state.keys;

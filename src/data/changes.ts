@@ -16,7 +16,7 @@ export const CHANGES_PAGE_BYTES = 64 * 1024;
 
 const KINDS = ["set", "delete", "expire", "flush"] as const;
 
-/** `.changes revision prefix`; a revision of -1 asks only for the present one. */
+/** `.changes revision prefix`. For -1, and for a revision that is not reached here, it answers the present one. */
 export const changesCommand: CommandSpec = readCommand({
   id: 30,
   name: ".changes",
@@ -30,7 +30,9 @@ export const changesCommand: CommandSpec = readCommand({
     if (after === undefined) return NOT_AN_INTEGER;
     if (after < 0) return [history.start, history.revision, []];
     // Before the start there may have been events: the asker sees by the start that it missed them.
-    if (after < history.start) return [history.start, after, []];
+    const start = history.startFor(Number(after));
+    if (after < start) return [start, after, []];
+    if (after > history.revision) return [start, history.revision, []];
     const { events, upTo } = history.after(Number(after), binaryString(args[1]!), CHANGES_PAGE_BYTES);
     const crossings = history
       .crossings(Number(after), upTo)

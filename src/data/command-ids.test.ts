@@ -79,6 +79,9 @@ const GIVEN: Readonly<Record<number, string>> = {
 
   // Backups
   720: ".position .restore .restore-tidy .header",
+
+  // Histories
+  770: ".new-history",
 };
 
 test("every command keeps the number that it was given", () => {

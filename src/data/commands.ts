@@ -40,6 +40,7 @@ import { stringCommands } from "./strings.ts";
 import { preparedCommand } from "./transactions/in-doubt.ts";
 import { partCommand, transferCommands, versionedCommand } from "./transactions/commands.ts";
 import { turnCommands } from "./transactions/turns.ts";
+import { newHistoryCommand } from "./new-history.ts";
 import { stepCommands } from "./ranges/steps.ts";
 import { sliceCommands } from "./ranges/transfer.ts";
 import { spanCommands } from "./ranges/scans.ts";
@@ -89,6 +90,7 @@ const all: readonly CommandSpec[] = [
   ...stepCommands,
   ...sliceCommands,
   ...spanCommands,
+  newHistoryCommand,
 ];
 
 const byName: ReadonlyMap<string, CommandSpec> = new Map(all.map((spec) => [spec.name, spec]));

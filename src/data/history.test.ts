@@ -93,7 +93,7 @@ test("an operation of a session that comes again is answered from memory, and no
   const byKey = { kind: "idempotency", key: new TextEncoder().encode("k"), lifetime: 1000 } as const;
   shard.deliver(byKey, call("incr", "n"));
   shard.deliver(byKey, call("incr", "n"));
-  expect(lines(shard)).toEqual([`${token + 1} set n=1`, `${token + 2} set n=2`]);
+  expect(lines(shard)).toEqual(["2 set n=1", "3 set n=2"]);
 });
 
 test("an expired key is an event once it is freed, by whatever comes first", () => {

@@ -62,6 +62,7 @@ export const MOST_VALUE_BYTES = 64 * 1024;
 const LARGEST_SHARE = 1 / 4;
 
 const MOST_CROSSINGS = 1024;
+const MAX_GAPS = 64;
 
 /** Events stand in blocks of at most so many bytes; those of a small history are smaller. */
 const LARGEST_BLOCK = 64 * 1024;
@@ -115,6 +116,8 @@ export class History {
   /** The changes of a script that may yet be undone. */
   #heldBack: [key: string, state: Header | "delete" | "expire", cause: number][] | null = null;
   readonly #crossings: Crossing[] = [];
+  /** The revisions between `after` and `before` were skipped here: whoever holds one has it from another history. */
+  readonly #gaps: { readonly after: number; readonly before: number }[] = [];
   #start = 0;
   #revision = 0;
 
@@ -126,6 +129,12 @@ export class History {
   get start(): number {
     this.#trim();
     return this.#start;
+  }
+
+  /** From where a watcher at this revision can go on. If that is later, it has to read the state anew. */
+  startFor(revision: number): number {
+    const gap = this.#gaps.find(({ after, before }) => after < revision && revision < before);
+    return Math.max(this.start, gap?.before ?? 0);
   }
 
   /** The last operation that is done. */
@@ -178,6 +187,12 @@ export class History {
   noteCrossing(crossing: Crossing): void {
     if (this.#crossings.push(crossing) > MOST_CROSSINGS)
       this.#start = Math.max(this.#start, this.#crossings.shift()!.revision);
+  }
+
+  /** The operation under way leaps over the revisions between these two. */
+  noteGap(after: number, before: number): void {
+    if (this.#gaps.push({ after, before }) > MAX_GAPS)
+      this.#start = Math.max(this.#start, this.#gaps.shift()!.before);
   }
 
   crossings(after: number, upTo: number): readonly Crossing[] {

@@ -139,16 +139,16 @@ describe("a session", () => {
 
   test("many of them make room for one another, oldest first", () => {
     const shard = new Shard();
-    const first = open(shard);
-    for (let i = 1; i < 10_000; i++) open(shard);
+    const [first, second, third] = [open(shard), open(shard), open(shard)];
+    for (let i = 3; i < 10_000; i++) open(shard);
     one(shard, inSession(first, 1), "incr", "hits");
     shard.time += 120_000;
     // Used, so that the second one is now the oldest.
     one(shard, inSession(first, 2), "incr", "hits");
     open(shard);
     expect(one(shard, inSession(first, 3), "incr", "hits")).toBe(3);
-    expect(one(shard, inSession(first + 1, 1), "incr", "hits")).toBe("session-expired");
-    expect(one(shard, inSession(first + 2, 1), "incr", "hits")).toBe(4);
+    expect(one(shard, inSession(second, 1), "incr", "hits")).toBe("session-expired");
+    expect(one(shard, inSession(third, 1), "incr", "hits")).toBe(4);
     checkRecords(shard);
   });
 });

@@ -105,17 +105,29 @@ export function rangesOfOpening({ sessions }: ShardState): readonly RangeRequest
   return sessions < MOST_SESSIONS ? [] : [{ space: SESSIONS_BY_EXPIRY, from: "", limit: 1 }];
 }
 
-/** Answers the session's token: the number of the command that opened it, which no other session of the shard ever has. */
+/**
+ * The number of the command would be unique in this history only: a client that outlives its cluster would write into
+ * somebody else's session, and get that one's replies. So only the upper 21 bits count, and 31 more are drawn.
+ */
+function newToken(records: RecordWriter, context: ShardContext): number {
+  if (context.clusterVersion < 5) return context.version;
+  let token = (context.version % 2 ** 21) * 2 ** 31 + Math.floor(context.random() * 2 ** 31) + 1;
+  while (readSession(records, token) !== undefined) token++;
+  return token;
+}
+
+/** Answers the session's token. */
 export function openSession(records: RecordWriter, context: ShardContext): number {
-  const { shard, version, time } = context;
+  const { shard, time } = context;
+  const token = newToken(records, context);
   const oldest = context.loaded[0]?.entries[0];
   if (oldest !== undefined) endSession(records, shard, oldest.id);
   const expires = time + SESSION_LIFETIME_MS;
-  writeSession(records, version, { expires, acknowledged: 1 });
-  records.put(SESSIONS_BY_EXPIRY, expiryId(expires, u64(version)), NOTHING);
+  writeSession(records, token, { expires, acknowledged: 1 });
+  records.put(SESSIONS_BY_EXPIRY, expiryId(expires, u64(token)), NOTHING);
   shard.sessions++;
   context.noteExpiry(expires);
-  return version;
+  return token;
 }
 
 /** Whether there was one. */

@@ -16,7 +16,7 @@ import type { Meter } from "./meter.ts";
 
 /** Format 1 had no removals, format 2 no sessions and idempotency keys. Format 3 has no transactions, and is written while there are none: older nodes read it. Format 5 is for shards whose keys move. */
 const RANGES_FORMAT = 5;
-/** For shards with sessions of nodes. */
+/** For shards with sessions of nodes, or with a floor. */
 const META_FORMAT = 6;
 
 const REMOVAL_CLASSES = 64;
@@ -34,6 +34,8 @@ export class ShardState {
   logTime = 0;
   /** Number of the last command. */
   version = 0;
+  /** Names the shard's present history, whose command numbers are above it (new-history.ts); 0 for the first. */
+  floor = 0;
   /** Headers in the key space, due ones included. */
   keys = 0;
   /** How many of the headers belong to collections. */
@@ -68,6 +70,7 @@ export class ShardState {
     const copy = (this.#scratch ??= new ShardState({ bytes: 0, changes: 0 }, this.timeline));
     copy.logTime = this.logTime;
     copy.version = this.version;
+    copy.floor = this.floor;
     copy.keys = this.keys;
     copy.collections = this.collections;
     copy.sessions = this.sessions;
@@ -75,6 +78,12 @@ export class ShardState {
     copy.#removals.set(this.#removals);
     if (copy.epoch !== this.epoch) copy.epoch = this.epoch;
     return copy;
+  }
+
+  /** The command under way takes this number instead of its own. Those in between belong to other histories. */
+  leapTo(version: number): void {
+    this.history.noteGap(this.version - 1, version);
+    this.version = version;
   }
 
   get epoch(): number {
@@ -144,7 +153,7 @@ export function encodeShardState(state: ShardState): Uint8Array {
   const writer = new ByteWriter(48);
   const { transactions, ownership, nodeSessions } = state;
   const olderFormat = ownership !== null ? RANGES_FORMAT : transactions.isBlank ? 3 : 4;
-  const format = nodeSessions.size > 0 ? META_FORMAT : olderFormat;
+  const format = nodeSessions.size > 0 || state.floor > 0 ? META_FORMAT : olderFormat;
   writer.u8(format);
   writer.varint(state.logTime);
   writer.varint(state.version);
@@ -168,6 +177,7 @@ export function encodeShardState(state: ShardState): Uint8Array {
   writer.varint(state.idempotencyKeys);
   if (format >= 4) transactions.encodeMeta(writer);
   if (format >= 6) {
+    writer.varint(state.floor);
     nodeSessions.encode(writer);
     writer.u8(ownership === null ? 0 : 1);
   }
@@ -204,6 +214,7 @@ export function decodeShardState(
     state.idempotencyKeys = reader.varint();
   }
   if (format >= 4) state.transactions.decodeMeta(reader, records);
+  if (format >= 6) state.floor = reader.varint();
   if (format >= 6) state.nodeSessions.decode(reader);
   if (format >= 6 ? reader.u8() === 1 : format === RANGES_FORMAT) state.ownership = Ownership.decode(reader);
   reader.end();

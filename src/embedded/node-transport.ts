@@ -1,5 +1,5 @@
 /** The client's way to a node in the same process: no socket. What the node does not hold itself, it forwards. */
-import type { GroupId, NodeId } from "../core/ids.ts";
+import { clusterTag, type GroupId, type NodeId } from "../core/ids.ts";
 import type { Clock } from "../core/world.ts";
 import { toForwarded } from "../client/operations.ts";
 import type {
@@ -39,10 +39,16 @@ export class NodeTransport implements ClientTransport {
 
   #tell(): void {
     this.#asked = false;
-    const { id } = this.#node.status();
+    const { id, cluster } = this.#node.status();
     if (this.#closed || id === null) return;
     const { clusterVersion } = this.#node;
-    this.#listener!.onTopology({ nodes: [id], keyspaces: this.#node.keyspaces(), clusterVersion });
+    const keyspaces = this.#node.keyspaces();
+    this.#listener!.onTopology({
+      nodes: [id],
+      keyspaces,
+      clusterVersion,
+      cluster: clusterTag(cluster ?? ""),
+    });
   }
 
   /** Whatever node is named: it is asked here, and forwarded from here. */

@@ -105,6 +105,11 @@ export class EtcdEngine implements ExternalEngine {
     return feed.history;
   }
 
+  cutOff(): string | null {
+    const { outage } = this.#store.gateway;
+    return outage === null ? null : `it cannot reach etcd (${outage})`;
+  }
+
   status(): ExternalStatus {
     const { clusterId, outage, writeProblem } = this.#store.gateway;
     return {

@@ -465,6 +465,8 @@ export interface Channels {
   unsubscribePattern(pattern: Uint8Array, listener: ChannelListener): void;
   /** Has those at this node hear a message, and nobody else. */
   tellHere(channel: Uint8Array, message: Uint8Array): void;
+  /** Tells those at this node who may listen to channels with this prefix that messages of this kind are missing. */
+  interruptHere(prefix: string, kind: string): void;
   /** Who listens at this node, then at the others: those that answer within a quarter of a second. To be read in the turn of `done`. */
   listeners(done: (listeners: readonly NodeListeners[]) => void): void;
   describe(): ChannelsInfo;
@@ -497,7 +499,8 @@ export interface KvorumNode {
   groupOfKey(key: Uint8Array): GroupId | null;
   /**
    * Tells the committed changes of one shard as the replica here applies them, or, without one here, another node's. Goes on
-   * through failovers. `from` may come from any node.
+   * through failovers, and ends with `no-leader` within seconds where this node is cut off from the shard.
+   * `from` may come from any node; one of another history ends it as `compacted`.
    */
   watch(group: GroupId, options: WatchOptions, listener: WatchListener): WatchHandle;
   /** Tells watchers now what they would hear at the end of the turn. Not to be called from a callback of the node. */

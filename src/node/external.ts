@@ -17,6 +17,8 @@ export interface ExternalEngine {
   take(request: Request): void;
   /** Kept current for as long as somebody asks for it; null until it has begun. */
   history(group: GroupId): History | null;
+  /** Why histories stand still, or null. */
+  cutOff(): string | null;
   status(): ExternalStatus;
   close(): void;
 }
@@ -26,6 +28,7 @@ export const NO_ETCD = "This node knows no etcd: start all nodes with etcd.endpo
 export const NO_ENGINE: ExternalEngine = {
   take: (request) => request.giveUp("contradiction", NO_ETCD),
   history: () => null,
+  cutOff: () => null,
   status: () => ({ store: null, problem: "etcd.endpoints is not set" }),
   close: () => undefined,
 };

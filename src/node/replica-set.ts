@@ -338,7 +338,7 @@ const isFounder = (group: CatalogGroup, self: NodeId): boolean =>
 /** Who may stand in: every other node, each shard beginning elsewhere so that they share the work. */
 function membersOf(
   { nodes }: Catalog,
-  { id, replicas, view, acceptors }: CatalogGroup,
+  { id, replicas, view, acceptors, numbers }: CatalogGroup,
   { ack }: CatalogKeyspace,
 ): GroupMembers {
   const others = nodes.map((node) => node.id).filter((node) => !replicas.includes(node));
@@ -348,6 +348,7 @@ function membersOf(
     holders: replicas,
     fallbacks,
     ...(view === undefined ? {} : { view }),
+    ...(numbers === undefined ? {} : { floor: numbers.floor }),
     ...(acceptors === undefined ? {} : { acceptors }),
     ...(ack === undefined ? {} : { ack }),
   };

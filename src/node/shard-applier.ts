@@ -92,6 +92,14 @@ export class ShardApplier implements Applier {
     return this.#machine.logTime;
   }
 
+  get commandNumber(): number {
+    return this.#machine.commandNumber;
+  }
+
+  get floor(): number {
+    return this.#machine.floor;
+  }
+
   get history(): History {
     return this.#machine.history;
   }

@@ -32,6 +32,8 @@ export interface ReplicaHost {
   /** How late this node and those around it run: answers take so much longer. */
   lateness(): Millis;
   isUp(node: NodeId): boolean;
+  /** This node is in touch with the leader of the system group, and so hears of new views. */
+  followsCatalog(): boolean;
   /** Of the protocol between nodes that it speaks. */
   versionOf(node: NodeId): number;
   /** What the others get before each message of the group. */

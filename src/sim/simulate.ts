@@ -238,7 +238,8 @@ export function simulate(options: SimulationOptions): SimulationResult {
   problems.push(...(reshaper?.settle(HEAL_LIMIT_MS) ?? []));
   problems.push(...(migrator?.settle(HEAL_LIMIT_MS) ?? []));
   // Where writes are lost, logs differ in entries that were committed.
-  const losesWrites = workload.toleratesLoss === true && (options.ack === "primary" || own.answer === "first");
+  const losesWrites =
+    workload.toleratesLoss === true && (options.ack === "primary" || own.answer === "first");
   problems.push(...failedReplicas(cluster), ...(losesWrites ? [] : cluster.violations()));
   if (workload.settle !== undefined) scheduler.run(scheduler.now() + workload.settle);
 

@@ -35,6 +35,8 @@ export interface WireTopology {
   readonly self: NodeId | null;
   readonly nodes: readonly TopologyNode[];
   readonly keyspaces: readonly KeyspaceInfo[];
+  /** Tells clusters apart (`clusterTag`); older nodes do not say. */
+  readonly cluster?: number;
   /** All nodes understand a `traceparent` in a request. */
   readonly takesTraces?: boolean;
   /** The version that all nodes have committed to; absent before 5. A node hangs up on a command that it does not know. */

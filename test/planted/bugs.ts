@@ -18,6 +18,7 @@ import { MERGING_BUGS } from "./bugs/merging.ts";
 import { MIGRATION_BUGS } from "./bugs/migration.ts";
 import { NODE_BUGS } from "./bugs/node.ts";
 import { PAXOS_BUGS } from "./bugs/paxos.ts";
+import { POSITION_BUGS } from "./bugs/positions.ts";
 import { PRIMARY_BUGS } from "./bugs/primary.ts";
 import { QUEUE_BUGS } from "./bugs/queues.ts";
 import { RANGE_BUGS } from "./bugs/ranges.ts";
@@ -35,6 +36,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...ACTIVE_BUGS,
   ...STORAGE_BUGS,
   ...VIEW_BUGS,
+  ...POSITION_BUGS,
   ...NODE_BUGS,
   ...DATA_BUGS,
   ...TRANSACTION_BUGS,

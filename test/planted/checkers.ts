@@ -21,6 +21,7 @@ const CHECKERS: readonly (readonly [RegExp, string])[] = [
   [/and is there again|was added to .* and is lost|and nobody has added it/, "elements"],
   [/^membership:/, "what nodes hold of each other"],
   [/^violated: watchers:/, "what watchers were told"],
+  [/^violated: version \d+ of/, "one state for each version"],
   [/^violated: owners:/, "one owner for each key"],
   [/is not linearizable/, "linearizability"],
   [/has two leaders in term/, "election safety"],

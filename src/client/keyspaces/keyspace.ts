@@ -222,7 +222,7 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
       this.#operations.names,
       shards,
       decode,
-      options,
+      { ...options, timeout: options.timeout ?? this.#caller.defaultTimeout },
       info?.layout && present,
     );
   }

@@ -1,6 +1,7 @@
 /** Keys that live as long as the client that set them: presence, service discovery. */
 import { binaryString } from "../../core/bytes.ts";
-import type { KvorumError } from "../../core/errors.ts";
+import { isCutOff } from "../../core/cut-off.ts";
+import { KvorumError } from "../../core/errors.ts";
 import { SOON } from "../../core/key-waits.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { LockFields } from "../../data/locks/replies.ts";
@@ -81,7 +82,7 @@ export class EphemeralKeyspace<In, Out = In> {
 
   /**
    * A `set` for each key that is there, then what changes: applied to a map, they keep it current. It goes on through failures that
-   * pass. A slow reader skips to a key's latest value.
+   * pass, and ends with `no-leader` where a watch does. A slow reader skips to a key's latest value.
    */
   async *watch(
     options: Observing & { readonly prefix?: string } = {},
@@ -113,6 +114,7 @@ export class EphemeralKeyspace<In, Out = In> {
           yield [change.key, await this.#leases.inspect(change.key, reading)];
         }
       } catch (error) {
+        if (error instanceof KvorumError && isCutOff(error.code, error.message)) throw error;
         if (!(error instanceof CompactedError) && !isPassing(error)) throw error;
         await new Promise<void>((resolve) => this.#leases.driver.clock.setTimer(SOON.retryAfter, resolve));
       } finally {

@@ -92,12 +92,13 @@ export class Leases extends Keyspace<KeyOperations> {
     return this.watching(notAString, options);
   }
 
-  /** The present holders, then the latest ones whenever they differ. It goes on through failures that pass. */
+  /** The present holders, then the latest ones whenever they differ. It goes on as long as a watch would. */
   async *observe(key: string, { signal }: Observing): AsyncGenerator<LockFields, never, undefined> {
     const whole = this.operations.names.inside(key);
     const reading = { consistency: "linearizable", ...(signal === undefined ? {} : { signal }) } as const;
     for (let known = ""; ;) {
-      const next = await waitFor(this.driver, { key: whole, line: `after ${known}`, signal }, async () => {
+      const waiting = { key: whole, line: `after ${known}`, signal, endsIfCutOff: true };
+      const next = await waitFor(this.driver, waiting, async () => {
         const value = await this.inspect(key, reading);
         return observeAgain(value, known) ?? { value };
       });

@@ -54,6 +54,12 @@ export class Lane {
     else this.events = joinEvents(this.events, seen);
   }
 
+  /** Another cluster has taken the place of the one that gave these answers, and will never have what they showed. */
+  forgetSeen(): void {
+    this.index = 0;
+    this.events = NO_EVENTS;
+  }
+
   enqueue(call: Call): void {
     call.state = "waiting";
     this.#queueOf(call).add(call);

@@ -100,6 +100,7 @@ export class ClientMachine {
   #refreshFrom: Millis = 0;
   #lastAttempt = 0;
   #lastOrder = 0;
+  #cluster: number | undefined;
   #closed = false;
   #effects: Effect[] = [];
 
@@ -526,6 +527,9 @@ export class ClientMachine {
   }
 
   #onTopology(topology: Topology): void {
+    const known = this.#cluster ?? topology.cluster;
+    this.#cluster = topology.cluster ?? known;
+    if (this.#cluster !== known) for (const lane of this.#lanes.values()) lane.forgetSeen();
     this.#routes = new Routes(topology);
     this.#reach.follow(topology);
     for (const lane of this.#lanes.values()) this.#place(lane);

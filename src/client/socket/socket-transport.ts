@@ -61,6 +61,7 @@ export class SocketTransport implements ClientTransport {
   /** Since a node has last let the client in. */
   #takesTraces = false;
   #refusals = 0;
+  #hasLostLink = false;
   #closed = false;
   /** Why nobody could be reached last. */
   lastError: LinkError | null = null;
@@ -207,8 +208,9 @@ export class SocketTransport implements ClientTransport {
     let named = node;
     const link: Link = new Link(this.#options.route?.(address) ?? address, this.#options, {
       onAttached: () => {
-        if (named === null) link.askTopology();
-        else this.#flush(named, link);
+        // Another cluster may answer at this address now. Its topology then comes before all else that it says.
+        if (named === null || this.#hasLostLink) link.askTopology();
+        if (named !== null) this.#flush(named, link);
       },
       onTopology: (topology) => {
         if (named === null && this.#unnamed.delete(link)) {
@@ -277,6 +279,7 @@ export class SocketTransport implements ClientTransport {
     const place = node === null ? undefined : this.#places.get(node);
     const wasInUse = place?.link === link;
     if (wasInUse) {
+      this.#hasLostLink = true;
       place.link = null;
       const { waiting } = place;
       place.waiting = [];

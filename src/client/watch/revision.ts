@@ -1,20 +1,32 @@
 /**
  * Where a watch of a whole keyspace stands: one revision for each shard, as a string that the application keeps and gives back.
  * `first group | revision of shard 0 | revision of shard 1 | …`, each in base 36; the group tells a keyspace from one of the
- * same name that was dropped.
+ * same name that was dropped. The cluster's tag follows behind a dot; older clients and nodes give none.
  */
 import { KvorumError } from "../../core/errors.ts";
 import type { ShardInfo } from "../../node/api.ts";
 
 const SEPARATOR = "-";
+const TAG = /\.([0-9a-z]{1,7})$/;
 
-export function encodeRevision(shards: readonly ShardInfo[], positions: readonly number[]): string {
-  return [shards[0]!.group, ...positions].map((number) => number.toString(36)).join(SEPARATOR);
+export function encodeRevision(
+  shards: readonly ShardInfo[],
+  positions: readonly number[],
+  cluster?: number,
+): string {
+  const text = [shards[0]!.group, ...positions].map((number) => number.toString(36)).join(SEPARATOR);
+  return cluster === undefined ? text : `${text}.${cluster.toString(36)}`;
+}
+
+/** False also where the revision, or the cluster, does not say. */
+export function isOfAnotherCluster(revision: string, cluster: number | undefined): boolean {
+  const tag = revision.includes(SEPARATOR) ? TAG.exec(revision)?.[1] : undefined;
+  return tag !== undefined && cluster !== undefined && tag !== cluster.toString(36);
 }
 
 /** Throws a definite `bad-request` for what is no revision of these shards. */
 export function decodeRevision(shards: readonly ShardInfo[], revision: string): readonly number[] {
-  const parts = revision.split(SEPARATOR);
+  const parts = revision.replace(TAG, "").split(SEPARATOR);
   const numbers = parts.map((part) =>
     /^[0-9a-z]{1,11}$/.test(part) ? Number.parseInt(part, 36) : Number.NaN,
   );

@@ -7,9 +7,13 @@
  *      ▲                          │                       │
  *      └────── the node ended it, for a reason that passes ┘        compacted, forbidden, … : failed
  * ```
+ *
+ * It also fails when a node has said that it is cut off from the shard, and no other one takes over in time.
  */
+import { isCutOff } from "../../core/cut-off.ts";
 import { ERRORS, type ErrorCode, KvorumError, mayPass } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
+import type { Millis } from "../../core/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import type { WatchEvent, WatchHandle } from "../../node/api.ts";
 import type { ClientDriver } from "../driver.ts";
@@ -32,9 +36,13 @@ interface Watched {
   readonly group: GroupId;
   /** Rather than at any replica. */
   readonly atLeader?: boolean;
+  /** For how long other nodes are tried once one has said that it is cut off. Default: for ever. */
+  readonly timeout?: Millis;
 }
 
 const BACKOFF: Backoff = { base: 50, cap: 2_000 };
+/** Replicas are tried first, so one of so many nodes would be on the side of the majority. */
+const ENOUGH_NODES = 5;
 
 export class ShardWatch {
   readonly #driver: ClientDriver;
@@ -47,7 +55,10 @@ export class ShardWatch {
   #handle: WatchHandle | null = null;
   #timer: TimerHandle | null = null;
   #failures = 0;
-  #avoid: NodeId | null = null;
+  /** The nodes that have failed since one last served. */
+  readonly #avoid = new Set<NodeId>();
+  /** When the first of them said that it is cut off. */
+  #cutOffAt: Millis | null = null;
   /** Grows with every attempt: what an earlier one still says is not heard. */
   #attempt = 0;
 
@@ -124,12 +135,12 @@ export class ShardWatch {
   /** A replica, if there is one that did not just fail: it tells without asking others. */
   #choose(): NodeId | null {
     const leader = this.#shard.atLeader === true ? this.#driver.leaderOf(this.#shard.group) : null;
-    if (leader !== null && leader !== this.#avoid) return leader;
+    if (leader !== null && !this.#avoid.has(leader)) return leader;
     const { topology, random, nodes } = this.#driver;
     const current = topology?.keyspaces
       .flatMap(({ shardList }) => shardList)
       .find(({ group }) => group === this.#shard.group);
-    const others = (nodes: readonly NodeId[]): NodeId[] => nodes.filter((node) => node !== this.#avoid);
+    const others = (nodes: readonly NodeId[]): NodeId[] => nodes.filter((node) => !this.#avoid.has(node));
     const replicas = current?.replicas.filter((node) => nodes.includes(node)) ?? [];
     const choices = [others(replicas), others(nodes), nodes].find(({ length }) => length > 0);
     return choices?.[Math.floor(random.next() * choices.length)] ?? null;
@@ -137,6 +148,8 @@ export class ShardWatch {
 
   #onStart(revision: number): void {
     this.#failures = 0;
+    this.#avoid.clear();
+    this.#cutOffAt = null;
     this.#position ??= revision;
     if (this.#started) return;
     this.#started = true;
@@ -158,14 +171,25 @@ export class ShardWatch {
 
   #onEnd(node: NodeId, code: ErrorCode, detail: string, resumeFrom: number | null): void {
     this.#handle = null;
-    if (ERRORS[code].definite && !mayPass(code)) {
+    const isFinal = isCutOff(code, detail) ? this.#hasTriedEnough() : ERRORS[code].definite && !mayPass(code);
+    if (isFinal) {
       this.#attempt++;
       this.#listener.onFailed(new KvorumError(code, detail === "" ? undefined : detail), resumeFrom);
       return;
     }
-    this.#avoid = node;
+    // Once all have failed another round begins, at another node than this one.
+    if (this.#driver.nodes.every((each) => each === node || this.#avoid.has(each))) this.#avoid.clear();
+    this.#avoid.add(node);
     this.#driver.refresh();
     this.#again();
+  }
+
+  /** A node has just said that it is cut off. */
+  #hasTriedEnough(): boolean {
+    const { clock, nodes } = this.#driver;
+    this.#cutOffAt ??= clock.now();
+    const isLate = clock.now() - this.#cutOffAt >= (this.#shard.timeout ?? Infinity);
+    return isLate && this.#failures + 1 >= Math.min(nodes.length, ENOUGH_NODES);
   }
 
   #again(): void {

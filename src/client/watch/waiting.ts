@@ -7,6 +7,9 @@ import type { ClientDriver } from "../driver.ts";
 import { ShardWatch } from "./shard-watch.ts";
 import { rangedShards } from "../../placement/layout.ts";
 
+/** For so long other nodes are tried before waiters hear that their shard is out of reach. */
+const CUT_OFF_TIMEOUT_MS = 5000;
+
 /** Not a field of the driver: programs that never wait do not bundle this. */
 const WAITS = new WeakMap<ClientDriver, KeyWaits>();
 
@@ -20,10 +23,16 @@ export function waitsOf(driver: ClientDriver): KeyWaits {
     reachOf: (group) => rangedShards(driver.topology?.keyspaces, group),
     watch(group, prefix, listener) {
       // Spared followers hear of a change 10 ms after the leader.
-      const watch = new ShardWatch(driver, { group, atLeader: true }, prefix, null, {
-        ...listener,
-        onFailed: () => listener.onEnd(),
-      });
+      const watch = new ShardWatch(
+        driver,
+        { group, atLeader: true, timeout: CUT_OFF_TIMEOUT_MS },
+        prefix,
+        null,
+        {
+          ...listener,
+          onFailed: ({ code, message }) => listener.onEnd(code, message),
+        },
+      );
       watch.start();
       return watch;
     },
@@ -46,6 +55,8 @@ interface Waiting {
   /** Default: for ever. */
   readonly timeout?: Millis | undefined;
   readonly signal?: AbortSignalLike | undefined;
+  /** Rejects with `no-leader` when all reachable nodes are cut off: for those who take silence for no change. */
+  readonly endsIfCutOff?: boolean;
 }
 
 /**
@@ -55,12 +66,13 @@ interface Waiting {
  */
 export function waitFor<T>(
   driver: ClientDriver,
-  { key, line, timeout = Infinity, signal }: Waiting,
+  { key, line, timeout = Infinity, signal, endsIfCutOff = false }: Waiting,
   attempt: () => Promise<{ readonly value: T } | NotYet>,
 ): Promise<T | undefined> {
   if (signal?.aborted === true) return Promise.reject(new KvorumError("aborted", abortReason(signal)));
   return new Promise((resolve, reject) => {
     let settle: () => void;
+    let cutOff: KvorumError | null = null;
     const once = async (): Promise<NotYet | null> => {
       try {
         const result = await attempt();
@@ -76,11 +88,16 @@ export function waitFor<T>(
       line,
       timeout,
       attempt: (tried) => void once().then(tried),
+      onCutOff(detail) {
+        if (!endsIfCutOff) return;
+        cutOff = new KvorumError("no-leader", detail);
+        cancel();
+      },
       ended(end) {
         signal?.removeEventListener("abort", cancel);
         if (end !== "cancelled") settle();
         else if (signal?.aborted === true) reject(new KvorumError("aborted", abortReason(signal)));
-        else reject(new KvorumError("aborted", "The client is closed."));
+        else reject(cutOff ?? new KvorumError("aborted", "The client is closed."));
       },
     });
     signal?.addEventListener("abort", cancel, { once: true });

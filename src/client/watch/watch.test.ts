@@ -283,3 +283,53 @@ function setTicks(task: () => void, { scheduler }: FakeCluster, every: number): 
 
 const rest = ({ scheduler }: FakeCluster, duration: number): Promise<void> =>
   new Promise((resolve) => void scheduler.after(duration, resolve));
+
+describe("a watch whose node is cut off", () => {
+  test("goes on at another node, and ends with the reason once all are cut off", async () => {
+    const { cluster, db, let: letPass } = await story();
+    const watch = db.tags.watch();
+    await letPass(watch.started());
+    const { watches } = cluster;
+    watches.cutOff.add(watches.asked.at(-1)!.node);
+    await letPass(db.tags.add("x", "red"));
+    expect(await letPass(take(watch, 1))).toMatchObject([{ key: "x" }]);
+
+    const { revision } = watch;
+    for (const node of cluster.topology().nodes) watches.cutOff.add(node);
+    await expect(letPass(watch.next())).rejects.toMatchObject({
+      code: "no-leader",
+      message: "This node is cut off: it knows no leader of the shard.",
+    });
+    expect([watch.revision, watches.open]).toEqual([revision, 0]);
+  });
+
+  test("waits for the cluster if it has no timeout", async () => {
+    const { cluster, db, let: letPass } = await story();
+    const watch = db.tags.watch({ timeout: Infinity });
+    await letPass(watch.started());
+    for (const node of cluster.topology().nodes) cluster.watches.cutOff.add(node);
+    await letPass(db.tags.add("x", "red"));
+    cluster.scheduler.after(20_000, () => cluster.watches.cutOff.clear());
+    expect(await letPass(take(watch, 1))).toMatchObject([{ key: "x" }]);
+  });
+});
+
+test("a revision of another cluster is compacted; an older one, without a tag, is taken", async () => {
+  const { cluster, db, open, let: letPass } = await story();
+  const first = db.tags.watch();
+  const from = await letPass(first.started());
+  await letPass(db.tags.add("x", "red"));
+  await letPass(take(first, 1));
+
+  cluster.tag = 2;
+  const other = await open();
+  const error: unknown = await letPass(other.tags.watch({ from }).next()).catch((thrown: unknown) => thrown);
+  expect(error).toBeInstanceOf(CompactedError);
+  expect((error as CompactedError).revision).toBe(await letPass(other.tags.watch().started()));
+  expect(await letPass(take(other.tags.watch({ from: from.split(".")[0]! }), 1))).toMatchObject([
+    { key: "x" },
+  ]);
+
+  cluster.watches.crash(cluster.watches.asked[0]!.node);
+  await expect(letPass(first.next())).rejects.toBeInstanceOf(CompactedError);
+});

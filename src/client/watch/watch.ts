@@ -1,11 +1,12 @@
 /** The changes of a whole keyspace as an async iterator: bounded, and good to go on from anywhere. */
 import { KvorumError } from "../../core/errors.ts";
+import type { Millis } from "../../core/machine.ts";
 import type { ShardInfo, WatchedChange, WatchEvent } from "../../node/api.ts";
 import { abortReason, type AbortSignalLike } from "../calls/abort-signal.ts";
 import type { ClientDriver } from "../driver.ts";
 import { CompactedError, InvalidValueError } from "../errors.ts";
 import type { Names } from "../keyspaces/names.ts";
-import { decodeRevision, encodeRevision } from "./revision.ts";
+import { decodeRevision, encodeRevision, isOfAnotherCluster } from "./revision.ts";
 import { ShardWatch } from "./shard-watch.ts";
 import { isPassing } from "./waiting.ts";
 
@@ -14,6 +15,11 @@ export interface WatchOptions {
   readonly prefix?: string;
   /** A `revision` of an earlier watch with the same prefix: changes begin after it. Default: the present. */
   readonly from?: string;
+  /**
+   * Milliseconds for which other nodes are tried once a node has said that it is cut off from a shard. If none serves
+   * by then, the watch ends with `no-leader`. Default: the client's `timeout`; `Infinity` waits for ever.
+   */
+  readonly timeout?: Millis;
   /** Ends the watch: a definite `aborted`. */
   readonly signal?: AbortSignalLike;
   /**
@@ -64,7 +70,8 @@ const DONE = { done: true, value: undefined } as const;
 /**
  * Changes of one shard come in the order in which they were done, each once, also while nodes fail and the watch goes on
  * elsewhere; there is no order between shards, except for a key that moves. It begins with the first `next` (of `for await`) or `started`. It tries
- * for ever to reach a node: a signal, `return` or the client's `close` ends it.
+ * for ever to reach a node: a signal, `return` or the client's `close` ends it. It ends with `no-leader` where
+ * all nodes that it reaches are cut off from a shard, and with `compacted` when another cluster answers.
  */
 export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, undefined> {
   readonly #driver: ClientDriver;
@@ -78,6 +85,10 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
   readonly #waiting: number[];
   readonly #taken: (number | null)[];
   readonly #buffer: Waiting<T>[] = [];
+  /** Whose positions these are; undefined while only older nodes have answered. */
+  #cluster: number | undefined;
+  /** `from` is of another cluster: the watch only finds out the present revision, for its error. */
+  readonly #isForeign: boolean;
   #bytes = 0;
   #notStarted: number;
   #state: "new" | "open" | "over" = "new";
@@ -96,26 +107,34 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
     options: WatchOptions,
     present?: Present,
   ) {
-    this.#present = options.from === undefined ? present : undefined;
+    this.#cluster = driver.topology?.cluster;
+    this.#isForeign = options.from !== undefined && isOfAnotherCluster(options.from, this.#cluster);
+    const from = options.from === undefined || this.#isForeign ? null : decodeRevision(shards, options.from);
+    this.#present = from === null ? present : undefined;
     this.#driver = driver;
     this.#names = names;
     this.#shards = shards;
     this.#decode = decode;
     this.#options = options;
     this.#notStarted = shards.length;
-    const from = options.from === undefined ? null : decodeRevision(shards, options.from);
     this.#taken = shards.map((_, i) => from?.[i] ?? null);
     this.#waiting = shards.map(() => 0);
     const prefix = names.inside(options.prefix ?? "");
     this.#watches = shards.map(
       (shard, i) =>
-        new ShardWatch(driver, shard, prefix, from?.[i] ?? null, {
-          onStart: () => this.#onStart(i),
-          onEvents: (events) => this.#onEvents(i, events),
-          positionOf: (group) =>
-            this.#watches[shards.findIndex((other) => other.group === group)]!.position ?? 0,
-          onFailed: (error, resumeFrom) => this.#onFailed(i, error, resumeFrom),
-        }),
+        new ShardWatch(
+          driver,
+          { group: shard.group, timeout: options.timeout ?? Infinity },
+          prefix,
+          from?.[i] ?? null,
+          {
+            onStart: () => this.#onStart(i),
+            onEvents: (events) => this.#onEvents(i, events),
+            positionOf: (group) =>
+              this.#watches[shards.findIndex((other) => other.group === group)]!.position ?? 0,
+            onFailed: (error, resumeFrom) => this.#onFailed(i, error, resumeFrom),
+          },
+        ),
     );
   }
 
@@ -124,12 +143,15 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
    * atomic batch share a revision: it moves on with the last of them.
    */
   get revision(): string | undefined {
-    const positions = this.#watches.map(({ position }, i) =>
-      this.#waiting[i] === 0 ? position : this.#taken[i]!,
+    if (this.#isForeign) return this.#options.from;
+    return this.#encode(
+      this.#watches.map(({ position }, i) => (this.#waiting[i] === 0 ? position : this.#taken[i]!)),
     );
-    return positions.every((position) => position !== null)
-      ? encodeRevision(this.#shards, positions)
-      : undefined;
+  }
+
+  #encode(positions: readonly (number | null)[]): string | undefined {
+    const areKnown = positions.every((position) => position !== null);
+    return areKnown ? encodeRevision(this.#shards, positions, this.#cluster) : undefined;
   }
 
   /**
@@ -173,12 +195,24 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
       const onAbort = (): void => this.#end(new KvorumError("aborted", abortReason(signal!)));
       signal?.addEventListener("abort", onAbort, { once: true });
       const stop = this.#driver.onClose(() => this.#end(new KvorumError("aborted", "The client is closed.")));
+      const stopFollowing = this.#driver.onTopology(({ cluster }) => this.#onCluster(cluster));
       this.#release = () => {
         stop();
+        stopFollowing();
         signal?.removeEventListener("abort", onAbort);
       };
-      void this.#startShards();
+      this.#onCluster(this.#driver.topology?.cluster);
+      if (this.#state === "open") void this.#startShards();
     }
+  }
+
+  #onCluster(cluster: number | undefined): void {
+    this.#cluster ??= cluster;
+    if (cluster === undefined || cluster === this.#cluster) return;
+    this.#stop(
+      new CompactedError("Another cluster has taken the place of the one that was watched.", undefined),
+    );
+    this.#serve();
   }
 
   async #startShards(): Promise<void> {
@@ -196,12 +230,18 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
   #onStart(shard: number): void {
     this.#taken[shard] ??= this.#watches[shard]!.position;
     if (--this.#notStarted > 0) return;
+    if (this.#isForeign) {
+      const present = this.#encode(this.#watches.map(({ position }) => position));
+      this.#end(new CompactedError(`"${this.#options.from}" is a revision of another cluster.`, present));
+      return;
+    }
     const { revision } = this;
     for (const { resolve } of this.#starters) resolve(revision!);
     this.#starters = [];
   }
 
   #onEvents(shard: number, events: readonly WatchEvent[]): void {
+    if (this.#isForeign) return;
     for (const { revision, changes } of events) {
       for (const [i, change] of changes.entries()) {
         const bytes = CHANGE_BYTES + (change.kind === "flush" ? 0 : change.key.length) + valueBytes(change);
@@ -219,10 +259,7 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
     let told = error;
     if (error.code === "compacted") {
       const positions = this.#watches.map(({ position }, i) => (i === shard ? resumeFrom : position));
-      const revision = positions.every((position) => position !== null)
-        ? encodeRevision(this.#shards, positions)
-        : undefined;
-      told = new CompactedError(error.message, revision);
+      told = new CompactedError(error.message, this.#encode(positions));
     }
     this.#stop(told);
     this.#serve();

@@ -28,6 +28,8 @@ export class FakeWatches {
   told = 0;
   /** Handles that are neither closed nor ended. */
   open = 0;
+  /** Nodes that hear of no changes. */
+  readonly cutOff = new Set<NodeId>();
   readonly #nodes: ReadonlyMap<NodeId, Node>;
   readonly #scheduler: Scheduler;
   readonly #random: SimulatedRandom;
@@ -43,12 +45,16 @@ export class FakeWatches {
     this.#random = random;
     this.#shard = shard;
     this.#nodes = new Map(
-      nodes.map((node) => [node, { watches: this.#fresh(), up: true, open: new Set<() => void>() }]),
+      nodes.map((node) => [node, { watches: this.#fresh(node), up: true, open: new Set<() => void>() }]),
     );
   }
 
-  #fresh(): Watches {
+  #fresh(node: NodeId): Watches {
     const scheduler = this.#scheduler;
+    const ask = (group: GroupId, after: number, prefix: Uint8Array, done: (reply: Reply) => void): void => {
+      const reply = this.#shard(group)!.read({ name: ".changes", args: [word(after), prefix] });
+      scheduler.after(3, () => done(reply));
+    };
     return new Watches({
       clock: {
         now: () => scheduler.now(),
@@ -60,21 +66,21 @@ export class FakeWatches {
       refuses: () => null,
       exists: (group) => this.#shard(group) !== undefined,
       history: (group) => this.#shard(group)?.history ?? null,
-      ask: (group, after, prefix, done) => {
-        const reply = this.#shard(group)!.read({ name: ".changes", args: [word(after), prefix] });
-        scheduler.after(3, () => done(reply));
-      },
+      cutOff: () => (this.cutOff.has(node) ? "it knows no leader of the shard" : null),
+      ask,
+      askPresent: (group, done) => ask(group, -1, new Uint8Array(0), done),
     });
   }
 
   onChanges(group: GroupId): void {
-    for (const { watches, up } of this.#nodes.values()) if (up) watches.onChanges(group);
+    for (const [node, { watches, up }] of this.#nodes)
+      if (up && !this.cutOff.has(node)) watches.onChanges(group);
   }
 
   crash(node: NodeId): void {
     const crashed = this.#nodes.get(node)!;
     crashed.up = false;
-    crashed.watches = this.#fresh();
+    crashed.watches = this.#fresh(node);
     for (const end of crashed.open) end();
     crashed.open.clear();
   }

@@ -84,7 +84,12 @@ function* restore(records: RecordWriter, args: Args, context: ShardContext): Wor
   const pieces = piecesOf(args, checked);
   if (pieces instanceof Failure) return pieces;
   const floor = numberArg(args, 0);
-  context.shard.version = Math.max(context.shard.version, floor);
+  const { shard } = context;
+  if (floor > shard.version) {
+    // An empty shard begins anew, so also the numbers that it has used may be held by watchers of the source.
+    if (shard.keys === 0) shard.history.noteGap(-1, floor);
+    shard.leapTo(floor);
+  }
   const token = keyArg(args, 1);
   const fates: number[] = [];
   for (const piece of pieces) {

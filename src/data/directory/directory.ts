@@ -16,6 +16,8 @@ import { type Entry, Index, type Root, type Server, Table, type Tenure } from ".
 /** No command takes more serial numbers, so a directory that is deleted and made again begins above all that it gave out. */
 export const SERIALS_PER_COMMAND = 4096;
 
+const MAX_FIRST_SERIAL = 2 ** 52;
+
 export const NEVER: Millis = Number.MAX_SAFE_INTEGER;
 
 function newRoot(serial: number): Root {
@@ -75,19 +77,24 @@ export class Directory {
     this.orders = new Index(draft, "O");
     this.recalls = new Index(draft, "R");
     this.changes = new Tree(draft, "C");
+    const floor = Math.min(context.shard.floor * SERIALS_PER_COMMAND, MAX_FIRST_SERIAL);
+    if (this.root.serial < floor) this.#skipTo(floor);
   }
 
   /** Without this, a directory that does not exist is empty and stays absent. */
   create(): void {
     if (this.#header !== undefined) return;
     const first = this.context.version * SERIALS_PER_COMMAND;
-    if (first > 2 ** 52) refuse("this shard has run out of fencing tokens for new directories");
+    if (first > MAX_FIRST_SERIAL) refuse("this shard has run out of fencing tokens for new directories");
     this.#roots.add("", Object.assign(this.root, newRoot(first)));
   }
 
   /** After commands were lost: goes on above all that they can have given out, and makes every cache start over. */
   skipAhead(): void {
-    const first = this.context.version * SERIALS_PER_COMMAND;
+    this.#skipTo(this.context.version * SERIALS_PER_COMMAND);
+  }
+
+  #skipTo(first: number): void {
     if (this.#header !== undefined)
       Object.assign(this.root, { serial: first, version: first, serversVersion: first });
   }

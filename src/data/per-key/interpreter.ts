@@ -74,11 +74,15 @@ const writer = new ByteWriter(1024, { slabs: true });
 
 export interface InterpreterHost {
   maxValueBytes(): number;
+  /** Versions begin above it, in a keyspace that has the name of a dropped one. Default 0. */
+  floor?(): number;
   /** Answers what `run` does, or refuses an operation that is quarantined or throws. */
   guard(operation: Operation, run: () => Reply): Reply;
 }
 
 export class KeyInterpreter implements Interpreter<Operation, Reply> {
+  /** The highest version that this process has met. */
+  highestVersion = 0;
   readonly #state = new ShardState({ bytes: 0, changes: 0 });
   /** Only the proposer runs a command, so the limits hold whatever version the others have. */
   readonly #context = new OperationContext(this.#state, ignore, new Meter({ outsideLog: true }));
@@ -111,7 +115,8 @@ export class KeyInterpreter implements Interpreter<Operation, Reply> {
     const stored = reader.remaining === 0 ? EMPTY : reader.bytes();
     const records = new OneKey(content.expires > wall ? stored : undefined);
     this.#state.logTime = wall;
-    this.#state.version = content.version;
+    this.#state.version = Math.max(content.version, this.#host.floor?.() ?? 0);
+    this.highestVersion = Math.max(this.highestVersion, content.version);
     const each = (run: (operation: Operation) => Reply): readonly Reply[] =>
       operations.map((operation) => this.#host.guard(operation, () => run(operation)));
     if (content.due > wall && operations.every((operation) => this.isRead(operation))) {

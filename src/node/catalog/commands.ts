@@ -41,6 +41,7 @@ import { changeDocket, EMPTY_DOCKET, type QuarantineCommand } from "./quarantine
 import { awaitedVersion } from "./known-everywhere.ts";
 import { changeLayout, isRangeCommand, type RangeCommand } from "./ranges.ts";
 import { changeMigration, type MigrationCommand, migrationInTheWay } from "./migration.ts";
+import { type NumberReport, withNewHistories, withReport } from "./numbers.ts";
 import { isShadow, shadowOf } from "./shadow.ts";
 
 export type CatalogCommand =
@@ -74,6 +75,7 @@ export type CatalogCommand =
   | AcceptorsMoved
   | RangeCommand
   | MigrationCommand
+  | NumberReport
   /** Proposed by a group's leader: its configuration now has exactly these voters and no learners. */
   | { readonly type: "group-settled"; readonly group: GroupId; readonly replicas: readonly NodeId[] }
   /** Proposed by a replica of a merging shard: it has what the others have, or has handed over all that it had. */
@@ -105,8 +107,9 @@ function accept(
   extra: { node?: NodeId } = {},
 ): CatalogChange {
   const groups = changes.groups === undefined ? catalog.groups : withMovesBegun(changes.groups);
+  const changed = withMembersOnly({ ...catalog, ...changes, groups, version: catalog.version + 1 });
   return {
-    catalog: withMembersOnly({ ...catalog, ...changes, groups, version: catalog.version + 1 }),
+    catalog: withNewHistories(catalog, changed),
     result: { ok: true, detail, ...extra },
   };
 }
@@ -163,6 +166,8 @@ export function applyCatalogCommand(catalog: Catalog, command: CatalogCommand): 
       return accept(catalog, { groups: changeViews(catalog, command) }, "the views of groups");
     case "acceptors-moved":
       return accept(catalog, { groups: withMoveEnded(catalog.groups, command) }, "the acceptors of a group");
+    case "group-counted":
+      return accept(catalog, { groups: withReport(catalog.groups, command) }, "the numbers of a group");
     case "group-settled":
       return settleGroup(catalog, command.group, () => command.replicas);
     case "group-held": {

@@ -6,6 +6,7 @@ import type { Acceptors } from "../../core/per-key.ts";
 import type { Address } from "../../core/world.ts";
 import type { KeyspaceSpec } from "../api.ts";
 import { type ChannelMembership, NO_CHANNEL_MEMBERS } from "./channels.ts";
+import type { DroppedNumbers, GroupNumbers } from "./numbers.ts";
 import type { CatalogUser } from "./users.ts";
 import type { GroupView } from "./views.ts";
 import type { Docket } from "./quarantine.ts";
@@ -57,6 +58,8 @@ export interface CatalogGroup {
   readonly copied?: string;
   /** The ordered group whose shadow it was. */
   readonly replaces?: GroupId;
+  /** Absent until the shard has counted far, or has begun a new history. */
+  readonly numbers?: GroupNumbers;
 }
 
 export interface CatalogKeyspace extends KeyspaceSpec {
@@ -87,6 +90,8 @@ export interface Catalog {
   readonly users: readonly CatalogUser[];
   /** Who takes part in publish/subscribe. */
   readonly channels: ChannelMembership;
+  /** Absent until a keyspace is dropped. */
+  readonly dropped?: DroppedNumbers;
   /** Absent until a request is accused. */
   readonly quarantine?: Docket;
   /** Only in a cluster that `kvorum recover` has made; the oldest first. */

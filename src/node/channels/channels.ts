@@ -230,6 +230,10 @@ export class Channels implements ChannelsApi {
     this.#subscriptions.deliver(channel, message);
   }
 
+  interruptHere(prefix: string, kind: string): void {
+    for (const listener of this.#subscriptions.listenersUnder(prefix)) listener.onInterrupted(kind);
+  }
+
   listeners(done: (listeners: readonly NodeListeners[]) => void): void {
     this.#census.ask(() => done([this.#listenersHere(), ...this.#census.others()]));
   }

@@ -108,6 +108,19 @@ export class Subscriptions {
     return this.#channels.size;
   }
 
+  /** Those who listen to a channel with this prefix, or by a pattern whose fixed beginning allows for one. */
+  listenersUnder(prefix: string): ReadonlySet<ChannelListener> {
+    const named = [...this.#channels].filter(([name]) => name.startsWith(prefix));
+    const patterned = [...this.#patterns].filter(([pattern]) => {
+      const [fixed = ""] = pattern.split(/[*?[\\]/, 1);
+      return fixed.startsWith(prefix) || (fixed !== pattern && prefix.startsWith(fixed));
+    });
+    return new Set([
+      ...named.flatMap(([, listeners]) => [...allOf(listeners)]),
+      ...patterned.flatMap(([, { listeners }]) => [...listeners]),
+    ]);
+  }
+
   /** Everybody, with each name that they listen to; null: a pattern. */
   everybody(): readonly { readonly listener: ChannelListener; readonly channel: Uint8Array | null }[] {
     const named = [...this.#channels].flatMap(([name, listeners]) =>

@@ -10,6 +10,7 @@ import type { GroupRequest } from "../../core/ordered.ts";
 import { untilNextPeriod } from "../../core/periods.ts";
 import type { Clock, Logger, TimerHandle } from "../../core/world.ts";
 import { type CatalogCommand, holdsAnything } from "../catalog/commands.ts";
+import { dueReport } from "../catalog/numbers.ts";
 import { type Catalog, type CatalogGroup, type CatalogNode, DEFAULT_KEYSPACE } from "../catalog/state.ts";
 import { fittestHeir, isCaughtUp } from "../../replication/log/heir.ts";
 import type { Leaderships } from "./leaderships.ts";
@@ -97,7 +98,10 @@ export class Controller {
     const catalog = this.#host.catalog();
     this.#leaderships.begin();
     for (const replica of this.#due(catalog)) {
-      if (replica.membersBy === "acceptors") continue;
+      if (replica.membersBy === "acceptors") {
+        this.#reportNumber(catalog, replica.group, replica.commandNumber);
+        continue;
+      }
       if (replica.membersBy === "themselves") {
         if (replica.isReady) this.#reportHeld(replica.group);
         continue;
@@ -106,6 +110,7 @@ export class Controller {
         this.#leaderships.vacate(replica);
         continue;
       }
+      this.#reportNumber(catalog, replica.group, replica.applier.commandNumber ?? 0);
       if (this.#host.diskFull()) {
         this.#giveAway(replica);
         continue;
@@ -268,6 +273,12 @@ export class Controller {
     }
     const shard = this.#host.group(group);
     return shard === undefined ? null : { voters: shard.replicas, learners: [] };
+  }
+
+  #reportNumber(catalog: Catalog, id: GroupId, commandNumber: number): void {
+    const group = this.#host.group(id);
+    const report = group === undefined ? null : dueReport(catalog, group, commandNumber);
+    if (report !== null) this.#proposeOnce(report);
   }
 
   #proposeOnce(command: CatalogCommand): void {

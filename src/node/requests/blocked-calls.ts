@@ -76,6 +76,7 @@ export class BlockedCalls {
     let failure: Failure | null = null;
     let attempts = 0;
     let cancelled = false;
+    let cutOff: Failure | null = null;
     let deadline = this.#clock.now() + blocking.timeout;
 
     /** `owed`: it gives back what nobody else can. */
@@ -98,11 +99,16 @@ export class BlockedCalls {
       const undo = last === undefined || (won && !left) ? null : (blocking.undo?.(last) ?? null);
       const answer = (): Reply => (blocking.answer === undefined ? last! : blocking.answer(last!));
       let reply: Reply;
-      if (failure !== null) reply = failure;
+      if (cutOff !== null && end === "cancelled" && (failure === null || isDefinite(failure))) reply = cutOff;
+      else if (failure !== null) reply = failure;
       else if (left && (!won || undo !== null)) reply = failureReply("closing");
       else reply = answer();
       if (undo === null) done(reply);
-      else
+      else if (cutOff !== null && !won) {
+        // The caller can go to another node at once. If its place cannot be given up from here, it ends with its lease.
+        done(reply);
+        send(callOf(undo), false, () => undefined);
+      } else
         send(callOf(undo), won, (undone) => {
           // Places and locks end with their leases. An element that could not go back is better off with a caller who may still listen.
           if (!won || blocking.repeatable || !(undone instanceof Failure)) done(reply);
@@ -115,6 +121,11 @@ export class BlockedCalls {
       line: blocking.line === undefined ? call.spec.name : blocking.line,
       timeout: blocking.timeout,
       ended,
+      onCutOff: (detail) => {
+        cutOff = failureReply("no-leader", detail);
+        deadline = Math.min(deadline, this.#clock.now());
+        cancel();
+      },
       attempt: (tried) => {
         const letReadsPass = attempts > 0 && !blocking.repeatable ? this.woken.begin(attempt) : null;
         const answered = (reply: Reply): void => {

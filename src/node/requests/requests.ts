@@ -347,6 +347,14 @@ export class Requests {
     this.#submit(group, operation, false, { consistency: "stale" }, done, { leaderOnly: true });
   }
 
+  /** `.changes` without events, linearizable: no replica of the present history has been beyond its revision. */
+  askForPresent(group: GroupId, done: ReplyCallback): void {
+    const refusal = this.#refuse();
+    const call = internalCall(".changes", binaryBytes("-1"), binaryBytes(""));
+    if (refusal === null) this.askShard(group, call, {}, done);
+    else this.#answer(refusal, done);
+  }
+
   /** Why no request for an ordered keyspace can be routed now, or null. */
   refuseAny(): Failure | null {
     const { keyspaces } = this.#host.table().catalog;

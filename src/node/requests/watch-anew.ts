@@ -53,7 +53,7 @@ function wasSet(shard: Shard, key: Uint8Array, after: number, done: (set: boolea
   const name = binaryString(key);
   shard.changes(after, key, (reply) => {
     const page = changesOf(reply);
-    if (page instanceof Failure || after < page.start) done(true);
+    if (page instanceof Failure || after < page.start || after > page.upTo) done(true);
     // It may have been in another shard meanwhile.
     else if (page.crossings.some(({ follows }) => follows !== undefined)) done(true);
     else if (page.events.length === 0) done(false);

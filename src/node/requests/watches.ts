@@ -4,10 +4,15 @@
  *
  * The history is that of the replica here. Without one, or when this one has forgotten (a restart empties it), the leader or
  * another replica is asked for its changes again and again, so that a watch also goes on while replicas move.
+ *
+ * A watch never goes silent: where the replica here is cut off, or nobody answers, it ends with `no-leader`.
+ * A position of another history ends it as `compacted`: one that the shard has leapt over, or one that it has not reached.
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
+import { cutOffDetail } from "../../core/cut-off.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
+import type { Millis } from "../../core/machine.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
 import { CHANGES_PAGE_BYTES, changesOf, type ChangesPage } from "../../data/changes.ts";
@@ -27,6 +32,10 @@ export interface WatchesHost {
   isReplaced?(group: GroupId): boolean;
   /** Of a replica here that has a state and works. */
   history(group: GroupId): History | null;
+  /** Why the replica here may not hear of changes; null also where there is none. */
+  cutOff(group: GroupId): string | null;
+  /** `.changes` without events, linearizable. */
+  askPresent(group: GroupId, done: (reply: Reply) => void): void;
   /** `.changes` at the leader, or at whatever other replica answers; `after` -1 asks for the present revision. */
   ask(group: GroupId, after: number, prefix: Uint8Array, done: (reply: Reply) => void): void;
 }
@@ -35,6 +44,10 @@ export interface WatchesHost {
 const TICK_MS = 50;
 /** Questions to other replicas under way at a time. */
 const MOST_ASKED = 64;
+/** A watch outlasts an election, also on a busy machine. Counted in ticks, so a pause of this process is no silence. */
+const MAX_SILENT_TICKS = 3000 / TICK_MS;
+/** For so long after a watch was ended for it, new watches at a replica that is still cut off do not wait. */
+const KNOWN_CUT_OFF_MS = 5000;
 
 interface Watcher {
   readonly group: GroupId;
@@ -48,6 +61,11 @@ interface Watcher {
   paused: boolean;
   /** A question to another replica waits for its turn, or for its answer. */
   asking: boolean;
+  /** Its last question to another replica has not been answered yet, or has failed. */
+  unanswered: boolean;
+  silentTicks: number;
+  /** Its position is beyond the replica that serves it. `confirmed`: that replica only lags. */
+  ahead: "no" | "unconfirmed" | "confirmed";
 }
 
 export class Watches {
@@ -56,6 +74,8 @@ export class Watches {
   #count = 0;
   readonly #due = new Set<Watcher>();
   readonly #toAsk = new Set<Watcher>();
+  /** When a watch of the group last ended because the replica here was cut off. */
+  readonly #cutOffAt = new Map<GroupId, Millis>();
   #asked = 0;
   #scheduled = false;
   #ticking = false;
@@ -79,6 +99,9 @@ export class Watches {
       started: false,
       paused: false,
       asking: false,
+      unanswered: false,
+      silentTicks: 0,
+      ahead: "no",
     };
     const others = this.#watchers.get(group);
     if (others === undefined) this.#watchers.set(group, new Set([watcher]));
@@ -140,20 +163,39 @@ export class Watches {
   /** Only while somebody watches. */
   #tick(): void {
     this.#ticking = false;
+    const now = this.#host.clock.now();
+    for (const [group, at] of this.#cutOffAt) if (now - at > KNOWN_CUT_OFF_MS) this.#cutOffAt.delete(group);
     for (const [group, watchers] of this.#watchers) {
+      const cutOff = this.#host.cutOff(group);
+      if (cutOff === null) this.#cutOffAt.delete(group);
       const gone = !this.#host.exists(group);
       const isReplaced = gone && this.#host.isReplaced?.(group) === true;
       const here = this.#host.history(group);
       for (const watcher of watchers) {
         if (isReplaced) this.#end(watcher, "contradiction", MERGES_NOW, null);
         else if (gone) this.#end(watcher, "unknown-keyspace", "", watcher.at);
-        else if (here === null || !watcher.started || isForgotten(here, watcher)) this.#schedule(watcher);
+        else if (this.#isSilentTooLong(watcher, cutOff)) this.#endAsCutOff(watcher, cutOff, now);
+        else if (here === null || !watcher.started || watcher.unanswered || isForgotten(here, watcher))
+          this.#schedule(watcher);
       }
     }
     if (this.#count > 0 && !this.#ticking) {
       this.#ticking = true;
       this.#host.clock.setTimer(TICK_MS, () => this.#tick());
     }
+  }
+
+  /** Once for each tick. */
+  #isSilentTooLong(watcher: Watcher, cutOff: string | null): boolean {
+    const isSilent = cutOff !== null || (watcher.unanswered && !watcher.paused);
+    watcher.silentTicks = isSilent ? watcher.silentTicks + 1 : 0;
+    return watcher.silentTicks > MAX_SILENT_TICKS || this.#cutOffAt.has(watcher.group);
+  }
+
+  #endAsCutOff(watcher: Watcher, cutOff: string | null, now: Millis): void {
+    if (cutOff !== null) this.#cutOffAt.set(watcher.group, now);
+    const detail = cutOffDetail(cutOff ?? "no replica that follows the shard's leader answers it");
+    this.#end(watcher, "no-leader", detail, watcher.at);
   }
 
   #deliver(watcher: Watcher): void {
@@ -163,7 +205,11 @@ export class Watches {
       this.#ask(watcher);
       return;
     }
+    // The present of a replica that is cut off may be long past.
+    if (!watcher.started && this.#host.cutOff(watcher.group) !== null) return;
     watcher.at ??= history.revision;
+    if (!this.#isPlausible(watcher, history.revision)) return;
+    watcher.unanswered = false;
     for (let more = true; more && !watcher.paused && this.#isWatching(watcher);) {
       const { at } = watcher;
       const { events, upTo } = history.after(at, watcher.prefix, CHANGES_PAGE_BYTES, watcher.causes);
@@ -172,9 +218,20 @@ export class Watches {
     }
   }
 
+  /** False: the watcher is beyond `revision`, and the shard is asked whether it has ever been there. */
+  #isPlausible(watcher: Watcher, revision: number): boolean {
+    if (watcher.at! <= revision) watcher.ahead = "no";
+    else if (watcher.ahead !== "confirmed") {
+      watcher.ahead = "unconfirmed";
+      this.#ask(watcher);
+    }
+    return watcher.ahead !== "unconfirmed";
+  }
+
   #ask(watcher: Watcher): void {
     if (watcher.asking || watcher.paused || !this.#host.exists(watcher.group)) return;
     watcher.asking = true;
+    watcher.unanswered = true;
     this.#toAsk.add(watcher);
     this.#askNext();
   }
@@ -190,25 +247,46 @@ export class Watches {
 
   #send(watcher: Watcher): void {
     this.#asked++;
-    const after = watcher.at;
-    this.#host.ask(watcher.group, after ?? -1, binaryBytes(watcher.prefix), (reply) => {
+    const { group, at, ahead } = watcher;
+    const answered = (reply: Reply): void => {
       this.#asked--;
       this.#host.clock.defer(() => this.#askNext());
       watcher.asking = false;
       const page = changesOf(reply);
-      // A failure passes: the next tick asks again. A paused watcher asks anew as well: it is told nothing now.
-      if (page instanceof Failure || watcher.paused || watcher.at !== after || !this.#isWatching(watcher))
-        return;
-      watcher.at ??= page.upTo;
-      this.#tell(watcher, page);
-      if (page.events.length > 0) this.#schedule(watcher);
-    });
+      // A failure passes: the next tick asks again.
+      if (page instanceof Failure) return;
+      watcher.unanswered = false;
+      watcher.silentTicks = 0;
+      // A paused watcher asks anew as well: it is told nothing now.
+      if (watcher.paused || watcher.at !== at || !this.#isWatching(watcher)) return;
+      if (ahead === "unconfirmed") this.#onPresent(watcher, page.upTo);
+      else this.#onPage(watcher, page);
+    };
+    if (ahead === "unconfirmed") this.#host.askPresent(group, answered);
+    else this.#host.ask(group, at ?? -1, binaryBytes(watcher.prefix), answered);
+  }
+
+  #onPresent(watcher: Watcher, present: number): void {
+    if (watcher.at! > present) {
+      const detail = `Revision ${watcher.at} is of another history: the shard is only at ${present}.`;
+      this.#end(watcher, "compacted", detail, present);
+      return;
+    }
+    watcher.ahead = "confirmed";
+    this.#schedule(watcher);
+  }
+
+  #onPage(watcher: Watcher, page: ChangesPage): void {
+    watcher.at ??= page.upTo;
+    if (!this.#isPlausible(watcher, page.upTo)) return;
+    this.#tell(watcher, page);
+    if (page.events.length > 0) this.#schedule(watcher);
   }
 
   #tell(watcher: Watcher, { start, upTo, events, crossings }: ChangesPage): void {
     const at = watcher.at!;
     if (at < start) {
-      const detail = `The changes after revision ${at} are no longer remembered; they are from ${start} on.`;
+      const detail = `Revision ${at} is forgotten, or of another history; changes are known from ${start} on.`;
       this.#end(watcher, "compacted", detail, start);
       return;
     }
@@ -244,7 +322,7 @@ export class Watches {
 }
 
 /** The replica here does not know any more what comes next for it; another one may. */
-const isForgotten = (history: History, { at }: Watcher): boolean => at !== null && at < history.start;
+const isForgotten = (history: History, { at }: Watcher): boolean => at !== null && at < history.startFor(at);
 
 function outside({ revision, changes }: ChangeEvent): WatchEvent {
   return {

@@ -49,6 +49,7 @@ export function replicaSetHost(running: Running): ReplicaSetHost {
     merging: options.merging ?? {},
     snapshotChunkBytes: options.limits.snapshotChunkBytes,
     isUp: (node) => transport.isUp(node),
+    followsCatalog: () => running.replicas.ordered(SYSTEM_GROUP)?.cutOff === null,
     versionOf: (node) => transport.versionOf(node),
     founders: identity.founding ? identity.members.map((member) => member.id) : null,
     frameStart: protocolFrameStart,

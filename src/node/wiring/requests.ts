@@ -55,7 +55,12 @@ export function createWatches(
     exists: (group) => !state.catalogCurrent || state.table.group(group) !== undefined,
     isReplaced: (group) => state.table.successorOf(group) !== undefined,
     history: (group) => historyOf(state, group),
+    cutOff: (group) =>
+      (state.table.isExternal(group)
+        ? state.running?.external.cutOff()
+        : state.running?.replicas.ordered(group)?.cutOff) ?? null,
     ask: (group, after, prefix, done) => requests.askForChanges(group, after, prefix, done),
+    askPresent: (group, done) => requests.askForPresent(group, done),
   });
 }
 
@@ -67,10 +72,10 @@ function refusesWatches(
   return { error: "no-leader", detail: `The node is starting: waiting for ${state.waiting?.reason}.` };
 }
 
-/** Null where there is no replica that has a state and works: then another node is asked. */
+/** Null where there is no replica that has a state, works and keeps up: then another node is asked. */
 function historyOf(state: Readonly<NodeState>, group: GroupId): History | null {
   if (state.table.isExternal(group)) return state.running?.external.history(group) ?? null;
   const replica = state.running?.replicas.get(group);
   if (replica?.kind !== "ordered" || replica.failure !== null || replica.appliedIndex === 0) return null;
-  return replica.applier instanceof ShardApplier ? replica.applier.history : null;
+  return replica.getsChanges && replica.applier instanceof ShardApplier ? replica.applier.history : null;
 }

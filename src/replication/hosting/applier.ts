@@ -33,6 +33,9 @@ export interface ReadRun {
 export interface Applier {
   /** Wall-clock time up to which the log has decided what expires. */
   readonly logTime: Millis;
+  /** Only of shards: the number of the last command, and where the present history began (data/new-history.ts). */
+  readonly commandNumber?: number;
+  readonly floor?: number;
   /** False: the command has to wait, and all behind it (`Sentry`). */
   admits?(index: LogIndex, command: Uint8Array): boolean;
   /** Starts a committed command. One at a time. `known`: what it was made of, where this node made it. */

@@ -19,6 +19,8 @@ import type {
   OrderedProtocol,
   OrderedVocabulary,
 } from "../../core/ordered.ts";
+import { indexOf } from "../../core/seen.ts";
+import { changesCommand } from "../../data/changes.ts";
 import type { ShardRecords } from "../../storage/state/records.ts";
 import type { Applier } from "../hosting/applier.ts";
 import { Outlet } from "../hosting/outlet.ts";
@@ -42,6 +44,9 @@ import { Unfinished } from "./unfinished.ts";
 import { Writes } from "./writes.ts";
 
 export type AdminOutcome = { readonly ok: true } | { readonly ok: false; readonly error: ErrorCode };
+
+const asksForChanges = ({ operation }: Request): boolean =>
+  operation.kind === "command" && operation.spec === changesCommand;
 
 export class OrderedReplica implements Hosted {
   readonly kind = "ordered";
@@ -202,6 +207,30 @@ export class OrderedReplica implements Hosted {
     return this.leader === null;
   }
 
+  /** Why the group may go on without this replica hearing of it, or null. Goes by connections, and so wakes nobody. */
+  get cutOff(): string | null {
+    const { leader } = this;
+    if (leader === null) return "it knows no leader of the shard";
+    if (leader !== this.#host.self && !this.#host.isUp(leader)) return "it cannot reach the shard's leader";
+    if (this.hasViews)
+      return this.#host.followsCatalog() ? null : "it cannot reach the leader of the system group";
+    return this.#hasLostMajority ? "it cannot reach a majority of the shard's replicas" : null;
+  }
+
+  get #hasLostMajority(): boolean {
+    if (this.hasViews || !this.isLeader) return false;
+    const { voters } = this.configuration;
+    const reached = voters.filter((node) => node === this.#host.self || this.#host.isUp(node));
+    return 2 * reached.length <= voters.length;
+  }
+
+  /** False while it only learns, or its disk is full: then it may be far behind for long. */
+  get getsChanges(): boolean {
+    if (this.isLeader) return true;
+    const isVoter = this.configuration.voters.includes(this.#host.self);
+    return isVoter && !this.#records.installing && !this.#host.persister.full;
+  }
+
   get appliedIndex(): LogIndex {
     return this.#queue.appliedIndex;
   }
@@ -280,11 +309,16 @@ export class OrderedReplica implements Hosted {
     } else if (this.#asksGroup(request)) {
       this.demand.read(origin, this.#turn);
       this.read(request);
-    } else this.readLocal(request);
+    } else if (asksForChanges(request) && (this.cutOff !== null || !this.getsChanges))
+      // A watcher at another node would take this replica's silence for that of the shard.
+      request.fail("no-leader");
+    else this.readLocal(request);
   }
 
   /** What is here may not be enough for the read. Also a leader has to show that it is one: by then its state is as fresh as can be. */
-  #asksGroup({ consistency, maxStaleness }: Request): boolean {
+  #asksGroup({ consistency, maxStaleness, atLeast }: Request): boolean {
+    // A position beyond the log may be of another history, and never come. A linearizable read satisfies every session.
+    if (indexOf(atLeast) > this.#machine.lastIndex + (this.#applier.floor ?? 0)) return true;
     if (consistency !== "stale" || maxStaleness === null) return consistency === "linearizable";
     return this.#host.clock.now() - this.freshAt > maxStaleness;
   }
@@ -391,7 +425,8 @@ export class OrderedReplica implements Hosted {
   }
 
   /** Without views its own log says who they are. */
-  onMembers({ view, ack, holders }: GroupMembers): void {
+  onMembers({ view, ack, holders, floor = 0 }: GroupMembers): void {
+    this.#writes.floor = floor;
     // The catalog may have lifted it.
     if (this.sealedBy !== null) this.#host.schedule(this);
     if (this.#writes.frontEnd !== null) this.#writes.frontEnd.isWanted = holders.includes(this.#host.self);
@@ -416,6 +451,8 @@ export class OrderedReplica implements Hosted {
 
   onUnreachable(peer: NodeId): void {
     this.step({ type: "unreachable", peer });
+    // Awake, it steps down. Asleep, it would let the followers on its side of a partition believe that all is quiet.
+    if (this.isAsleep && this.#hasLostMajority) this.wake();
   }
 
   /** The end of a turn: what it collected goes to the machine, as one proposal and one read. */

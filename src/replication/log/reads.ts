@@ -127,6 +127,11 @@ export class Reads {
     return this.#freshAt;
   }
 
+  /** What a read of the present state has seen (core/seen.ts). */
+  get #position(): LogIndex {
+    return this.#queue.appliedIndex + (this.#applier.floor ?? 0);
+  }
+
   get areLoading(): boolean {
     return this.#loading > 0;
   }
@@ -139,7 +144,7 @@ export class Reads {
 
   /** One of whatever this replica has applied, as soon as that is what the request wants at least. */
   addLocal(request: Request): void {
-    const index = indexOf(request.atLeast);
+    const index = indexOf(request.atLeast) - (this.#applier.floor ?? 0);
     // The leader may be sparing this replica; whoever asks it gets the rest at once.
     if (index > this.#queue.appliedIndex && this.#asked.size === 0) this.#ask([], true);
     this.#waiting.push({
@@ -259,7 +264,7 @@ export class Reads {
       const served: Request[] = [];
       /** Of each that is served: its reply, or what lets a long one answer. */
       const outcomes: (Reply | (() => void))[] = [];
-      const index = this.#queue.appliedIndex;
+      const seen = this.#position;
       for (let at = 0; at < reads.length; at++) {
         if (this.#isYielding) {
           this.#waiting.push({ ...waiting, reads: reads.slice(at) });
@@ -311,7 +316,7 @@ export class Reads {
         for (let at = 0; at < served.length; at++) {
           const outcome = outcomes[at]!;
           if (typeof outcome === "function") outcome();
-          else served[at]!.succeed(outcome, index);
+          else served[at]!.succeed(outcome, seen);
         }
       }
     }
@@ -337,7 +342,7 @@ export class Reads {
     first: Exclude<RunStep, { readonly type: "done" }>,
     waiting: WaitingReads,
   ): () => void {
-    const index = this.#queue.appliedIndex;
+    const seen = this.#position;
     let permitted = false;
     let settle: (() => void) | null = null;
     const goOn = (step: RunStep | EarlyStep): void => {
@@ -351,7 +356,7 @@ export class Reads {
       this.#loading--;
       this.#waiting.push(...this.#toLoad.splice(0, 1));
       settle = () => {
-        if (step.type === "done") waiting.reads[0]!.succeed(step.replies[0]!, index);
+        if (step.type === "done") waiting.reads[0]!.succeed(step.replies[0]!, seen);
         else if (step.type === "early") this.#waiting.push({ ...waiting, logTime: step.time });
       };
       if (permitted) settle();
@@ -377,20 +382,6 @@ export class Reads {
     this.#waiting = this.#waiting.filter(isAwaited);
     this.#toLoad = this.#toLoad.filter(isAwaited);
     this.#passOn();
-    this.#serveLostPositions();
-  }
-
-  /**
-   * A client may have seen entries that were lost with a primary, and the log may not get that long again for hours. A
-   * linearizable read shows all that is left of what it has seen.
-   */
-  #serveLostPositions(): void {
-    if (!this.#host.leads()) return;
-    const isLost = ({ asked, index, reads }: WaitingReads): boolean =>
-      asked === null && index > this.#host.lastIndex() && reads[0]?.consistency === "sequential";
-    const lost = this.#waiting.filter(isLost);
-    this.#waiting = this.#waiting.filter((waiting) => !isLost(waiting));
-    for (const { reads } of lost) this.add(reads[0]!);
   }
 
   #refuseHeld(): void {

@@ -1,10 +1,12 @@
 /** Writes at one replica: admitted, batched by turn, proposed to the machine, and answered once they are applied. */
+import { binaryBytes } from "../../core/bytes.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { Ack, LogIndex } from "../../core/machine.ts";
 import type { OrderedProtocol } from "../../core/ordered.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { BatchBuilder, isLasting } from "../../data/batch.ts";
+import { internalCall } from "../../data/internal-call.ts";
 import { OUT_OF_ORDER } from "../../data/node-sessions.ts";
 import type { Place } from "../hosted.ts";
 import type { ReplicaHost } from "../replica.ts";
@@ -37,6 +39,8 @@ interface Parts {
 export class Writes {
   /** Null where only the leader proposes. */
   readonly frontEnd: FrontEnd | null;
+  /** By the catalog: no command may take a number below it. */
+  floor = 0;
   readonly #replica: OrderedReplica;
   readonly #host: ReplicaHost;
   readonly #parts: Parts;
@@ -147,6 +151,7 @@ export class Writes {
 
   #proposeBatch(): void {
     this.#parts.needLease();
+    if (this.floor > (this.#replica.applier.floor ?? 0)) this.#proposeNewHistory();
     const { ack } = this.#protocol;
     const choice = ack === undefined ? {} : { ack: this.#batchAck(ack) };
     const barrier = this.frontEnd !== null && this.#proposals.batch.some(isBarrier);
@@ -160,6 +165,22 @@ export class Writes {
     // A barrier may have come since the batch was begun.
     if (this.frontEnd?.isOpen === false) this.onRefused(id, "not-leader", this.#replica.leader);
     else this.#replica.step({ type: "propose", id, command, barrier, ...choice });
+  }
+
+  /** Goes before every batch until the state shows it, since any one of these entries may be refused or lost. */
+  #proposeNewHistory(): void {
+    if (this.frontEnd?.isOpen === false) return;
+    const call = internalCall(".new-history", binaryBytes(String(this.floor)));
+    const operation = { kind: "command", ...call } as const;
+    const batch = new BatchBuilder();
+    batch.add(operation);
+    const clusterVersion = this.#host.clusterVersion();
+    const command = batch.finish({ time: 0, seed: 0, maxValueBytes: 0, clusterVersion });
+    const id = this.#parts.newRequest();
+    this.#proposals.add(id, { requests: [], operations: [operation] });
+    // The batch behind it waits for as many disks as it wants, and with it for this entry.
+    const choice = this.#protocol.ack === undefined ? {} : { ack: "primary" as const };
+    this.#replica.step({ type: "propose", id, command, ...choice });
   }
 
   /** The machine has refused it. The id may also be that of a read. */
@@ -191,8 +212,10 @@ export class Writes {
   }
 
   #answer(requests: readonly Request[], replies: readonly Reply[], index: LogIndex): void {
+    // A front end may be answered by another member before its own state has reached the floor.
+    const seen = index + Math.max(this.floor, this.#replica.applier.floor ?? 0);
     this.#gate.answerWrites(requests, () =>
-      requests.forEach((request, i) => request.succeed(replies[i]!, index)),
+      requests.forEach((request, i) => request.succeed(replies[i]!, seen)),
     );
   }
 

@@ -60,6 +60,7 @@ export class PaxosReplica implements Hosted {
     lastStored: () => this.#lastStoredToken(),
     readLast: (request, done) => this.#propose(request, SESSIONS_KEY, onKey("get", SESSIONS_KEY), done),
   });
+  readonly #interpreter: KeyInterpreter;
   #members: GroupMembers;
   #lastRequest = 0;
   #failure: Error | null = null;
@@ -71,11 +72,12 @@ export class PaxosReplica implements Hosted {
     this.#records = records;
     this.#members = shard!.members;
     this.store = new SlotStore(records);
+    this.#interpreter = interpreterOf(host, group, () => this.#members.floor ?? 0);
     this.machine = new Paxos(
       { ...DEFAULT_PAXOS_OPTIONS, id: host.self, life: Math.floor(host.random.next() * 2 ** 32) },
       recovered?.map((bytes) => paxosCodec.decodeRecord(bytes)) ?? born(this.#members.acceptors!),
       this.store,
-      interpreterOf(host, group),
+      this.#interpreter,
     );
     this.#outlet = new Outlet(group, host, paxosCodec, (upTo) => this.#onPersisted(upTo));
     this.#stepper = new Stepper(this.machine, {
@@ -91,6 +93,11 @@ export class PaxosReplica implements Hosted {
 
   get failure(): Error | null {
     return this.#failure;
+  }
+
+  /** Each key counts by itself: this is the highest version that was met here. */
+  get commandNumber(): number {
+    return this.#interpreter.highestVersion;
   }
 
   get members(): GroupMembers {
@@ -321,9 +328,10 @@ export class PaxosReplica implements Hosted {
 }
 
 /** To the sentry all commands are reads: they run only at their proposer, and are in no log. */
-function interpreterOf(host: ReplicaHost, group: GroupId): KeyInterpreter {
+function interpreterOf(host: ReplicaHost, group: GroupId, floor: () => number): KeyInterpreter {
   const sentry = host.sentry(group);
   return new KeyInterpreter({
+    floor,
     maxValueBytes: () => host.maxValueBytes(group),
     guard: (operation, run) => sentry.read(operation, { next: () => lastStep(run()) }, lastStep).next().reply,
   });

@@ -125,6 +125,9 @@ export class FakeNode implements KvorumNode {
       refuses: () => null,
       exists: (group) => this.#shards.has(group),
       history: (group) => this.#shards.get(group)?.machine.history ?? null,
+      cutOff: () => null,
+      askPresent: (group, done) =>
+        setImmediate(() => done(this.#shards.get(group)!.read(call(".changes", -1, "")))),
       ask: (group, after, prefix, done) =>
         setImmediate(() => done(this.#shards.get(group)!.read(call(".changes", after, prefix)))),
     });

@@ -68,7 +68,7 @@ test("a transaction comes back as its replies", async () => {
 
 test("a session is opened at the shard that is named", async () => {
   const node = new FakeNode();
-  expect(await send(node, node.groupOf("a"), command(".session-open"))).toBe(1);
+  expect(await send(node, node.groupOf("a"), command(".session-open"))).toBeGreaterThan(0);
   expect(codeOf(await send(node, groupId(99), command(".session-open")))).toBe("wrong-shard");
   expect(codeOf(await send(node, SYSTEM_GROUP, command(".session-open")))).toBe("wrong-shard");
 });

@@ -1,4 +1,5 @@
 /** What a typed client is told about the cluster: where its nodes are, and which shard of which keyspace lives where; of the keyspaces, those that it sees. */
+import { clusterTag } from "../../core/ids.ts";
 import { siteOf } from "../../core/mesh.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import type { WireTopology } from "../../wire/messages.ts";
@@ -6,9 +7,10 @@ import type { Access } from "../security/access.ts";
 import { visibleKeyspaces } from "../security/visible.ts";
 
 export function topologyOf(node: KvorumNode, access: Access): WireTopology {
-  const { id, nodes } = node.status();
+  const { id, nodes, cluster } = node.status();
   return {
     self: id,
+    ...(cluster !== null && { cluster: clusterTag(cluster) }),
     clusterVersion: node.clusterVersion,
     ...(node.takesTraces === true && { takesTraces: true }),
     nodes: nodes.map(({ id, name, resp, ...rest }) => ({ id, name, resp, ...siteOf(rest) })),

@@ -35,7 +35,7 @@ const write = (key: string, value: string): PlannedOperation => ({
 });
 
 export const positions: MakeWorkload = (prefix) => {
-  const keys = numberedKeys(prefix, 2);
+  const keys = numberedKeys(prefix, 4);
   return {
     name: "positions",
     model: null,

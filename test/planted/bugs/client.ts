@@ -6,9 +6,9 @@ export const CLIENT_BUGS: readonly PlantedBug[] = [
     name: "read-ignores-the-session",
     breaks:
       "A sequential read is served by whatever the replica has applied, though the client has seen more.",
-    file: "reads.ts",
-    find: `const index = indexOf(request.atLeast);`,
-    replace: `const index = 0 * indexOf(request.atLeast);`,
+    file: "replication/request.ts",
+    find: `this.atLeast = wanted.atLeast ?? 0;`,
+    replace: `this.atLeast = 0;`,
     scenarios: ["stale-reads"],
   },
   {

@@ -46,8 +46,8 @@ export const NODE_BUGS: readonly PlantedBug[] = [
     name: "replies-shifted",
     breaks: "When commands of one batch are answered, each gets the reply of its neighbour.",
     file: "writes.ts",
-    find: `request.succeed(replies[i]!, index)`,
-    replace: `request.succeed(replies[(i + 1) % replies.length]!, index)`,
+    find: `request.succeed(replies[i]!, seen)`,
+    replace: `request.succeed(replies[(i + 1) % replies.length]!, seen)`,
     scenarios: ["counters"],
   },
   {

@@ -5,7 +5,10 @@
 import { ByteReader, ByteWriter, CodecError } from "../../../core/bytes.ts";
 import { type GroupId, groupId } from "../../../core/ids.ts";
 
-/** Group numbers are never used again: those of a keyspace that was dropped stand for nothing that is there now. */
+/**
+ * Group numbers are never used again: those of a keyspace that was dropped stand for nothing that is there now. The
+ * entry of the system group, which nobody watches, holds the cluster's tag. Older versions ignore it, and write none.
+ */
 export type Positions = ReadonlyMap<GroupId, number>;
 
 const FORMAT = 1;

@@ -2,12 +2,14 @@
 import { connect } from "node:net";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { FakeNode } from "../../resp/fake-node.testkit.ts";
+import { SYSTEM_GROUP } from "../../../core/ids.ts";
 import { Door } from "./door.testkit.ts";
+import { formatPositions, parsePositions } from "./positions.ts";
 
 let node: FakeNode;
 let door: Door;
 beforeEach(async () => {
-  node = new FakeNode({ shards: 4 });
+  node = new FakeNode({ shards: 4, firstGroup: 1 });
   door = await Door.open(node);
 });
 afterEach(() => door.close());
@@ -174,6 +176,20 @@ test("positions of shards that are gone count as missed changes; what is no posi
   const refused = await door.ask("GET", "/default/watch?from=nonsense!");
   expect([refused.status, refused.code()]).toEqual([400, "bad-request"]);
   expect((await door.ask("GET", "/nowhere/watch")).status).toBe(404);
+});
+
+test("a position of another cluster counts as missed changes; an older one, without a tag, is taken", async () => {
+  const first = await openStarted("/default/watch");
+  const positions = new Map(parsePositions(first.lastId!));
+  first.close();
+  await door.ask("PUT", "/default/keys/a", "1");
+  const foreign = await openStarted(`/default/watch?from=${formatPositions(positions.set(SYSTEM_GROUP, 7))}`);
+  expect(await foreign.next()).toMatchObject({ event: "compacted", data: { shard: 0 } });
+  foreign.close();
+  positions.delete(SYSTEM_GROUP);
+  const older = await openStarted(`/default/watch?from=${formatPositions(positions)}`);
+  expect(await older.changes(1)).toEqual(["set a 1"]);
+  older.close();
 });
 
 test("a reader that stops reading pauses its watches: the node buffers little, and tells it everything once it reads", async () => {

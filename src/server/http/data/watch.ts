@@ -2,7 +2,7 @@
 import type { ServerResponse } from "node:http";
 import { z } from "zod";
 import { ERRORS, type ErrorCode } from "../../../core/errors.ts";
-import type { GroupId } from "../../../core/ids.ts";
+import { clusterTag, type GroupId, SYSTEM_GROUP } from "../../../core/ids.ts";
 import { hasRevisions } from "../../../core/replications.ts";
 import type { KeyspaceInfo, KvorumNode, WatchEvent, WatchHandle } from "../../../node/api.ts";
 import { type ErrorBody, errorAnswer } from "../errors.ts";
@@ -127,13 +127,19 @@ export class WatchStream {
   constructor(
     request: WatchRequest,
     prefix: string,
-    from: Positions | null,
+    resumed: Positions | null,
     opened: (failure: HttpProblem | null) => void,
   ) {
     this.#request = request;
     this.#prefix = request.addressing.insidePrefix(Buffer.from(prefix));
     this.#opened = opened;
     const { shardList, layout } = request.keyspace;
+    const tag = clusterTag(request.node.status().cluster ?? "");
+    this.#positions.set(SYSTEM_GROUP, tag);
+    const isForeign = (resumed?.get(SYSTEM_GROUP) ?? tag) !== tag;
+    if (isForeign)
+      for (const { shard } of shardList) this.#tellCompacted(shard, "The position is of another cluster.");
+    const from = isForeign ? null : resumed;
     if (from !== null || layout === undefined) this.#begin(from);
     // Where keys move, shards cannot begin each at its own present.
     else

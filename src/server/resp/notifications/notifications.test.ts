@@ -1,4 +1,5 @@
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { cutOffDetail } from "../../../core/cut-off.ts";
 import { type Argument, type RunningServer, startServer, type TestClient } from "../client.testkit.ts";
 import { FakeNode } from "../fake-node.testkit.ts";
 
@@ -82,4 +83,19 @@ test("flags come back as Redis writes them; classes without events are refused",
   }
   expect(await set("KEX")).toMatch(/Invalid event class character\. Use 'Ag\$lshzxeKEtmdn'\.$/);
   expect(await set("KEm")).toMatch(/Kvorum does not support the classes m and n$/);
+});
+
+test("a node that is cut off disconnects the subscribers of notifications, and no others", async () => {
+  const node = new FakeNode();
+  const watch = vi.spyOn(node, "watch");
+  const own = await startServer({ node });
+  onTestFinished(() => own.close());
+  const [byName, byPattern, other] = [await own.connect(), await own.connect(), await own.connect()];
+  await other.call("CONFIG", "SET", "notify-keyspace-events", "KEA");
+  await byName.call("SUBSCRIBE", "__keyevent@0__:set");
+  await byPattern.call("PSUBSCRIBE", "__key*__:user:*");
+  await other.call("PSUBSCRIBE", "news*");
+  watch.mock.calls[0]![2].onEnd("no-leader", cutOffDetail("it knows no leader of the shard"), 0);
+  expect([await byName.closed, await byPattern.closed]).toEqual([[], []]);
+  expect(await other.call("PING")).toEqual(["pong", ""]);
 });

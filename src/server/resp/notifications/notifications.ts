@@ -3,6 +3,7 @@
  * node. While they are off, nothing is watched. While they are on, this node watches every shard, so it tells of writes that came in anywhere, by
  * any client, each once and a shard's in their order.
  */
+import { isCutOff } from "../../../core/cut-off.ts";
 import { promisesOf } from "../../../core/replications.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import type { Logger } from "../../../core/world.ts";
@@ -15,6 +16,8 @@ export class Notifications {
   readonly #watched = new Map<GroupId, WatchHandle>();
   /** Where the watch of a shard goes on that was interrupted; null: with what comes next. */
   readonly #resume = new Map<GroupId, number | null>();
+  /** The shards of which this node hears nothing. */
+  readonly #cutOff = new Set<GroupId>();
   #flags = "";
   /** The shards that there were when they were turned on are watched from then on, later ones from their beginning. */
   #isFollowing = false;
@@ -47,6 +50,9 @@ export class Notifications {
       this.#watched.delete(group);
     }
     if (!isOn) this.#resume.clear();
+    for (const group of this.#cutOff) if (!groups.has(group)) this.#cutOff.delete(group);
+    // Subscribers that come back are sent away again only if another node can serve them better.
+    if (this.#cutOff.size > 0 && !this.#node.status().ready) this.#interrupt();
     for (const group of groups) {
       if (this.#watched.has(group)) continue;
       const known = this.#resume.get(group);
@@ -59,13 +65,17 @@ export class Notifications {
   #watch(group: GroupId, from: number | null): void {
     const options = from === null ? { causes: true } : { causes: true, from };
     const handle = this.#node.watch(group, options, {
-      onStart: () => undefined,
+      onStart: () => void this.#cutOff.delete(group),
       onEvents: (events) => {
         for (const { changes } of events) for (const event of eventsOf(changes)) this.#tell(event);
       },
       onEnd: (error, detail, resumeFrom) => {
         this.#watched.delete(group);
         this.#resume.set(group, resumeFrom);
+        if (isCutOff(error, detail) && !this.#cutOff.has(group)) {
+          this.#cutOff.add(group);
+          this.#interrupt();
+        }
         if (error !== "compacted") return;
         this.#log.warn(
           { group, detail },
@@ -75,6 +85,10 @@ export class Notifications {
       },
     });
     this.#watched.set(group, handle);
+  }
+
+  #interrupt(): void {
+    this.#node.channels.interruptHere("__key", "notification");
   }
 
   #tell({ type, name, key }: KeyEvent): void {

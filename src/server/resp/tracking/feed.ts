@@ -1,4 +1,5 @@
 /** The changed keys of all ordered shards, or word that some may have been missed. */
+import { isCutOff } from "../../../core/cut-off.ts";
 import type { GroupId, NodeId } from "../../../core/ids.ts";
 import { promisesOf } from "../../../core/replications.ts";
 import type { KvorumNode, WatchHandle } from "../../../node/api.ts";
@@ -10,7 +11,8 @@ interface FeedListener {
 }
 
 interface Followed {
-  readonly handle: WatchHandle;
+  /** Null while this node is cut off from the shard. */
+  handle: WatchHandle | null;
   started: boolean;
   leader: NodeId | null;
 }
@@ -43,6 +45,7 @@ export class Feed {
       for (const { group } of shardList) {
         const shard = this.#shards.get(group);
         const leader = this.#node.leaderOf(group);
+        if (shard?.handle === null) shard.handle = this.#watch(group);
         if (shard === null || shard?.leader === leader) continue;
         isSteady = false;
         if (shard !== undefined) shard.leader = leader;
@@ -57,7 +60,7 @@ export class Feed {
   }
 
   close(): void {
-    for (const shard of this.#shards.values()) shard?.handle.close();
+    for (const shard of this.#shards.values()) shard?.handle?.close();
   }
 
   #watch(group: GroupId): WatchHandle {
@@ -75,9 +78,13 @@ export class Feed {
           if (keys.length < changes.length) this.#listener.flushed();
           else this.#listener.changed(keys);
         },
-        onEnd: () => {
-          this.#shards.delete(group);
-          this.#listener.anyMayHaveChanged();
+        onEnd: (error, detail) => {
+          const shard = this.#shards.get(group)!;
+          const wasCovered = shard.started;
+          // While one shard stays out of reach, each new attempt must not empty the caches for all the others.
+          if (isCutOff(error, detail)) Object.assign(shard, { handle: null, started: false });
+          else this.#shards.delete(group);
+          if (wasCovered || !this.#shards.has(group)) this.#listener.anyMayHaveChanged();
         },
       },
     );

@@ -1,11 +1,13 @@
 /** What real clients make of invalidations that come at the worst moment. */
 import { createClient } from "redis";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { cutOffDetail } from "../../../core/cut-off.ts";
 import { nodeId } from "../../../core/ids.ts";
 import { memoryLog, startServer } from "../client.testkit.ts";
 import { FakeNode } from "../fake-node.testkit.ts";
 import type { RespOptions } from "../options.ts";
 import { Shared } from "../shared.ts";
+import { Feed } from "./feed.ts";
 
 async function served(options: Partial<RespOptions> = {}) {
   const node = new FakeNode();
@@ -61,4 +63,22 @@ test.each([
   for (const payload of payloads)
     expect(await listener.read()).toEqual(["message", "__redis__:invalidate", payload]);
   expect(await listener.call("PING")).toEqual(["pong", ""]);
+});
+
+test("a node that is cut off from a shard invalidates once, and covers its keys again when it is back", async () => {
+  const node = new FakeNode({ shards: 1 });
+  const watch = vi.spyOn(node, "watch");
+  const anyMayHaveChanged = vi.fn();
+  const feed = new Feed(node, { changed: () => undefined, flushed: () => undefined, anyMayHaveChanged });
+  onTestFinished(() => feed.close());
+  const key = Buffer.from("k");
+  await expect.poll(() => feed.covers(key)).toBe(true);
+  anyMayHaveChanged.mockClear();
+  for (let attempts = 0; attempts < 3; attempts++) {
+    const [, , listener] = watch.mock.calls.findLast(([group]) => group === node.groupOf("k"))!;
+    listener.onEnd("no-leader", cutOffDetail("it knows no leader of the shard"), 0);
+    feed.follow();
+  }
+  expect([feed.covers(key), anyMayHaveChanged.mock.calls.length]).toEqual([false, 1]);
+  await expect.poll(() => feed.covers(key)).toBe(true);
 });

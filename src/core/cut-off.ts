@@ -1,0 +1,13 @@
+/**
+ * How a watch ends at a node that no longer hears of its shard's changes. The code is `no-leader`, after which
+ * clients of every version try another node; the detail tells it from a node that is only starting.
+ */
+import type { ErrorCode } from "./errors.ts";
+
+const PREFIX = "This node is cut off";
+
+/** `reason` is a clause, such as "it knows no leader of the shard". */
+export const cutOffDetail = (reason: string): string => `${PREFIX}: ${reason}.`;
+
+export const isCutOff = (code: ErrorCode, detail: string): boolean =>
+  code === "no-leader" && detail.startsWith(PREFIX);
