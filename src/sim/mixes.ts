@@ -71,9 +71,15 @@ export const MIXES = {
     knobs: false,
   },
   clocks: {
-    meaning: "clocks that jump and drift, processes that stand still",
+    meaning: "clocks that jump, leap and drift, processes that stand still",
     faults: [...faultsOf("clock"), "pause", "isolate"],
     interval: 800,
+    knobs: false,
+  },
+  leaps: {
+    meaning: "clocks that are wrong by minutes to a year, also while machines start",
+    faults: ["clock-leap", "clock-leap", "blackout", "crash", "move-leaders"],
+    interval: 1500,
     knobs: false,
   },
   membership: {

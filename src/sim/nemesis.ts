@@ -3,6 +3,7 @@ import { unreachable } from "../core/assert.ts";
 import { majorityOf } from "../core/in-sync.ts";
 import { promisesOf } from "../core/replications.ts";
 import { describeStrike, type Strike } from "./faults/schedule.ts";
+import { leapOf } from "./faults/clock-leaps.ts";
 import { MembershipFaults } from "./faults/membership.ts";
 import { NetworkFaultsInTime } from "./faults/network.ts";
 import { shardHolders } from "./faults/shard-holders.ts";
@@ -71,6 +72,7 @@ export class Nemesis {
     this.#network.heal();
     for (const host of this.#cluster.hosts) {
       host.clock?.resume();
+      host.leapBy(0);
       host.healDisk();
       host.disarm();
       // What has met an error of its disk stays stopped until its owner starts it again.
@@ -289,7 +291,14 @@ export class Nemesis {
       }
       case "clock-jump":
         note(host.name);
-        host.clock?.setWallOffset(amount);
+        host.clock?.setWallOffset(host.leap + amount);
+        return;
+      case "clock-leap":
+        // Nobody can tell the time where most clocks are wrong.
+        if (hosts.some(({ leap }) => leap !== 0)) return;
+        note(`${host.name} by ${Math.round(leapOf(amount) / 1000)} s`);
+        host.leapBy(leapOf(amount));
+        scheduler.after(lasts, () => host.leapBy(0));
         return;
       case "clock-drift":
         note(host.name);

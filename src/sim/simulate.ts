@@ -18,6 +18,7 @@ import { checkLiveness } from "./checkers/liveness.ts";
 import { checkWatches, checkWatchesAcrossLosses } from "./checkers/watches.ts";
 import type { AdminRequest, AdminResult, KeyspaceInfo } from "../node/api.ts";
 import { ACCEPTED, formatVerdict } from "./checkers/verdict.ts";
+import { allowanceFor } from "./faults/clock-leaps.ts";
 import { drawSchedule, type Strike } from "./faults/schedule.ts";
 import type { FaultName } from "./faults/table.ts";
 import type { HistoryEvent, Operation } from "./history/event.ts";
@@ -361,11 +362,13 @@ function circumstancesOf(
   const keyspaces = cluster.hosts.find(({ node }) => node !== null)?.node?.keyspaces() ?? [];
   const keyspace: KeyspaceInfo | undefined = keyspaces.find(({ name }) => name === KEYSPACE);
   const { r, w, sloppy } = keyspace?.quorum ?? { r: 1, w: 1, sloppy: true };
+  const { early, late } = allowanceFor(schedule, cluster.hosts.length);
   return {
     // Never two at a time: the nemesis waits until the first machine has got everything back.
     damage: { lostDisks: Math.min(1, lostDisks), copies: w },
     fresh: !sloppy && r + w > (keyspace?.replicas ?? 1),
-    clocksApart: (at) => clocksApart(schedule) + at * CLOCK_DRIFT,
+    clocksApart: (at) => clocksApart(schedule) + at * CLOCK_DRIFT + early,
+    lateness: (at) => clocksApart(schedule) + at * CLOCK_DRIFT + late,
   };
 }
 

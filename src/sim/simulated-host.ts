@@ -97,6 +97,7 @@ export class SimulatedHost {
   #disk: SimulatedDisk;
   #store: SimulatedStoreDisk;
   #clock: SimulatedClock | null = null;
+  #leap = 0;
   #node: Node | null = null;
   #starts = 0;
   #moves = 0;
@@ -169,6 +170,7 @@ export class SimulatedHost {
     this.#rate = 1 + (this.#random.next() - 0.5) * CLOCK_DRIFT;
     const skew = this.#random.next() * 1e6;
     const clock = new SimulatedClock(this.#scheduler, { skew, rate: this.#rate });
+    clock.jumpWall(this.#leap);
     clock.onDelivery = () => this.#count("callback");
     const effect = (): boolean => {
       if (this.#clock === clock) this.#count("effect");
@@ -298,6 +300,16 @@ export class SimulatedHost {
       offset -= size;
     }
     return null;
+  }
+
+  /** By how many milliseconds the machine's wall clock is wrong, whichever process reads it. */
+  get leap(): number {
+    return this.#leap;
+  }
+
+  leapBy(milliseconds: number): void {
+    this.#clock?.jumpWall(milliseconds - this.#leap);
+    this.#leap = milliseconds;
   }
 
   /** The clock of the process that runs now goes wrong by this fraction. */

@@ -254,6 +254,12 @@ export const FAULTS = {
     lasts: MOMENT,
     amount: { from: -10_000, to: 10_000, unit: "milliseconds" },
   },
+  "clock-leap": {
+    area: "clock",
+    meaning: "one machine's wall clock is far ahead or behind for a while, also across restarts",
+    lasts: { from: 100, to: 16_000 },
+    amount: { from: -1, to: 1, unit: "on a logarithmic scale from two minutes to a year" },
+  },
   "clock-drift": {
     area: "clock",
     meaning: "a machine's clock goes too fast or too slow, within what leases allow for",

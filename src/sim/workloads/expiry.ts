@@ -1,13 +1,13 @@
 /**
- * Registers with values that expire, and others that stay. No read that begins after a value's end shows it, as far as the
- * clocks agree; one that was seen to be gone does not come back, on no node; and in the end all are gone but those that stay.
+ * Registers with values that expire, and others that stay. A value ends on time, as far as the clocks agree; one that
+ * was seen to be gone does not come back, on no node; and in the end all are gone but those that stay.
  */
+import { checkNothingEndedEarly, checkNothingOutlived } from "../checkers/deadlines.ts";
 import { refused, undecided, ACCEPTED, type Verdict } from "../checkers/verdict.ts";
 import { describeOperation } from "../history/describe.ts";
 import type { Operation } from "../history/event.ts";
 import { readRegister, writeRegister } from "./registers.ts";
 import {
-  type Circumstances,
   commandCall,
   numberedKeys,
   pick,
@@ -17,8 +17,6 @@ import {
 
 const EXPIRING = "x";
 const LONGEST_MS = 1500;
-/** Clocks show whole milliseconds. */
-const ROUNDING_MS = 1;
 /** Wall clocks jump by up to ten seconds, and the log's time waits until the clock has caught up with it. */
 const SETTLE_MS = 25_000;
 
@@ -48,33 +46,17 @@ export const expiry: MakeWorkload = (prefix) => {
       return expiring(key, `${EXPIRING}${unique}.${milliseconds}`, milliseconds);
     },
     lastRead: readRegister,
-    verdicts: (operations, { clocksApart }) => [
+    verdicts: (operations, { clocksApart, lateness }) => [
       everythingExpired(operations, keys),
-      nothingOutlived(operations, clocksApart),
+      checkNothingOutlived(operations, lifetimeOf, lateness),
+      checkNothingEndedEarly(operations, lifetimeOf, clocksApart),
     ],
   };
 };
 
-/** The value says how long it lives; its time began before the write was answered. */
-function nothingOutlived(
-  operations: readonly Operation[],
-  clocksApart: Circumstances["clocksApart"],
-): Verdict {
-  const ends = new Map<string, number>();
-  for (const { f, input, outcome, completed } of operations) {
-    const value = String(input);
-    if (f !== "write" || outcome !== "ok" || !value.startsWith(EXPIRING)) continue;
-    const end = completed + Number(value.split(".")[1]);
-    ends.set(value, end + clocksApart(end) + ROUNDING_MS);
-  }
-  const late = operations.filter(
-    ({ f, output, outcome, invoked }) =>
-      f === "read" && outcome === "ok" && invoked > (ends.get(String(output)) ?? Infinity),
-  );
-  return late.length === 0
-    ? ACCEPTED
-    : refused("values that expired before they were read are shown", late.map(describeOperation), late);
-}
+/** The value says how long it lives. */
+const lifetimeOf = (value: string): number =>
+  value.startsWith(EXPIRING) ? Number(value.split(".")[1]) : Infinity;
 
 function everythingExpired(operations: readonly Operation[], keys: readonly string[]): Verdict {
   const lastReads = keys.map((key) =>

@@ -62,6 +62,8 @@ export interface Circumstances {
   readonly fresh: boolean;
   /** So far apart two wall clocks may have been at this time, in milliseconds. */
   clocksApart(at: Millis): Millis;
+  /** So much later than in true time a deadline at this time may come, in milliseconds. */
+  lateness(at: Millis): Millis;
 }
 
 /** Nothing was lost, and nothing is promised beyond what every keyspace does. */
@@ -69,6 +71,7 @@ export const ORDINARY: Circumstances = {
   damage: { lostDisks: 0, copies: 1 },
   fresh: false,
   clocksApart: () => 0,
+  lateness: () => 0,
 };
 
 export interface Workload {
