@@ -57,6 +57,8 @@ export const momentSchema = z.object({
 const chunks = z.array(z.string().regex(/^[0-9a-f]{64}$/));
 
 const manifestSchema = momentSchema.extend({
+  /** Orders the backups of a directory: its time, or more, so that it is above all that were there. Older versions leave it out. */
+  rank: count.exactOptional(),
   keyspaces: z.array(
     z.object({
       spec: specSchema,
@@ -80,6 +82,10 @@ export const sha256 = (data: Uint8Array | string): string => createHash("sha256"
 
 /** What an id begins with, so that ids sort by time. */
 export const stampOf = (time: number): string => new Date(time).toISOString().replace(/[-:.]/g, "");
+
+/** The inverse of `stampOf`, for an id. */
+export const timeOfId = (id: string): number =>
+  Date.parse(id.replace(/^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)(\d{3})Z.*$/, "$1-$2-$3T$4:$5:$6.$7Z"));
 
 export const chunksOf = ({ keyspaces, code }: Pick<Manifest, "keyspaces" | "code">): string[] => [
   ...keyspaces.flatMap(({ shards }) => shards.flat()),

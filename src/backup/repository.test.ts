@@ -4,7 +4,7 @@ import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
 import { ChangeLog } from "./change-log.ts";
-import { type Manifest, sha256, stampOf } from "./manifest.ts";
+import { encodeManifest, type Manifest, sha256, stampOf } from "./manifest.ts";
 import { Repository } from "./repository.ts";
 
 afterEach(() => {
@@ -59,7 +59,36 @@ test("a full disk leaves no half file, and can be pruned", () =>
 test("pruning spares the backup from which a time that is kept would be restored", () =>
   Repository.temporary(async (repository) => {
     for (const time of [10, 20, 30, 40]) await repository.commit(await stored(repository, time));
-    expect(await repository.prune(1, undefined, 25)).toEqual([`${stampOf(10)}-0`]);
+    expect(await repository.prune(1, 25)).toEqual([`${stampOf(10)}-0`]);
+  }));
+
+const YEAR = 365 * 86_400_000;
+
+test.each([YEAR, -YEAR])(
+  "backups count in the order of their taking, also around one dated %i ms off",
+  (off) =>
+    Repository.temporary(async (repository) => {
+      const times = [Date.now(), Date.now() + off, Date.now() + 1000];
+      const ids = times.map((time) => `${stampOf(time)}-0`);
+      for (const [at, time] of times.entries()) {
+        await repository.commit(await stored(repository, time));
+        expect(await repository.idsInSureOrder()).toEqual(ids.slice(0, at + 1));
+      }
+      await repository.prune(1);
+      expect(await repository.ids()).toEqual([ids[2]]);
+    }),
+);
+
+test("a backup that an older version dated in the future is not taken for the newest", () =>
+  Repository.temporary(async (repository) => {
+    await repository.commit(await stored(repository, Date.now() - 1000));
+    const future = await stored(repository, Date.now() + YEAR);
+    writeFileSync(join(repository.directory, "manifests", `${future.id}.json`), encodeManifest(future));
+    await expect(repository.prune(1)).rejects.toThrow("dated in the future");
+    const next = await stored(repository, Date.now());
+    await repository.commit(next);
+    await repository.prune(1);
+    expect(await repository.ids()).toEqual([next.id]);
   }));
 
 test("a log that is cut anywhere ends at a whole moment, and a change of any byte is found", () =>

@@ -8,7 +8,7 @@ import { ChangeLog, ChangeLogWriter } from "./change-log.ts";
 import { compress, decompress } from "./compression.ts";
 import { BackupError, damaged, unlessMissing } from "./errors.ts";
 import { withLock } from "./lock.ts";
-import { chunksOf, decodeManifest, encodeManifest, type Manifest, sha256 } from "./manifest.ts";
+import { chunksOf, decodeManifest, encodeManifest, type Manifest, sha256, timeOfId } from "./manifest.ts";
 
 /** Where a backup is written. */
 export interface Sink {
@@ -17,7 +17,16 @@ export interface Sink {
   commit(manifest: Manifest): Promise<void>;
 }
 
+interface Rank {
+  readonly id: string;
+  readonly rank: number;
+  /** False: it is the date in the id. */
+  readonly isRecorded: boolean;
+}
+
 const FILES_AT_ONCE = 4;
+/** By so much the clock of a cluster may be ahead of this machine's without being wrong. */
+const MAX_AHEAD_MS = 60_000;
 const MANIFEST_FILE = /^\d{8}T\d{9}Z-\w+\.json$/;
 const CHUNK_FILE = /^[0-9a-f]{64}\.gz/;
 const LOG_FILE = /^\d{8}T\d{9}Z-\w+\.log$/;
@@ -68,13 +77,33 @@ export class Repository implements Sink {
     await this.#confirmLock?.();
   }
 
-  /** The oldest first. */
+  /** In the order in which they were taken, whatever the clocks showed. */
   async ids(): Promise<string[]> {
+    return (await this.#ranks()).map(({ id }) => id);
+  }
+
+  /** The same, for those who take the last one for the newest. Throws if a wrong clock may have put it there. */
+  async idsInSureOrder(): Promise<string[]> {
+    const ranks = await this.#ranks();
+    const last = ranks.at(-1);
+    const isFuture = ({ rank }: Rank): boolean => rank > Date.now() + MAX_AHEAD_MS;
+    if (last !== undefined && !last.isRecorded && isFuture(last) && !ranks.every(isFuture))
+      throw new BackupError(
+        `the backup ${last.id} is dated in the future, so it is not known which one is the newest`,
+        "Take a new backup, which counts as the newest; or restore a certain one with --at ID.",
+      );
+    return ranks.map(({ id }) => id);
+  }
+
+  async #ranks(): Promise<Rank[]> {
     const names = await namesIn(join(this.directory, "manifests"));
-    return names
-      .filter((name) => MANIFEST_FILE.test(name))
-      .map((name) => basename(name, ".json"))
-      .sort();
+    const ids = names.filter((name) => MANIFEST_FILE.test(name)).map((name) => basename(name, ".json"));
+    const ranks = await inParallel(ids.sort(), FILES_AT_ONCE, async (id): Promise<Rank> => {
+      // One that cannot be read keeps the place of its date; whoever needs it gets the error.
+      const manifest = await this.manifest(id).catch(() => null);
+      return { id, rank: manifest?.rank ?? (timeOfId(id) || 0), isRecorded: manifest?.rank !== undefined };
+    });
+    return ranks.sort((a, b) => a.rank - b.rank);
   }
 
   async manifest(id: string): Promise<Manifest> {
@@ -146,23 +175,22 @@ export class Repository implements Sink {
     await inParallel(paths, FILES_AT_ONCE, (chunk) => required(chunk, access));
     await this.#sync([...new Set(paths.map(dirname)), join(this.directory, "chunks"), this.directory]);
     await this.confirmLock();
-    await this.#write(path, encodeManifest(manifest));
+    const rank = Math.max(manifest.time, ((await this.#ranks()).at(-1)?.rank ?? 0) + 1);
+    await this.#write(path, encodeManifest({ ...manifest, rank }));
     await this.#sync([dirname(path), this.directory]);
   }
 
   /**
    * Keeps the newest of each series, which is one cluster and choice of keyspaces: the backups of an empty replacement must not push
    * out those of the cluster that was lost. Removes nothing if a manifest cannot be read. Answers the ids that are gone.
-   * `latest` was just taken, and counts as the newest even if a wrong clock has dated others after it.
    * Whatever is needed to restore a time from `since` on stays too.
    */
-  async prune(keep: number, latest?: string, since = Infinity): Promise<string[]> {
+  async prune(keep: number, since = Infinity): Promise<string[]> {
     const counts = new Map<string, number>();
     const reach = new Map<string, number>();
     const needed = new Set<string>();
     const old: string[] = [];
-    const ids = (await this.ids()).reverse().sort((a, b) => Number(b === latest) - Number(a === latest));
-    for (const id of ids) {
+    for (const id of (await this.idsInSureOrder()).reverse()) {
       const manifest = await this.manifest(id);
       const names = manifest.whole ? [] : manifest.keyspaces.map(({ spec }) => spec.name).sort();
       const series = [manifest.cluster, ...names].join(" ");

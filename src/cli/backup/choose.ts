@@ -31,13 +31,14 @@ async function newestWith(
   return partial;
 }
 
-/** The last one that has the keyspaces and is no later than `at`. Later manifests are not read: they may be damaged. */
+/** The last one that has the keyspaces and is no later than `at`. Later manifests may be damaged. */
 export async function choosePoint(
   repository: Repository,
   keyspaces: readonly string[],
   at: string | undefined,
 ): Promise<Point> {
-  const ids = await repository.ids();
+  // Who names a time or an id goes by the dates.
+  const ids = at === undefined ? await repository.idsInSureOrder() : (await repository.ids()).sort();
   const isId = at !== undefined && ids.includes(at);
   const limit = at === undefined || isId ? null : timeOf(at, Date.now());
   const candidates = isId ? [at] : ids.filter((id) => limit === null || id.split("-")[0]! <= stampOf(limit));

@@ -180,7 +180,7 @@ async function toDirectory(
     if (keep === null) return;
     // Dropping a keyspace brings about a backup, which must not displace those that have it.
     const since = flags.follow === true ? manifest.time - keep * period : Infinity;
-    for (const id of await repository.prune(keep, manifest.id, since)) session.say(`removed ${id}`, aside);
+    for (const id of await repository.prune(keep, since)) session.say(`removed ${id}`, aside);
   };
   const run = (): Promise<void> =>
     repository.exclusively(() =>
