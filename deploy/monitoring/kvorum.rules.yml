@@ -206,6 +206,24 @@ groups:
             Check the machine's CPU, the container's CPU limit and `SLOWLOG GET`. docs/CORES.md shows how to
             use more cores.
 
+      - alert: KvorumClockSkew
+        expr: abs(kvorum_clock_skew_seconds) > 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: The clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off the cluster's time.
+          description: Run NTP on all machines. Meanwhile the node goes by the time that most clocks agree on.
+
+      - alert: KvorumLogTimeAhead
+        expr: kvorum_log_time_ahead_seconds > 5
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: A shard's time at {{ $labels.instance }} is {{ $value | humanizeDuration }} ahead, and stands still.
+          description: >-
+            Nothing expires there. It is set back once a majority of the clocks agree and all nodes are
+            upgraded: see `kvorum doctor`.
+
       - alert: KvorumFileDescriptorsLow
         expr: kvorum_process_open_fds / kvorum_process_max_fds > 0.8
         for: 5m

@@ -147,8 +147,7 @@ export class ShardMachine {
   /** Begins the next batch of the log. */
   start(batch: Batch, observer?: BatchObserver): BatchRun {
     invariant(!this.busy, "a batch was started in the middle of another one");
-    this.#state.logTime = Math.max(this.#state.logTime, batch.time);
-    this.#state.timeline.note(this.#state.version, this.#state.logTime);
+    this.#state.advance(batch.time, batch.clusterVersion ?? 1);
     this.#run = new BatchRun(this.#records, this.#state, this.#applying, batch, observer, () => {
       this.#run = null;
     });

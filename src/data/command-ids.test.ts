@@ -74,6 +74,9 @@ const GIVEN: Readonly<Record<number, string>> = {
   600: ".range-expect .range-freeze .range-release .range-adopt .range-flush .range-keys .range-elements",
   607: ".range-import .range-purge .range-scan .range-sizes .range-sample .range-revisions",
 
+  // Log time
+  780: ".rewind",
+
   // Listings for operators
   700: ".locks .prepared",
 

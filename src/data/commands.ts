@@ -11,6 +11,7 @@ import { directoryCommands } from "./directory/commands.ts";
 import { dumpCommands } from "./dumps.ts";
 import { expiringCommands } from "./expiring.ts";
 import { freeingCommands } from "./freeing.ts";
+import { rewindCommand } from "./rewinding.ts";
 import { geoCommands } from "./geo/commands.ts";
 import { hashCounterCommands } from "./hash-counters.ts";
 import { hashCommands } from "./hashes.ts";
@@ -49,6 +50,7 @@ const all: readonly CommandSpec[] = [
   ...shardCommands,
   ...scanCommands,
   ...freeingCommands,
+  rewindCommand,
   ...stringCommands,
   ...stringPartCommands,
   ...bitCommands,

@@ -16,7 +16,7 @@ export type Args = readonly Uint8Array[];
 
 /** Fixed by the proposer before the command is ordered, or by the order itself. Nothing else may influence a command. */
 export interface CommandContext {
-  /** The shard's log time in wall-clock milliseconds: never goes back, and is the same on every replica. Whole. */
+  /** The shard's log time in wall-clock milliseconds, whole and the same on every replica. Only `.rewind` sets it back. */
   readonly time: number;
   /** Uniform in [0, 1), from a seed in the log. */
   random(): number;

@@ -8,7 +8,7 @@ import { firstKey, readCommand, writeCommand, type CommandFacts } from "./define
 import { expireMoment, EXPIRY_UNITS, type ExpiryUnit } from "./expiry-time.ts";
 import { quotedAtEnd } from "./failures.ts";
 import { expireAt, withExpiry } from "./header.ts";
-import { findKey, findKeyToWrite, removeKey, storeKey } from "./keys.ts";
+import { expiryInEffect, findKey, findKeyToWrite, removeKey, storeKey } from "./keys.ts";
 import { whyNoExpiry } from "./protected-keys.ts";
 import type { ShardContext } from "./shard-state.ts";
 
@@ -77,9 +77,10 @@ function expire(
   const header = findKeyToWrite(records, context, key);
   const refusal = header && whyNoExpiry(header);
   if (refusal) return refusal;
-  if (header === undefined || !permits(conditions, moment, expireAt(header))) return 0;
+  if (header === undefined) return 0;
+  if (!permits(conditions, moment, expiryInEffect(records, context, key, header))) return 0;
   if (moment <= context.time) removeKey(records, context, key, header);
-  else storeKey(records, context, key, header, withExpiry(header, context.version, moment), true);
+  else storeKey(records, context, key, header, withExpiry(header, context.version, moment), unit);
   return 1;
 }
 
@@ -103,9 +104,10 @@ function ttlCommand({ seconds, absolute }: ExpiryUnit, facts: CommandFacts): Com
     arity: 2,
     keys: firstKey,
     run(records, args, context) {
-      const header = findKey(records, context, keyArg(args, 0));
+      const key = keyArg(args, 0);
+      const header = findKey(records, context, key);
       if (header === undefined) return NO_KEY;
-      const moment = expireAt(header);
+      const moment = expiryInEffect(records, context, key, header);
       if (moment === 0) return NO_EXPIRY;
       const milliseconds = absolute ? moment : Math.max(moment - context.clock, 0);
       return seconds ? Math.floor((milliseconds + 500) / 1000) : milliseconds;

@@ -16,8 +16,9 @@ import {
   keySpaceOf,
   splitExpiryId,
 } from "./header.ts";
-import { removeKey } from "./keys.ts";
-import { expireRemembered, rangesOfRemembered } from "./remembered.ts";
+import { expireKey } from "./keys.ts";
+import { expireRemembered, forgetRemembered, rangesOfRemembered } from "./remembered.ts";
+import { DEADLINE_INDEXES, type Rewind } from "./rewinds.ts";
 import type { Garbage, ShardContext, ShardState } from "./shard-state.ts";
 
 /** Due keys that one `.expire` removes. */
@@ -36,30 +37,69 @@ function rangesOfExpire(
   _args: Args,
   { shard }: ShardContext,
 ): readonly RangeRequest[] {
-  const due = { space: shard.expirySpace, from: "", limit: MOST_DUE + 1 };
+  const due = rangesOfDeadlines(shard, MOST_DUE + 1);
+  const moved = shard.rewinds.flatMap(({ cursors }) =>
+    due.map((range, at) => ({ ...range, from: cursors[at]! })),
+  );
   const garbage = shard.garbage[0];
-  const always = [due, ...rangesOfRemembered()];
+  const always = [...due, ...moved];
   return garbage === undefined
     ? always
     : [...always, { space: keySpaceOf(garbage.epoch), from: garbage.from, limit: MOST_SWEPT }];
 }
 
+const rangesOfDeadlines = (shard: ShardState, limit: number): readonly RangeRequest[] => [
+  { space: shard.expirySpace, from: "", limit },
+  ...rangesOfRemembered(limit),
+];
+
 /** Answers when to order the next one, in milliseconds (at or before the log time: at once), or -1. */
 function expire(records: RecordWriter, _args: Args, context: ShardContext): Reply {
-  const [due, sessions, keys, garbage] = context.loaded;
-  sweepFirstGarbage(records, context, garbage);
+  const { loaded, shard } = context;
+  const [due, sessions, keys] = loaded;
+  sweepFirstGarbage(records, context, loaded[DEADLINE_INDEXES * (1 + shard.rewinds.length)]);
   let next = expireRemembered(records, context, sessions, keys);
+  for (const [at, rewind] of shard.rewinds.entries())
+    next = Math.min(next, expireMoved(records, context, rewind, loaded.slice(DEADLINE_INDEXES * (1 + at))));
   let held = 0;
   for (const [i, { id }] of (due?.entries ?? []).entries()) {
     const { expiry, key } = splitExpiryId(id);
     if (expiry > context.time || (i === MOST_DUE && held < i))
       return nextExpiry(context, Math.min(next, expiry));
-    const isMoving = context.shard.ownership?.isInTransit(key) === true;
-    if (!isMoving && context.shard.transactions.holds.holderOf(key) === undefined)
-      removeDueKey(records, context, id, key, expiry);
+    if (!isHeld(shard, key)) removeDueKey(records, context, id, key, expiry);
     else if (++held === 1) next = Math.min(next, context.time + HELD_RETRY_MS);
   }
   return nextExpiry(context, next);
+}
+
+const isHeld = ({ ownership, transactions }: ShardState, key: string): boolean =>
+  ownership?.isInTransit(key) === true || transactions.holds.holderOf(key) !== undefined;
+
+/** Ends what was given its lifetime during the leap that `rewind` took back, and answers when to look again. */
+function expireMoved(
+  records: RecordWriter,
+  context: ShardContext,
+  rewind: Rewind,
+  loaded: readonly LoadedRange[],
+): number {
+  const { shard, time } = context;
+  const nexts = rangesOfDeadlines(shard, 0).map(({ space }, index) => {
+    for (const [i, { id, value }] of loaded[index]!.entries.entries()) {
+      const { expiry, key } = splitExpiryId(id);
+      const moved = expiry - rewind.length;
+      if (moved >= rewind.from) break;
+      if (moved > time || i === MOST_DUE) return moved;
+      // Another rewind may have ended it since it was loaded.
+      if (rewind.moves(expiry, value, time) && records.get(space, id) !== undefined) {
+        if (space !== shard.expirySpace) forgetRemembered(records, shard, space, id);
+        else if (isHeld(shard, key)) return time + HELD_RETRY_MS;
+        else removeDueKey(records, context, id, key, expiry);
+      }
+      rewind.cursors[index] = `${id}\0`;
+    }
+    return Number.POSITIVE_INFINITY;
+  });
+  return Math.min(...nexts);
 }
 
 /** `expiry`: infinity when nothing is due ever. */
@@ -76,7 +116,7 @@ function removeDueKey(
   expiry: number,
 ): void {
   const header = records.get(context.shard.keySpace, key);
-  if (header !== undefined && expireAt(header) === expiry) removeKey(records, context, key, header);
+  if (header !== undefined && expireAt(header) === expiry) expireKey(records, context, key, header);
   else records.delete(context.shard.expirySpace, id);
 }
 
@@ -134,18 +174,24 @@ function garbageOf({ epoch, collections }: ShardState): Garbage {
   return { epoch, collections, from: "" };
 }
 
-function rangesOfNextExpiry(
+export function rangesOfNextExpiry(
   _records: RecordReader,
   _args: Args,
   { shard }: ShardContext,
 ): readonly RangeRequest[] {
-  return [{ space: shard.expirySpace, from: "", limit: 1 }, ...rangesOfRemembered(1)];
+  return rangesOfDeadlines(shard, 1);
+}
+
+/** Of what `rangesOfNextExpiry` has loaded; infinity: there is none. */
+export function firstDeadline(loaded: readonly LoadedRange[]): number {
+  const firsts = loaded.flatMap(({ entries }) => entries.slice(0, 1));
+  return Math.min(...firsts.map(({ id }) => splitExpiryId(id).expiry));
 }
 
 /** When the next `.expire` has something to do, in milliseconds, or -1. For a host that has just started. */
 function readNextExpiry(_records: RecordReader, _args: Args, context: ShardContext): Reply {
-  const firsts = context.loaded.flatMap(({ entries }) => entries.slice(0, 1));
-  return nextExpiry(context, Math.min(...firsts.map(({ id }) => splitExpiryId(id).expiry)));
+  // Only `.expire` finds out when a deadline comes that a rewind has moved.
+  return context.shard.rewinds.length > 0 ? context.time : nextExpiry(context, firstDeadline(context.loaded));
 }
 
 export const freeingCommands: readonly CommandSpec[] = [

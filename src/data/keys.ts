@@ -3,6 +3,7 @@
  * through here, so that the invariants of RECORDS.md are kept in one place.
  */
 import type { RecordReader, RecordWriter } from "../core/records.ts";
+import type { ExpiryUnit } from "./expiry-time.ts";
 import {
   bodyOffset,
   elementSpace,
@@ -81,6 +82,27 @@ export function removeKey(records: RecordWriter, context: ShardContext, key: str
   forgetKey(records, context, key, header);
 }
 
+/** The same for a key that has expired by `expiryInEffect`, whatever its header says. */
+export function expireKey(records: RecordWriter, context: ShardContext, key: string, header: Header): void {
+  if (isCollection(header)) records.drop(elementSpace(header));
+  context.shard.noteRemoval(key);
+  context.shard.history.noteRemoval(key, "expire");
+  forgetKeyQuietly(records, context, key, header);
+}
+
+/** When the key expires; 0: never. That is before its header says if its lifetime began in a leap that was taken back. */
+export function expiryInEffect(
+  records: RecordReader,
+  { shard, time }: ShardContext,
+  key: string,
+  header: Header,
+): number {
+  const expiry = expireAt(header);
+  if (expiry === 0 || shard.rewinds.length === 0) return expiry;
+  const origin = records.get(shard.expirySpace, expiryId(expiry, key)) ?? EMPTY;
+  return expiry - (shard.rewinds.find((rewind) => rewind.moves(expiry, origin, time))?.length ?? 0);
+}
+
 /** Removes the key but leaves the space of its elements: it is empty already, or now belongs to another key. */
 export function forgetKey(records: RecordWriter, context: ShardContext, key: string, header: Header): void {
   const { shard } = context;
@@ -105,8 +127,8 @@ export function forgetKeyQuietly(
 }
 
 /**
- * Stores a header in the place of `old`: whatever `old` was is removed, unless both are the same collection. `givesExpiry`: the command
- * gave the key its time to live, which may be the one it had.
+ * Stores a header in the place of `old`: whatever `old` was is removed, unless both are the same collection. `givenIn`: the command
+ * gave the key its time to live in this unit; it may be the one that the key had.
  */
 export function storeKey(
   records: RecordWriter,
@@ -114,10 +136,10 @@ export function storeKey(
   key: string,
   old: Header | undefined,
   header: Header,
-  givesExpiry = false,
+  givenIn: ExpiryUnit | null = null,
 ): void {
-  storeKeyQuietly(records, context, key, old, header);
-  context.shard.history.noteSet(key, header, givesExpiry);
+  storeKeyQuietly(records, context, key, old, header, givenIn);
+  context.shard.history.noteSet(key, header, givenIn !== null);
 }
 
 /** The same without telling watchers, for what nobody waits for, such as a renewed lease. */
@@ -127,6 +149,7 @@ export function storeKeyQuietly(
   key: string,
   old: Header | undefined,
   header: Header,
+  givenIn: ExpiryUnit | null = null,
 ): void {
   const { shard } = context;
   const newExpiry = expireAt(header);
@@ -134,7 +157,8 @@ export function storeKeyQuietly(
   if (newExpiry !== oldExpiry) {
     if (oldExpiry !== 0) records.delete(shard.expirySpace, expiryId(oldExpiry, key));
     if (newExpiry !== 0) {
-      records.put(shard.expirySpace, expiryId(newExpiry, key), EMPTY);
+      const origin = shard.originOf(givenIn?.absolute === false ? context.time : null);
+      records.put(shard.expirySpace, expiryId(newExpiry, key), origin);
       context.noteExpiry(newExpiry);
     }
   }
@@ -156,7 +180,7 @@ export function storeString(
   old: Header | undefined,
   value: Uint8Array,
   expiry: number,
-  givesExpiry = false,
+  givenIn: ExpiryUnit | null = null,
 ): void {
   if (expiry !== 0 && expiry <= context.time) {
     if (old !== undefined) removeKey(records, context, key, old);
@@ -164,7 +188,7 @@ export function storeString(
   }
   const header = newHeader(STRING, context.version, expiry, value.length);
   header.set(value, bodyOffset(header));
-  storeKey(records, context, key, old, header, givesExpiry);
+  storeKey(records, context, key, old, header, givenIn);
 }
 
 /** Stores a number or another short ASCII text as a string; the expiry stays what it was. */

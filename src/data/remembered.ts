@@ -71,12 +71,10 @@ export function remember(
   const key = binaryString(envelope.key);
   const expires = context.time + envelope.lifetime;
   records.put(KEYS, key, encodeKept(u64(expires) + digest(), reply));
-  records.put(KEYS_BY_EXPIRY, expiryId(expires, key), NOTHING);
+  records.put(KEYS_BY_EXPIRY, expiryId(expires, key), context.shard.originOf(context.time));
   context.shard.idempotencyKeys++;
   context.noteExpiry(expires);
 }
-
-const NOTHING = new Uint8Array(0);
 
 // Sessions -------------------------------------------------------------------------------------------------------
 
@@ -124,7 +122,7 @@ export function openSession(records: RecordWriter, context: ShardContext): numbe
   if (oldest !== undefined) endSession(records, shard, oldest.id);
   const expires = time + SESSION_LIFETIME_MS;
   writeSession(records, token, { expires, acknowledged: 1 });
-  records.put(SESSIONS_BY_EXPIRY, expiryId(expires, u64(token)), NOTHING);
+  records.put(SESSIONS_BY_EXPIRY, expiryId(expires, u64(token)), shard.originOf(time));
   shard.sessions++;
   context.noteExpiry(expires);
   return token;
@@ -165,9 +163,10 @@ function recallInSession(records: RecordWriter, envelope: SessionEnvelope): Repl
 function renew(records: RecordWriter, context: ShardContext, token: number): void {
   const session = readSession(records, token)!;
   const expires = context.time + SESSION_LIFETIME_MS;
-  if (expires < session.expires + RENEWAL_STEP_MS) return;
+  // It ends later than a new one would only if the log time was set back.
+  if (expires >= session.expires && expires < session.expires + RENEWAL_STEP_MS) return;
   records.delete(SESSIONS_BY_EXPIRY, expiryId(session.expires, u64(token)));
-  records.put(SESSIONS_BY_EXPIRY, expiryId(expires, u64(token)), NOTHING);
+  records.put(SESSIONS_BY_EXPIRY, expiryId(expires, u64(token)), context.shard.originOf(context.time));
   writeSession(records, token, { expires, acknowledged: session.acknowledged });
 }
 
@@ -204,11 +203,16 @@ function forgetKey(records: RecordWriter, shard: ShardState, id: string): void {
 // Expiry ---------------------------------------------------------------------------------------------------------
 
 /** For `.expire`, and with a limit of 1 for `.next-expiry`. */
-export function rangesOfRemembered(limit = MOST_DUE + 1): readonly [RangeRequest, RangeRequest] {
+export function rangesOfRemembered(limit: number): readonly [RangeRequest, RangeRequest] {
   return [
     { space: SESSIONS_BY_EXPIRY, from: "", limit },
     { space: KEYS_BY_EXPIRY, from: "", limit },
   ];
+}
+
+/** Forgets the session or idempotency key with this id in one of the indexes of `rangesOfRemembered`. */
+export function forgetRemembered(records: RecordWriter, shard: ShardState, space: string, id: string): void {
+  (space === SESSIONS_BY_EXPIRY ? endSession : forgetKey)(records, shard, id);
 }
 
 /** Forgets what is due, and answers when the next is; infinity: nothing is left. */

@@ -6,8 +6,8 @@ import type { CommandSpec } from "./contract.ts";
 import { firstKey, noKeys, readCommand, writeCommand } from "./define.ts";
 import { because, CANNOT_MERGE } from "./cannot-merge.ts";
 import { countArg, failureOrNull, keyArg } from "./arguments.ts";
-import { expireAt, splitExpiryId, stringValue, typeName } from "./header.ts";
-import { findKey, isString, keyVersion } from "./keys.ts";
+import { splitExpiryId, stringValue, typeName } from "./header.ts";
+import { expiryInEffect, findKey, isString, keyVersion } from "./keys.ts";
 import { closeSession, openSession, rangesOfOpening } from "./remembered.ts";
 
 /** More are due at a time only for moments: `.expire` frees them as fast as it can. */
@@ -38,7 +38,7 @@ export const shardCommands: readonly CommandSpec[] = [
       const key = keyArg(args, 0);
       const header = findKey(records, context, key);
       if (header === undefined) return null;
-      const expiry = expireAt(header);
+      const expiry = expiryInEffect(records, context, key, header);
       return [
         binaryBytes(typeName(header)),
         keyVersion(records, context, key),

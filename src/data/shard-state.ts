@@ -10,6 +10,7 @@ import { NodeSessions } from "./node-sessions.ts";
 import { Timeline } from "./timeline.ts";
 import type { RecordReader } from "../core/records.ts";
 import { OpenTransactions } from "./transactions/open.ts";
+import { countedFrom, decodeRewinds, encodeRewinds, FIXED_DEADLINE, type Rewind } from "./rewinds.ts";
 import type { Scope } from "./scripts/scope.ts";
 import { Ownership } from "./ranges/ownership.ts";
 import type { Meter } from "./meter.ts";
@@ -19,7 +20,12 @@ const RANGES_FORMAT = 5;
 /** For shards with sessions of nodes, or with a floor. */
 const META_FORMAT = 6;
 
+/** Added to the format while rewinds are in effect, which then end the meta. */
+const HAS_REWINDS = 128;
+
 const REMOVAL_CLASSES = 64;
+
+const NO_ORIGIN = new Uint8Array(0);
 
 /** A flushed epoch whose collections have not all been dropped yet. */
 export interface Garbage {
@@ -30,8 +36,13 @@ export interface Garbage {
 }
 
 export class ShardState {
-  /** Wall-clock milliseconds; never goes back. */
+  /** Wall-clock milliseconds; goes back only by `.rewind`. */
   logTime = 0;
+  /** Those whose `from` the log time has not reached again, the oldest first. */
+  rewinds: readonly Rewind[] = [];
+  /** The time of the batch that is being applied, and whether its version notes how deadlines came about. Not part of the meta. */
+  stamp = 0;
+  notesOrigins = false;
   /** Number of the last command. */
   version = 0;
   /** Names the shard's present history, whose command numbers are above it (new-history.ts); 0 for the first. */
@@ -69,6 +80,8 @@ export class ShardState {
   scratch(): ShardState {
     const copy = (this.#scratch ??= new ShardState({ bytes: 0, changes: 0 }, this.timeline));
     copy.logTime = this.logTime;
+    copy.rewinds = this.rewinds;
+    copy.notesOrigins = this.notesOrigins;
     copy.version = this.version;
     copy.floor = this.floor;
     copy.keys = this.keys;
@@ -84,6 +97,22 @@ export class ShardState {
   leapTo(version: number): void {
     this.history.noteGap(this.version - 1, version);
     this.version = version;
+  }
+
+  /** Before each batch. */
+  advance(stamp: number, clusterVersion: number): void {
+    this.stamp = stamp;
+    this.notesOrigins = clusterVersion >= 5;
+    this.logTime = Math.max(this.logTime, stamp);
+    // If it was the leader's clock that was behind, stored deadlines are right again now.
+    if (this.rewinds.length > 0) this.rewinds = this.rewinds.filter(({ from }) => from > this.logTime);
+    this.timeline.note(this.version, this.logTime);
+  }
+
+  /** The record of a deadline in its index. `start`: the time that it was counted from; null: it was given as a moment. */
+  originOf(start: number | null): Uint8Array {
+    if (!this.notesOrigins) return NO_ORIGIN;
+    return start === null ? FIXED_DEADLINE : countedFrom(start);
   }
 
   get epoch(): number {
@@ -154,7 +183,7 @@ export function encodeShardState(state: ShardState): Uint8Array {
   const { transactions, ownership, nodeSessions } = state;
   const olderFormat = ownership !== null ? RANGES_FORMAT : transactions.isBlank ? 3 : 4;
   const format = nodeSessions.size > 0 || state.floor > 0 ? META_FORMAT : olderFormat;
-  writer.u8(format);
+  writer.u8(state.rewinds.length > 0 ? format + HAS_REWINDS : format);
   writer.varint(state.logTime);
   writer.varint(state.version);
   writer.u32(state.epoch);
@@ -182,6 +211,7 @@ export function encodeShardState(state: ShardState): Uint8Array {
     writer.u8(ownership === null ? 0 : 1);
   }
   ownership?.encode(writer);
+  if (state.rewinds.length > 0) encodeRewinds(writer, state.rewinds);
   return writer.finish();
 }
 
@@ -192,9 +222,10 @@ export function decodeShardState(
   limits?: HistoryLimits,
 ): ShardState {
   const reader = new ByteReader(bytes);
-  const format = reader.u8();
+  const first = reader.u8();
+  const format = first % HAS_REWINDS;
   if (format < 1 || format > META_FORMAT)
-    throw new CodecError(`shard meta has format ${format}, this version knows 1 to ${META_FORMAT}`);
+    throw new CodecError(`shard meta has format ${first}, this version knows 1 to ${META_FORMAT}`);
   const state = new ShardState(limits);
   state.logTime = reader.varint();
   state.version = reader.varint();
@@ -217,6 +248,7 @@ export function decodeShardState(
   if (format >= 6) state.floor = reader.varint();
   if (format >= 6) state.nodeSessions.decode(reader);
   if (format >= 6 ? reader.u8() === 1 : format === RANGES_FORMAT) state.ownership = Ownership.decode(reader);
+  if (first >= HAS_REWINDS) state.rewinds = decodeRewinds(reader);
   reader.end();
   state.history.begin(state.version);
   state.timeline.note(state.version, state.logTime);

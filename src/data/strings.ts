@@ -77,16 +77,17 @@ function setWithOptions(records: RecordWriter, args: Args, context: ShardContext
   if (refusal) return refusal;
 
   const kept = expiry === "keep" && old !== undefined ? expireAt(old) : moment;
-  storeString(records, context, key, old, args[1]!, kept, moment !== 0);
+  storeString(records, context, key, old, args[1]!, kept, unitOf(expiry));
   return options.get ? previous : OK;
 }
 
+type ExpiryOption = { readonly arg: Uint8Array; readonly unit: ExpiryUnit } | string | null;
+
+const unitOf = (expiry: ExpiryOption): ExpiryUnit | null =>
+  expiry === null || typeof expiry === "string" ? null : expiry.unit;
+
 /** The moment that an EX, PX, EXAT or PXAT option means; 0 without one. */
-function expiryMoment(
-  expiry: { readonly arg: Uint8Array; readonly unit: ExpiryUnit } | string | null,
-  context: ShardContext,
-  command: string,
-): number | Failure {
+function expiryMoment(expiry: ExpiryOption, context: ShardContext, command: string): number | Failure {
   return expiry === null || typeof expiry === "string"
     ? 0
     : positiveExpireMoment(expiry.arg, expiry.unit, context.time, command);
@@ -146,7 +147,7 @@ function setExpiring(unit: ExpiryUnit, facts: CommandFacts): CommandSpec {
       const old = findKeyToReplace(records, context, key);
       const refusal = old && whyKeyStays(records, context, key, headerType(old));
       if (refusal) return refusal;
-      storeString(records, context, key, old, value, moment, true);
+      storeString(records, context, key, old, value, moment, unit);
       return OK;
     },
   });
@@ -184,7 +185,7 @@ function getex(records: RecordWriter, args: Args, context: ShardContext): Reply 
   if (moment instanceof Failure) return moment;
   if (moment !== 0 && moment <= context.time) removeKey(records, context, key, old);
   else if (moment !== 0 || expireAt(old) !== 0)
-    storeKey(records, context, key, old, withExpiry(old, context.version, moment), moment !== 0);
+    storeKey(records, context, key, old, withExpiry(old, context.version, moment), unitOf(options.expiry));
   return value;
 }
 

@@ -22,6 +22,11 @@ export class Timeline {
     this.#times = this.#times.filter(isKept);
   }
 
+  /** The log time was set back: nothing was done after this time. */
+  rewind(time: number): void {
+    this.#times = this.#times.map((each) => Math.min(each, time));
+  }
+
   timeOf(version: number): number {
     let low = 0;
     let high = this.#versions.length;

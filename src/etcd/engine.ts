@@ -58,7 +58,7 @@ export class EtcdEngine implements ExternalEngine {
     this.#host = host;
     this.#settings = settings;
     this.#log = log;
-    this.#store = new Store(new Gateway(settings), new Paths(settings.prefix));
+    this.#store = new Store(new Gateway(settings), new Paths(settings.prefix), () => host.wall());
     void this.#tend();
   }
 

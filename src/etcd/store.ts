@@ -51,8 +51,11 @@ export interface Update {
 export class Store {
   readonly gateway: Gateway;
   readonly paths: Paths;
+  /** Milliseconds since 1970, by which rows expire. */
+  readonly #wall: () => number;
 
-  constructor(gateway: Gateway, paths: Paths) {
+  constructor(gateway: Gateway, paths: Paths, wall: () => number) {
+    this.#wall = wall;
     this.gateway = gateway;
     this.paths = paths;
   }
@@ -104,7 +107,7 @@ export class Store {
       // The loser of a race is then a round trip ahead of the winner, so nodes take turns.
       failure: names.map((name) => get(only(paths.row(name)))),
     });
-    return outcome.succeeded ? null : snapshotOf(names, outcome);
+    return outcome.succeeded ? null : snapshotOf(names, outcome, this.#wall());
   }
 
   /** Sessions and idempotency keys stay: what was done was done. */
@@ -122,7 +125,7 @@ export class Store {
   /** Removes some rows that have expired. True: there are more. */
   async sweep(keyspace: string): Promise<boolean> {
     const folder = this.paths.folder(keyspace, "due");
-    const range = { ...only(folder), range_end: btoa(folder + u64(Date.now())), limit: MOST_ROWS };
+    const range = { ...only(folder), range_end: btoa(folder + u64(this.#wall())), limit: MOST_ROWS };
     const { revision, ranges } = await this.gateway.read([range]);
     const { kvs = [], more = false } = ranges[0]!;
     if (kvs.length === 0) return false;
@@ -152,11 +155,15 @@ export class Store {
       for (const { kvs } of outcome.ranges) bytes += Buffer.byteLength(kvs?.[0]?.value ?? "", "base64");
       if (bytes > MOST_READ_BYTES) throw tooMuchRead();
     }
-    return snapshotOf(names, { revision, ranges });
+    return snapshotOf(names, { revision, ranges }, this.#wall());
   }
 }
 
-function snapshotOf(names: readonly RowName[], { revision, ranges }: Omit<Outcome, "succeeded">): Snapshot {
+function snapshotOf(
+  names: readonly RowName[],
+  { revision, ranges }: Omit<Outcome, "succeeded">,
+  time: number,
+): Snapshot {
   const found = names.map((name, at) => {
     const stored = ranges[at]!.kvs?.[0];
     return {
@@ -165,7 +172,7 @@ function snapshotOf(names: readonly RowName[], { revision, ranges }: Omit<Outcom
       revision: Number(stored?.mod_revision ?? 0),
     };
   });
-  return { revision, time: Date.now(), found };
+  return { revision, time, found };
 }
 
 function expiryOf(due: readonly Found[]): Update {

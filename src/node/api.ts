@@ -248,6 +248,13 @@ export interface NodeStatus {
     readonly overlayBytes: number;
   };
   readonly loopLagMilliseconds: number;
+  /** Absent in older versions. */
+  readonly clock?: {
+    /** How far the machine's clock is ahead of the cluster's time; negative: behind. */
+    readonly skewMilliseconds: number;
+    /** How far the latest log time of the shards here is ahead of that time; 0: none is. */
+    readonly logAheadMilliseconds: number;
+  };
   /** Absent in older versions, and until the data directory is open. */
   readonly quarantine?: QuarantineInfo;
   /** Only while there are keyspaces in etcd. */

@@ -7,6 +7,8 @@ import type { ExternalStatus } from "./api.ts";
 import type { RoutingTable } from "./requests/routing-table.ts";
 
 export interface ExternalHost {
+  /** The time that the node goes by, in whole milliseconds since 1970. */
+  wall(): number;
   table(): RoutingTable;
   sentry(group: GroupId): Sentry;
   /** The group's history has grown. */

@@ -31,7 +31,16 @@ const CURRENT_RETRY_MS = 100;
 /** What a node has for as long as it exists. */
 interface LastingParts extends Pick<
   RunningHost,
-  "world" | "options" | "transport" | "requests" | "watches" | "channels" | "lost" | "inquiries" | "loads"
+  | "world"
+  | "options"
+  | "transport"
+  | "requests"
+  | "watches"
+  | "channels"
+  | "lost"
+  | "inquiries"
+  | "loads"
+  | "clusterClock"
 > {
   readonly report: Report;
   onFatal(error: Error): void;
@@ -301,6 +310,8 @@ export class Lifecycle {
       router.retryParked();
       this.#parts.requests.ranges.retry();
       running.ranges.tend();
+      // The upgrade that allows a log time to be set back may have come.
+      running.tendLogTimes();
       running.migrations.follow();
     });
   }
@@ -382,6 +393,7 @@ export class Lifecycle {
     }
     for (const replica of replicas.all()) replica.sweep();
     router.sweep();
+    running.tendTime();
     running.quarantine.sweep();
     this.#parts.report.obstacle();
     this.#fencing.sweep();

@@ -410,7 +410,7 @@ describe("expiry", () => {
   });
 
   test("a key that was seen to be gone stays gone, also under a leader whose clock is behind", () => {
-    const story = new Story();
+    const story = new Story({ node: { maxClockSkew: Infinity } });
     story.do("n1", "set gone x px 500");
     const former = story.leaderOf("gone");
     const others = story.cluster.hosts.filter((host) => host !== former);

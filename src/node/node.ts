@@ -27,6 +27,7 @@ import type { BackupAccess } from "./backup-access.ts";
 import { EMPTY_CATALOG } from "./catalog/state.ts";
 import type { CatalogUser } from "./catalog/users.ts";
 import { Channels } from "./channels/channels.ts";
+import { ClusterClock } from "./cluster/cluster-clock.ts";
 import type { Identity } from "./cluster/formation.ts";
 import { Loads } from "./cluster/loads.ts";
 import { verifyGroup } from "./cluster/verify-group.ts";
@@ -65,12 +66,14 @@ export class Node implements KvorumNode {
   readonly #report: Report;
 
   private constructor(
-    world: World,
+    machine: World,
     options: NodeOptions,
     transport: MeshTransport,
     identity: Identity,
     onFatal: (error: Error) => void,
   ) {
+    const clusterClock = new ClusterClock(machine.clock, machine.log, options.maxClockSkew);
+    const world: World = { ...machine, clock: clusterClock };
     this.#state = {
       identity,
       running: null,
@@ -127,6 +130,7 @@ export class Node implements KvorumNode {
       lost: this.lost,
       inquiries: this.inquiries,
       loads: new Loads(options.loopLag),
+      clusterClock,
       report: this.#report,
       onFatal,
     });

@@ -102,6 +102,8 @@ export interface NodeOptions {
   readonly needsUsers?: boolean;
   /** The longest delay of the event loop lately, in milliseconds; for the status. */
   readonly loopLag: () => number;
+  /** A clock that is further off, in milliseconds, is not believed. Default 1000; simulations raise it to show skew. */
+  readonly maxClockSkew?: number;
   /** Bytes in the data directory; null while unknown. */
   readonly diskUsed?: () => number | null;
   /** Bytes of its volume; null while unknown. */

@@ -20,6 +20,7 @@ import type { Catalog } from "./catalog/state.ts";
 import type { Channels } from "./channels/channels.ts";
 import type { Administration } from "./cluster/administration.ts";
 import { decideJoin } from "./cluster/admission.ts";
+import type { ClockMessage, ClusterClock } from "./cluster/cluster-clock.ts";
 import type { Comparisons } from "./cluster/comparison.ts";
 import type { Controller } from "./cluster/controller.ts";
 import type { EstablishedIdentity, Formation } from "./cluster/formation.ts";
@@ -42,6 +43,7 @@ import type { Requests } from "./requests/requests.ts";
 import type { Router } from "./requests/router.ts";
 import type { RoutingTable } from "./requests/routing-table.ts";
 import type { Watches } from "./requests/watches.ts";
+import { ShardApplier } from "./shard-applier.ts";
 import { DiskSpace } from "./storage/disk-space.ts";
 import type { LostFiles } from "./storage/lost-files.ts";
 import type { OpenStorage } from "./storage/open-storage.ts";
@@ -51,6 +53,7 @@ import type { Recovery } from "./transactions/recovery.ts";
 import type { LeaseMessage } from "./views/leases.ts";
 import type { Views } from "./views/views.ts";
 import {
+  clockPeers,
   createAdministration,
   createLeaderships,
   createController,
@@ -79,6 +82,8 @@ export interface RunningHost {
   readonly lost: LostFiles;
   readonly inquiries: Inquiries;
   readonly loads: Loads;
+  /** The same as `world.clock`. */
+  readonly clusterClock: ClusterClock;
   readonly counters: { leaderChanges: number; framesDropped: number; writesLost: number };
   /** Of the newest catalog that is known here. */
   table(): RoutingTable;
@@ -151,6 +156,7 @@ export class Running {
     this.quarantine = createQuarantine(this);
     this.external =
       host.options.openExternal?.({
+        wall: () => Math.floor(clock.wall()),
         table: host.table,
         sentry: (group) => this.quarantine.sentry(group),
         onChanges: (group) => host.watches.onChanges(group),
@@ -188,6 +194,7 @@ export class Running {
     this.quarantine.start();
     this.replicas.startRecovered();
     this.host.onCatalog((this.replicas.ordered(SYSTEM_GROUP)!.applier as CatalogApplier).catalog);
+    this.host.clusterClock.join(clockPeers(this));
     this.replicas.openKnown(table().catalog);
     this.controller.start();
   }
@@ -258,6 +265,9 @@ export class Running {
       case "comparison":
         this.comparisons.onMessage(from, frame.message);
         break;
+      case "clock":
+        this.host.clusterClock.onMessage(from, frame.message as ClockMessage);
+        break;
       case "load":
         this.host.loads.onReport(this.host.world.clock.now(), from, frame.lag);
         break;
@@ -265,6 +275,7 @@ export class Running {
   }
 
   onPeerUp(peer: NodeId): void {
+    this.host.clusterClock.onPeerUp(peer);
     this.quarantine.onPeerUp(peer);
     for (const replica of this.replicas.all()) replica.onReachable(peer);
     this.router.retryParked();
@@ -320,6 +331,27 @@ export class Running {
     const isForced = replica.machine.logBytes >= this.sizes.compactForcedAtBytes;
     replica.compact(isForced ? appliedIndex : Math.min(appliedIndex, replica.neededFrom));
     this.loop.schedule();
+  }
+
+  /** Once a second: compares the clocks, and has the shards' log times follow them. */
+  tendTime(): void {
+    this.host.clusterClock.tend();
+    this.tendLogTimes();
+  }
+
+  tendLogTimes(): void {
+    for (const replica of this.replicas.all())
+      if (replica.kind === "ordered" && replica.applier instanceof ShardApplier)
+        replica.applier.followClock();
+  }
+
+  /** The latest log time of the shards here; 0: there is none. */
+  latestLogTime(): number {
+    let latest = 0;
+    for (const replica of this.replicas.all())
+      if (replica.kind === "ordered" && replica.applier instanceof ShardApplier)
+        latest = Math.max(latest, replica.applier.logTime);
+    return latest;
   }
 
   /** Tells the others how late this node runs. */

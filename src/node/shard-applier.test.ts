@@ -20,6 +20,8 @@ test("a replica that becomes the leader while a batch waits for the disk orders 
       apply: (_index, batch, state) => state.start(batch),
       read: (_read, run) => run,
     },
+    mayRewind: () => true,
+    onRewound: () => undefined,
     history: DEFAULT_HISTORY_LIMITS,
     onOpenTransactions: () => undefined,
     onChanges: () => undefined,

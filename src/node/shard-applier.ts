@@ -1,4 +1,4 @@
-/** A shard's state machine behind the node's `Applier`, and the leader's duty to free what expires. */
+/** A shard's state machine behind the node's `Applier`, and the leader's duties: to free what expires, and to keep the log time near the clock. */
 import { InvariantError } from "../core/assert.ts";
 import type { LogIndex, Millis } from "../core/machine.ts";
 import type { LoadedRange } from "../core/records.ts";
@@ -11,6 +11,7 @@ import type { History, HistoryLimits } from "../data/history.ts";
 import type { ShardRecords } from "../storage/state/records.ts";
 import type { Applier, EarlyStep, ReadRun, Run, RunStep } from "../replication/hosting/applier.ts";
 import { internalCall } from "../data/internal-call.ts";
+import { MAX_LEAD_MS } from "../data/rewinds.ts";
 import type { Obstacle } from "../data/transactions/holds.ts";
 import type { OpenTransactions, Prepared } from "../data/transactions/open.ts";
 import type { AttemptId } from "../data/transactions/steps.ts";
@@ -20,6 +21,9 @@ export interface ShardApplierHost {
   readonly clock: Clock;
   /** This replica leads and has committed an entry of its own term. */
   isLeader(): boolean;
+  /** The clocks of a majority agree with this node's, and all members know `.rewind`. */
+  mayRewind(): boolean;
+  onRewound(milliseconds: Millis): void;
   readonly history: HistoryLimits;
   readonly sentry: Sentry;
   /** A batch was applied, or the state replaced: watchers may have something to hear. */
@@ -77,6 +81,9 @@ export class ShardApplier implements Applier {
   /** How many `.expire` are under way, and what the clock showed when the last one was ordered. */
   #expiring = 0;
   #orderedAt: Millis = 0;
+  #isRewinding = false;
+  /** A log time up to here need not be compared with the clock. */
+  #plausibleUpTo: Millis = 0;
 
   constructor(records: ShardRecords, host: ShardApplierHost) {
     this.#records = records;
@@ -132,6 +139,7 @@ export class ShardApplier implements Applier {
         if (step.type === "done") {
           this.#host.onChanges();
           this.#mindTransactions();
+          if (this.logTime > this.#plausibleUpTo) this.#checkLeap();
         }
         return step;
       },
@@ -159,6 +167,7 @@ export class ShardApplier implements Applier {
   /** This replica leads from now on: it orders what expires. */
   onLead(): void {
     this.#mindTransactions();
+    this.followClock();
     // In the middle of a batch that waits for the disk nothing may be read; ordering `.expire` later finds out as well.
     if (this.#machine.busy) {
       this.#noteExpiry(this.#host.clock.wall() + RETRY_MS);
@@ -183,10 +192,38 @@ export class ShardApplier implements Applier {
     });
   }
 
+  /** The clock may have been set: forward, which timers do not notice, or back behind the log time. */
+  followClock(): void {
+    const wall = this.#host.clock.wall();
+    if (this.#due < wall - RETRY_MS) this.#noteExpiry(this.#due - 1);
+    if (this.#isRewinding || this.logTime - wall <= MAX_LEAD_MS) return;
+    if (!this.#host.isLeader() || !this.#host.mayRewind()) return;
+    this.#isRewinding = true;
+    // `.rewind` refuses while anything is due, and `.expire` frees only so much at a time.
+    let isMoreDue = false;
+    this.#host.propose(internalCall(".expire"), (next) => {
+      isMoreDue = typeof next === "number" && next >= 0 && next <= this.logTime;
+    });
+    this.#host.propose(internalCall(".rewind"), (length) => {
+      if (typeof length === "number" && length > 0) this.#host.onRewound(length);
+      this.#host.clock.setTimer(isMoreDue ? MIN_DELAY_MS : RETRY_MS, () => {
+        this.#isRewinding = false;
+        this.followClock();
+      });
+    });
+  }
+
   close(): void {
     this.#timer?.cancel();
     this.#timer = null;
     this.#due = Number.POSITIVE_INFINITY;
+  }
+
+  /** A new leader may apply a leap only after it has taken over, and should take it back before clients write. */
+  #checkLeap(): void {
+    this.#plausibleUpTo = this.#host.clock.wall() + MAX_LEAD_MS;
+    if (this.logTime > this.#plausibleUpTo && this.#host.isLeader())
+      this.#host.clock.defer(() => this.followClock());
   }
 
   #mindTransactions(): void {

@@ -65,7 +65,8 @@ export class World {
       },
       placement: { leadersFollowWrites: false },
       integrity: { compareEvery: 0 },
-      node: { defaultKeyspace: keyspaceOf(setup), merging: tuningOf(setup) },
+      // Skew is exaggerated here, as all times are, and nodes have to go by it.
+      node: { defaultKeyspace: keyspaceOf(setup), merging: tuningOf(setup), maxClockSkew: Infinity },
     });
   }
 

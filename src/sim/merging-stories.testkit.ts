@@ -384,7 +384,7 @@ const TOO_LARGE_FOR_RUMORS = DEFAULT_GOSSIP_OPTIONS.maxRumorBytes + 1000;
 const JUMP_MS = 20_000;
 
 function tellJumpedClock(seed: number, kind: Kind): void {
-  const story = new MergingCluster(declared(kind), { seed });
+  const story = new MergingCluster(declared(kind), { seed, node: { maxClockSkew: 2 * JUMP_MS } });
   story.host("n2").clock!.jumpWall(-JUMP_MS);
   story.all("n1", `set m:text ${"x".repeat(TOO_LARGE_FOR_RUMORS)}`, "set m:told 1");
   story.until("n2 has heard of the later write", () => story.do("n2", "get m:told") === "1");

@@ -39,7 +39,7 @@ const CHECKERS: readonly (readonly [RegExp, string])[] = [
   [/a state from before a write/, "bounded staleness"],
   [/lost|acknowledged|nobody wrote|last read/, "no lost writes"],
   [/applied \d+ times|was (issued|refused|applied)/, "exactly-once"],
-  [/values that (live|expired)/, "expiry"],
+  [/values that (live|expired)|gone before their time/, "expiry"],
   [/token|lock/, "mutual exclusion"],
   [/gauge|bound|limit/, "bounded memory"],
 ];

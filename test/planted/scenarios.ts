@@ -128,6 +128,7 @@ const SCENARIOS = {
     replication: "paxos",
     workload: "expiry",
     faults: ["clock-jump"],
+    cluster: { node: { maxClockSkew: Infinity } },
   },
   elections: {
     ...USUAL,
@@ -310,7 +311,23 @@ const SCENARIOS = {
     meaning: "values that expire, clocks that jump, restarts",
     workload: "expiry",
     faults: ["clock-jump", "crash", "isolate"],
+    cluster: { node: { maxClockSkew: Infinity } },
     lasts: 0.3,
+  },
+  "clock-leaps": {
+    ...USUAL,
+    meaning: "values that expire, while one clock of three is wrong by minutes to a year",
+    workload: "expiry",
+    faults: ["clock-leap"],
+    lasts: 0.1,
+  },
+  "lone-clock-leaps": {
+    ...USUAL,
+    meaning: "values that expire on a single node, which also starts with a wrong clock",
+    nodes: 1,
+    workload: "expiry",
+    faults: ["clock-leap", "blackout"],
+    lasts: 0.2,
   },
   "expiry-on-time": {
     ...USUAL,

@@ -50,7 +50,10 @@ export async function checkCluster(view: ClusterView): Promise<Problem[]> {
   );
   const members = nodes.map(({ info }) => info);
   return [
-    ...probeProblems(probes.flat(), Date.now()),
+    // Nodes that compare their clocks themselves have said so more exactly.
+    ...[...probeProblems(probes.flat(), Date.now())].filter(
+      ({ code }) => code !== "clock-skew" || answering.some(({ status }) => status?.clock === undefined),
+    ),
     ...replicaProblems(answering[0]?.status?.keyspaces ?? [], members),
     ...growthProblems(view),
     ...(await accessProblems(askedUrl, members).catch(failed("The users"))),

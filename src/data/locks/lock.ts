@@ -18,6 +18,7 @@ import { Failure } from "../../core/reply.ts";
 import { findCollection } from "../elements.ts";
 import { type Header, LOCK } from "../header.ts";
 import { elementSpaceToWrite, findKeyToWrite, forgetKey, storeKey, storeKeyQuietly } from "../keys.ts";
+import type { Rewind } from "../rewinds.ts";
 import type { ShardContext } from "../shard-state.ts";
 import {
   type Claim,
@@ -130,6 +131,19 @@ export class Lock {
     this.#changed.add(claim);
     this.#root.until = Math.max(this.#root.until, claim.expiry);
     if (claim.granted > 0) this.#noteLease(claim);
+  }
+
+  /** The log time is set back: leases keep what they have left, and those that are over stay so. */
+  rewind(rewind: Rewind): void {
+    const root = this.#root;
+    for (let token = root.first; token !== 0;) {
+      const claim = this.#toChange(token);
+      claim.expiry = rewind.setBack(claim.expiry);
+      token = claim.next;
+    }
+    root.due = rewind.setBack(root.due);
+    root.until = rewind.setBack(root.until);
+    this.#news = true;
   }
 
   setValue(claim: Claim, value: Uint8Array): void {

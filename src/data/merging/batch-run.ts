@@ -15,6 +15,7 @@ export function* batchSteps(batch: Batch, work: Writing, observer?: BatchObserve
   work.maxValueBytes = batch.maxValueBytes;
   work.clusterVersion = batch.clusterVersion ?? 1;
   work.meta.observeReceived(batch.time);
+  if (work.clusterVersion >= 5) work.meta.forgetLeaps(batch.time);
   work.begin();
   const replies: Reply[] = [];
   for (const operation of operations) {

@@ -72,6 +72,18 @@ export class Meta {
     }
   }
 
+  /**
+   * Before a batch of this time: gives up stamps from a leap of a clock. Otherwise this replica would win every race, or
+   * ignore another one's stamps, for as long as the leap was.
+   */
+  forgetLeaps(now: number): void {
+    // A believable stamp may have taken the clock `MAX_AHEAD_MS` ahead already.
+    const isFromLeap = ({ wall }: Stamp): boolean => wall - now > 2 * MAX_AHEAD_MS;
+    if (isFromLeap(this.clock)) this.clock = clockOf(this.clock.node);
+    if (this.#received.size === 0) return;
+    for (const [node, stamp] of this.#received) if (isFromLeap(stamp)) this.#received.delete(node);
+  }
+
   /** Above all stamps that were made here, and all believable ones that were merged here. */
   stamp(now: number): Stamp {
     this.clock = tick(this.clock, now);

@@ -6,6 +6,7 @@ import { binaryBytes, binaryString, ByteReader, ByteWriter } from "../../core/by
 import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
 import { Draft } from "../draft.ts";
 import { u64 } from "../header.ts";
+import { MAX_LEAD_MS } from "../rewinds.ts";
 import { Tree } from "../tree/tree.ts";
 import { inPieces, PIECE, type Work } from "../work.ts";
 import { OWNER_LENGTH, PLACE_LEASE_MS } from "./turns.ts";
@@ -75,6 +76,9 @@ export class Line {
     this.#timesId = `t${name}`;
     this.#now = now;
     if (this.#order.size > 0) [this.#stockedAt, this.#calledAt] = decodePair(this.#draft.get(this.#timesId));
+    // The log time may have been set back since.
+    if (now > 0 && this.#stockedAt > now + MAX_LEAD_MS) this.#stockedAt = now;
+    if (now > 0 && this.#calledAt > now + MAX_LEAD_MS) this.#calledAt = now;
   }
 
   /** For moving it to another shard. */

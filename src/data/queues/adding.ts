@@ -89,8 +89,10 @@ class Addition {
     else this.settings.read(option, words);
   }
 
-  dueAt(now: number): number {
-    return Math.max(this.at ?? 0, now + (this.delay ?? 0));
+  setDue({ now, context }: Queue, job: Job): void {
+    job.dueAt = Math.max(this.at ?? 0, now + (this.delay ?? 0));
+    job.isMoved = false;
+    if (context.shard.notesOrigins) job.given = job.dueAt === this.at ? "moment" : "delay";
   }
 }
 
@@ -146,7 +148,7 @@ function add(queue: Queue, addition: Addition): Status {
   }
   const parent = parentId === "" ? addition.under?.job : parentNamed(queue, parentId);
   const job = create(queue, addition.id, addition.settings, addition.data);
-  job.dueAt = addition.dueAt(queue.now);
+  addition.setDue(queue, job);
   job.optional = optional;
   if (parent !== undefined) adopt(queue, parent, job);
   place(queue, job);
@@ -158,7 +160,7 @@ function replace(queue: Queue, job: Job, addition: Addition): Status {
   queue.draft.update(dataId(job), copyOf(addition.data));
   if (addition.delay !== null || addition.at !== null) {
     lift(queue, job);
-    job.dueAt = addition.dueAt(queue.now);
+    addition.setDue(queue, job);
     place(queue, job);
   }
   return REPLACED;

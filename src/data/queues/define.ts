@@ -43,7 +43,7 @@ function common<Request>({ summary, parse, waits, ...facts }: Definition<Request
   };
 }
 
-function open(records: RecordReader, context: ShardContext, key: string, now: number): Queue {
+export function open(records: RecordReader, context: ShardContext, key: string, now: number): Queue {
   const header = findCollection(records, context, key, QUEUE);
   return header instanceof Failure ? refuse(header) : new Queue(records, context, header, now);
 }

@@ -49,6 +49,12 @@ const IN_GROUP = 1;
 const OPTIONAL = 2;
 const HAS_RESULT = 4;
 const HAS_EXPIRED = 8;
+const IS_MOVED = 16;
+/** The two bits from here on. */
+const GIVEN_SHIFT = 5;
+
+/** How a job was told when it is due. Versions before 5 do not note it. */
+const GIVEN = ["unknown", "delay", "moment"] as const;
 
 export class Job {
   /** Counts the jobs of its queue, from 1. Jobs refer to each other by it; 0: to none. */
@@ -60,6 +66,9 @@ export class Job {
   state: JobState = "waiting";
   /** It does not start earlier. */
   dueAt = 0;
+  given: (typeof GIVEN)[number] = "unknown";
+  /** A rewind of the log time has moved `dueAt`, and `endsAt` holds what that was before. */
+  isMoved = false;
   /** While it is active, the end of its lease; afterwards, when it was completed or died. */
   endsAt = 0;
   /** Attempts that were started and not given back. */
@@ -121,7 +130,9 @@ export class Job {
       (this.inGroup ? IN_GROUP : 0) |
         (this.optional ? OPTIONAL : 0) |
         (this.hasResult ? HAS_RESULT : 0) |
-        (this.hasExpired ? HAS_EXPIRED : 0),
+        (this.hasExpired ? HAS_EXPIRED : 0) |
+        (this.isMoved ? IS_MOVED : 0) |
+        (GIVEN.indexOf(this.given) << GIVEN_SHIFT),
     );
     writer.f64(this.dueAt);
     writer.f64(this.endsAt);
@@ -147,6 +158,8 @@ export class Job {
     job.optional = (flags & OPTIONAL) !== 0;
     job.hasResult = (flags & HAS_RESULT) !== 0;
     job.hasExpired = (flags & HAS_EXPIRED) !== 0;
+    job.isMoved = (flags & IS_MOVED) !== 0;
+    job.given = GIVEN[flags >> GIVEN_SHIFT]!;
     job.dueAt = reader.f64();
     job.endsAt = reader.f64();
     job.attempt = reader.varint();

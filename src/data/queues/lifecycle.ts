@@ -33,7 +33,7 @@ export function lift(queue: Queue, job: Job): void {
   queue.trees[job.state].remove(job.rank, job.number);
 }
 
-function enter(queue: Queue, job: Job, state: JobState): void {
+export function enter(queue: Queue, job: Job, state: JobState): void {
   job.state = state;
   queue.trees[state].insert(job.rank, job.number);
   queue.update(job);
@@ -41,11 +41,18 @@ function enter(queue: Queue, job: Job, state: JobState): void {
 
 /** Gives a job that is to run the state that it can have now. */
 export function place(queue: Queue, job: Job): void {
+  if (job.isMoved && job.dueAt <= queue.now) confirmMove(queue, job);
   // A parent that kept its place in a group could wait for a child that stands behind it.
   if (job.pending > 0) leaveGroup(queue, job);
   else joinGroup(queue, job);
   if (job.pending > 0 || job.previous !== 0) enter(queue, job, "blocked");
   else enter(queue, job, job.dueAt > queue.now ? "delayed" : "waiting");
+}
+
+/** A rewind that has ended may have come from a clock that was behind: the job keeps to the time that it had before. */
+function confirmMove({ context }: Queue, job: Job): void {
+  job.isMoved = false;
+  if (!context.shard.rewinds.some(({ length }) => length === job.endsAt - job.dueAt)) job.dueAt = job.endsAt;
 }
 
 /** What held it, or did not, has changed. */

@@ -4,6 +4,7 @@ import type { Reply } from "../../core/reply.ts";
 import { optionName } from "../arguments.ts";
 import type { Args, CommandSpec } from "../contract.ts";
 import { copyOf } from "../header.ts";
+import type { Rewind } from "../rewinds.ts";
 import { GivenSettings, SETTINGS_SYNTAX } from "./adding.ts";
 import { nextTime, parseCron, parseOffsets } from "./cron.ts";
 import { checkSize, noWords, queueRead, queueWrite } from "./define.ts";
@@ -85,6 +86,20 @@ export function fireSchedules(queue: Queue): void {
     schedules.remove(schedule.nextAt, number);
     schedule.nextAt = timeAfter(schedule, now);
     schedules.insert(schedule.nextAt, number);
+    draft.update(scheduleId(number), encode(schedule));
+  }
+}
+
+/** The log time is set back to the queue's: a run that is due stays so, and the others come when they would from now. */
+export function rewindSchedules(queue: Queue, rewind: Rewind): void {
+  const { schedules, draft, now } = queue;
+  for (const { rank, number } of schedules.after(BEFORE_ALL, MOST_SCHEDULES)) {
+    const schedule = load(queue, number);
+    const next = rank <= rewind.from ? now : timeAfter({ ...schedule, nextAt: now }, now);
+    if (next >= rank) continue;
+    schedules.remove(rank, number);
+    schedule.nextAt = next;
+    schedules.insert(next, number);
     draft.update(scheduleId(number), encode(schedule));
   }
 }

@@ -11,6 +11,7 @@ import { parseInteger } from "../numbers.ts";
 import { parseScanOptions } from "../scan-options.ts";
 import type { Task } from "../work.ts";
 import { shardChannel } from "../shard-channels.ts";
+import { tellTime } from "./told-time.ts";
 
 export interface Server {
   readonly records: RecordWriter;
@@ -31,7 +32,6 @@ export interface ServerCommand {
 
 type Page = readonly [next: Uint8Array | null, found: readonly Reply[]];
 
-const CLOCK_SPACE = "t";
 /** Each step of a scan waits for the disk, so it looks at no fewer records. */
 const SHORTEST_STEP = 1000;
 const LONGEST_STEP = 10_000;
@@ -98,9 +98,7 @@ function publishing(channelOf: (name: Uint8Array) => Uint8Array): ServerCommand 
 
 /** Never the same twice in a shard, although a whole batch has one time: rate limiters use it as the member of a sorted set. */
 function time({ records, time: now }: Server): Reply {
-  const last = Number(binaryString(records.get(CLOCK_SPACE, "t") ?? EMPTY));
-  const microseconds = Math.max(now * 1000, last + 1);
-  records.put(CLOCK_SPACE, "t", bulk(microseconds));
+  const microseconds = tellTime(records, now);
   return [bulk(Math.floor(microseconds / 1e6)), bulk(microseconds % 1e6)];
 }
 

@@ -2,6 +2,7 @@
 import { ByteReader, ByteWriter, ON_HEAP_BYTES } from "../../core/bytes.ts";
 import { numberedId } from "../draft.ts";
 import { EMPTY } from "../keys.ts";
+import { happenedAt } from "../rewinds.ts";
 import type { Tree } from "../tree/tree.ts";
 import { PIECE, type Work } from "../work.ts";
 import { CAUSE } from "./causes.ts";
@@ -131,14 +132,22 @@ export class Group {
 
   delivery(id: Id): Delivery | undefined {
     const record = this.pending.get(encodeId(id));
-    return record && decodeDelivery(id, record);
+    return record && this.#decodeDelivery(id, record);
+  }
+
+  /** One that was made during a leap of the log time has to become idle all the same. */
+  #decodeDelivery(id: Id, record: Uint8Array): Delivery {
+    const delivery = decodeDelivery(id, record);
+    const { shard, time } = this.stream.command.context;
+    if (shard.rewinds.length === 0) return delivery;
+    return { ...delivery, time: happenedAt(shard.rewinds, delivery.time, time) };
   }
 
   /** Those of one consumer or of all, made no later than `latest`. */
   deliveries(walk: Walk, consumer?: Consumer, latest = Infinity): Work<Delivery[]> {
     return collect((consumer ?? this).pending, walk, (at) => {
       const id = decodeId(at.key());
-      const delivery = consumer === undefined ? decodeDelivery(id, at.value()) : this.delivery(id)!;
+      const delivery = consumer === undefined ? this.#decodeDelivery(id, at.value()) : this.delivery(id)!;
       if (delivery.time > latest) return undefined;
       this.stream.command.charge(delivery.consumer.length);
       return delivery;

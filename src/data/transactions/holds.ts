@@ -17,7 +17,10 @@ export function claimOf(operation: Operation): Claim {
 }
 
 const takesShard = ({ spec }: CommandCall): boolean =>
-  spec.name === ".flush" || spec.name === ".range-flush" || spec.task !== undefined;
+  spec.name === ".flush" ||
+  spec.name === ".range-flush" ||
+  spec.name === ".rewind" ||
+  spec.task !== undefined;
 
 /** Those that it names, and does not hold already. */
 export function namedKeys(operation: Operation): Claim {

@@ -48,7 +48,7 @@ test.each(["set c:b 1", "del c:a", "set c:b 1; del c:b"])(
 );
 
 test("S2: a clock that is ahead expires nothing in a shadow, and keys expire after the switch", () => {
-  const story = new MigrationStory();
+  const story = new MigrationStory({}, 3, { node: { maxClockSkew: Infinity } });
   story.do("n1", "set c:b 1 px 20000");
   const { clock } = story.holders.findLast((host) => host !== story.leaderOf("c:b"))!;
   clock!.jumpWall(19_000);

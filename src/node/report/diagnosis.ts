@@ -1,7 +1,9 @@
 /** What is wrong with a cluster, and what to do about it. Needs only what the nodes that answer say, and so no majority. */
 import { SYSTEM_GROUP } from "../../core/ids.ts";
 import { isExternal } from "../../core/replications.ts";
+import { MAX_LEAD_MS } from "../../data/rewinds.ts";
 import type { NodeStatus } from "../api.ts";
+import { MAX_SKEW_MS } from "../cluster/cluster-clock.ts";
 import { type Outage, outagesOf, presentNodes } from "./availability.ts";
 import { type ClusterView, needsLeader } from "./cluster-view.ts";
 import { alike, listOf, sentence, shardsOf } from "./phrases.ts";
@@ -55,6 +57,7 @@ export function diagnose(
     ...missingNodes(view),
     ...brokenLinks(view),
     ...statuses.flatMap((status) => [...nodeProblems(status), ...storageProblems(status)]),
+    ...statuses.flatMap((status) => [...diagnoseClock(status)]),
     ...stoppedReplicas(statuses),
     ...laggingReplicas(view),
     ...quarantinedRequests(view),
@@ -238,6 +241,23 @@ function* storageProblems({ name, obstacle, storage }: NodeStatus): Iterable<Pro
       "healing",
       `${name} is copying its data from the other nodes, since its own was damaged: ${storage.healing}`,
       "Keep the other nodes running until it is done, and check its disk.",
+    );
+}
+
+export function* diagnoseClock({ name, clock }: NodeStatus): Iterable<Problem> {
+  const { skewMilliseconds: skew = 0, logAheadMilliseconds: ahead = 0 } = clock ?? {};
+  const seconds = (milliseconds: number): string => `${(Math.abs(milliseconds) / 1000).toFixed(1)} s`;
+  if (Math.abs(skew) > MAX_SKEW_MS)
+    yield warning(
+      "clock-skew",
+      `The clock of ${name} is ${seconds(skew)} ${skew > 0 ? "ahead of" : "behind"} the cluster's time`,
+      "Run NTP on all machines. Nodes go by the time that most clocks agree on, and follow a step within 10 s.",
+    );
+  if (ahead > MAX_LEAD_MS)
+    yield warning(
+      "log-time-ahead",
+      `The log time of shards at ${name} is up to ${seconds(ahead)} ahead of the clock, so nothing expires there`,
+      "It is set back within seconds once a majority of the clocks agree and all nodes are upgraded.",
     );
 }
 

@@ -64,6 +64,14 @@ type Trouble = Pick<Obstacle, "problem" | "reason">;
 
 const NO_USERS: Trouble = { problem: "no-users", reason: "the first administrator to be made" };
 
+function describeClock(running: Running): NonNullable<NodeStatus["clock"]> {
+  const { clusterClock } = running.host;
+  return {
+    skewMilliseconds: Math.round(clusterClock.skew) || 0,
+    logAheadMilliseconds: Math.max(0, Math.round(running.latestLogTime() - clusterClock.wall())),
+  };
+}
+
 export class Report {
   readonly counters = { leaderChanges: 0, framesDropped: 0, writesLost: 0 };
   /** Of the replicas that this node has deleted. */
@@ -139,6 +147,7 @@ export class Report {
     const usesEngine = table.catalog.keyspaces.some(({ groups }) => table.isExternal(groups[0]!));
     return {
       ...status,
+      clock: describeClock(running),
       quarantine: running.quarantine.describe(),
       ...(usesEngine && { external: running.external.status() }),
     };
@@ -187,6 +196,7 @@ export class Report {
     const { identity, running } = this.#host.condition();
     const { channels, requests, options } = this.#host;
     const log = running?.log.stats();
+    const clock = running === null ? null : describeClock(running);
     const described = describeMetrics({
       self: identity.node ?? nodeId(0),
       membership: this.members(),
@@ -219,7 +229,12 @@ export class Report {
         log_appends_total: log?.appends ?? 0,
         log_syncs_total: log?.syncs ?? 0,
       },
-      gauges: { ...this.gauges(), mesh_links: this.#host.transport.linkCount },
+      gauges: {
+        ...this.gauges(),
+        mesh_links: this.#host.transport.linkCount,
+        clock_skew_seconds: (clock?.skewMilliseconds ?? 0) / 1000,
+        log_time_ahead_seconds: (clock?.logAheadMilliseconds ?? 0) / 1000,
+      },
     });
     return { ...described, requests: requests.meter.totals() };
   }

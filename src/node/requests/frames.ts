@@ -7,6 +7,7 @@
  *   membership what members tell each other about who is alive: a message of src/membership
  *   channel    publish/subscribe: a message of src/protocols/broadcast, and which guarantee it is of
  *   load       how late the event loop of the sender runs
+ *   clock      what the clocks show (cluster/cluster-clock.ts), as JSON; from version 5 on
  *   comparison whether replicas hold the same (cluster/comparison.ts), as JSON
  *   quarantine requests that harm processes (quarantine/messages.ts), as JSON
  *   lease      who may serve in the views of groups (views/leases.ts), as JSON
@@ -38,6 +39,7 @@ const KIND = {
   lease: 10,
   protocolOfEra: 11,
   quarantine: 30,
+  clock: 38,
 } as const;
 
 /** Taken apart by src/node/mesh, before the node sees it. */
@@ -49,6 +51,7 @@ export const toleratesLoss = (frame: Uint8Array): boolean =>
   frame[0] === KIND.protocolOfEra ||
   frame[0] === KIND.membership ||
   frame[0] === KIND.load ||
+  frame[0] === KIND.clock ||
   // Last words cannot wait for a handshake.
   frame[0] === KIND.quarantine ||
   frame[0] === KIND.lease;
@@ -108,6 +111,7 @@ export type PeerFrame =
   | { readonly kind: "membership"; readonly message: Uint8Array }
   | { readonly kind: "channel"; readonly guarantee: number; readonly message: Uint8Array }
   | { readonly kind: "load"; readonly lag: Millis }
+  | { readonly kind: "clock"; readonly message: unknown }
   | { readonly kind: "comparison" | "lease" | "quarantine"; readonly message: unknown };
 
 /** What stands before a message of the group in its frame. */
@@ -143,7 +147,10 @@ export function encodeLoadFrame(lag: Millis): Uint8Array {
   return writer.finish();
 }
 
-export function encodeJsonFrame(kind: "comparison" | "lease" | "quarantine", message: unknown): Uint8Array {
+export function encodeJsonFrame(
+  kind: "clock" | "comparison" | "lease" | "quarantine",
+  message: unknown,
+): Uint8Array {
   const writer = new ByteWriter();
   writer.u8(KIND[kind]);
   writer.raw(encoder.encode(JSON.stringify(message)));
@@ -314,6 +321,8 @@ export function decodePeerFrame(bytes: Uint8Array): PeerFrame {
       reader.end();
       return { kind: "load", lag };
     }
+    case KIND.clock:
+      return { kind: "clock", message: parseJson(reader.raw(reader.remaining)) };
     case KIND.quarantine:
       return { kind: "quarantine", message: parseJson(reader.raw(reader.remaining)) };
     case KIND.comparison:

@@ -1,9 +1,10 @@
 /** Connects the parts that manage the cluster. Parts refer to each other lazily: some do not exist yet. */
-import { SYSTEM_GROUP } from "../../core/ids.ts";
+import { type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import { zoneDistance } from "../../placement/zone-distance.ts";
 import type { OrderedReplica } from "../../replication/log/ordered-replica.ts";
 import { SHARDS_OF_DEFAULT_KEYSPACE } from "../catalog/state.ts";
 import { Administration } from "../cluster/administration.ts";
+import type { ClockPeers } from "../cluster/cluster-clock.ts";
 import { Comparisons } from "../cluster/comparison.ts";
 import { Controller } from "../cluster/controller.ts";
 import { Leaderships } from "../cluster/leaderships.ts";
@@ -31,6 +32,25 @@ export function createAdministration(running: Running): Administration {
     onTraffic: (report) => running.ranges.onTraffic(report),
     send: (to, frame) => running.send(to, frame),
   });
+}
+
+export function clockPeers(running: Running): ClockPeers {
+  const { identity, host } = running;
+  const members = (): NodeId[] => {
+    const { nodes } = host.table().catalog;
+    return (nodes.length > 0 ? nodes : identity.members).map(({ id }) => id);
+  };
+  return {
+    self: identity.node,
+    members,
+    voters: () => {
+      const { systemVoters } = host.table().catalog;
+      return systemVoters.length > 0 ? systemVoters : members();
+    },
+    versionOf: (node) => running.versionOf(node),
+    send: (to, message) => void running.send(to, encodeJsonFrame("clock", message)),
+    logTime: () => running.latestLogTime(),
+  };
 }
 
 export function createLeaderships(running: Running): Leaderships {

@@ -17,6 +17,7 @@ import type { ViewReport } from "../../replication/replica.ts";
 import type { ShardRecords } from "../../storage/state/records.ts";
 import { CatalogApplier } from "../catalog/applier.ts";
 import type { CatalogCommand } from "../catalog/commands.ts";
+import { MAX_SKEW_MS } from "../cluster/cluster-clock.ts";
 import { isSealLifted } from "../migration/migrations.ts";
 import type { ReplicaSet, ReplicaSetHost } from "../replica-set.ts";
 import { protocolFrameStart } from "../requests/frames.ts";
@@ -81,7 +82,9 @@ export function replicaSetHost(running: Running): ReplicaSetHost {
     expire: (replica: MergingReplica, done) => {
       const operation = { kind: "command", ...internalCall(".expire") } as const;
       // The replicas of a shadow have to become equal, whatever their clocks show.
-      if (table().isShadow(replica.group)) clock.setTimer(SHADOW_EXPIRY_MS, done);
+      // And a clock that nobody has confirmed yet must not delete keys on all replicas.
+      if (table().isShadow(replica.group) || !running.host.clusterClock.isConfirmed)
+        clock.setTimer(SHADOW_EXPIRY_MS, done);
       else requests.internalWrite(replica, { group: replica.group, operation, quorum: 1 }, done);
     },
     ...observation(running),
@@ -134,6 +137,12 @@ function createApplier(running: Running, group: GroupId, records: ShardRecords):
   return new ShardApplier(records, {
     clock: world.clock,
     isLeader: () => replicas().ordered(group)?.isReady ?? false,
+    mayRewind: () => running.host.clusterClock.isAgreed && running.host.table().clusterVersion >= 5,
+    onRewound: (milliseconds) =>
+      world.log.warn(
+        { group, title: running.titleOf(group), milliseconds },
+        "the log time was ahead of the clock, and is set back",
+      ),
     history,
     sentry: running.quarantine.sentry(group),
     onChanges: () => watches.onChanges(group),
@@ -217,10 +226,14 @@ function onViewReport(running: Running, { group }: OrderedReplica, report: ViewR
   tell();
 }
 
-/** Wall-clock time that never goes back on this node, so that log time is steady while the leader stays. */
+/** Wall-clock time that a small correction of the clock does not set back. A step that the node follows does. */
 function steadyWallTime(clock: Clock): () => number {
   let last = 0;
-  return () => (last = Math.max(last, Math.floor(clock.wall())));
+  return () => {
+    const wall = Math.floor(clock.wall());
+    if (wall > last || wall < last - MAX_SKEW_MS) last = wall;
+    return last;
+  };
 }
 
 /** All replicas of a node share one budget. A class, as V8 does not inline the getters of object literals. */

@@ -66,7 +66,7 @@ function* script(scene: Scene): Script {
     answer: 1,
     explanation: `Timestamps and tombstones make the order of arrival irrelevant, so the nodes agreed both times. But the later timestamp need not belong to the later click. Bob's clicks were ${gap()} ms apart and the clocks 5 seconds, so his like looked newer than its removal.`,
     inPractice:
-      "This keyspace was created with `--conflicts timestamps`. By default, Kvorum's merging sets use no clocks: a removal deletes only the additions that its node has seen, so both likes would have stayed. If the last click must always win, use a `raft` keyspace.",
+      "This keyspace was created with `--conflicts timestamps`. Outside the playground a node ignores a clock that is over a second off, so only closer races go wrong. By default, Kvorum's merging sets use no clocks: a removal deletes only the additions that its node has seen, so both likes would have stayed. If the last click must always win, use a `raft` keyspace.",
     tryNext:
       "Send `SREM fans bob` to n2 again. n1's clock is still ahead, but now n2 has seen the like. Does that matter?",
   };

@@ -37,7 +37,10 @@ export class Unfinished {
     const { log } = this.#machine;
     // Index and term determine an entry and all before it: if it is another one, or gone, others may have taken the place of those before.
     if (log.entries[this.#seenUpTo - log.startIndex - 1]?.term !== this.#seenTerm) this.#seenUpTo = 0;
-    if (applied >= this.#seenUpTo) this.#changes.clear();
+    if (applied >= this.#seenUpTo) {
+      this.#changes.clear();
+      this.#time = 0;
+    }
     // What a snapshot brings is not known.
     if (log.startIndex > applied) this.#anything = Math.max(this.#anything, log.startIndex);
     const from = Math.max(this.#seenUpTo, applied, log.startIndex);
@@ -59,6 +62,7 @@ export class Unfinished {
     if (sealOf(command) !== null) this.#anything = index;
     for (const call of operations.flatMap(callsOf)) {
       if (call.spec.access === "read") continue;
+      if (call.spec.name === ".rewind") this.#time = time;
       const keys = keysOf(call);
       if (keys.length === 0) this.#anything = index;
       if (call.spec.task !== undefined) this.#anything = index;

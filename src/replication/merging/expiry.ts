@@ -38,6 +38,11 @@ export class Expiry {
     this.#timer = this.#clock.setTimer(delay, () => this.#expire());
   }
 
+  /** A timer does not notice that the clock was set forward. */
+  sweep(): void {
+    if (this.#due < this.#clock.wall()) this.note(this.#due - 1);
+  }
+
   find(): void {
     this.#turns.look(null, () =>
       this.#turns.see(

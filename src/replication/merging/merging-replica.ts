@@ -333,6 +333,7 @@ export class MergingReplica implements Hosted {
   sweep(): void {
     this.#writes.sweep();
     this.#reads.sweep();
+    this.#expiry.sweep();
   }
 
   close(error: ErrorCode): void {

@@ -80,6 +80,10 @@ export const METRIC_HELP: Readonly<Record<string, string>> = {
 
   // The node itself
   ready: "1 while the node can serve requests; GET /health/ready gives the reason when it is 0.",
+  clock_skew_seconds:
+    "How far this machine's clock is ahead of the cluster's time; negative: behind. Beyond one second the node does not go by it.",
+  log_time_ahead_seconds:
+    "How far the log time of a shard here is ahead of the cluster's time. Nothing expires in that shard until it is set back, normally within seconds.",
   turns_total: "Event-loop iterations in which the node had work to do.",
   spans_exported_total: "Spans that the OpenTelemetry collector has accepted.",
   spans_dropped_total:

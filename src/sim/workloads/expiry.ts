@@ -7,13 +7,7 @@ import { refused, undecided, ACCEPTED, type Verdict } from "../checkers/verdict.
 import { describeOperation } from "../history/describe.ts";
 import type { Operation } from "../history/event.ts";
 import { readRegister, writeRegister } from "./registers.ts";
-import {
-  commandCall,
-  numberedKeys,
-  pick,
-  type MakeWorkload,
-  type PlannedOperation,
-} from "./workload.ts";
+import { commandCall, numberedKeys, pick, type MakeWorkload, type PlannedOperation } from "./workload.ts";
 
 const EXPIRING = "x";
 const LONGEST_MS = 1500;

@@ -11,6 +11,22 @@ export const NODE_BUGS: readonly PlantedBug[] = [
     scenarios: ["power-failures"],
   },
   {
+    name: "wrong-clock-stamps",
+    breaks: "A node goes by its machine's clock, however far that is from the others'.",
+    file: "cluster-clock.ts",
+    find: `return this.#agree(wall, steady) ? wall : Math.max(0, steady);`,
+    replace: `return wall;`,
+    scenarios: ["clock-leaps"],
+  },
+  {
+    name: "log-time-stays-ahead",
+    breaks: "A log time that a wrong clock has taken ahead is never set back.",
+    file: "shard-applier.ts",
+    find: `if (!this.#host.isLeader() || !this.#host.mayRewind()) return;`,
+    replace: `if (this.logTime > 0) return;`,
+    scenarios: ["lone-clock-leaps"],
+  },
+  {
     name: "repeated-request-done-twice",
     breaks: "A forwarded write whose frame comes twice is done twice.",
     file: "seen-requests.ts",

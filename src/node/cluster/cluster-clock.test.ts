@@ -1,0 +1,97 @@
+import { expect, test } from "vitest";
+import { PEER_VERSION } from "../../core/world.ts";
+import { Story } from "../../sim/stories.testkit.ts";
+import { diagnoseClock } from "../report/diagnosis.ts";
+
+const DAY = 86_400_000;
+
+const storyOf = (nodes: number): Story => {
+  const story = new Story({ nodes, defaultShards: 1, peerVersion: PEER_VERSION });
+  story.pass(2000);
+  return story;
+};
+
+const problemsAt = (story: Story, name: string): string[] =>
+  [...diagnoseClock(story.host(name).node!.status())].map(({ text }) => text);
+
+function expectTimeToPass(story: Story, name: string): void {
+  story.do(name, "set short x px 500");
+  story.pass(400);
+  expect(story.do(name, "get short")).toBe("x");
+  story.pass(200);
+  expect(story.do(name, "get short")).toBe(null);
+}
+
+function restart(story: Story, name: string, leap: number): void {
+  const host = story.host(name);
+  host.crash("process");
+  host.leapBy(leap);
+  host.start();
+  story.ready();
+}
+
+test.each([DAY, -DAY])("a leader whose clock is off by %i ms goes by the others', and says so", (leap) => {
+  const story = storyOf(3);
+  story.do("n1", "set long x ex 3600");
+  const { name } = story.leaderOf("long");
+  story.host(name).leapBy(leap);
+  story.pass(15_000);
+  expectTimeToPass(story, name);
+  expect(problemsAt(story, name)).toEqual([expect.stringMatching(/is 86\d\d\d\.\d s (ahead of|behind) the/)]);
+  expect(story.host(name).node!.metrics().gauges["clock_skew_seconds"]).toBeCloseTo(leap / 1000, 0);
+  for (const other of story.cluster.hosts)
+    if (other.name !== name) expect(problemsAt(story, other.name)).toEqual([]);
+
+  restart(story, name, leap);
+  expectTimeToPass(story, name);
+  expect(story.do(name, "ttl long")).toBeGreaterThan(3570);
+  expect(story.do(name, "ttl long")).toBeLessThan(3590);
+});
+
+test.each([1, 3])(
+  "%i clocks: a step for a moment changes nothing, and one that lasts is followed",
+  (nodes) => {
+    const story = storyOf(nodes);
+    const step = (leap: number): void => story.cluster.hosts.forEach((host) => host.leapBy(leap));
+    story.do("n1", "set long x ex 3600");
+    step(DAY);
+    story.pass(5000);
+    expectTimeToPass(story, "n1");
+    step(0);
+    story.pass(2000);
+    expect(story.do("n1", "get long")).toBe("x");
+
+    step(DAY);
+    story.pass(13_000);
+    expect(story.do("n1", "get long")).toBe(null);
+    story.do("n1", "set during x px 6000");
+    step(0);
+    story.pass(4000);
+    expect(story.do("n1", "mget long during")).toEqual([null, "x"]);
+    expectTimeToPass(story, "n1");
+    story.pass(5000);
+    expect(story.do("n1", "get during")).toBe(null);
+    for (const { name } of story.cluster.hosts) expect(problemsAt(story, name)).toEqual([]);
+  },
+);
+
+test("a single node that was started with a wrong clock recovers when it is started with the right one", () => {
+  const story = storyOf(1);
+  restart(story, "n1", 365 * DAY);
+  story.do("n1", "lock.acquire l dead 2000");
+  restart(story, "n1", 0);
+  expectTimeToPass(story, "n1");
+  expect(story.do("n1", "exists l")).toBe(1);
+  story.pass(2000);
+  expect(story.do("n1", "exists l")).toBe(0);
+  expect(story.logged.join("\n")).toContain("the log time was ahead of the clock");
+});
+
+test("a cluster that is not upgraded leaves its log time ahead, and says so", () => {
+  const story = new Story({ nodes: 1, defaultShards: 1, peerVersion: 4 });
+  restart(story, "n1", DAY);
+  story.do("n1", "set any write");
+  restart(story, "n1", 0);
+  story.pass(2000);
+  expect(problemsAt(story, "n1")).toEqual([expect.stringContaining("so nothing expires there")]);
+});

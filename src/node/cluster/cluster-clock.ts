@@ -1,0 +1,258 @@
+/**
+ * The wall clock that everything in a node goes by: its machine's, as long as that can be believed.
+ *
+ * - The true time is what the clocks of a majority of the system group's voters agree on. A node whose own clock is far
+ *   from it takes their median.
+ * - A step is not followed at once: time goes on by the monotonic clock until the majority has kept to the new time for
+ *   some seconds. So a clock that is wrong for a moment changes nothing, also on a single node.
+ * - Without such a majority, time goes on by the monotonic clock.
+ *
+ * Clocks are kept as offsets from this process's monotonic clock, so a reading stays good while time passes.
+ */
+import type { NodeId } from "../../core/ids.ts";
+import type { Millis } from "../../core/machine.ts";
+import type { Clock, Logger, TimerHandle } from "../../core/world.ts";
+
+/** Clocks that differ by no more agree. */
+export const MAX_SKEW_MS = 1000;
+
+/** How long a step must last to be followed. One forward is held longer: what it expires cannot be brought back. */
+const HOLD_FORWARD_MS = 10_000;
+const HOLD_BACKWARD_MS = 3000;
+
+/** A slower answer says too little about when the other clock was read. */
+const MAX_ROUND_TRIP_MS = 500;
+/** While all clocks agree, they are compared this often; otherwise at every `tend`. */
+const CALM_PERIOD_MS = 5000;
+const READING_LIFETIME_MS = 3 * CALM_PERIOD_MS;
+
+export type ClockMessage =
+  | { readonly type: "ask"; readonly sent: Millis }
+  | {
+      readonly type: "tell";
+      /** From the question. */
+      readonly sent: Millis;
+      readonly machine: Millis;
+      /** The time that the sender goes by; null: nobody has confirmed it yet. */
+      readonly used: Millis | null;
+    };
+
+export interface ClockPeers {
+  readonly self: NodeId;
+  members(): readonly NodeId[];
+  /** The members whose clocks count. */
+  voters(): readonly NodeId[];
+  /** Of the protocol between nodes; 0: it cannot be reached. */
+  versionOf(node: NodeId): number;
+  send(to: NodeId, message: ClockMessage): void;
+  /** The latest log time of the shards here. */
+  logTime(): Millis;
+}
+
+interface Reading {
+  readonly at: Millis;
+  readonly machine: Millis;
+  readonly used: Millis | null;
+}
+
+export class ClusterClock implements Clock {
+  readonly #machine: Clock;
+  readonly #logger: Logger;
+  readonly #maxSkew: Millis;
+  readonly #readings = new Map<NodeId, Reading>();
+  #peers: ClockPeers | null = null;
+  /** Of the time in use. */
+  #offset: Millis;
+  /** Of the time in use before the last step; going back to it needs no waiting. */
+  #formerOffset: Millis | null = null;
+  /** A step that the majority has made, and since when. */
+  #step: { readonly offset: Millis; readonly since: Millis } | null = null;
+  /** Of this machine's clock when it was last looked at, and of the median that the majority last agreed on. */
+  #ownOffset: Millis;
+  #median: Millis | null = null;
+  #isConfirmed = false;
+  #isAgreed = false;
+  #isMachineWrong = false;
+  #askedAt: Millis = -Infinity;
+
+  constructor(machine: Clock, logger: Logger, maxSkew: Millis = MAX_SKEW_MS) {
+    this.#maxSkew = maxSkew;
+    this.#machine = machine;
+    this.#logger = logger;
+    this.#ownOffset = this.#machineOffset();
+    this.#offset = this.#ownOffset;
+  }
+
+  now(): Millis {
+    return this.#machine.now();
+  }
+
+  wall(): Millis {
+    const wall = this.#machine.wall();
+    const steady = this.#machine.now() + this.#offset;
+    return this.#agree(wall, steady) ? wall : Math.max(0, steady);
+  }
+
+  setTimer(delay: Millis, fire: () => void): TimerHandle {
+    return this.#machine.setTimer(delay, fire);
+  }
+
+  defer(task: () => void): void {
+    this.#machine.defer(task);
+  }
+
+  /** The time in use is more than a guess from the start of the process. */
+  get isConfirmed(): boolean {
+    return this.#isConfirmed;
+  }
+
+  /** A majority of the clocks showed the time in use when they were last compared. */
+  get isAgreed(): boolean {
+    return this.#isAgreed && this.#agree(this.#machineOffset(), this.#ownOffset);
+  }
+
+  /** How far the machine's clock is ahead of the time in use, or of the others' where it is in use; negative: behind. */
+  get skew(): Millis {
+    const own = this.#machineOffset();
+    if (!this.#agree(own, this.#offset)) return own - this.#offset;
+    if (this.#median !== null) return own - this.#median;
+    // Where no majority says who is right, each of those who differ is in doubt.
+    const differences = [...this.#readings.values()].map(({ machine }) => own - machine);
+    return differences.reduce((most, each) => (Math.abs(each) > Math.abs(most) ? each : most), 0);
+  }
+
+  /** The node knows its cluster from now on. */
+  join(peers: ClockPeers): void {
+    this.#peers = peers;
+    this.#readings.clear();
+    this.tend();
+  }
+
+  /** To be called about once a second. */
+  tend(): void {
+    const peers = this.#peers;
+    if (peers === null) return;
+    const now = this.now();
+    this.#lookAtMachine();
+    for (const [node, { at }] of this.#readings)
+      if (now - at > READING_LIFETIME_MS || peers.versionOf(node) === 0) this.#readings.delete(node);
+    this.#decide(peers);
+    const clocks = [this.#ownOffset, ...[...this.#readings.values()].map(({ machine }) => machine)];
+    const isCalm = this.#isAgreed && clocks.every((offset) => this.#agree(offset, this.#offset));
+    if (isCalm && now - this.#askedAt < CALM_PERIOD_MS) return;
+    this.#askedAt = now;
+    for (const node of this.#isConfirmed ? peers.voters() : peers.members()) this.#ask(node);
+  }
+
+  onPeerUp(node: NodeId): void {
+    if (!this.#isConfirmed || this.#peers?.voters().includes(node) === true) this.#ask(node);
+  }
+
+  onMessage(from: NodeId, message: ClockMessage): void {
+    const peers = this.#peers;
+    if (peers === null) return;
+    const now = this.now();
+    if (message.type === "ask") {
+      const used = this.#isConfirmed ? this.wall() : null;
+      peers.send(from, { type: "tell", sent: message.sent, machine: this.#machine.wall(), used });
+      return;
+    }
+    this.#lookAtMachine();
+    const roundTrip = now - message.sent;
+    if (roundTrip < 0 || roundTrip > MAX_ROUND_TRIP_MS) return;
+    const read = now - roundTrip / 2;
+    const used = message.used === null ? null : message.used - read;
+    this.#readings.set(from, { at: now, machine: message.machine - read, used });
+    this.#decide(peers);
+  }
+
+  #ask(node: NodeId): void {
+    const peers = this.#peers;
+    if (peers !== null && node !== peers.self && peers.versionOf(node) >= 5)
+      peers.send(node, { type: "ask", sent: this.now() });
+  }
+
+  #agree(a: Millis, b: Millis): boolean {
+    return Math.abs(a - b) <= this.#maxSkew;
+  }
+
+  #machineOffset(): Millis {
+    return this.#machine.wall() - this.#machine.now();
+  }
+
+  /** A step may also mean that the monotonic clock stood still, in a suspended machine: then all readings are off. */
+  #lookAtMachine(): void {
+    const own = this.#machineOffset();
+    if (!this.#agree(own, this.#ownOffset)) this.#readings.clear();
+    this.#ownOffset = own;
+  }
+
+  #decide(peers: ClockPeers): void {
+    const own = this.#ownOffset;
+    this.#median = this.#majorityOffset(peers, own);
+    // The machine's own clock is read exactly, and the others only to within a round trip.
+    const agreed = this.#median !== null && this.#agree(own, this.#median) ? own : this.#median;
+    const vouched = [...this.#readings.values()].flatMap(({ used }) => used ?? []);
+    if (!this.#isConfirmed) this.#begin(peers, own, agreed, vouched);
+    if (agreed === null || this.#agree(agreed, this.#offset)) {
+      this.#step = null;
+      this.#offset = agreed ?? (this.#agree(own, this.#offset) ? own : this.#offset);
+    } else if (this.#mayFollow(agreed, vouched)) {
+      const milliseconds = Math.round(agreed - this.#offset);
+      this.#logger.warn({ milliseconds }, "the clocks were set: the node's time follows them");
+      this.#formerOffset = this.#offset;
+      this.#offset = agreed;
+      this.#step = null;
+    }
+    this.#isAgreed = agreed !== null && this.#step === null;
+    this.#noteMachine(own);
+  }
+
+  /** The median of the most voters that agree; null: they are no majority. */
+  #majorityOffset(peers: ClockPeers, own: Millis): Millis | null {
+    // Older versions do not tell their clocks, and must not keep the others from following a step.
+    const voters = peers.voters().filter((node) => peers.versionOf(node) === 0 || peers.versionOf(node) >= 5);
+    const clocks = voters
+      .flatMap((node) => (node === peers.self ? own : (this.#readings.get(node)?.machine ?? [])))
+      .sort((a, b) => a - b);
+    const most = clocks
+      .map((first, at) => clocks.slice(at).filter((other) => this.#agree(first, other)))
+      .reduce((best, group) => (group.length > best.length ? group : best), []);
+    if (voters.length === 0) return own;
+    return 2 * most.length > voters.length ? most[most.length >> 1]! : null;
+  }
+
+  /** A process that has just started has no time of its own to keep to. */
+  #begin(peers: ClockPeers, own: Millis, agreed: Millis | null, vouched: readonly Millis[]): void {
+    const known = vouched.find((used) => this.#agree(used, agreed ?? own)) ?? vouched[0] ?? agreed;
+    this.#isConfirmed = known !== null;
+    if (known !== null) {
+      this.#offset = known;
+      return;
+    }
+    // The earliest clock expires nothing too soon. One that is before what the log has seen is the less likely.
+    const clocks = [own, ...[...this.#readings.values()].map(({ machine }) => machine)].sort((a, b) => a - b);
+    const logged = peers.logTime() - this.now() - this.#maxSkew;
+    this.#offset = clocks.find((offset) => offset >= logged) ?? clocks[0]!;
+  }
+
+  #mayFollow(offset: Millis, vouched: readonly Millis[]): boolean {
+    if (this.#step === null || !this.#agree(this.#step.offset, offset))
+      this.#step = { offset, since: this.now() };
+    // Nodes follow together, as soon as the first of them has waited long enough.
+    if (vouched.some((used) => this.#agree(used, offset))) return true;
+    if (this.#formerOffset !== null && offset < this.#offset && this.#agree(this.#formerOffset, offset))
+      return true;
+    return this.now() - this.#step.since >= (offset > this.#offset ? HOLD_FORWARD_MS : HOLD_BACKWARD_MS);
+  }
+
+  #noteMachine(own: Millis): void {
+    const isWrong = !this.#agree(own, this.#offset);
+    if (isWrong === this.#isMachineWrong) return;
+    this.#isMachineWrong = isWrong;
+    const milliseconds = Math.round(own - this.#offset);
+    if (isWrong)
+      this.#logger.warn({ milliseconds }, "this machine's clock is off: the node does not go by it");
+    else this.#logger.info({}, "the node goes by this machine's clock again");
+  }
+}
