@@ -45,7 +45,7 @@ export interface HostOptions {
   readonly quarantine: Partial<QuarantineOptions>;
   readonly killer: Killer;
   readonly defaultShards: number | null;
-  readonly node: Pick<NodeOptions, "defaultKeyspace" | "merging" | "tracer">;
+  readonly node: Pick<NodeOptions, "defaultKeyspace" | "merging" | "tracer" | "maxClockSkew">;
   /** Milliseconds that a request may take. */
   readonly requestTimeout: number;
   readonly observe: (event: ReplicaEvent) => void;

@@ -39,8 +39,8 @@ test.each([DAY, -DAY])("a leader whose clock is off by %i ms goes by the others'
   expectTimeToPass(story, name);
   expect(problemsAt(story, name)).toEqual([expect.stringMatching(/is 86\d\d\d\.\d s (ahead of|behind) the/)]);
   expect(story.host(name).node!.metrics().gauges["clock_skew_seconds"]).toBeCloseTo(leap / 1000, 0);
-  for (const other of story.cluster.hosts)
-    if (other.name !== name) expect(problemsAt(story, other.name)).toEqual([]);
+  const others = ["n1", "n2", "n3"].filter((other) => other !== name);
+  expect(others.flatMap((other) => problemsAt(story, other))).toEqual([]);
 
   restart(story, name, leap);
   expectTimeToPass(story, name);

@@ -3,12 +3,13 @@ import { expect, test } from "vitest";
 import type { Ack } from "../../core/machine.ts";
 import type { TimeAlone } from "../../core/ordered.ts";
 import { call } from "../../data/data.testkit.ts";
+import type { ClusterOptions } from "../../sim/simulated-cluster.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { link } from "../../transport/network-faults.ts";
 
-function withPrimary(ack: Ack, nodes = 3): Story {
-  const story = new Story({ nodes });
+function withPrimary(ack: Ack, nodes = 3, node: ClusterOptions["node"] = {}): Story {
+  const story = new Story({ nodes, node });
   const spec = { name: "c", replication: "primary", ack, shards: 1, replicas: 3 } as const;
   expect(story.admin("n1", { type: "keyspace-create", spec })).toMatchObject({ ok: true });
   expect(story.do("n1", "set c:a 0")).toBe("OK");
@@ -215,7 +216,7 @@ test("a session is opened on all replicas where writes may be lost: nobody else 
 });
 
 test("where writes ask for all, a key that a read has shown as expired does not come back with another primary", () => {
-  const story = withPrimary("primary");
+  const story = withPrimary("primary", 3, { maxClockSkew: Infinity });
   const primary = story.leaderOf("c:a");
   const others = othersOf(story, primary);
   for (const { clock } of others) clock!.jumpWall(-60_000);
