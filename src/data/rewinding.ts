@@ -60,7 +60,7 @@ export const rewindCommand: CommandSpec = writeCommand({
   name: ".rewind",
   arity: 1,
   keys: noKeys,
-  cost: { work: "page", written: "arguments", reply: "small" },
+  cost: { work: "linear", written: "collection", reply: "small" },
   frees: true,
   housekeeping: true,
   peerVersion: 5,

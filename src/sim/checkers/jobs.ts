@@ -29,11 +29,14 @@ const tokenOf = (effect: string): number => Number(effect.split("/")[1]);
 type Named = (f: string) => readonly Operation[];
 type Fault = readonly [job: string, what: string];
 
-export function checkJobs(history: readonly Operation[]): Verdict {
-  return worst(partitionByKey(history).map(({ label, operations }) => checkQueue(label, operations)));
+/** `mayRewind`: a log time may have been set back, so the date of a job tells nothing about the present. */
+export function checkJobs(history: readonly Operation[], mayRewind = false): Verdict {
+  return worst(
+    partitionByKey(history).map(({ label, operations }) => checkQueue(label, operations, mayRewind)),
+  );
 }
 
-function checkQueue(label: string, operations: readonly Operation[]): Verdict {
+function checkQueue(label: string, operations: readonly Operation[], mayRewind: boolean): Verdict {
   const named: Named = (name) => operations.filter(({ f }) => f === name);
   const audits = named("audit").filter(({ outcome }) => outcome === "ok");
   if (audits.length === 0) return undecided(`${label} was never audited`);
@@ -46,7 +49,7 @@ function checkQueue(label: string, operations: readonly Operation[]): Verdict {
       misreported(orders, named("enqueue"), operation) ??
       misreported(effects, named("commit"), operation) ??
       outOfOrder(audit) ??
-      stuck(audit) ??
+      (mayRewind ? null : stuck(audit)) ??
       (operation === audits.at(-1) ? leasedWrongly(leases, effects) : null);
     if (fault !== null) return refusal(label, fault, operations, operation);
   }

@@ -9,6 +9,7 @@ import { internalCall } from "../../data/internal-call.ts";
 import { type QueueCall, queueCalls } from "../../data/queues/calls.ts";
 import { JOB_STATES, MOST_AT_ONCE, MOST_COUNTED } from "../../data/queues/limits.ts";
 import { jobOf, pageOf, takenOf } from "../../data/queues/replies.ts";
+import { MAX_LEAD_MS } from "../../data/rewinds.ts";
 import { type Audit, checkJobs, type Lease, type OpenJob } from "../checkers/jobs.ts";
 import {
   commandCall,
@@ -52,7 +53,7 @@ export const queues: MakeWorkload = (prefix) => {
       return { ...operation, repetition: "exactly-once", decider: business.key };
     },
     lastRead: (key) => all.find((business) => business.key === key)!.audit(),
-    verdicts: (operations) => [checkJobs(operations)],
+    verdicts: (operations, { clocksApart }) => [checkJobs(operations, clocksApart(0) > MAX_LEAD_MS)],
   };
 };
 
