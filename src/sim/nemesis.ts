@@ -294,8 +294,8 @@ export class Nemesis {
         host.clock?.setWallOffset(host.leap + amount);
         return;
       case "clock-leap":
-        // Nobody can tell the time where most clocks are wrong.
-        if (hosts.some(({ leap }) => leap !== 0)) return;
+        // Nobody can tell the time where most clocks are wrong, and nodes compare them only from version 5 on.
+        if (hosts.some(({ leap, peerVersion }) => leap !== 0 || (peerVersion ?? 1) < 5)) return;
         note(`${host.name} by ${Math.round(leapOf(amount) / 1000)} s`);
         host.leapBy(leapOf(amount));
         scheduler.after(lasts, () => host.leapBy(0));
