@@ -62,6 +62,22 @@ groups:
           summary: "{{ $value }} of the shards of {{ $labels.keyspace }} have no leader."
           description: "`kvorum status` says which nodes to bring back."
 
+      - alert: KvorumTooFewInSync
+        expr: max by (cluster) (kvorum_shards_below_min_in_sync) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} shards refuse writes, as too few of their replicas are in sync."
+          description: "`kvorum doctor` says which nodes to bring back."
+
+      - alert: KvorumBelowMajority
+        expr: max by (cluster) (kvorum_shards_below_majority) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} shards take writes with fewer than a majority of their replicas."
+          description: "`kvorum doctor` says on which disks these writes depend."
+
       - alert: KvorumShardHeld
         expr: max by (cluster) (kvorum_quarantine_held_writes) > 0
         for: 1m

@@ -84,6 +84,8 @@ export interface OrderedMachine<V extends OrderedVocabulary = OrderedVocabulary>
   readonly configuration: Members;
   /** At the leader: how many entries each peer is behind, durably. Empty elsewhere. */
   peersLag(): ReadonlyMap<NodeId, number>;
+  /** Only under views: members for which it has long waited in vain (V8 of views.ts). */
+  stalledMembers?(): readonly NodeId[];
   /** At a leader whose writes need not be anywhere else. Null: nothing was written lately. */
   timeAlone?(): TimeAlone | null;
   /** Only where every member proposes: the index of the last barrier, which its host has to apply first. Null: it takes no requests now. */

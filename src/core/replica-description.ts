@@ -7,6 +7,8 @@ export interface ReplicaDescription {
   readonly term: number;
   readonly leader: NodeId | null;
   readonly lastIndex: number;
+  /** Only under views: the term of the log's last entry. */
+  readonly lastTerm?: number;
   readonly commitIndex: number;
   readonly appliedIndex: number;
   readonly voters: readonly NodeId[];

@@ -26,6 +26,7 @@ import type { RangeRequest } from "./catalog/ranges.ts";
 import type { Inquiries } from "./report/inquiries.ts";
 import type { SeenPositions } from "./requests/seen-positions.ts";
 import type { Migration } from "../core/migration.ts";
+import type { Promotion } from "./catalog/in-sync.ts";
 import type { MigrationRequest } from "./catalog/migration.ts";
 
 export interface CallOptions {
@@ -126,6 +127,23 @@ export interface ShardInfo {
   readonly shard: number;
   readonly replicas: readonly NodeId[];
   readonly leader: NodeId | null;
+  /** Only in `primary`, `chain` and `active` keyspaces, once all nodes are upgraded. */
+  readonly inSync?: InSyncInfo;
+}
+
+/** Which replicas of a shard take part, by the catalog. */
+export interface InSyncInfo<Node = NodeId> {
+  /** The members of the last established view. */
+  readonly replicas: readonly Node[];
+  /** Among any so many of these, one has every write that has to survive. */
+  readonly enough: number;
+  /** With fewer replicas the shard takes no writes. */
+  readonly minimum: number;
+  /** Of the configured replicas. */
+  readonly majority: number;
+  /** Up, but left out: they cannot replicate with one of the others. */
+  readonly barred: readonly Node[];
+  readonly takesWrites: boolean;
 }
 
 export interface KeyspaceInfo extends KeyspaceSpec {
@@ -303,6 +321,7 @@ export type AdminRequest =
   | { readonly type: "keyspace-spread"; readonly name: string }
   | RangeRequest
   | MigrationRequest
+  | Promotion
   /** A user with a verifier in place of the password: see `src/server/security`. */
   | UserSet
   | UserDelete

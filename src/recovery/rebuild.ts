@@ -113,7 +113,7 @@ function successorOf({ catalog, survivors, salvaged }: Examination, self: Catalo
     departed: [],
     replicas: only,
     settled: only,
-    ...(group.view && { view: firstView(only, undefined) }),
+    ...(group.view && { view: { ...firstView(only, undefined), replicas: 1 } }),
     ...(group.acceptors && { acceptors: firstAcceptors(only) }),
   });
   const replaced = {

@@ -23,6 +23,8 @@ const CASES: readonly (readonly [alert: string, ...Series[]])[] = [
     [`kvorum_replica_has_leader{${SHARD}}`, 0],
     [`kvorum_replica_has_leader{${SHARD},instance="n2"}`, 0, "1 0 1+0x30"],
   ],
+  ["TooFewInSync", ["kvorum_shards_below_min_in_sync", 1, "0 1 0+0x30"]],
+  ["BelowMajority", ["kvorum_shards_below_majority", 1, "0 1 0+0x30"]],
   ["ShardHeld", ["kvorum_quarantine_held_writes", 1, "0 1 0+0x30"]],
   [
     "LeadersUnstable",

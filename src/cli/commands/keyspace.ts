@@ -1,4 +1,4 @@
-/** `kvorum keyspace`: create, list, describe, alter, drop. */
+/** `kvorum keyspace`: create, list, describe, alter, promote, drop. */
 import { ACKS, CONFLICTS, ALL_REPLICATIONS, isExternal, promisesOf } from "../../core/replications.ts";
 import type { Command } from "commander";
 import { type KeyspaceDeclaration, type KeyspaceInfo, type NodeInfo, PLACEMENTS } from "../../node/api.ts";
@@ -20,6 +20,7 @@ import { bytes, duration, plural } from "../text/units.ts";
 import { wrap } from "../text/wrap.ts";
 import { rootsText } from "./status.ts";
 import { migrate } from "../migrate.ts";
+import { promote } from "../promote.ts";
 import { migrationText } from "../text/migration.ts";
 
 interface UrlFlag {
@@ -58,6 +59,7 @@ export function defineKeyspace(keyspace: Command, context: CliContext): void {
   addLook(keyspace, context);
   addAlter(keyspace, context);
   addChange(keyspace, context);
+  addPromote(keyspace, context);
 }
 
 const ACK_HELP = `primary: which replicas store a write before it is acknowledged: ${ACKS.join(", ")} (default: majority)`;
@@ -283,6 +285,27 @@ function addChange(keyspace: Command, context: CliContext): void {
       await send(context, url, { type: "keyspace-drop", name });
     });
   addHelp(drop, [["kvorum keyspace drop carts --yes", ""]]);
+}
+
+function addPromote(keyspace: Command, context: CliContext): void {
+  const promotion = command(keyspace, "promote <name>")
+    .description(
+      "Let shards that have lost the replicas with their latest writes go on from the best replica that is left. This may lose acknowledged writes.",
+    )
+    .option("--shard <number>", "only this shard (default: all that need it)")
+    .option("--yes", "really do it")
+    .option(...URL_OPTION)
+    .action(async (name: string, flags: UrlFlag & { shard?: string; yes?: true }) => {
+      const shard = flags.shard === "0" ? 0 : count("--shard", flags.shard);
+      const urls = nodeUrls(flags.url, context.env);
+      const { keyspaces } = (await reachNode(urls)).status;
+      if (!keyspaces.some((info) => info.name === name)) throw noSuchKeyspace(name, keyspaces);
+      await promote(context, urls, name, shard, flags.yes === true);
+    });
+  addHelp(promotion, [
+    ["kvorum keyspace promote carts", "say what may be lost"],
+    ["kvorum keyspace promote carts --yes", ""],
+  ]);
 }
 
 async function send(context: CliContext, url: string, request: AdminInput): Promise<void> {

@@ -214,9 +214,16 @@ function shardTable(shards: readonly ShardView[], style: Style): string {
     isExternal(shard.replication)
       ? `in ${shard.replication}`
       : shard.replicas.map((replica) => replicaText(replica, shard.leader, style)).join("  ") +
-        (shard.equal === null ? "" : `  ${rootsText(shard.equal, style)}`),
+        (shard.equal === null ? "" : `  ${rootsText(shard.equal, style)}`) +
+        inSyncText(shard, style),
   ]);
   return table(columns, rows, style);
+}
+
+function inSyncText({ inSync }: ShardView, style: Style): string {
+  if (inSync === undefined) return "";
+  if (!inSync.takesWrites) return `  ${style.red("too few in sync")}`;
+  return inSync.replicas.length < inSync.majority ? `  ${style.yellow("no majority in sync")}` : "";
 }
 
 export const rootsText = (equal: boolean, style: Style): string =>

@@ -42,6 +42,7 @@ import { awaitedVersion } from "./known-everywhere.ts";
 import { changeLayout, isRangeCommand, type RangeCommand } from "./ranges.ts";
 import { changeMigration, type MigrationCommand, migrationInTheWay } from "./migration.ts";
 import { type NumberReport, withNewHistories, withReport } from "./numbers.ts";
+import { promote, type Promotion, withQuorums } from "./in-sync.ts";
 import { isShadow, shadowOf } from "./shadow.ts";
 
 export type CatalogCommand =
@@ -72,6 +73,7 @@ export type CatalogCommand =
   | ChannelCommand
   | QuarantineCommand
   | ViewCommand
+  | Promotion
   | AcceptorsMoved
   | RangeCommand
   | MigrationCommand
@@ -109,7 +111,7 @@ function accept(
   const groups = changes.groups === undefined ? catalog.groups : withMovesBegun(changes.groups);
   const changed = withMembersOnly({ ...catalog, ...changes, groups, version: catalog.version + 1 });
   return {
-    catalog: withNewHistories(catalog, changed),
+    catalog: withNewHistories(catalog, withQuorums(catalog, changed)),
     result: { ok: true, detail, ...extra },
   };
 }
@@ -161,9 +163,12 @@ export function applyCatalogCommand(catalog: Catalog, command: CatalogCommand): 
         "the channels' members",
       );
     case "views-next":
+    case "views-halted":
     case "view-established":
     case "view-join":
       return accept(catalog, { groups: changeViews(catalog, command) }, "the views of groups");
+    case "shard-promote":
+      return promoteReplica(catalog, command);
     case "acceptors-moved":
       return accept(catalog, { groups: withMoveEnded(catalog.groups, command) }, "the acceptors of a group");
     case "group-counted":
@@ -471,8 +476,22 @@ function changeViews({ groups, keyspaces }: Catalog, command: ViewCommand): read
   return groups.map((group) => {
     if (group.view === undefined) return group;
     const view = changeView(group.id, group.view, command, acks.get(group.keyspace));
-    return view === group.view ? group : { ...group, view, settled: view.members };
+    if (view === group.view) return group;
+    // Until the view is established, a member of the one before may be needed again.
+    const former =
+      view.minimum === undefined ? [] : view.basis.filter((node) => !view.members.includes(node));
+    return { ...group, view, settled: [...view.members, ...former] };
   });
+}
+
+function promoteReplica(catalog: Catalog, command: Promotion): CatalogChange {
+  const change = promote(catalog, command);
+  if ("code" in change) return refuse(catalog, change.code, change.message);
+  return accept(
+    catalog,
+    change,
+    `${command.name}/${command.shard} goes on from the replica at ${command.node}`,
+  );
 }
 
 /** Every node that hears a testimony files it: only the first changes the catalog. */

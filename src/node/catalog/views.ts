@@ -2,18 +2,31 @@
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Ack } from "../../core/machine.ts";
 import type { ReplicationChoice } from "../../core/replications.ts";
-import type { View } from "../../core/views.ts";
+import { majorityIn, type View } from "../../core/views.ts";
 
 export interface GroupView extends View {
   /** The members of the last view that was established: this one, or the one from which it was made. */
   readonly basis: readonly NodeId[];
   /** Among so many of these there is one that has everything that was acknowledged in that view. */
   readonly enough: number;
+  /** How many replicas the shard is configured to have. Absent, like `minimum` and `quorum`, before version 5. */
+  readonly replicas?: number;
+  /** It is not established with fewer members. */
+  readonly minimum?: number;
+  /** No view can be made of the replicas that are there, which are these. */
+  readonly halted?: readonly NodeId[];
 }
 
-/** Every majority of so many members has one in common with any so many of them. Where a write waits for all, or only for the primary, one is enough. */
-export const enoughOf = (members: number, ack: Ack | undefined): number =>
-  ack === "majority" ? Math.ceil(members / 2) : 1;
+/** Too few replicas are in sync for the group to take writes. */
+export const isShort = ({ halted, recruits, members, minimum = 1 }: GroupView): boolean =>
+  halted !== undefined || recruits !== undefined || members.length < minimum;
+
+export const isSame = (a: readonly NodeId[], b: readonly NodeId[]): boolean =>
+  a.length === b.length && a.every((node, at) => node === b[at]);
+
+/** Every majority of the view has one in common with any so many of them. Where a write waits for all, or only for the primary, one is enough. */
+export const enoughOf = (view: Pick<View, "members" | "quorum">, ack: Ack | undefined): number =>
+  ack === "majority" ? view.members.length - majorityIn(view) + 1 : 1;
 
 /** What the views of a keyspace have to preserve. Behind front ends that is always what a majority has: locks and transactions ask for one. */
 export const preservedAck = ({ ack, answer }: ReplicationChoice): Ack | undefined =>
@@ -23,7 +36,21 @@ export type ViewCommand =
   /** Proposed by the system group's leader: each is the next one of its group. Others have been overtaken, and change nothing. */
   | {
       readonly type: "views-next";
-      readonly views: readonly { readonly group: GroupId; readonly view: View }[];
+      /** `basis`, from version 5 on: the one that the view was made from. */
+      readonly views: readonly {
+        readonly group: GroupId;
+        readonly view: View;
+        readonly basis?: readonly NodeId[];
+      }[];
+    }
+  /** Proposed by the system group's leader, from version 5 on. `halted` null: the view can go on. */
+  | {
+      readonly type: "views-halted";
+      readonly views: readonly {
+        readonly group: GroupId;
+        readonly epoch: number;
+        readonly halted: readonly NodeId[] | null;
+      }[];
     }
   /** Proposed by the first member: all members have everything. */
   | { readonly type: "view-established"; readonly group: GroupId; readonly epoch: number }
@@ -41,7 +68,7 @@ export const firstView = (members: readonly NodeId[], ack: Ack | undefined): Gro
   learners: [],
   established: true,
   basis: members,
-  enough: enoughOf(members.length, ack),
+  enough: enoughOf({ members }, ack),
 });
 
 /** What writes wait for has changed: from now on they do so in a view of its own, in which everybody has what was acknowledged before. */
@@ -58,21 +85,39 @@ export function changeView(
   command: ViewCommand,
   ack: Ack | undefined,
 ): GroupView {
-  const { epoch, members, learners, established, basis, enough } = present;
+  const { epoch, members, learners, established, minimum = 1 } = present;
   if (command.type === "views-next") {
-    const next = command.views.find((each) => each.group === group)?.view;
-    if (next?.epoch !== epoch + 1) return present;
-    // The present one may have been established since: who is not in it may lack what was acknowledged.
-    return next.members.every((node) => basis.includes(node)) ? { ...next, basis, enough } : present;
+    const next = command.views.find((each) => each.group === group);
+    if (next?.view.epoch !== epoch + 1 || !followsFrom(present, next.view, next.basis)) return present;
+    const { halted: _halted, recruits: _recruits, barred: _barred, ...lasting } = present;
+    return { ...lasting, ...next.view };
+  }
+  if (command.type === "views-halted") {
+    const news = command.views.find((each) => each.group === group);
+    if (news?.epoch !== epoch) return present;
+    const { halted: _halted, ...running } = present;
+    return news.halted === null ? running : { ...present, halted: news.halted };
   }
   if (command.group !== group || command.epoch !== epoch) return present;
-  if (command.type === "view-established")
-    return established
-      ? present
-      : { ...present, established: true, basis: members, enough: enoughOf(members.length, ack) };
+  if (command.type === "view-established") {
+    if (established || members.length < minimum) return present;
+    const { recruits: _recruits, ...whole } = present;
+    return { ...whole, established: true, basis: members, enough: enoughOf(present, ack) };
+  }
   const { node } = command;
   if (!established || !learners.includes(node)) return present;
   const others = learners.filter((other) => other !== node);
-  const joined = [...members, node];
-  return { epoch: epoch + 1, members: joined, learners: others, established: false, basis, enough };
+  return { ...viewAnew(present), members: [...members, node], learners: others };
+}
+
+/** The present view may have been established since `next` was made: who is not in it may lack what was acknowledged. */
+function followsFrom(
+  { basis, enough }: GroupView,
+  next: View,
+  madeFrom: readonly NodeId[] | undefined,
+): boolean {
+  const current = next.members.filter((node) => basis.includes(node)).length;
+  return madeFrom === undefined
+    ? current === next.members.length
+    : isSame(madeFrom, basis) && current >= enough;
 }

@@ -96,6 +96,7 @@ const INQUIRY_VERSION = 4;
 const NEW_COMMANDS = [
   { prefix: "quarantine-", version: QUARANTINE_VERSION, what: "Quarantine", code: "upgrade-pending" },
   { prefix: "migration-", version: MIGRATION_VERSION, what: "A migration", code: "upgrade-pending" },
+  { prefix: "shard-promote", version: IN_SYNC_VERSION, what: "A promotion", code: "upgrade-pending" },
 ] as const;
 
 const MIN_IN_SYNC = { version: IN_SYNC_VERSION, what: "minInSync", code: "upgrade-pending" } as const;

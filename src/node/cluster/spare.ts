@@ -15,7 +15,7 @@ interface Holding {
   readonly keyspace: string;
   /** This member has a whole replica, which counts: it votes, or holds what the others hold. */
   readonly whole: boolean;
-  /** Of each of these sets a majority is needed, as far as this member's whole replica knows. Null: the shard merges, and needs one holder. */
+  /** Of each of these sets a majority is needed, as far as this member's whole replica knows. Null: one holder is enough. */
   readonly voters: readonly (readonly NodeId[])[] | null;
 }
 
@@ -50,9 +50,15 @@ export function holdingsFor(
     return { group, keyspace, whole, voters: [voters, outgoing].filter(({ length }) => length > 0) };
   };
   const holdings = [ordered(SYSTEM_GROUP, "(system)")];
-  for (const { id, keyspace, replicas, settled, acceptors } of catalog.groups) {
+  for (const { id, keyspace, replicas, settled, acceptors, view } of catalog.groups) {
     if (!replicas.includes(damaged) && !settled.includes(damaged)) continue;
     const { replication } = catalog.keyspaces.find(({ name }) => name === keyspace)!;
+    if (view !== undefined) {
+      // Not by the present view: it may keep the damaged member for want of another, or have recruits.
+      const whole = replica(id)?.failure === null && view.basis.includes(self);
+      holdings.push({ group: id, keyspace, whole, voters: view.enough > 1 ? [view.basis] : null });
+      continue;
+    }
     if (promisesOf(replication).ordered) {
       holdings.push(ordered(id, keyspace));
       continue;

@@ -9,6 +9,8 @@ export type Outage =
   | "no-majority"
   | "no-quorum"
   | "partitioned"
+  | "no-current-replica"
+  | "too-few-in-sync"
   | "no-lease"
   | "no-leader"
   | "held-write"
@@ -40,12 +42,23 @@ export function outagesOf(view: ClusterView): ReadonlyMap<number, Outage> {
   return outages;
 }
 
+/** The node is present, and has a replica of the shard that has not stopped. */
+export const worksAt = (shard: ShardView, present: ReadonlySet<string>, name: string): boolean =>
+  present.has(name) && shard.replicas.some(({ node, failed }) => node === name && failed === null);
+
 /** Whether the replicas on these nodes are enough, whoever leads. */
 export function shortageOf(shard: ShardView, present: ReadonlySet<string>): Outage | null {
   const promises = promisesOf(shard.replication);
   const voters = shard.replicas.filter(({ role, votes }) => votes && role !== "stand-in");
-  const works = (name: string): boolean =>
-    present.has(name) && shard.replicas.some(({ node, failed }) => node === name && failed === null);
+  const works = (name: string): boolean => worksAt(shard, present, name);
+  if (shard.inSync !== undefined) {
+    // Learners count: a view takes them as recruits.
+    const usable = shard.replicas.filter(({ node }) => works(node)).length;
+    const { replicas, enough, minimum } = shard.inSync;
+    if (usable === 0) return "no-replica";
+    if (replicas.filter(works).length < enough) return "no-current-replica";
+    return usable < minimum ? "too-few-in-sync" : null;
+  }
   const working = voters.filter(({ node }) => works(node)).length;
   if (working === 0) return "no-replica";
   if (shard.quorum !== null) {
@@ -53,7 +66,7 @@ export function shortageOf(shard: ShardView, present: ReadonlySet<string>): Outa
     // Other nodes stand in for writes only.
     return working >= r && (sloppy ? present.size : working) >= w ? null : "no-quorum";
   }
-  // A view shrinks to the replicas that are left.
+  // Until all nodes are upgraded, a view shrinks to the replicas that are left.
   if (promises.merges || promises.views) return null;
   const hasMajority = (names: readonly string[]): boolean => 2 * names.filter(works).length > names.length;
   const incoming = shard.voters ?? voters.map(({ node }) => node);
@@ -73,6 +86,7 @@ function outageOf(shard: ShardView, links: Links, hasLeases: boolean): Outage | 
   // Requests are passed on to a replica, which has to reach the others itself.
   if (!shard.replicas.some(({ node, role }) => role !== "stand-in" && reachesEnough(node)))
     return "partitioned";
+  if (shard.inSync?.takesWrites === false) return "too-few-in-sync";
   // Without a term no replica has reported, and nothing is known about a leader.
   if (!promises.leader || shard.term === null) return null;
   // A sleeping leader does not know that it has lost its followers.

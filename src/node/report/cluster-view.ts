@@ -1,7 +1,7 @@
 /** The state of a whole cluster, put together from what each node says about itself. */
 import { promisesOf, type QuorumSpec, type Replication } from "../../core/replications.ts";
 import type { NodeId } from "../../core/ids.ts";
-import type { NodeInfo, NodeStatus, ReplicaStatus } from "../api.ts";
+import type { InSyncInfo, NodeInfo, NodeStatus, ReplicaStatus, ShardInfo } from "../api.ts";
 import type { MergingStatus } from "../../core/replica-description.ts";
 import { NO_QUARANTINE, type QuarantineInfo } from "../quarantine/describe.ts";
 
@@ -49,6 +49,8 @@ export interface ShardView {
   readonly voters?: readonly string[];
   /** While the voters change: the former ones, of whom a majority is needed too. */
   readonly outgoing?: readonly string[];
+  /** Under views, by the catalog of the node that was asked. */
+  readonly inSync?: InSyncInfo<string>;
 }
 
 export interface ClusterView {
@@ -106,7 +108,12 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
   }
 
   const view = (
-    { group, keyspace, shard }: Pick<ShardView, "group" | "keyspace" | "shard">,
+    {
+      group,
+      keyspace,
+      shard,
+      inSync,
+    }: Pick<ShardView, "group" | "keyspace" | "shard"> & Pick<ShardInfo, "inSync">,
     members: readonly number[],
     replication: Replication = "raft",
     quorum: QuorumSpec | null = null,
@@ -141,6 +148,13 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
         !ordered || known.length === 0 ? null : Math.max(...known.map(({ replica }) => replica.commitIndex)),
       ...(voters.length > 0 && { voters: voters.map((node) => nameOf(node)!) }),
       ...(outgoing.length > 0 && { outgoing: outgoing.map((node) => nameOf(node)!) }),
+      ...(inSync && {
+        inSync: {
+          ...inSync,
+          replicas: inSync.replicas.map((node) => nameOf(node)!),
+          barred: inSync.barred.map((node) => nameOf(node)!),
+        },
+      }),
       replicas: everyone.map((node) => {
         const own = known.find((report) => report.node === node)?.replica;
         return {

@@ -129,7 +129,8 @@ describe("maintenance", () => {
     ["paxos", 2, true],
     ["gossip", 1, true],
     ["gossip", 2, undefined],
-    ["chain", 2, undefined],
+    ["chain", 2, true],
+    ["chain", 3, undefined],
   ] as const)("whether %s with %i replicas always needs each of them", (replication, replicas, isLasting) => {
     const view = viewOf(storyWith(replication, replicas));
     expect(whyNeeded(view, view.shards.at(-1)!.replicas[0]!.node)?.isLasting).toBe(isLasting);

@@ -4,8 +4,9 @@ import { isExternal } from "../../core/replications.ts";
 import { MAX_LEAD_MS } from "../../data/rewinds.ts";
 import type { NodeStatus } from "../api.ts";
 import { MAX_SKEW_MS } from "../cluster/cluster-clock.ts";
-import { type Outage, outagesOf, presentNodes } from "./availability.ts";
+import { type Outage, outagesOf, presentNodes, worksAt } from "./availability.ts";
 import { type ClusterView, needsLeader } from "./cluster-view.ts";
+import { noCurrentAdvice, reducedViews, tooFewAdvice } from "./in-sync.ts";
 import { alike, listOf, sentence, shardsOf } from "./phrases.ts";
 
 export interface Problem {
@@ -56,6 +57,7 @@ export function diagnose(
     ...heldWrites(view),
     ...missingNodes(view),
     ...brokenLinks(view),
+    ...[...reducedViews(view, outagesOf(view))].map(({ code, text, advice }) => warning(code, text, advice)),
     ...statuses.flatMap((status) => [...nodeProblems(status), ...storageProblems(status)]),
     ...statuses.flatMap((status) => [...diagnoseClock(status)]),
     ...stoppedReplicas(statuses),
@@ -84,6 +86,8 @@ const CAUSES: Readonly<Record<Exclude<Outage, "held-write" | "no-etcd">, string>
   "no-majority": "no majority of the replicas is available",
   "no-quorum": "fewer replicas are available than R or W asks for",
   partitioned: "enough replicas are running, but broken links keep them from working together",
+  "no-current-replica": "the replicas that have the latest acknowledged writes are not available",
+  "too-few-in-sync": "fewer replicas are in sync than the keyspace's minimum",
   "no-lease": "the system group, which grants the leases, has no leader",
   "no-leader": "there is no leader",
 };
@@ -100,7 +104,8 @@ function unservedShards(view: ClusterView): Problem[] {
     if (outage === "held-write" || outage === "no-etcd") return [];
     const holders = new Set(shards.flatMap(({ replicas }) => replicas.map(({ node }) => node)));
     const missing = [...holders].filter((node) => !present.has(node));
-    const effect = group === SYSTEM_GROUP ? "cannot change keyspaces, users or members" : "cannot be served";
+    const unable = outage === "too-few-in-sync" ? "cannot be written" : "cannot be served";
+    const effect = group === SYSTEM_GROUP ? "cannot change keyspaces, users or members" : unable;
     const lastResort =
       outage === "no-majority" || outage === "no-replica"
         ? " If that is impossible, see `kvorum recover --help` and docs/RECOVERY.md."
@@ -109,13 +114,23 @@ function unservedShards(view: ClusterView): Problem[] {
       missing.length > 0
         ? `Bring back ${listOf(missing)}.${lastResort}`
         : "Check the nodes' logs and the network between them.";
+    const special: Partial<Record<Outage, () => string>> = {
+      "no-leader": () => `A failover should end this within seconds. ${remedy}`,
+      "too-few-in-sync": () =>
+        tooFewAdvice(
+          shards,
+          missing.filter((node) => view.nodes.some(({ info }) => info.name === node)),
+        ),
+      "no-current-replica": () =>
+        noCurrentAdvice(view, shards, (shard, node) => worksAt(shard, present, node)),
+    };
     return critical(
       outage,
       `${shardsOf(
         keyspace,
         shards.map(({ shard }) => shard),
       )} ${effect}: ${CAUSES[outage]}`,
-      outage === "no-leader" ? `A failover should end this within seconds. ${remedy}` : remedy,
+      special[outage]?.() ?? remedy,
     );
   });
 }

@@ -9,7 +9,7 @@ import {
   type Replication,
   promisesOf,
 } from "../../core/replications.ts";
-import { majorityOf } from "../../core/in-sync.ts";
+import { majorityOf, minInSyncOf, promisedDisks } from "../../core/in-sync.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { TimeAlone } from "../../core/ordered.ts";
 import { SeededRandom } from "../../data/random.ts";
@@ -161,19 +161,59 @@ const NO_CONFLICTS: Explanation["conflicts"] = {
   text: "None: concurrent writes are put into one order, the same for everybody.",
 };
 
-function primary({ replicas: n, ack = "majority" }: KeyspaceSpec): Particular {
-  const needed = { primary: 1, majority: majorityOf(n), all: n }[ack];
-  const spared = ack === "majority" ? n - majorityOf(n) : n - 1;
+/** When a write is acknowledged that waits for all members of the view. */
+function byAllText(spec: KeyspaceSpec): string {
+  const least = promisedDisks(spec, spec.replicas);
+  return `A write is acknowledged once all replicas that are in sync have it on disk: ${spec.replicas}, as long as none is missing, and never fewer than ${least}.`;
+}
+
+/** When a write is acknowledged that waits for a majority. */
+function byMajorityText(spec: KeyspaceSpec, which = ""): string {
+  const { replicas: n } = spec;
+  const least = promisedDisks(spec, n);
+  const usual = Math.max(least, majorityOf(n));
+  const fewer =
+    least < usual
+      ? ` While replicas are missing, a majority of those in sync is enough, and at least ${least} (minInSync).`
+      : "";
+  return `A write is acknowledged once ${which}${usual} of ${plural(n, "replica")} ${has(usual)} it on disk.${fewer}`;
+}
+
+/** `byMajority`: a new view needs replicas of which one was in every majority of the view before. */
+function survivalUnderViews(spec: KeyspaceSpec, byMajority: boolean, caveat = ""): Particular["survives"] {
+  const { replicas: n } = spec;
+  const minimum = minInSyncOf(spec, n);
+  const inTurn = n - minimum;
+  const atOnce = byMajority ? Math.min(inTurn, majorityOf(n) - 1) : inTurn;
+  const lostDisks = promisedDisks(spec, n) - 1;
+  const later = atOnce < inTurn ? `, or ${inTurn} one after the other` : "";
+  const below =
+    minimum > 1
+      ? `With fewer than ${minimum} in sync (minInSync), writes are refused.`
+      : "It goes on with a single replica (minInSync), whose disk alone has the writes then.";
+  return {
+    writes: atOnce,
+    reads: atOnce,
+    lostDisks,
+    text:
+      `Reads and writes continue while ${atMost(atOnce, "replica")} of a shard ${are(atOnce)} down or cut off${later}, and a majority of all nodes is in touch: ` +
+      "a replica that cannot reach the others is left out, and taken in again when it has caught up. " +
+      `${n > 1 ? `${below} ` : ""}${outlives(lostDisks)}${caveat}`,
+  };
+}
+
+function primary(spec: KeyspaceSpec): Particular {
+  const { replicas: n, ack = "majority" } = spec;
   return {
     summary:
       "One replica, the primary, orders all writes and sends them to the others. The cluster decides which one.",
     acknowledged: {
-      replicas: needed,
+      replicas: promisedDisks(spec, n),
       text: {
         primary:
           "A write is acknowledged once the primary has it on disk. The others receive it at the same time, and the write does not wait for them.",
-        majority: `A write is acknowledged once ${needed} of ${plural(n, "replica")} ${has(needed)} it on disk.`,
-        all: `A write is acknowledged once all replicas that are there have it on disk: ${needed}, as long as none is missing.`,
+        majority: byMajorityText(spec),
+        all: byAllText(spec),
       }[ack],
     },
     reads: {
@@ -184,15 +224,11 @@ function primary({ replicas: n, ack = "majority" }: KeyspaceSpec): Particular {
         "replica from its own state, after it has asked the primary what is acknowledged. " +
         "Sequential and stale reads are served by any replica: sequential ones see at least what this client has seen, stale ones can have a bound.",
     },
-    survives: {
-      writes: spared,
-      reads: spared,
-      lostDisks: needed - 1,
-      text:
-        `Reads and writes continue while ${atMost(spared, "replica")} of a shard ${are(spared)} down or cut off, and a majority of all nodes is in touch: ` +
-        `who cannot be reached is left out, and taken in again when it has caught up. ${outlives(needed - 1)}` +
-        (ack === "primary" ? " If the primary fails, its latest writes may be lost." : ""),
-    },
+    survives: survivalUnderViews(
+      spec,
+      ack === "majority",
+      ack === "primary" ? " If the primary fails, its latest writes may be lost." : "",
+    ),
     quorum: null,
     failover: {
       electionTimeout: null,
@@ -205,13 +241,14 @@ function primary({ replicas: n, ack = "majority" }: KeyspaceSpec): Particular {
   };
 }
 
-function chain({ replicas: n }: KeyspaceSpec): Particular {
+function chain(spec: KeyspaceSpec): Particular {
+  const { replicas: n } = spec;
   return {
     summary:
       "The replicas stand in a chain: the first one orders all writes, and each sends them on to the next. The cluster decides the order.",
     acknowledged: {
-      replicas: n,
-      text: `A write is acknowledged once all replicas that are there have it on disk: ${n}, as long as none is missing.`,
+      replicas: promisedDisks(spec, n),
+      text: byAllText(spec),
     },
     reads: {
       replicas: 1,
@@ -220,14 +257,7 @@ function chain({ replicas: n }: KeyspaceSpec): Particular {
         "Reads are linearizable, and any replica answers them from its own state: at once when it knows of no unfinished write, otherwise after it has asked " +
         "the last one what is finished. Sequential and stale reads wait for nobody: sequential ones see at least what this client has seen, stale ones can have a bound.",
     },
-    survives: {
-      writes: n - 1,
-      reads: n - 1,
-      lostDisks: n - 1,
-      text:
-        `Reads and writes continue while ${atMost(n - 1, "replica")} of a shard ${are(n - 1)} down or cut off, and a majority of all nodes is in touch: ` +
-        `who cannot be reached is left out, and taken in again when it has caught up. ${outlives(n - 1)}`,
-    },
+    survives: survivalUnderViews(spec, false),
     quorum: null,
     failover: {
       electionTimeout: null,
@@ -240,9 +270,8 @@ function chain({ replicas: n }: KeyspaceSpec): Particular {
   };
 }
 
-function active({ replicas: n, answer, order }: KeyspaceSpec): Particular {
-  const needed = answer === "first" ? 1 : majorityOf(n);
-  const spared = Math.floor(n / 2);
+function active(spec: KeyspaceSpec): Particular {
+  const { replicas: n, answer, order } = spec;
   const ordering =
     order === "agreed"
       ? "by priorities that a majority of them proposes"
@@ -250,11 +279,11 @@ function active({ replicas: n, answer, order }: KeyspaceSpec): Particular {
   return {
     summary: `The replica that is asked, the front end, sends a write to all replicas. They execute all writes in one order, ${ordering}; all answer, and the first answer counts.`,
     acknowledged: {
-      replicas: needed,
+      replicas: promisedDisks(spec, n),
       text:
         answer === "first"
           ? "A write is acknowledged once the quickest replica has it on disk, and a majority in memory. Opening a session, taking a lock or a job, and transactions over several shards wait for the disks of a majority."
-          : `A write is acknowledged once the quickest ${needed} of ${plural(n, "replica")} ${has(needed)} it on disk.`,
+          : byMajorityText(spec, "the quickest "),
     },
     reads: {
       replicas: order === "agreed" ? majorityOf(n) : 1,
@@ -263,17 +292,13 @@ function active({ replicas: n, answer, order }: KeyspaceSpec): Particular {
         "Reads are linearizable: a read gets a place in the order, and the front end answers it from its own state once it has executed all writes before it. " +
         "Sequential and stale reads wait for nobody: sequential ones see at least what this client has seen, stale ones can have a bound.",
     },
-    survives: {
-      writes: spared,
-      reads: spared,
-      lostDisks: needed - 1,
-      text:
-        `Reads and writes continue when ${atMost(spared, "replica")} of a shard ${are(spared)} lost at once, or all but one in turn, while a majority of all nodes is in touch: ` +
-        `a replica that cannot be reached is dropped, and taken in again when it has caught up. ${outlives(needed - 1)}` +
-        (answer === "first"
-          ? " The first answer can be lost with its replica: if that one is dropped, and the others that had the write crash before it is on their disks. --answer uniform rules that out."
-          : ""),
-    },
+    survives: survivalUnderViews(
+      spec,
+      true,
+      answer === "first"
+        ? " The first answer can be lost with its replica: if that one is dropped, and the others that had the write crash before it is on their disks. --answer uniform rules that out."
+        : "",
+    ),
     quorum: null,
     failover: {
       electionTimeout: null,

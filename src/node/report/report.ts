@@ -25,7 +25,7 @@ import type { MeasuredLegs } from "./explain.ts";
 import { legsOf } from "./measured-legs.ts";
 import { describeMetrics, LeaderlessTotals } from "./metrics.ts";
 import { missingLeaders, Readiness } from "./readiness.ts";
-import { describeKeyspaces, describeNodes, describeShards, describeStatus } from "./status.ts";
+import { describeKeyspaces, describeNodes, describeShards, describeStatus, inSyncGauges } from "./status.ts";
 import type { MeterReading } from "./meter.ts";
 
 /** How the node is at the moment. */
@@ -234,6 +234,7 @@ export class Report {
         mesh_links: this.#host.transport.linkCount,
         clock_skew_seconds: (clock?.skewMilliseconds ?? 0) / 1000,
         log_time_ahead_seconds: (clock?.logAheadMilliseconds ?? 0) / 1000,
+        ...inSyncGauges(this.#host.condition().table.catalog.groups),
       },
     });
     return { ...described, requests: requests.meter.totals() };

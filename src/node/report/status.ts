@@ -1,8 +1,10 @@
 /** What a node tells about itself and its cluster. */
 import { promisesOf } from "../../core/replications.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
+import { majorityOf } from "../../core/in-sync.ts";
 import { siteOf } from "../../core/mesh.ts";
 import type {
+  InSyncInfo,
   KeyspaceInfo,
   MemberState,
   NodeInfo,
@@ -12,6 +14,7 @@ import type {
   ShardInfo,
 } from "../api.ts";
 import type { CatalogGroup, CatalogKeyspace, CatalogNode } from "../catalog/state.ts";
+import { type GroupView, isShort } from "../catalog/views.ts";
 import type { Identity } from "../cluster/formation.ts";
 import type { Replica } from "../../replication/replica.ts";
 import { isShadow } from "../catalog/shadow.ts";
@@ -41,13 +44,31 @@ function shardsOf(
   leaderOf: LeaderOf,
 ): readonly ShardInfo[] {
   const hasLeaders = promisesOf(replication).leader;
-  return groups.map((group, shard) => ({
-    group,
-    keyspace: name,
-    shard,
-    replicas: table.group(group)?.replicas ?? [],
-    leader: hasLeaders ? leaderOf(group) : null,
-  }));
+  return groups.map((group, shard) => {
+    const { replicas = [], view } = table.group(group) ?? {};
+    const info = { group, keyspace: name, shard, replicas, leader: hasLeaders ? leaderOf(group) : null };
+    return view?.minimum === undefined ? info : { ...info, inSync: describeInSync(view) };
+  });
+}
+
+const describeInSync = (view: GroupView): InSyncInfo => ({
+  replicas: view.basis,
+  enough: view.enough,
+  minimum: view.minimum!,
+  majority: majorityOf(view.replicas!),
+  barred: view.barred ?? [],
+  takesWrites: !isShort(view),
+});
+
+/** The gauges of shards under views, by this node's catalog: all nodes report the whole cluster. */
+export function inSyncGauges(groups: readonly CatalogGroup[]): Readonly<Record<string, number>> {
+  const shards = groups.flatMap(({ view }) => (view?.minimum === undefined ? [] : describeInSync(view)));
+  const served = shards.filter(({ takesWrites }) => takesWrites);
+  return {
+    shards_below_min_in_sync: shards.length - served.length,
+    shards_below_majority: served.filter(({ replicas, majority }) => replicas.length < majority).length,
+    replicas_left_out: shards.reduce((sum, { barred }) => sum + barred.length, 0),
+  };
 }
 
 interface MemberParts {

@@ -15,6 +15,7 @@ import type { CatalogKeyspace } from "../catalog/state.ts";
 import { failureReply } from "../../data/failures.ts";
 import type { RoutingTable } from "./routing-table.ts";
 import { MAX_OPERATION_BYTES } from "../../core/sizes.ts";
+import { IN_SYNC_VERSION } from "../../core/in-sync.ts";
 import type { Ack } from "../../core/machine.ts";
 
 /** One shard's part of a command, and where its keys stood among all keys. */
@@ -73,9 +74,15 @@ function refuseAck(
  * What a write waits for that must not be lost with its primary. Tokens of sessions and locks are numbers of commands, which would be given
  * out again; other shards rely on a step of a transaction.
  */
-export function lastingAck(keyspace: CatalogKeyspace | undefined, asked: Ack | undefined): Ack | null {
+export function lastingAck(
+  keyspace: CatalogKeyspace | undefined,
+  asked: Ack | undefined,
+  clusterVersion: number,
+): Ack | null {
   if (keyspace?.answer !== undefined) return "majority";
   if (keyspace?.ack === undefined) return null;
+  // The leader has to know, to refuse it in a view without a majority. It adds what else the write needs.
+  if (asked === "majority" && clusterVersion >= IN_SYNC_VERSION) return asked;
   return keyspace.ack === "majority" && asked !== "all" ? "majority" : "all";
 }
 

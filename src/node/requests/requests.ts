@@ -434,7 +434,11 @@ export class Requests {
         maxStaleness: options.maxStaleness ?? null,
         quorum: options.quorum ?? null,
         ack: isLasting(operation)
-          ? lastingAck(this.#host.table().keyspaceOfGroup(group), options.ack)
+          ? lastingAck(
+              this.#host.table().keyspaceOfGroup(group),
+              options.ack,
+              this.#host.table().clusterVersion,
+            )
           : (options.ack ?? null),
         deadline,
       },

@@ -27,6 +27,7 @@ import { SeenRequests } from "./seen-requests.ts";
 import { MAX_GATHERED_BYTES, MAX_OPERATION_BYTES } from "../../core/sizes.ts";
 import type { Quarantine } from "../quarantine/quarantine.ts";
 import { refusalOf } from "../../data/merging/index.ts";
+import type { Shortage } from "../views/short-shards.ts";
 import { MERGES_NOW } from "../../core/migration.ts";
 
 export interface RouterHost {
@@ -56,6 +57,8 @@ export interface RouterHost {
   send(to: NodeId, frame: Uint8Array): boolean;
   /** Why this node accepts no write for now (disk full, memory), or null. */
   refusesWrite(operation: Operation): { readonly error: ErrorCode; readonly detail: string } | null;
+  /** Null: the group has the replicas that it needs to take writes, as far as is known here. */
+  shortage(group: GroupId): Shortage | null;
   scheduleFlush(): void;
   /** Goes on with another node's trace, if this one traces. */
   trace(request: Request, traceparent: string): void;
@@ -180,6 +183,13 @@ export class Router {
     if (request.isNumbered && request.number === 0) this.#numbered.add(request);
     if (write && !forwarded && this.#waitsInLine(request)) {
       this.#park(request);
+      return;
+    }
+    const shortage = write ? this.#host.shortage(group) : null;
+    if (shortage !== null) {
+      // The code by which clients of every version know a shard that is unavailable for now.
+      if (shortage.isLasting) request.giveUp("no-leader", shortage.detail);
+      else this.#park(request);
       return;
     }
     const replica = this.#host.replica(group);

@@ -49,6 +49,8 @@ class ActiveStory extends Story {
   }
 }
 
+const ALONE = { type: "keyspace-alter", name: "c", limits: {}, minInSync: 1 } as const;
+
 const replicaAt = ({ node }: SimulatedHost) =>
   node!.status().replicas.find(({ keyspace }) => keyspace === "c");
 const forwardedBy = ({ node }: SimulatedHost) => node!.metrics().counters["requests_forwarded_total"];
@@ -185,15 +187,19 @@ test("a lasting command waits for a majority where others get the first answer, 
 });
 
 test.each(ANSWERS)(
-  "answer %s: one replica goes on if the others fail in turn, and not if they fail at once",
+  "answer %s: with minInSync 1, one replica goes on if the others fail in turn, and not if they fail at once",
   (answer) => {
     const inTurn = new ActiveStory(answer, "agreed", 5);
+    inTurn.admin("n1", ALONE);
+    inTurn.pass(100);
     inTurn.first.crash("process");
     inTurn.untilMembers(2);
     inTurn.third.crash("process");
     expect(inTurn.do(inTurn.second.name, "incr c:a")).toBe(1);
 
     const atOnce = new ActiveStory(answer, "agreed", 5);
+    atOnce.admin("n1", ALONE);
+    atOnce.pass(100);
     atOnce.first.crash("process");
     atOnce.third.crash("process");
     expect(atOnce.do(atOnce.second.name, "incr c:a")).toMatch(/^TIMEOUT/);

@@ -7,6 +7,15 @@
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
+import type { Complaint } from "./links.ts";
+
+/** Whom a node cannot replicate with (V8). Sent from version 5 on, and only if there is anybody. */
+export interface Troubles {
+  /** Nodes with which it shares a group, and to which it has no connection. */
+  readonly unreachable: readonly NodeId[];
+  /** Members for which its replica of the group has long waited in vain. */
+  readonly stalled: readonly { readonly group: GroupId; readonly node: NodeId }[];
+}
 
 /** A first member gives its place up: in this view of the group, and in earlier ones, it answers nobody any more. `to` should be the next one. */
 export interface Resignation {
@@ -27,6 +36,7 @@ export type LeaseMessage =
       readonly resigned: readonly Resignation[];
       readonly stops: boolean;
       readonly idle: boolean;
+      readonly troubles?: Troubles;
     }
   /**
    * `left`: for so many milliseconds from when the renewal was sent. `without`: groups in which the node is not wanted any more. `version`: of the
@@ -133,6 +143,22 @@ export class GivenLeases {
     this.#said.set(node, renewal);
     this.#sleeping.delete(node);
     return renewal.stops || renewal.resigned.length + renewal.failed.length > 0;
+  }
+
+  hasAsked(node: NodeId): boolean {
+    return this.#said.has(node);
+  }
+
+  /** Of the latest renewal of each node. */
+  complaints(): readonly Complaint[] {
+    return [...this.#said].flatMap(([from, { troubles }]) =>
+      troubles === undefined
+        ? []
+        : [
+            ...troubles.unreachable.map((to) => ({ from, to })),
+            ...troubles.stalled.map(({ group, node: to }) => ({ from, to, group })),
+          ],
+    );
   }
 
   isIdle(node: NodeId): boolean {

@@ -32,6 +32,7 @@ function leader() {
     systemLeader: () => LEADER,
     askLeadership: (done) => done(clock.now() + 250),
     failed: () => [],
+    stalled: () => [],
     isUp: () => true,
     send: (to, { type }) => void told.push([to, type]),
     change: (command, done) => void changes.push({ command, done }),

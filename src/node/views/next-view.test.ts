@@ -13,16 +13,20 @@ interface Given {
   readonly gone?: readonly NodeId[];
   readonly released?: readonly NodeId[];
   readonly heir?: NodeId;
+  /** Pairs of nodes. */
+  readonly broken?: readonly (readonly NodeId[])[];
 }
 
 const next = (
   present: GroupView,
-  { wanted = ids(1, 2, 3), gone = [], released = [], heir }: Given,
-): View | null =>
+  { wanted = ids(1, 2, 3), gone = [], released = [], broken = [], heir }: Given,
+): View | "halt" | null =>
   nextView(present, {
     wanted,
     isGone: (node) => gone.includes(node),
     isReleased: (node) => released.includes(node),
+    isBroken: (a, b) => broken.some((pair) => pair.includes(a) && pair.includes(b)),
+    isSound: (a, b) => !broken.some((pair) => pair.includes(a) && pair.includes(b)),
     heir: heir ?? null,
   });
 
@@ -30,8 +34,8 @@ const change = (view: GroupView, command: ViewCommand, ack: Ack = "all"): GroupV
   changeView(GROUP, view, command, ack);
 /** The view that follows, as the catalog has it; established unless it is to be lost first. */
 function after(present: GroupView, given: Given, established = true): GroupView {
-  const view = next(present, given)!;
-  const made = change(present, { type: "views-next", views: [{ group: GROUP, view }] });
+  const view = next(present, given) as View;
+  const made = change(present, { type: "views-next", views: [{ group: GROUP, view, basis: present.basis }] });
   return established ? establish(made) : made;
 }
 const establish = (view: GroupView, ack: Ack = "all"): GroupView =>
@@ -52,8 +56,8 @@ test("who is gone becomes a learner, and the next in order takes its place", () 
 });
 
 test("too few are left to be sure of what was acknowledged: nobody goes on", () => {
-  expect(next(FIRST, { gone: ids(1, 2, 3) })).toBeNull();
-  expect(next(BY_MAJORITY, { gone: ids(1, 2) })).toBeNull();
+  expect(next(FIRST, { gone: ids(1, 2, 3) })).toBe("halt");
+  expect(next(BY_MAJORITY, { gone: ids(1, 2) })).toBe("halt");
   expect(next(BY_MAJORITY, { gone: ids(1) })).toMatchObject({ members: ids(2, 3) });
 });
 
@@ -93,12 +97,12 @@ test("a view that was never established has shown nothing to anybody: the next o
   expect(present).toMatchObject({ members: ids(2, 3), basis: ids(1, 2, 3), established: false });
   expect(next(present, {})).toBeNull();
   // Node 3 may lack what 1 and 2 have acknowledged.
-  expect(next(present, { gone: ids(1, 2) })).toBeNull();
+  expect(next(present, { gone: ids(1, 2) })).toBe("halt");
   expect(next(present, { gone: ids(2) })).toMatchObject({ members: ids(1, 3) });
 });
 
 test("a view that was overtaken changes nothing", () => {
-  const view = next(FIRST, { gone: ids(1) })!;
+  const view = next(FIRST, { gone: ids(1) }) as View;
   const present = after(FIRST, { gone: ids(2) });
   const late = { type: "views-next", views: [{ group: GROUP, view }] } as const;
   expect(change(present, late)).toBe(present);
@@ -107,7 +111,7 @@ test("a view that was overtaken changes nothing", () => {
 
 test("given a view that is established while the next one is on its way, then whoever it left out cannot be all that is left", () => {
   const without1 = after(FIRST, { gone: ids(1, 3) }, false);
-  const view = next(without1, { gone: ids(2) })!;
+  const view = next(without1, { gone: ids(2) }) as View;
   expect(view.members).toEqual(ids(1, 3));
   const made = { type: "views-next", views: [{ group: GROUP, view }] } as const;
   expect(change(without1, made)).toMatchObject({ epoch: 3 });
@@ -118,7 +122,43 @@ test("given a view that is established while the next one is on its way, then wh
 test("given writes that wait for something else from now on, then what was acknowledged before survives as it did, until there is a view of the new kind", () => {
   const present = viewAnew(BY_MAJORITY);
   expect(present).toMatchObject({ epoch: 2, members: ids(1, 2, 3), established: false });
-  expect(next(present, { gone: ids(1, 2) })).toBeNull();
+  expect(next(present, { gone: ids(1, 2) })).toBe("halt");
   expect(next(establish(present, "all"), { gone: ids(1, 2) })).toMatchObject({ members: ids(3) });
-  expect(next(establish(viewAnew(FIRST), "majority"), { gone: ids(1, 2) })).toBeNull();
+  expect(next(establish(viewAnew(FIRST), "majority"), { gone: ids(1, 2) })).toBe("halt");
+});
+
+const OF_TWO: GroupView = { ...FIRST, minimum: 2, quorum: 2 };
+
+test("a view does not shrink below its minimum: another replica is recruited, or the group halts", () => {
+  const present = after(OF_TWO, { gone: ids(3) });
+  expect(next(present, { gone: ids(2, 3) })).toBe("halt");
+  const recruiting = after(present, { gone: ids(1) }, false);
+  expect(recruiting).toMatchObject({ members: ids(2, 3), recruits: ids(3), basis: ids(1, 2) });
+  expect(next(recruiting, { gone: ids(1) })).toBeNull();
+  // The recruit may lack anything, and is not waited for once it is not needed.
+  expect(next(recruiting, { gone: ids(1, 2) })).toBe("halt");
+  expect(next(recruiting, {})).toMatchObject({ members: ids(1, 2) });
+  expect(establish(recruiting)).toMatchObject({ basis: ids(2, 3) });
+});
+
+test("a view with fewer members than its minimum is never established", () => {
+  const raised = { ...viewAnew(after(FIRST, { gone: ids(2, 3) })), minimum: 2 };
+  expect(establish(raised)).toBe(raised);
+});
+
+test("of five replicas, the most that reach each other go on, and the others are barred while that lasts", () => {
+  const wanted = ids(1, 2, 3, 4, 5);
+  const broken = [ids(1, 2), ids(1, 3), ids(4, 5)];
+  const present = after({ ...firstView(wanted, "all"), minimum: 3 }, { wanted, broken });
+  expect(present).toMatchObject({ members: ids(2, 3, 4), barred: ids(1, 5) });
+  expect(next(present, { wanted, broken })).toBeNull();
+  expect(next(present, { wanted, broken: [ids(4, 5)] })).toMatchObject({
+    members: ids(2, 3, 4),
+    barred: ids(5),
+  });
+});
+
+test("a view that cannot be established over a broken link is given up", () => {
+  const joined = join(after(OF_TWO, { gone: ids(3) }), 3);
+  expect(next(joined, { broken: [ids(2, 3)] })).toMatchObject({ members: ids(1, 2), barred: ids(3) });
 });

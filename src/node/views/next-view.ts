@@ -1,7 +1,7 @@
 /** Which view follows the present one of a group, if any. The rules are those of src/core/views.ts. */
 import type { NodeId } from "../../core/ids.ts";
 import type { View } from "../../core/views.ts";
-import type { GroupView } from "../catalog/views.ts";
+import { type GroupView, isSame } from "../catalog/views.ts";
 
 export interface ViewFacts {
   /** Who should hold the group, by the catalog. */
@@ -10,31 +10,103 @@ export interface ViewFacts {
   isGone(node: NodeId): boolean;
   /** It holds no lease for this group any more, as it is not wanted there. */
   isReleased(node: NodeId): boolean;
+  /** Neither is gone, but they cannot replicate to each other. */
+  isBroken(a: NodeId, b: NodeId): boolean;
+  /** Neither has complained of the other for a while. */
+  isSound(a: NodeId, b: NodeId): boolean;
   /** To whom the first member gives its place, in which it answers nobody any more; null: it keeps it. */
   readonly heir: NodeId | null;
 }
 
-/** Null: the present one is right, or nobody can make a better one now. Learners that have caught up are reported to the catalog. */
-export function nextView(present: GroupView, facts: ViewFacts): View | null {
-  const { wanted, isGone, isReleased, heir } = facts;
-  const isThere = (node: NodeId): boolean => !isGone(node);
-  const { epoch, established, basis, enough } = present;
-  if (!established && present.members.every(isThere)) return null;
-  const living = basis.filter(isThere);
-  if (living.length < enough) return null;
+/**
+ * Null: the present one is right. `halt`: no view can be made of the replicas that are there. Whoever proposes the view
+ * has to wait until the members that it leaves out have no lease (V4).
+ */
+export function nextView(present: GroupView, facts: ViewFacts): View | "halt" | null {
+  const { wanted, isGone, isBroken, isSound, heir } = facts;
+  const chosen = chooseMembers(present, facts);
+  if (!present.established && mayBeEstablished(present, chosen, facts)) return null;
+  if (chosen === null) return "halt";
+  const members =
+    heir !== null && chosen.includes(heir) ? [heir, ...chosen.filter((node) => node !== heir)] : chosen;
+  const learners = wanted.filter((node) => !members.includes(node));
+  const { barred: wereBarred = [] } = present;
+  const barred = learners.filter((node) =>
+    wereBarred.includes(node)
+      ? isGone(node) || members.some((member) => !isSound(node, member))
+      : members.some((member) => isBroken(node, member)),
+  );
+  const isUnchanged =
+    isSame(members, present.members) && isSame(learners, present.learners) && isSame(barred, wereBarred);
+  // Who has given its place up answers again in a later view only, also where nobody else can take it.
+  if (heir === null && isUnchanged) return null;
+  const recruits = members.filter((node) => !present.basis.includes(node));
+  return {
+    epoch: present.epoch + 1,
+    members,
+    learners,
+    established: false,
+    ...(recruits.length > 0 && { recruits }),
+    ...(barred.length > 0 && { barred }),
+  };
+}
+
+/** Its members are there and reach each other, and no other view would have fewer recruits to wait for. */
+function mayBeEstablished(
+  { members, basis, recruits = [], minimum = 1 }: GroupView,
+  chosen: readonly NodeId[] | null,
+  { isGone, isBroken }: ViewFacts,
+): boolean {
+  if (members.length < minimum || members.some(isGone)) return false;
+  if (members.some((a, at) => members.slice(at + 1).some((b) => isBroken(a, b)))) return false;
+  return chosen === null || chosen.filter((node) => !basis.includes(node)).length >= recruits.length;
+}
+
+/** Members of the last established view in their order, then recruits; null: too few are there. */
+function chooseMembers(present: GroupView, facts: ViewFacts): readonly NodeId[] | null {
+  const { wanted, isGone, isReleased } = facts;
+  const { basis, members } = present;
+  const living = basis.filter((node) => !isGone(node));
   // Who is not wanted any more goes once somebody else is there in its place.
   const isReplaced = wanted.every((node) => living.includes(node) || isGone(node));
   const staying = living.filter((node) => wanted.includes(node) || !isReplaced || !isReleased(node));
-  const remaining = staying.length >= enough ? staying : living;
-  const members =
-    heir !== null && remaining.includes(heir)
-      ? [heir, ...remaining.filter((node) => node !== heir)]
-      : remaining;
-  const learners = wanted.filter((node) => !members.includes(node));
-  // Who has given its place up answers again in a later view only, also where nobody else can take it.
-  if (heir === null && isSame(members, present.members) && isSame(learners, present.learners)) return null;
-  return { epoch: epoch + 1, members, learners, established: false };
+  // Those that are being brought up to date already come first.
+  const others = wanted
+    .filter((node) => !basis.includes(node) && !isGone(node))
+    .sort((a, b) => Number(members.includes(b)) - Number(members.includes(a)));
+  return bestOf(staying, present, facts) ?? bestOf([...living, ...others], present, facts);
 }
 
-const isSame = (a: readonly NodeId[], b: readonly NodeId[]): boolean =>
-  a.length === b.length && a.every((node, at) => node === b[at]);
+/** As many of the basis as reach each other, and as few others as the minimum needs (V4, V7, V8). */
+function bestOf(
+  candidates: readonly NodeId[],
+  { basis, enough, minimum = 1 }: GroupView,
+  { isBroken }: ViewFacts,
+): readonly NodeId[] | null {
+  let best: readonly NodeId[] | null = null;
+  let mostCurrent = enough - 1;
+  for (const clique of cliquesOf(candidates, isBroken)) {
+    const current = clique.filter((node) => basis.includes(node)).length;
+    if (current <= mostCurrent || clique.length < minimum) continue;
+    best = clique.slice(0, Math.max(current, minimum));
+    mostCurrent = current;
+  }
+  return best;
+}
+
+/** Subsets without a broken link, all largest ones among them. Those that keep earlier nodes come first. */
+function* cliquesOf(nodes: readonly NodeId[], isBroken: ViewFacts["isBroken"]): Iterable<readonly NodeId[]> {
+  const first = nodes.find((a) => nodes.some((b) => a !== b && isBroken(a, b)));
+  if (first === undefined) {
+    yield nodes;
+    return;
+  }
+  yield* cliquesOf(
+    nodes.filter((node) => node === first || !isBroken(first, node)),
+    isBroken,
+  );
+  yield* cliquesOf(
+    nodes.filter((node) => node !== first),
+    isBroken,
+  );
+}

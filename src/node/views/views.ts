@@ -1,16 +1,25 @@
 /**
  * Keeps the views of groups whose protocol does not elect (src/core/views.ts). Each node that takes part in one renews its lease; the leader of
- * the system group gives leases, and makes the next view of a group when one of its members is gone, another one is wanted, or the first one
- * gives its place up.
+ * the system group gives leases, and makes the next view of a group when one of its members is gone, two cannot replicate to each other,
+ * another one is wanted, or the first one gives its place up.
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Clock, Logger, TimerHandle } from "../../core/world.ts";
 import type { CatalogCommand } from "../catalog/commands.ts";
 import type { Catalog, CatalogGroup } from "../catalog/state.ts";
-import type { GroupView } from "../catalog/views.ts";
-import { GivenLeases, HeldLease, type Lease, type LeaseMessage, type Renewal } from "./leases.ts";
+import { type GroupView, isSame, type ViewCommand } from "../catalog/views.ts";
+import {
+  GivenLeases,
+  HeldLease,
+  type Lease,
+  type LeaseMessage,
+  type Renewal,
+  type Troubles,
+} from "./leases.ts";
+import { Links } from "./links.ts";
 import { nextView } from "./next-view.ts";
+import { ShortShards } from "./short-shards.ts";
 
 export interface ViewsHost {
   readonly clock: Clock;
@@ -23,6 +32,7 @@ export interface ViewsHost {
   askLeadership(done: (until: Millis | null) => void): void;
   /** Groups whose replica at this node has stopped for good. */
   failed(): readonly GroupId[];
+  stalled(): Troubles["stalled"];
   isUp(node: NodeId): boolean;
   send(to: NodeId, message: LeaseMessage): void;
   change(command: CatalogCommand, done: (ok: boolean) => void): void;
@@ -37,11 +47,23 @@ const SLEEP_AFTER_MS = 2000;
 /** As long as the longest lease. */
 const PATIENCE_MS = 300;
 
+type Changes<Type extends ViewCommand["type"]> = Extract<
+  ViewCommand,
+  { type: Type; views: unknown }
+>["views"];
+
 export class Views {
+  readonly short: ShortShards;
   readonly #host: ViewsHost;
   readonly #held = new HeldLease();
   /** Null: this node did not lead the system group when it looked last. */
   #given: GivenLeases | null = null;
+  /** Begins anew with `#given`. */
+  #links = new Links(0);
+  /** Nodes that share a group with this one, where views take account of links. */
+  #partners: readonly NodeId[] = [];
+  /** Members that are there, and that the next view is to leave out: they get no lease for that group. */
+  #evicted: ReadonlyMap<GroupId, readonly NodeId[]> = new Map();
   /** The latest renewal of each node that waits until it is sure that this node leads the system group. */
   readonly #asking = new Map<NodeId, Renewal>();
   #isAsking = false;
@@ -57,11 +79,11 @@ export class Views {
   /** Somebody gave something up meanwhile. */
   #isWaited = false;
   /** Members whom the views that are being made leave out: with a lease they would go on in the old ones. */
-  #leftOut: ReadonlySet<NodeId> = new Set();
+  readonly #leftOut = new Set<NodeId>();
   /** Those of them that have asked for a lease meanwhile. */
   readonly #askedInVain = new Set<NodeId>();
   /** First members who lose their place in them: they get no lease for that group, as their next process would not know of it. */
-  #demoted: ReadonlyMap<GroupId, NodeId> = new Map();
+  readonly #demoted = new Map<GroupId, NodeId>();
   /** Who wants to know what became of the places that this node has given up. */
   readonly #resigning = new Map<GroupId, (moved: boolean) => void>();
   #stopped: (() => void) | null = null;
@@ -73,11 +95,18 @@ export class Views {
 
   constructor(host: ViewsHost) {
     this.#host = host;
+    this.short = new ShortShards(host.clock);
   }
 
   /** The replicas here know the views of this catalog. Without any, nothing happens here. */
-  follow({ version }: Catalog): void {
-    this.#followed = version;
+  follow(catalog: Catalog): void {
+    const groups = viewed(catalog);
+    this.#followed = catalog.version;
+    this.short.follow(groups);
+    const shared = groups.filter(
+      (group) => group.view!.minimum !== undefined && takesPart(this.#host.self, group),
+    );
+    this.#partners = [...new Set(shared.flatMap(candidatesOf))];
     const early = this.#early;
     this.#early = null;
     if (early !== null) this.#onLease(early);
@@ -152,9 +181,14 @@ export class Views {
       this.#renew();
       onLease();
     }
-    const isMissed = ({ view }: CatalogGroup): boolean =>
-      view!.members.includes(self) &&
-      view!.basis.filter((node) => node !== self && isUp(node)).length >= view!.enough;
+    const others = (nodes: readonly NodeId[]): number =>
+      nodes.filter((node) => node !== self && isUp(node)).length;
+    const isMissed = (group: CatalogGroup): boolean => {
+      const { members, basis, enough, minimum = 1, halted } = group.view!;
+      const canGoOn =
+        halted === undefined && others(basis) >= enough && others(candidatesOf(group)) >= minimum;
+      return members.includes(self) && canGoOn;
+    };
     if (this.#stopped === null || viewed(this.#host.catalog()).some(isMissed)) return;
     this.#stopped();
     this.#stopped = null;
@@ -193,7 +227,7 @@ export class Views {
     this.#isAsked = false;
     for (const { id } of this.#host.catalog().nodes) if (this.#host.isUp(id)) this.#known.add(id);
     this.#renew();
-    const takesPartHere = groups.some(({ view }) => takesPart(self, view!));
+    const takesPartHere = groups.some((group) => takesPart(self, group));
     if (this.#host.systemLeader() === self) {
       this.#lead(groups);
       if (!takesPartHere && this.#maySleep(groups, this.#given!)) this.#sleep();
@@ -201,6 +235,7 @@ export class Views {
       if (!takesPartHere) this.#sleep();
       this.#given = null;
       this.#asking.clear();
+      this.#evicted = new Map();
       // Who leads next knows what became of them before it gives a lease.
       this.#forgetChanged();
     }
@@ -210,8 +245,17 @@ export class Views {
     const { clock, self, catalog, failed, systemLeader } = this.#host;
     const leader = systemLeader();
     // Also who only learns: the next view may need it.
-    if (leader !== null && viewed(catalog()).some(({ view }) => takesPart(self, view!)))
-      this.#tell(leader, this.#held.renew(clock.now(), failed(), this.#isIdle));
+    if (leader === null || !viewed(catalog()).some((group) => takesPart(self, group))) return;
+    const renewal = this.#held.renew(clock.now(), failed(), this.#isIdle);
+    const troubles = this.#troubles();
+    this.#tell(leader, troubles === null ? renewal : { ...renewal, troubles });
+  }
+
+  #troubles(): Troubles | null {
+    if (this.#partners.length === 0) return null;
+    const unreachable = this.#partners.filter((node) => !this.#host.isUp(node));
+    const stalled = this.#host.stalled();
+    return unreachable.length + stalled.length === 0 ? null : { unreachable, stalled };
   }
 
   get #isIdle(): boolean {
@@ -246,19 +290,22 @@ export class Views {
       const asking = [...this.#asking];
       this.#asking.clear();
       const now = clock.now();
-      this.#given ??= new GivenLeases(now, PATIENCE_MS);
+      this.#given ??= this.#beginLeading(now);
       const groups = viewed(catalog());
       let isGivenUp = false;
       for (const [node, renewal] of asking) {
         const { id, stops } = renewal;
         if (this.#given.onRenewal(node, renewal)) isGivenUp = true;
-        if (!renewal.idle) for (const other of this.#given.awaken(now)) this.#tell(other, { type: "wake" });
+        if (!renewal.idle) this.#awaken(this.#given, now);
         if (this.#leftOut.has(node)) this.#askedInVain.add(node);
         if (stops || this.#leftOut.has(node)) continue;
         const isUnwanted = ({ id: group, view, replicas }: CatalogGroup): boolean =>
-          this.#isReplaced(node, view!.members, replicas) || this.#demoted.get(group) === node;
+          this.#isReplaced(node, view!, replicas) ||
+          this.#demoted.get(group) === node ||
+          this.#evicted.get(group)?.includes(node) === true;
         const without = groups.filter(isUnwanted).map((group) => group.id);
         this.#given.give(node, now, until, without);
+        if (renewal.troubles !== undefined) this.#reviewLinks(this.#given, now);
         const sleeps = this.#maySleep(groups, this.#given);
         if (sleeps) this.#given.letSleep(node);
         const { version } = catalog();
@@ -272,9 +319,12 @@ export class Views {
   /** Nobody is asked for anything, and there is no view to be made soon. */
   #maySleep(groups: readonly CatalogGroup[], given: GivenLeases): boolean {
     const { isUp } = this.#host;
+    if (this.#links.areTroubled) return false;
     return groups.every(
       ({ id, view, replicas }) =>
         view!.established &&
+        view!.halted === undefined &&
+        !view!.barred?.some(isUp) &&
         view!.members.every(
           (node) => isUp(node) && given.isIdle(node) && !given.hasFailed(node, id) && replicas.includes(node),
         ),
@@ -282,46 +332,113 @@ export class Views {
   }
 
   /** This member is not wanted, and everybody who is has come. The first one hands its place over before it goes. */
-  #isReplaced(node: NodeId, members: readonly NodeId[], wanted: readonly NodeId[]): boolean {
+  #isReplaced(node: NodeId, { members, minimum = 0 }: GroupView, wanted: readonly NodeId[]): boolean {
     if (members.indexOf(node) <= 0 || wanted.includes(node)) return false;
+    if (wanted.filter((each) => members.includes(each)).length < minimum) return false;
     return wanted.every((each) => members.includes(each) || !this.#host.isUp(each));
   }
 
+  #beginLeading(now: Millis): GivenLeases {
+    this.#links = new Links(now);
+    return new GivenLeases(now, PATIENCE_MS);
+  }
+
+  #awaken(given: GivenLeases, now: Millis): void {
+    for (const node of given.awaken(now)) this.#tell(node, { type: "wake" });
+  }
+
+  #isGone(given: GivenLeases, node: NodeId, now: Millis): boolean {
+    return given.isGone(node, now, this.#host.isUp(node) || !this.#known.has(node));
+  }
+
+  #reviewLinks(given: GivenLeases, now: Millis): void {
+    const isThere = (node: NodeId): boolean => given.hasAsked(node) && !this.#isGone(given, node, now);
+    this.#links.review(
+      now,
+      given.complaints().filter(({ from, to }) => isThere(from) && isThere(to)),
+    );
+    // The complaint of a node that sleeps may be outdated, and it would not hear that it loses a lease.
+    if (this.#links.areTroubled) this.#awaken(given, now);
+  }
+
   #lead(groups: readonly CatalogGroup[]): void {
-    const { clock, isUp, change, logger } = this.#host;
-    const now = clock.now();
-    const given = (this.#given ??= new GivenLeases(now, PATIENCE_MS));
+    const now = this.#host.clock.now();
+    const given = (this.#given ??= this.#beginLeading(now));
     if (this.#proposing) return;
     for (const { era, founders } of groups.filter((group) => (group.era?.number ?? 0) > this.#newestEra)) {
       given.expect(founders, now);
       this.#newestEra = Math.max(this.#newestEra, era!.number);
     }
-    const isGone = (node: NodeId): boolean => given.isGone(node, now, isUp(node) || !this.#known.has(node));
-    const views = groups.flatMap((group) => {
-      const view = nextView(group.view!, {
-        wanted: group.replicas,
-        isGone: (node) => isGone(node) || given.hasFailed(node, group.id),
-        isReleased: (node) => given.isReleased(node, group.id, now),
-        heir: given.heirOf(group.view!.members[0]!, group.id, group.view!.epoch),
+    this.#reviewLinks(given, now);
+    const { views, halts } = this.#plan(groups, given, now);
+    if (views.length > 0) {
+      this.#host.logger.info({ groups: views.length, first: views[0] }, "making new views");
+      this.#withholdLeases(groups, views);
+      this.#propose({ type: "views-next", views }, given);
+    } else if (halts.length > 0) {
+      this.#host.logger.warn(
+        { groups: halts.length, first: halts[0] },
+        "shards halt for want of replicas, or go on",
+      );
+      this.#propose({ type: "views-halted", views: halts }, given);
+    }
+  }
+
+  /** What can be proposed now. Notes the members whose leases have to end first. */
+  #plan(
+    groups: readonly CatalogGroup[],
+    given: GivenLeases,
+    now: Millis,
+  ): { readonly views: Changes<"views-next">; readonly halts: Changes<"views-halted"> } {
+    const views: Changes<"views-next">[number][] = [];
+    const halts: Changes<"views-halted">[number][] = [];
+    const evicted = new Map<GroupId, readonly NodeId[]>();
+    for (const each of groups) {
+      const { id: group, replicas: wanted } = each;
+      const { epoch, members, basis, minimum, halted } = each.view!;
+      const isGone = (node: NodeId): boolean =>
+        this.#isGone(given, node, now) ||
+        given.hasFailed(node, group) ||
+        // It was gone for the leader before us, and has no lease of ours.
+        (halted?.includes(node) === false && !given.hasAsked(node));
+      const isReleased = (node: NodeId): boolean => given.isReleased(node, group, now);
+      const view = nextView(each.view!, {
+        wanted,
+        isGone,
+        isReleased,
+        isBroken: (a, b) => this.#links.isBroken(group, a, b),
+        isSound: (a, b) => this.#links.isSound(group, a, b),
+        heir: given.heirOf(members[0]!, group, epoch),
       });
-      return view === null ? [] : { group: group.id, view };
-    });
-    if (views.length === 0) return;
-    logger.info({ groups: views.length, first: views[0] }, "making new views");
-    this.#proposing = true;
-    const changed = views.map(({ group, view: { members } }) => {
+      if (view === null) {
+        if (halted !== undefined) halts.push({ group, epoch, halted: null });
+      } else if (view === "halt") {
+        const there = candidatesOf(each).filter((node) => !isGone(node));
+        if (minimum !== undefined && (halted === undefined || !isSame(halted, there)))
+          halts.push({ group, epoch, halted: there });
+      } else {
+        const leftOut = members.filter((node) => !view.members.includes(node) && !isGone(node));
+        if (leftOut.length > 0) evicted.set(group, leftOut);
+        if (leftOut.every(isReleased)) views.push({ group, view, ...(minimum !== undefined && { basis }) });
+      }
+    }
+    this.#evicted = evicted;
+    return { views, halts };
+  }
+
+  /** In addition to those of an earlier proposal, which may still take effect. */
+  #withholdLeases(groups: readonly CatalogGroup[], views: Changes<"views-next">): void {
+    for (const { group, view } of views) {
       const before = groups.find(({ id }) => id === group)!.view!.members;
-      return { group, members, before };
-    });
-    this.#leftOut = new Set(
-      changed.flatMap(({ members, before }) => before.filter((node) => !members.includes(node))),
-    );
-    this.#demoted = new Map(
-      changed
-        .filter(({ members, before }) => members[0] !== before[0])
-        .map(({ group, before }) => [group, before[0]!]),
-    );
-    change({ type: "views-next", views }, (ok) => {
+      for (const node of before) if (!view.members.includes(node)) this.#leftOut.add(node);
+      if (view.members[0] !== before[0]) this.#demoted.set(group, before[0]!);
+    }
+  }
+
+  #propose(command: ViewCommand, given: GivenLeases): void {
+    const { clock, change } = this.#host;
+    this.#proposing = true;
+    change(command, (ok) => {
       this.#proposing = false;
       // Otherwise the change may still be made.
       if (!ok) return;
@@ -335,14 +452,23 @@ export class Views {
   }
 
   #forgetChanged(): void {
-    this.#leftOut = new Set();
+    this.#leftOut.clear();
     this.#askedInVain.clear();
-    this.#demoted = new Map();
+    this.#demoted.clear();
   }
 }
 
-const takesPart = (node: NodeId, { members, learners, basis }: GroupView): boolean =>
-  members.includes(node) || learners.includes(node) || basis.includes(node);
+/** Also who is only wanted: a halted group makes no view that has it as a learner, and may need it as a recruit. */
+const takesPart = (node: NodeId, { view, replicas }: CatalogGroup): boolean =>
+  replicas.includes(node) ||
+  view!.members.includes(node) ||
+  view!.learners.includes(node) ||
+  view!.basis.includes(node);
+
+/** Of whom its next view can be made. */
+const candidatesOf = ({ view, replicas }: CatalogGroup): readonly NodeId[] => [
+  ...new Set([...view!.basis, ...replicas]),
+];
 
 const viewed = ({ groups }: Catalog): readonly CatalogGroup[] =>
   groups.filter(({ view }) => view !== undefined);

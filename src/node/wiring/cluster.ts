@@ -152,6 +152,12 @@ export function createViews(running: Running): Views {
     },
     failed: () =>
       [...running.replicas.all()].filter(({ failure }) => failure !== null).map(({ group }) => group),
+    stalled: () =>
+      [...running.replicas.all()].flatMap((replica) =>
+        replica.kind === "ordered" && replica.failure === null
+          ? (replica.machine.stalledMembers?.() ?? []).map((node) => ({ group: replica.group, node }))
+          : [],
+      ),
     isUp: (node) => running.isUp(node),
     send: (to, message) => {
       // If the leader is not there any more, the system group has to find out.

@@ -49,6 +49,7 @@ export function createRouter(running: Running): Router {
     canLog: () => !running.persister.full,
     send: (to, frame) => transport.send(to, frame),
     refusesWrite: (operation) => running.refusesWrite(operation),
+    shortage: (group) => running.views.short.of(group),
     scheduleFlush: () => running.loop.schedule(),
     trace: (request, traceparent) => requests.trace(request, traceparent),
     takesTraces: () => table().takesTraces,

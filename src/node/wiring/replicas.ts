@@ -214,6 +214,9 @@ function onDiverged(
 
 function onViewReport(running: Running, { group }: OrderedReplica, report: ViewReport): void {
   const { epoch } = report;
+  const view = running.host.table().group(group)?.view;
+  // The catalog would refuse it, and the replica repeats it until there is another view.
+  if (view !== undefined && view.members.length < (view.minimum ?? 1)) return;
   const command: CatalogCommand =
     report.type === "synchronised"
       ? { type: "view-established", group, epoch }

@@ -1,5 +1,6 @@
 /** When an entry is executed. Every member decides that for itself, and waits for no particular other one. */
 import type { LogIndex } from "../../core/machine.ts";
+import { majorityIn } from "../../core/views.ts";
 import { reachedByMajority } from "./majority.ts";
 import { isUniform, type Member } from "./member.ts";
 
@@ -13,7 +14,7 @@ export function announceProgress(r: Member, start: LogIndex): void {
   if (match < start || !(hasSynced || hasLogged)) return;
   const { members } = r.view!;
   // Each knows of its own log and the sequencer's, which of three are a majority.
-  const isImplied = options.order === "sequencer" && (members.length <= 3 || r.reign !== null);
+  const isImplied = options.order === "sequencer" && (majorityIn(r.view!) <= 2 || r.reign !== null);
   const isForAll = (hasSynced && present.announced.match < present.lastUniform) || (hasLogged && !isImplied);
   const have = { type: "have", term, round: 0, match, last, commit, isVoid: false } as const;
   present.announced = have;
@@ -29,6 +30,7 @@ function loggedByMajority(r: Member): LogIndex {
     members.map((id) =>
       id === r.id || id === sequencer ? r.log.lastIndex : (r.present.logged.get(id) ?? 0),
     ),
+    majorityIn(r.view!),
   );
 }
 
@@ -39,6 +41,7 @@ export function advanceCommit(r: Member, start: LogIndex): void {
   const { members } = r.view!;
   const majority = reachedByMajority(
     members.map((id) => (id === r.id ? own : (r.present.durable.get(id) ?? 0))),
+    majorityIn(r.view!),
   );
   let index = Math.max(before, Math.min(own, majority));
   if (index < start) return;

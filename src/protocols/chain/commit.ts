@@ -13,6 +13,8 @@ import type { MessageOf } from "./messages.ts";
 /** Ends every step of a member whose log is a part of the head's, and of the head. */
 export function workTheChain(r: Link): void {
   r.joinedAt ??= r.log.lastIndex;
+  // The next member gives up what our log lacks, and a recruit's may lack anything until it has an entry of this term.
+  if (!r.hasMet && r.view!.recruits?.includes(r.id) === true && r.log.lastTerm !== r.term) return;
   if (!r.hasMet) meetReceivers(r);
   feedAll(r);
   passHeld(r);

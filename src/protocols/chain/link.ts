@@ -10,6 +10,7 @@ import type { MessageOf } from "../relay/messages.ts";
 import type { RelayOptions } from "../relay/options.ts";
 import type { RelayRecovered } from "../relay/recovery.ts";
 import { Relay } from "../relay/relay.ts";
+import { epochOf } from "../relay/terms.ts";
 import type { ChainVocabulary } from "./messages.ts";
 
 /** What only the head knows. */
@@ -100,9 +101,10 @@ export class Link extends Relay<Outbox<ChainVocabulary>> {
     return this.headship !== null && this.commitIndex >= this.headship.start;
   }
 
-  /** What is applied here, everybody has, also where the histories do not reach back so far. */
+  /** What is applied here, everybody has, also where the histories do not reach back so far; unless a promotion has lost it (V9). */
   override giveUpAfter(index: LogIndex): void {
-    const common = Math.max(index, this.shownIndex);
+    const mayBeLost = epochOf(this.log.lastTerm) < (this.view!.promotedIn ?? 0);
+    const common = mayBeLost ? index : Math.max(index, this.shownIndex);
     if (common < this.log.lastIndex) super.giveUpAfter(common);
   }
 

@@ -37,7 +37,10 @@ export function linkStatus(r: Link): PlainData {
 /** Invariants of one member, by the letters of SPEC.md. Those between members are the test bench's. */
 export function checkLink(r: Link): void {
   checkRelay(r);
-  invariant(!r.isVoid, "C1: a member of a chain has applied what the group does not have");
+  invariant(
+    !r.isVoid || r.view?.promotedIn !== undefined,
+    "C1: a member of a chain has applied what the group does not have",
+  );
   invariant((r.headship !== null) === (r.leader === r.id), "C2: a head knows itself, and only a head does");
   if (r.headship === null) return;
   invariant(r.isInView && r.view!.members[0] === r.id, "C3: only the first member is the head");

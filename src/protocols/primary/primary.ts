@@ -179,7 +179,10 @@ function onReigning(
 
 /** Something should have been answered by now. */
 export function retry(r: Replica): void {
-  if (r.takeover !== null) askOthers(r, r.takeover);
+  if (r.takeover !== null) {
+    r.takeover.retries++;
+    askOthers(r, r.takeover);
+  }
   r.reportedSynchronised = false;
   greet(r);
   if (r.leader !== null) r.questions.repeat(r, r.leader);

@@ -2,6 +2,7 @@
 import { invariant } from "../../core/assert.ts";
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { Ack, LogIndex } from "../../core/machine.ts";
+import { majorityIn } from "../../core/views.ts";
 import { feedAll, meetAll } from "../relay/feeding.ts";
 import type { Learners } from "../relay/learners.ts";
 import { Asked, type Durable } from "./asked.ts";
@@ -11,12 +12,15 @@ export class Reign implements Learners {
   /** Of the first entry of this reign. Nothing is committed before that one is. */
   readonly start: LogIndex;
   readonly asked: Asked;
+  /** Where the log ended when we took it over. Any of that may have been acknowledged, whatever we know to be committed. */
+  readonly inherited: LogIndex;
   readonly counted = new Set<NodeId>();
   readonly reported = new Set<NodeId>();
 
-  constructor(start: LogIndex, asked: Asked) {
+  constructor(start: LogIndex, asked: Asked, inherited: LogIndex) {
     this.start = start;
     this.asked = asked;
+    this.inherited = inherited;
   }
 }
 
@@ -25,7 +29,11 @@ export function beginReign(r: Replica): void {
   r.takeover = null;
   r.leader = r.id;
   // Who goes on still knows what its entries ask for.
-  const reign = new Reign(r.log.lastIndex + 1, r.reign?.asked ?? new Asked());
+  const reign = new Reign(
+    r.log.lastIndex + 1,
+    r.reign?.asked ?? new Asked(),
+    r.reign?.inherited ?? r.log.lastIndex,
+  );
   r.reign = reign;
   r.append([{ kind: "noop", term: r.term }]);
   // Where one member is enough for the next view (V4), a majority that has something may be gone by then.
@@ -71,7 +79,7 @@ function durableAt(r: Replica): Durable {
   const primary = r.out.durableIndex;
   const matches = members.map((id) => (id === r.id ? primary : r.peers.get(id)!.match));
   matches.sort((a, b) => b - a);
-  const majority = Math.min(primary, matches[Math.floor(members.length / 2)]!);
+  const majority = Math.min(primary, matches[majorityIn(r.view!) - 1]!);
   return { primary, majority, all: matches[matches.length - 1]! };
 }
 
@@ -82,5 +90,7 @@ export const copiedUpTo = (r: Replica): LogIndex =>
 /** All members have what was acknowledged in earlier views: what is committed, or all that there is where we cannot know. */
 export function isSynchronised(r: Replica): boolean {
   if (r.takeover?.shares !== true && r.reign === null) return false;
-  return durableAt(r).all >= (r.reign === null ? r.log.lastIndex : r.commitIndex);
+  return (
+    durableAt(r).all >= (r.reign === null ? r.log.lastIndex : Math.max(r.commitIndex, r.reign.inherited))
+  );
 }

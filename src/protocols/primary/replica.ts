@@ -3,6 +3,7 @@ import type { NodeId } from "../../core/ids.ts";
 import type { Ack } from "../../core/machine.ts";
 import type { Outlet } from "../ordered/outbox.ts";
 import type { Learners } from "../relay/learners.ts";
+import { STALLED_MEMBER_RETRIES } from "../relay/options.ts";
 import type { RelayRecovered } from "../relay/recovery.ts";
 import { Relay } from "../relay/relay.ts";
 import { Alone } from "./alone.ts";
@@ -36,6 +37,14 @@ export class Replica<Out extends Outlet<PrimaryVocabulary> = Outlet<PrimaryVocab
 
   get source(): NodeId | null {
     return this.takeover === null ? this.leader : this.takeover.source;
+  }
+
+  override isStalled(node: NodeId): boolean {
+    const { takeover } = this;
+    if (takeover === null || takeover.shares) return super.isStalled(node);
+    if (node === this.id || takeover.retries <= STALLED_MEMBER_RETRIES) return false;
+    // Once the source gives us its log, it is the one that sees whether we get further.
+    return takeover.source === null ? !takeover.answers.has(node) : takeover.source === node && !this.follows;
   }
 
   hears(from: NodeId): boolean {

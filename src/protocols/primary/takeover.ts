@@ -4,7 +4,8 @@
  *   ask all other members ──▶ fetch what we lack ──▶ share it with all members ──the view is established──▶ reign
  *
  * The members of a view are those of the last established one that are there, and one of them has everything that was acknowledged (V4 of the views). Their
- * logs are the beginnings of one another, so that is who has most. Until the view is established nothing is added: if it never is, nothing has happened.
+ * logs are the beginnings of one another, and a recruit's that ends later than theirs has it too: so that is who has most.
+ * Until the view is established nothing is added: if it never is, nothing has happened.
  */
 import type { NodeId } from "../../core/ids.ts";
 import { dismissPeers, feed, meet } from "../relay/feeding.ts";
@@ -19,10 +20,12 @@ export interface Takeover {
   source: NodeId | null;
   /** We have everything, and give it to the others. */
   shares: boolean;
+  /** How often we have asked again. */
+  retries: number;
 }
 
 export function beginTakeover(r: Replica): void {
-  r.takeover = { answers: new Map(), source: null, shares: false };
+  r.takeover = { answers: new Map(), source: null, shares: false, retries: 0 };
   askOthers(r, r.takeover);
 }
 
@@ -87,6 +90,7 @@ function chooseSource(r: Replica, takeover: Takeover): void {
     best = log;
     takeover.source = member;
   }
+  takeover.retries = 0;
   if (takeover.source === null) takeover.source = r.id;
   else askOthers(r, takeover);
 }

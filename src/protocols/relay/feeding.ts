@@ -90,6 +90,7 @@ function mayLack({ view, tends }: Relay, peer: NodeId, progress: Progress): bool
 
 /** The peer has answered what it has: go on from there, unless nothing is missing. */
 function resume(r: Relay, peer: NodeId, progress: Progress, m: MessageOf<"have">): void {
+  if (progress.state === "meet") progress.stalls = 0;
   if (progress.state === "snapshot") driveSnapshot(r, peer, progress);
   else if (m.isVoid) startSnapshot(r, peer, progress);
   else if (progress.state === "meet" || m.last < progress.sentBefore) {
@@ -104,6 +105,7 @@ function acknowledge(r: Relay, peer: NodeId, progress: Progress, match: LogIndex
   if (match > progress.match) {
     progress.match = match;
     progress.matchedIn = progress.round;
+    progress.stalls = 0;
   }
   progress.inflight.acknowledge(progress.match);
   progress.next = Math.max(progress.next, progress.match + 1);
@@ -197,6 +199,9 @@ export const lacks = (r: Relay, progress: Progress): boolean =>
 /** Whoever should have answered and has not is asked what it has. */
 export function askTheSilent(r: Relay): void {
   for (const [peer, progress] of r.peers) {
+    // What our own disk does not have yet is not held against a peer.
+    const isBehind = progress.state === "meet" || progress.match < r.out.durableIndex;
+    progress.stalls = isBehind ? progress.stalls + 1 : 0;
     if (!lacks(r, progress) || progress.silence++ === 0) continue;
     if (progress.silence > SNAPSHOT_PATIENCE_RETRIES && progress.transfer !== null) {
       abandonSnapshot(r, peer, progress);

@@ -1,6 +1,7 @@
 /** Learners: brought up to date, counted once they lack little, and reported when they can become members (V2 of core/views.ts). */
 import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
+import { STALLED_LEARNER_RETRIES } from "./options.ts";
 import type { Relay } from "./relay.ts";
 
 export interface Learners {
@@ -12,8 +13,9 @@ export interface Learners {
 /** A learner that lacks little begins to count; once it has everything that may be committed without it, it can become a member. */
 export function tendLearners(r: Relay, learners: Learners, needed: LogIndex): void {
   for (const learner of r.view!.learners) {
-    const { state, match, silence } = r.peers.get(learner)!;
+    const { state, match, silence, stalls } = r.peers.get(learner)!;
     if (state !== "replicate" || learners.reported.has(learner)) continue;
+    if (stalls > STALLED_LEARNER_RETRIES || r.view!.barred?.includes(learner) === true) continue;
     if (silence === 0 && r.log.lastIndex - match <= r.options.nearEntries) learners.counted.add(learner);
     if (!learners.counted.has(learner) || match < needed) continue;
     learners.reported.add(learner);
@@ -24,7 +26,8 @@ export function tendLearners(r: Relay, learners: Learners, needed: LogIndex): vo
 /** Who is not there must not hold up the others, unless it may be a member of the next view already. */
 export function repeatReports(r: Relay, learners: Learners): void {
   for (const learner of learners.counted) {
+    const { silence, stalls } = r.peers.get(learner)!;
     if (learners.reported.has(learner)) r.out.emit({ type: "caught-up", epoch: r.epoch, peer: learner });
-    else if (r.peers.get(learner)!.silence > 1) learners.counted.delete(learner);
+    else if (silence > 1 || stalls > STALLED_LEARNER_RETRIES) learners.counted.delete(learner);
   }
 }

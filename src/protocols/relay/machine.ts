@@ -1,3 +1,4 @@
+import type { NodeId } from "../../core/ids.ts";
 import type { Members, OrderedVocabulary } from "../../core/ordered.ts";
 import { LogMachine } from "../ordered/machine.ts";
 import type { Outbox } from "../ordered/outbox.ts";
@@ -19,5 +20,12 @@ export abstract class RelayMachine<
   /** Those of the latest view. */
   get configuration(): Members {
     return membersOf(this.replica.view);
+  }
+
+  stalledMembers(): readonly NodeId[] {
+    const r = this.replica;
+    return r.timers.size === 0 || r.view === null
+      ? []
+      : r.view.members.filter((member) => r.isStalled(member));
   }
 }

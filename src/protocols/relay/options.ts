@@ -33,6 +33,11 @@ export const DEFAULT_RELAY_OPTIONS: Omit<RelayOptions, "id"> = {
 /** A snapshot costs the host something: it is not held for a peer that has been silent for so many retries. */
 export const SNAPSHOT_PATIENCE_RETRIES = 100;
 
+/** A member that gets no further for so many retries is reported as stalled (V8 of core/views.ts). */
+export const STALLED_MEMBER_RETRIES = 40;
+/** No commit waits longer for a learner that gets no further, unless it was reported. */
+export const STALLED_LEARNER_RETRIES = 10;
+
 /** Throws `InvariantError`: options are checked where users give them; here a bad one is a defect. */
 export function checkOptions(options: RelayOptions): void {
   invariant(Number.isInteger(options.id) && options.id > 0, `no node id: ${options.id}`);

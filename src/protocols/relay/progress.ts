@@ -30,5 +30,7 @@ export class Progress {
   matchedIn = 0;
   /** Retries since it was last heard. */
   silence = 0;
+  /** Retries since it last got further. It may answer all the same, as when its disk hangs. */
+  stalls = 0;
   transfer: SnapshotTransfer | null = null;
 }

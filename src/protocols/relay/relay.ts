@@ -13,7 +13,7 @@ import { committedEntry, LogReplica } from "../ordered/replica.ts";
 import { History, type Run } from "./history.ts";
 import type { Learners } from "./learners.ts";
 import type { RelayTimer, RelayVocabulary } from "./messages.ts";
-import type { RelayOptions } from "./options.ts";
+import { type RelayOptions, STALLED_MEMBER_RETRIES } from "./options.ts";
 import type { Progress } from "./progress.ts";
 import { Questions } from "./questions.ts";
 import type { RelayRecovered } from "./recovery.ts";
@@ -101,6 +101,11 @@ export abstract class Relay<Out extends Outlet<RelayVocabulary> = Outlet<RelayVo
   /** The host's state shows the entries up to here. */
   get shownIndex(): LogIndex {
     return this.isVoid ? 0 : Math.max(this.appliedIndex, this.#stateIndex);
+  }
+
+  /** We have long waited for this node in vain. */
+  isStalled(node: NodeId): boolean {
+    return (this.peers.get(node)?.stalls ?? 0) > STALLED_MEMBER_RETRIES;
   }
 
   setTimer(timer: RelayTimer, delay: Millis): void {

@@ -80,6 +80,7 @@ export function onSnapshotResponse(r: Relay, from: NodeId, m: MessageOf<"snapsho
   if (progress === undefined || transfer === null) return;
   progress.silence = 0;
   if (transfer.phase !== "sent" || !sameSnapshot(transfer.source!.snapshot, m.snapshot)) return;
+  if (!sameBytes(transfer.cursor, m.cursor)) progress.stalls = 0;
   transfer.phase = "loading";
   transfer.cursor = m.cursor;
   r.out.emit({ type: "snapshot-load", peer: from, snapshot: m.snapshot, cursor: m.cursor });

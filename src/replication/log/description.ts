@@ -10,6 +10,7 @@ export function describeReplica(replica: OrderedReplica): ReplicaDescription {
     term: machine.term,
     leader: replica.leader,
     lastIndex: machine.lastIndex,
+    ...(replica.hasViews && { lastTerm: machine.log.lastTerm }),
     commitIndex: machine.commitIndex,
     appliedIndex: replica.appliedIndex,
     voters,

@@ -21,6 +21,7 @@ import type {
 } from "../../core/ordered.ts";
 import { indexOf } from "../../core/seen.ts";
 import { changesCommand } from "../../data/changes.ts";
+import { epochOf } from "../../protocols/relay/terms.ts";
 import type { ShardRecords } from "../../storage/state/records.ts";
 import type { Applier } from "../hosting/applier.ts";
 import { Outlet } from "../hosting/outlet.ts";
@@ -76,6 +77,8 @@ export class OrderedReplica implements Hosted {
   readonly #admins = new Map<RequestId, (outcome: AdminOutcome) => void>();
   readonly #leadershipQuestions = new Map<RequestId, (until: Millis | null) => void>();
   readonly #drain = new Drain();
+  /** The group has gone on from another replica, which may have lacked acknowledged entries of this log. */
+  #missedPromotion = false;
   #pumping = false;
   #failure: Error | null = null;
   #closed = false;
@@ -432,6 +435,8 @@ export class OrderedReplica implements Hosted {
     if (this.#writes.frontEnd !== null) this.#writes.frontEnd.isWanted = holders.includes(this.#host.self);
     if (ack !== undefined && this.#protocol.ack !== undefined) this.#protocol.ack = ack;
     if (view === undefined) return;
+    this.#missedPromotion = epochOf(this.#machine.log.lastTerm) < (view.promotedIn ?? 0);
+    this.#writes.onView(view);
     this.#drain.onView(view);
     this.#gate.onView(view, this.#writes.frontEnd !== null);
     this.step({ type: "view", view });
@@ -570,7 +575,7 @@ export class OrderedReplica implements Hosted {
         if (effect.applied)
           this.fail(new InvariantError("its state shows writes that the group does not have"));
         // What was not applied was not acknowledged either, unless the primary alone was enough: it, or this process before its restart, may have done so.
-        else if (this.#protocol.ack !== "primary") break;
+        else if (this.#protocol.ack !== "primary" && !this.#missedPromotion) break;
         // Front ends repeat such writes by themselves: to list what this process has logged would only have them done twice.
         else if (
           this.#writes.frontEnd !== null &&

@@ -136,9 +136,13 @@ export class Proposals {
     return this.takeAll();
   }
 
+  get waiting(): readonly Request[] {
+    return [...this.#requests, ...[...this.#proposed.values()].flatMap((each) => each.requests)];
+  }
+
   /** Everybody who waits. */
   takeAll(): readonly Request[] {
-    const requests = [...this.#requests, ...[...this.#proposed.values()].flatMap((each) => each.requests)];
+    const requests = this.waiting;
     this.#requests = [];
     this.#operations = [];
     this.#proposed.clear();

@@ -5,6 +5,7 @@ import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { Ack, LogIndex } from "../../core/machine.ts";
 import type { OrderedProtocol } from "../../core/ordered.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
+import type { View } from "../../core/views.ts";
 import { BatchBuilder, isLasting } from "../../data/batch.ts";
 import { internalCall } from "../../data/internal-call.ts";
 import { OUT_OF_ORDER } from "../../data/node-sessions.ts";
@@ -21,6 +22,8 @@ import { encodeSeal } from "./seal.ts";
 
 /** So long inherited writes wait for their replica to lead. */
 const INHERITANCE_MS = 500;
+
+const NO_MAJORITY = "The write asks for a majority of its shard's replicas, and fewer are in sync.";
 
 /** What the replica shares with its writes alone. */
 interface Parts {
@@ -50,6 +53,8 @@ export class Writes {
   readonly #admission: Admission;
   /** Writes that wait, in their order, until this replica leads the era that it has founded. */
   #inherited: Request[] | null = null;
+  /** The view is smaller than a majority of the replicas, as its keyspace allows: who asks for one cannot have it. */
+  #lacksMajority = false;
 
   constructor(replica: OrderedReplica, host: ReplicaHost, parts: Parts) {
     const { machine, applier } = replica;
@@ -99,7 +104,20 @@ export class Writes {
     else this.#admission.take(request);
   }
 
+  /** The machine commits with the members that there are, so that the writes behind these are not held up. */
+  onView({ members, quorum = 1 }: View): void {
+    this.#lacksMajority = members.length < quorum;
+    if (!this.#lacksMajority) return;
+    for (const request of this.#proposals.waiting)
+      if (request.ack === "majority") request.fail("unknown", NO_MAJORITY);
+  }
+
   #collect(request: Request): void {
+    if (this.#lacksMajority && request.ack === "majority") {
+      // Later: whoever hears of it may write again at once.
+      this.#host.clock.defer(() => request.fail("no-quorum", NO_MAJORITY));
+      return;
+    }
     if (this.#proposals.isBatchEmpty) this.#parts.schedule();
     this.#proposals.collect(request);
     if (this.#proposals.isBatchFull) this.#proposeBatch();
@@ -143,8 +161,10 @@ export class Writes {
 
   #batchAck(usual: Ack): Ack {
     const asked = this.#proposals.batchAck(usual);
-    // Its sender may have chosen by the protocol before, where nothing had to be asked for.
-    return this.#replica.era > 0 && usual !== "majority" && this.#proposals.batch.some(isLasting)
+    // Its sender may have chosen by the protocol before, where nothing had to be asked for, or have asked for a majority.
+    return (this.#replica.era > 0 || asked === "majority") &&
+      usual !== "majority" &&
+      this.#proposals.batch.some(isLasting)
       ? "all"
       : asked;
   }

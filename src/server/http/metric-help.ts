@@ -135,6 +135,14 @@ export const METRIC_HELP: Readonly<Record<string, string>> = {
   reads_behind_total:
     "Session reads that this node could not serve because it had not yet seen the session's writes.",
 
+  // Primary, chain and active keyspaces
+  shards_below_min_in_sync:
+    "Shards of the cluster that refuse writes, as too few of their replicas are in sync. Above 0: see `kvorum doctor`.",
+  shards_below_majority:
+    "Shards of the cluster that take writes with fewer than a majority of their replicas, as their keyspace allows.",
+  replicas_left_out:
+    "Replicas of the cluster that are left out of their shard, as they cannot replicate with another one.",
+
   // Quarantine
   quarantined_requests:
     "Requests that are refused because they ended or stalled a process. Above 0: see `kvorum quarantine`.",

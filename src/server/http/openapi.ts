@@ -113,7 +113,25 @@ const keyspaceInfo = z.looseObject({
     })
     .optional()
     .describe("The migration under way, or else the last one."),
-  shardList: z.array(z.looseObject({ group: z.int(), shard: z.int(), leader: z.int().nullable() })),
+  shardList: z.array(
+    z.looseObject({
+      group: z.int(),
+      shard: z.int(),
+      leader: z.int().nullable(),
+      inSync: z
+        .looseObject({
+          replicas: z.array(z.int()),
+          minimum: z.int(),
+          majority: z.int(),
+          barred: z.array(z.int()),
+          takesWrites: z.boolean(),
+        })
+        .optional()
+        .describe(
+          "In primary, chain and active keyspaces: the replicas that take part, and how many are needed.",
+        ),
+    }),
+  ),
 });
 const lostFile = z.looseObject({
   file: z.string(),

@@ -54,6 +54,7 @@ function needOf(input: AdminInput): Need {
     case "migration-start":
     case "migration-cancel":
     case "keyspace-spread":
+    case "shard-promote":
     case "range-split":
     case "range-merge":
     case "range-move":

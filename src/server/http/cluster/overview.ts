@@ -1,6 +1,6 @@
 /** The cluster as far as a user may see it. */
 import type { NodeStatus } from "../../../node/api.ts";
-import { outagesOf } from "../../../node/report/availability.ts";
+import { type Outage, outagesOf } from "../../../node/report/availability.ts";
 import {
   assembleView,
   needsLeader,
@@ -13,6 +13,8 @@ import type { ClusterEvent } from "../../../node/report/timeline.ts";
 import type { Access } from "../../security/access.ts";
 import { visibleStatus } from "../../security/visible.ts";
 import type { Overview } from "./schemas.ts";
+
+const KEEPS_LEADER: ReadonlySet<Outage> = new Set(["held-write", "too-few-in-sync"]);
 
 export interface Reports {
   readonly own: NodeStatus;
@@ -46,7 +48,7 @@ export function overviewOf({ own, nodes }: Reports, access: Access): Overview {
         group,
         health: outages.has(group) ? "unavailable" : replicas.some(isImpaired) ? "degraded" : "healthy",
         // A sleeping leader does not know that it has lost its majority.
-        leader: outages.has(group) && outages.get(group) !== "held-write" ? null : leader,
+        leader: outages.has(group) && !KEEPS_LEADER.has(outages.get(group)!) ? null : leader,
         term,
         commitIndex,
         equal,

@@ -1,4 +1,5 @@
 /** Commands that every client sends or expects, and that touch no key. */
+import { majorityOf, promisedDisks } from "../../../core/in-sync.ts";
 import { promisesOf } from "../../../core/replications.ts";
 import { Failure, OK, Status, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/contract.ts";
@@ -137,12 +138,21 @@ export const BASIC_COMMANDS: readonly SessionCommand[] = [
       else if (timeout < 0) done(new Failure("ERR timeout is negative"));
       else {
         // What is surely true for every key: the smallest majority of all shards, less the one that Redis calls the primary. That one alone may be enough.
-        const sizes = session.server.node.keyspaces().flatMap(({ replication, ack, answer, shardList }) => {
-          if (promisesOf(replication).external === true) return [];
-          const isAlone = promisesOf(replication).acks === true && (session.ack ?? ack) === "primary";
-          return isAlone || answer === "first" ? 1 : shardList.map(({ replicas }) => replicas.length);
+        const disks = session.server.node.keyspaces().flatMap((keyspace) => {
+          const { external, views, acks } = promisesOf(keyspace.replication);
+          if (external === true) return [];
+          const ack = (acks === true ? session.ack : null) ?? keyspace.ack;
+          return keyspace.shardList.map(({ replicas: { length }, inSync }) => {
+            if (views !== true) return majorityOf(length);
+            // A keyspace that may go on with one replica has as many disks as are in sync now.
+            const now =
+              ack === "primary" || keyspace.answer === "first"
+                ? 1
+                : majorityOf(inSync?.replicas.length ?? length);
+            return Math.max(now, promisedDisks(keyspace, length, ack));
+          });
         });
-        done(sizes.length === 0 ? 0 : Math.floor(Math.min(...sizes) / 2));
+        done(disks.length === 0 ? 0 : Math.min(...disks) - 1);
       }
     },
   },

@@ -1,0 +1,68 @@
+/** Keeps the views in the catalog in step with how many replicas their keyspaces ask for (V7 of src/core/views.ts). */
+import type { ErrorCode } from "../../core/errors.ts";
+import { IN_SYNC_VERSION, minInSyncOf, quorumOf } from "../../core/in-sync.ts";
+import { type Catalog, type CatalogGroup, type CatalogKeyspace, clusterVersion } from "./state.ts";
+import { enoughOf, type GroupView, preservedAck, viewAnew } from "./views.ts";
+
+/** `after`, with a new view for each group whose minimum or quorum has changed, whatever command has changed it. */
+export function withQuorums(before: Catalog, after: Catalog): Catalog {
+  if (!after.groups.some(({ view }) => view !== undefined) || clusterVersion(after) < IN_SYNC_VERSION)
+    return after;
+  const keyspaces = new Map(after.keyspaces.map((keyspace) => [keyspace.name, keyspace]));
+  const epochs = new Map(before.groups.map(({ id, view }) => [id, view?.epoch]));
+  const groups = after.groups.map((group) => {
+    if (group.view === undefined) return group;
+    const isKnown = epochs.get(group.id) === group.view.epoch;
+    const view = withQuorum(group.view, group.replicas.length, keyspaces.get(group.keyspace)!, isKnown);
+    return view === group.view ? group : { ...group, view };
+  });
+  return { ...after, groups };
+}
+
+/** `isKnown`: replicas may be in this view already, and its quorum must not change under them. */
+function withQuorum(view: GroupView, wanted: number, keyspace: CatalogKeyspace, isKnown: boolean): GroupView {
+  // As in Raft, a replica that is added to a shard counts once it has joined.
+  const replicas = Math.min(wanted, Math.max(view.replicas ?? wanted, view.members.length));
+  const minimum = minInSyncOf(keyspace, replicas);
+  const quorum = quorumOf(keyspace, replicas);
+  if (minimum === view.minimum && quorum === view.quorum)
+    return replicas === view.replicas ? view : { ...view, replicas };
+  const next = { ...(isKnown ? viewAnew(view) : view), replicas, minimum, quorum };
+  return next.established ? { ...next, enough: enoughOf(next, preservedAck(keyspace)) } : next;
+}
+
+/** Goes on from the replica at `node` though it may lack acknowledged writes (V9). */
+export interface Promotion {
+  readonly type: "shard-promote";
+  readonly name: string;
+  readonly shard: number;
+  readonly node: string;
+}
+
+export function promote(
+  { groups, keyspaces, nodes }: Catalog,
+  { name, shard, node }: Promotion,
+): { readonly groups: readonly CatalogGroup[] } | { readonly code: ErrorCode; readonly message: string } {
+  if (!keyspaces.some((keyspace) => keyspace.name === name))
+    return { code: "unknown-keyspace", message: `There is no keyspace "${name}".` };
+  const group = groups.find((each) => each.keyspace === name && each.shard === shard);
+  if (group === undefined) return { code: "bad-request", message: `"${name}" has no shard ${shard}.` };
+  if (group.view === undefined)
+    return {
+      code: "contradiction",
+      message: "Only shards of primary, chain and active keyspaces are promoted.",
+    };
+  const { halted, basis, enough } = group.view;
+  if (halted === undefined || halted.filter((each) => basis.includes(each)).length >= enough)
+    return {
+      code: "contradiction",
+      message: `${name}/${shard} has replicas with all its acknowledged writes: it needs no promotion.`,
+    };
+  const id = nodes.find((each) => each.name === node)?.id;
+  if (id === undefined || !halted.includes(id))
+    return { code: "bad-request", message: `"${node}" has no working replica of ${name}/${shard}.` };
+  // The members stay: the system group's leader replaces them once they have no lease.
+  const anew = viewAnew(group.view);
+  const view = { ...anew, basis: [id], enough: 1, promotedIn: anew.epoch + 1 };
+  return { groups: groups.map((each) => (each === group ? { ...group, view } : each)) };
+}

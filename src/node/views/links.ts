@@ -1,0 +1,86 @@
+/** What the system group's leader makes of the nodes' complaints about each other (V8 of src/core/views.ts). */
+import type { GroupId, NodeId } from "../../core/ids.ts";
+import type { Millis } from "../../core/machine.ts";
+
+/** `from` has no connection to `to`; with a `group`: its replica has long waited for the one at `to` in vain. */
+export interface Complaint {
+  readonly from: NodeId;
+  readonly to: NodeId;
+  readonly group?: GroupId;
+}
+
+/** A node that has just started may be connected to the leader a moment before it is to the others. */
+const BROKEN_AFTER_MS = 1000;
+/** How long a link has to work before views rely on it again. It doubles while the link breaks again and again. */
+const MIN_PROBATION_MS = 1000;
+const MAX_PROBATION_MS = 16_000;
+const FORGET_AFTER_MS = 60_000;
+
+interface Link {
+  /** When the present run of complaints began; null: there is none. */
+  since: Millis | null;
+  lastComplaint: Millis;
+  isBroken: boolean;
+  probation: Millis;
+}
+
+const keyOf = (a: NodeId, b: NodeId, group?: GroupId): string =>
+  `${Math.min(a, b)} ${Math.max(a, b)} ${group ?? "all"}`;
+
+export class Links {
+  readonly #links = new Map<string, Link>();
+  readonly #createdAt: Millis;
+  #now: Millis;
+  #areTroubled = false;
+
+  constructor(now: Millis) {
+    this.#createdAt = now;
+    this.#now = now;
+  }
+
+  /** Somebody complained at the last review. */
+  get areTroubled(): boolean {
+    return this.#areTroubled;
+  }
+
+  /** `complaints`: all that stand now, between nodes that are not gone. */
+  review(now: Millis, complaints: readonly Complaint[]): void {
+    this.#now = now;
+    this.#areTroubled = complaints.length > 0;
+    const keys = new Set(complaints.map(({ from, to, group }) => keyOf(from, to, group)));
+    for (const key of keys) {
+      const link = this.#links.get(key) ?? { since: now, lastComplaint: now, isBroken: false, probation: 0 };
+      this.#links.set(key, link);
+      link.since ??= now;
+      link.lastComplaint = now;
+      if (link.isBroken || now - link.since < BROKEN_AFTER_MS) continue;
+      link.isBroken = true;
+      link.probation = Math.min(2 * link.probation || MIN_PROBATION_MS, MAX_PROBATION_MS);
+    }
+    for (const [key, link] of this.#links) {
+      if (keys.has(key)) continue;
+      link.since = null;
+      link.isBroken = false;
+      if (now - link.lastComplaint > (link.probation > 0 ? FORGET_AFTER_MS : MIN_PROBATION_MS))
+        this.#links.delete(key);
+    }
+  }
+
+  isBroken(group: GroupId, a: NodeId, b: NodeId): boolean {
+    return this.#areTroubled && this.#between(group, a, b).some(({ isBroken }) => isBroken);
+  }
+
+  /** A new leader has yet to hear the complaints that its predecessor knew. */
+  isSound(group: GroupId, a: NodeId, b: NodeId): boolean {
+    const hasLasted = (since: Millis, probation: Millis): boolean =>
+      this.#now - since >= Math.max(probation, MIN_PROBATION_MS);
+    return (
+      hasLasted(this.#createdAt, 0) &&
+      this.#between(group, a, b).every(({ lastComplaint, probation }) => hasLasted(lastComplaint, probation))
+    );
+  }
+
+  #between(group: GroupId, a: NodeId, b: NodeId): readonly Link[] {
+    return [keyOf(a, b), keyOf(a, b, group)].flatMap((key) => this.#links.get(key) ?? []);
+  }
+}
