@@ -6,8 +6,7 @@ const RAFT = { replication: "raft", quorum: null, conflicts: null } as const;
 
 /** What the promises of a group depend on. */
 export function shardSpecOf(catalog: Catalog, group: GroupId): ShardSpec {
-  // Views do not go by their minimum of replicas yet.
-  const version = Math.min(4, clusterVersion(catalog));
+  const version = clusterVersion(catalog);
   if (group === SYSTEM_GROUP)
     return { choice: RAFT, replicas: catalog.systemVoters, clusterVersion: version };
   return {

@@ -134,8 +134,8 @@ export const PRIMARY_BUGS: readonly PlantedBug[] = [
     name: "synchronised-too-early",
     breaks: "A view is reported as ready to be established when a majority of its members has everything.",
     file: "reign.ts",
-    find: `return durableAt(r).all >=`,
-    replace: `return durableAt(r).majority >=`,
+    find: `durableAt(r).all >=`,
+    replace: `durableAt(r).majority >=`,
     scenarios,
   },
   {
