@@ -89,7 +89,7 @@ function ofTransactions(same: readonly [TransactionReport, ...TransactionReport[
   }
 }
 
-/** A view shrinks to the replicas that are left. */
+/** Under views one replica is enough to go on from, by a promotion if need be. */
 const canGoOn = ({ replication, left, replicas }: ShardReport): boolean =>
   promisesOf(replication).views ? left > 0 : 2 * left > replicas;
 
@@ -128,6 +128,6 @@ function* ofCluster({ survivors, catalog, shards }: Findings): Iterable<Problem>
     yield warning(
       "majority-left",
       "These directories are a majority of the system group, and enough for every shard, so the cluster may need no recovery",
-      "Start their nodes and ask `kvorum doctor`: replacing lost nodes by empty ones loses nothing.",
+      "Start their nodes and ask `kvorum doctor`: replacing lost nodes by empty ones loses nothing, unless it asks for a promotion.",
     );
 }

@@ -131,13 +131,15 @@ function NewKeyspace({ need, onClose }: { readonly need: Need; readonly onClose:
   const [conflicts, setConflicts] = useState<(typeof CONFLICTS)[number]>("latest");
   const [replicas, setReplicas] = useState("");
   const [shards, setShards] = useState("");
+  const [minInSync, setMinInSync] = useState("");
   const [isSorted, setSorted] = useState(false);
-  const { ordered } = promisesOf(replication);
+  const { ordered, views } = promisesOf(replication);
   const spec = {
     name: name.trim(),
     replication,
     ...(replicas && { replicas: Number(replicas) }),
     ...(shards && { shards: Number(shards) }),
+    ...(views && minInSync && { minInSync: Number(minInSync) }),
     ...(isMerging(replication) && { conflicts }),
     ...(ordered && isSorted && { placement: "range" as const }),
   };
@@ -177,6 +179,15 @@ function NewKeyspace({ need, onClose }: { readonly need: Need; readonly onClose:
         <Field label="Replicas" type="number" placeholder="default" value={replicas} onChange={setReplicas} />
         <Field label="Shards" type="number" placeholder="default" value={shards} onChange={setShards} />
       </div>
+      {views && (
+        <Field
+          label="Refuse writes with fewer in sync than"
+          type="number"
+          placeholder="a majority"
+          value={minInSync}
+          onChange={setMinInSync}
+        />
+      )}
       {ordered && (
         <Checkbox isSelected={isSorted} onChange={setSorted}>
           Place keys by range, for scans in order

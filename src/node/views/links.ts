@@ -67,7 +67,11 @@ export class Links {
   }
 
   isBroken(group: GroupId, a: NodeId, b: NodeId): boolean {
-    return this.#areTroubled && this.#between(group, a, b).some(({ isBroken }) => isBroken);
+    if (!this.#areTroubled) return false;
+    return (
+      this.#links.get(keyOf(a, b))?.isBroken === true ||
+      this.#links.get(keyOf(a, b, group))?.isBroken === true
+    );
   }
 
   /** A new leader has yet to hear the complaints that its predecessor knew. */
@@ -76,11 +80,10 @@ export class Links {
       this.#now - since >= Math.max(probation, MIN_PROBATION_MS);
     return (
       hasLasted(this.#createdAt, 0) &&
-      this.#between(group, a, b).every(({ lastComplaint, probation }) => hasLasted(lastComplaint, probation))
+      [keyOf(a, b), keyOf(a, b, group)].every((key) => {
+        const link = this.#links.get(key);
+        return link === undefined || hasLasted(link.lastComplaint, link.probation);
+      })
     );
-  }
-
-  #between(group: GroupId, a: NodeId, b: NodeId): readonly Link[] {
-    return [keyOf(a, b), keyOf(a, b, group)].flatMap((key) => this.#links.get(key) ?? []);
   }
 }
