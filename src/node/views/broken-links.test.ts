@@ -88,6 +88,7 @@ test.each(["ack all", "chain"])("%s: a member that answers, but stores nothing, 
   story.until("a write", () => story.do(first.name, "set c:a 1", { timeout: 1000 }) === "OK", 8000);
   story.pass(4000);
   expectSteady(story, first, 3);
+  expect(story.inSync(first).replicas).toHaveLength(2);
   third.healDisk();
   story.until("it to be taken in again", () => story.inSync(first).replicas.length === 3);
 });
@@ -99,4 +100,5 @@ test("in a mesh of subsets a broken link between two members is noticed as well"
   story.breakLink(second, third);
   story.pass(4500);
   expectSteady(story, first, 2);
+  expect(story.gauge("replicas_left_out")).toBe(1);
 });

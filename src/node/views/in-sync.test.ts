@@ -1,5 +1,6 @@
 /** The minimum of replicas in sync, and promotion: stories of whole clusters, in virtual time. */
 import { describe, expect, test } from "vitest";
+import { HISTORY_LEAP } from "../../core/recovery-leap.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
 import { KINDS, ViewStory } from "./views.testkit.ts";
 
@@ -72,6 +73,10 @@ describe.each(Object.entries(KINDS))("%s", (_name, choice) => {
     expect(promote()).toMatchObject({ ok: true });
     story.untilInSync(2);
     expect(story.do(third.name, "append c:a !")).toBe(5);
+    // The versions of the lost writes are not given out again.
+    story.pass(100);
+    const { applier } = second.node!.running!.replicas.ordered(story.shardAt(second).group)!;
+    expect(applier.commandNumber).toBeGreaterThan(HISTORY_LEAP);
 
     first.start();
     story.untilInSync(3);
