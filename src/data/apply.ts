@@ -38,7 +38,7 @@ import type { AttemptId } from "./transactions/steps.ts";
 import { transact } from "./transactions/transact.ts";
 import { NOT_HERE, type Ownership } from "./ranges/ownership.ts";
 import { Meter } from "./meter.ts";
-import { amplifiesWrites, COSTS_VERSION, MAX_ENTRY_BYTES } from "./cost.ts";
+import { amplifiesWrites, COSTS_VERSION, hasSmallReply, MAX_ENTRY_BYTES } from "./cost.ts";
 
 export type RunStep =
   | LoadStep
@@ -207,7 +207,7 @@ const ENTRY_FULL = failureReply(
 /** Steps of a two-phase commit are never left out: other shards rely on them. */
 const mayBeLarge = (operation: Operation): boolean =>
   (operation.kind === "command" || operation.step === undefined) &&
-  callsOf(operation).some(({ spec: { cost } }) => amplifiesWrites(cost) || cost.reply !== "small");
+  callsOf(operation).some(({ spec: { cost }, args }) => amplifiesWrites(cost) || !hasSmallReply(cost, args));
 
 const ownsAll = (ownership: Ownership, keys: readonly number[], args: Args): boolean =>
   keys.every((at) => ownership.owns(binaryString(args[at]!)));

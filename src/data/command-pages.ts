@@ -14,6 +14,7 @@ import {
 } from "./cost.ts";
 import { MAX_PATTERN_BYTES, MAX_SEARCHED_TOKENS } from "./glob.ts";
 import { MAX_OPERATION_BYTES } from "../core/sizes.ts";
+import { MAX_MATCHED_BYTES } from "./shard-channels.ts";
 
 /** `command-ids.ts`. */
 export function clientTable(): string {
@@ -97,9 +98,10 @@ the node serves all others. A command that would exceed a limit is refused (\`to
 | writes | the commands with \`value\` or \`collection\` in a transaction | ${mib(MAX_WRITTEN_BYTES)} |
 | such writes and replies | requests that arrive together at a shard | ${mib(MAX_ENTRY_BYTES)}; further ones are \`overloaded\`, and may be repeated |
 | pattern | \`KEYS\`, \`MATCH\`, \`PSUBSCRIBE\`, … | ${MAX_PATTERN_BYTES / 1024} KiB, and ${MAX_SEARCHED_TOKENS} characters between two stars |
+| | a long channel name, times the patterns that clients listen to | ${mib(MAX_MATCHED_BYTES)} |
 
-Once a transaction has passed a limit, its further commands of that kind are refused. Between \`MULTI\` and \`EXEC\` in one
-shard the others are done, as after any error; over several shards, and in the typed client, nothing is.`;
+Once a transaction has passed a limit, its further commands of that kind are refused. Between \`MULTI\` and
+\`EXEC\` in one shard the others are done, as after any error; over several shards, and in the typed client, nothing is.`;
 
 function rowsOf(spec: CommandSpec): readonly string[] {
   const { name, syntax, doc, access, acrossShards, subcommands } = spec;

@@ -5,7 +5,7 @@ import { admitsArguments } from "./arguments.ts";
 import type { Operation } from "./batch.ts";
 import { allCommands } from "./commands.ts";
 import type { CommandCall, CommandSpec } from "./contract.ts";
-import { maxBytesWritten, MAX_REPLY_BYTES } from "./cost.ts";
+import { hasSmallReply, MAX_REPLY_BYTES, maxBytesWritten } from "./cost.ts";
 import { argumentsFor, fixture, type Measured, measure, times, VALUE_BYTES } from "./cost.testkit.ts";
 import { bytes, call, MapRecords, Shard, type Word } from "./data.testkit.ts";
 import { sizeOfReply } from "./meter.ts";
@@ -41,7 +41,7 @@ function excesses({ spec: { cost }, args }: CommandCall, measured: Measured): st
     written:
       writtenBytes <= bound(maxWritten, cost.written) &&
       writtenBytes <= maxBytesWritten(cost, args, VALUE_BYTES) + maxWritten.arguments,
-    reply: sizeOfReply(replies[0]!) <= maxReply[cost.reply],
+    reply: sizeOfReply(replies[0]!) <= maxReply[hasSmallReply(cost, args) ? "small" : cost.reply],
   };
   return Object.entries(checks).flatMap(([name, holds]) => (holds ? [] : [name]));
 }
@@ -144,7 +144,7 @@ describe("commands add up", () => {
   const copies = (count: number): CommandCall[] => times(count, (i) => call("copy", "heavy-hash", `new${i}`));
 
   test("in MULTI, further large replies and writes are refused, and small commands are done", () => {
-    const calls = [...gets, ...copies(400), call("set", "a", 1)];
+    const calls = [...gets, ...copies(400), call("set", "a", 1, "ex", 10)];
     const { replies, longestPiece, writtenBytes } = measure(shard, [multi(calls)]);
     const all = replies[0] as Reply[];
     expect(outcomes(all)).toEqual([
@@ -155,6 +155,11 @@ describe("commands add up", () => {
     expect(textOf(all.at(-1))).toBe("done");
     expect(writtenBytes).toBeLessThan(257 * 2 ** 20);
     expect(longestPiece).toBeLessThan(1.5 * PIECE_WORK);
+  });
+
+  test("also where an option asks for the value", () => {
+    const { replies } = measure(shard, [multi(times(1100, () => call("set", "large", 1, "nx", "get")))]);
+    expect(outcomes(replies[0] as Reply[])).toEqual(["done", expect.stringMatching(/reply would exceed/)]);
   });
 
   test("but not in the log of an older version", () => {

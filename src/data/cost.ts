@@ -31,6 +31,8 @@ export interface Cost {
    * - `values`: many stored values or elements; refused beyond `MAX_REPLY_BYTES`.
    */
   readonly reply: "small" | "value" | "values";
+  /** Where only an option asks for a stored value: whether these arguments have it. If not, the reply is small. */
+  readonly asksForValue?: (args: readonly Uint8Array[]) => boolean;
 }
 
 /** The cluster version from which the limits hold for what is in the log. Reads outside the log are always bounded. */
@@ -62,6 +64,9 @@ export const MAX_ENTRY_BYTES = 512 * MIB;
 /** Whether a short command may write much. */
 export const amplifiesWrites = ({ written }: Cost): boolean =>
   written === "value" || written === "collection";
+
+export const hasSmallReply = ({ reply, asksForValue }: Cost, args: readonly Uint8Array[]): boolean =>
+  reply === "small" || asksForValue?.(args) === false;
 
 /** An upper estimate, from the descriptor and the arguments alone, of the bytes that a command adds to its shard. */
 export function maxBytesWritten(

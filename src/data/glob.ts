@@ -154,7 +154,7 @@ function parse(pattern: string): Glob {
   return glob;
 }
 
-/** Fills `bits` from the class that starts at `from`; returns the position of its closing bracket, or of the last byte. */
+/** Fills `bits` from the class that starts at `from`; returns where its closing bracket or the last byte is. */
 function readClass(pattern: string, from: number, bits: Int32Array): number {
   const negated = pattern[from] === "^";
   let at = negated ? from + 1 : from;

@@ -13,6 +13,7 @@ import {
   amplifiesWrites,
   type Cost,
   ELEMENT_BYTES,
+  hasSmallReply,
   MAX_ENTRY_BYTES,
   MAX_LOADED_BYTES,
   MAX_REPLY_BYTES,
@@ -119,7 +120,7 @@ export class Meter implements RecordWriter, Account {
   // Of the command that is under way:
   #written: Cost["written"] = "nothing";
   #mayStop = false;
-  #maxWork = MAX_WORK;
+  #isWorkLimited = false;
   #announcedBytes = 0;
 
   constructor({ outsideLog = false } = {}) {
@@ -176,7 +177,11 @@ export class Meter implements RecordWriter, Account {
     args: Args,
     context: Context,
   ): readonly RangeRequest[] {
-    if (command.ranges === undefined || this.#refusalOf(command.cost) !== null) return NO_RANGES;
+    if (
+      command.ranges === undefined ||
+      this.#refusalOf(command.cost, hasSmallReply(command.cost, args)) !== null
+    )
+      return NO_RANGES;
     this.#open(command.cost, records);
     this.#mayStop = false;
     const outer = running.account;
@@ -198,14 +203,16 @@ export class Meter implements RecordWriter, Account {
     context: Context,
   ): Reply | Work {
     const { cost } = command;
-    const refusal = this.#refusalOf(cost) ?? (context.loaded.length > 0 ? this.#take(cost, context) : null);
+    const isSmall = hasSmallReply(cost, args);
+    const refusal =
+      this.#refusalOf(cost, isSmall) ?? (context.loaded.length > 0 ? this.#take(cost, context) : null);
     if (refusal !== null) return this.#refuse(refusal);
     this.#open(cost, records);
     const outer = running.account;
     running.account = this;
     try {
       const result = command.run(this, args, context);
-      if (!isWork(result)) return this.#answer(cost, result);
+      if (!isWork(result)) return isSmall ? result : this.#answer(cost, result);
       const { done, value } = result.next();
       return done === true ? this.#answer(cost, value) : this.#rest(cost, result);
     } catch (error) {
@@ -221,7 +228,7 @@ export class Meter implements RecordWriter, Account {
     records: RecordWriter,
     start: (records: RecordWriter) => Task<T>,
   ): Task<T | Failure> {
-    const refusal = this.#refusalOf(cost);
+    const refusal = this.#refusalOf(cost, false);
     if (refusal !== null) return this.#refuse(refusal);
     this.#open(cost, records);
     this.#mayStop = false;
@@ -251,11 +258,11 @@ export class Meter implements RecordWriter, Account {
   }
 
   /** Why the transaction so far leaves no room for a command of this cost. */
-  #refusalOf(cost: Cost): Failure | null {
+  #refusalOf(cost: Cost, isSmall: boolean): Failure | null {
     if (this.work === 0 || !this.#refuses) return null;
     if (this.work > MAX_WORK) return TOO_MUCH_WORK;
     if (amplifiesWrites(cost) && this.#writtenBytes > MAX_WRITTEN_BYTES) return TOO_MUCH_WRITTEN;
-    if (cost.reply === "small") return null;
+    if (isSmall) return null;
     if (this.#replyBytes > MAX_REPLY_BYTES) return REPLY_TOO_LARGE;
     return this.#replyElements > MAX_REPLY_ELEMENTS ? TOO_MANY_ELEMENTS : null;
   }
@@ -277,7 +284,7 @@ export class Meter implements RecordWriter, Account {
     this.#records = records;
     this.#written = written;
     this.#mayStop = this.#refuses;
-    this.#maxWork = work === "operands" || work === "arguments" ? MAX_WORK : Infinity;
+    this.#isWorkLimited = work === "operands" || work === "arguments";
     this.#announcedBytes = 0;
   }
 
@@ -316,7 +323,8 @@ export class Meter implements RecordWriter, Account {
   }
 
   expect(steps: number): void {
-    if (this.#mayStop && this.work + steps > this.#maxWork) throw new OverLimit(TOO_MUCH_WORK);
+    if (this.#mayStop && this.#isWorkLimited && this.work + steps > MAX_WORK)
+      throw new OverLimit(TOO_MUCH_WORK);
   }
 
   expectReply(bytes: number): void {

@@ -72,8 +72,8 @@ export function* chooseRepeatedly<T>(from: readonly T[], count: number, random: 
 }
 
 /**
- * The replies for chosen elements, of `bytesOf` each. All are counted before any is made, and an element that was chosen
- * several times is made once.
+ * The replies for chosen elements, of `bytesOf` each. All are counted before any is made, and an element that was
+ * chosen several times is made once.
  */
 export function repliesOfChosen<T>(
   chosen: readonly T[],

@@ -105,8 +105,8 @@ const difference: Operation = {
 };
 
 /**
- * All types are checked before anything else happens, also behind a missing key. Under the limits a key that is named again
- * gets the same header object: whether the records give that depends on their caches.
+ * All types are checked before anything else happens, also behind a missing key. Under the limits a key that is
+ * named again gets the same header object: whether the records give that depends on their caches.
  */
 function findOperands(records: RecordReader, context: ShardContext, keys: Args): Operands | Failure {
   const sets: (Header | undefined)[] = [];

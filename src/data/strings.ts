@@ -2,7 +2,7 @@
 import { binaryString } from "../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../core/records.ts";
 import { Failure, OK, type Reply } from "../core/reply.ts";
-import { failureOrNull, keyArg } from "./arguments.ts";
+import { failureOrNull, keyArg, optionName } from "./arguments.ts";
 import type { Args, CommandSpec } from "./contract.ts";
 import { allKeys, everyOtherKey, firstKey, readCommand, writeCommand, type CommandFacts } from "./define.ts";
 import { because, CANNOT_MERGE } from "./cannot-merge.ts";
@@ -58,6 +58,12 @@ function set(records: RecordWriter, args: Args, context: ShardContext): Reply {
   if (refusal) return refusal;
   storeString(records, context, key, old, value, 0);
   return OK;
+}
+
+function hasGetOption(args: Args): boolean {
+  for (let at = 2; at < args.length; at++)
+    if (args[at]!.length === 3 && optionName(args[at]!) === "get") return true;
+  return false;
 }
 
 function setWithOptions(records: RecordWriter, args: Args, context: ShardContext): Reply {
@@ -268,7 +274,7 @@ export const stringCommands: readonly CommandSpec[] = [
   writeCommand({
     id: 33,
     name: "set",
-    cost: { work: "constant", written: "arguments", reply: "small" },
+    cost: { work: "constant", written: "arguments", reply: "value", asksForValue: hasGetOption },
     syntax: "key value [NX|XX] [GET] [EX seconds|PX ms|EXAT unix-seconds|PXAT unix-ms|KEEPTTL]",
     doc: ["string", "1.0.0", "Writes a string, replacing whatever the key held"],
     arity: -3,

@@ -46,7 +46,7 @@ export const PIECE_BYTES = 1024 * 1024;
 export const PIECE_WORK = 4 * PIECE;
 
 /** Reading, copying or writing so many bytes at once. */
-export const stepsOfBytes = (bytes: number): number => Math.floor(bytes / 4096);
+export const stepsOfBytes = (bytes: number): number => bytes >>> 12;
 
 /** Making a binary string of so many bytes, and looking it up. */
 export const stepsOfName = (bytes: number): number => bytes >>> 9;
@@ -60,8 +60,8 @@ export interface Account {
 }
 
 /**
- * Set by `meter.ts` for as long as a piece runs. Null in scripts from before `COSTS_VERSION`: they are charged for every
- * pause and every access, so commands must make exactly those that they made then.
+ * Set by `meter.ts` for as long as a piece runs. Null in scripts from before `COSTS_VERSION`: they are charged for
+ * every pause and access, so commands must make exactly those that they made then.
  */
 export const running: { account: Account | null } = { account: null };
 

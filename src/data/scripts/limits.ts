@@ -16,7 +16,7 @@ export const MOST_STEPS = 5_000_000;
 export const MOST_MEMORY_BYTES = 64 * MIB;
 /** Of all passes together. */
 export const MOST_REPLAYED_STEPS = 10 * MOST_STEPS;
-/** Records that its commands read or write, large ones several times; or their steps (`../meter.ts`), if those are more. */
+/** Records that its commands read or write, large ones several times; or their steps, if those are more. */
 export const MOST_ACCESSES = 1_000_000;
 /** After so many, the node serves others. */
 export const ACCESSES_PER_TURN = 20_000;

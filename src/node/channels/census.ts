@@ -139,6 +139,13 @@ export class Census {
     return sum;
   }
 
+  /** Of all other nodes together. */
+  get patternCount(): number {
+    let sum = 0;
+    for (const { patterns } of this.#told.values()) sum += patterns.size;
+    return sum;
+  }
+
   others(): readonly NodeListeners[] {
     return [...this.#told].map(([node, { channels, patterns }]) => ({
       node,

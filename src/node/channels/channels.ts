@@ -27,6 +27,7 @@ import { Census } from "./census.ts";
 import { ChannelGroup } from "./group.ts";
 import { GUARANTEES, type Guarantee, guaranteeOf, optionsOf } from "./guarantees.ts";
 import { Subscriptions } from "./subscriptions.ts";
+import { refuseLongChannel } from "../../data/shard-channels.ts";
 
 /** What there is once the node knows who it is. */
 export interface ChannelsProcess {
@@ -166,6 +167,15 @@ export class Channels implements ChannelsApi {
     if (group === undefined) {
       this.#counters.refused++;
       done(failureReply("unreachable", "This node does not know yet who it is."));
+      return;
+    }
+    const tooLong = refuseLongChannel(
+      channel.length,
+      this.#subscriptions.patternCount + this.#census.patternCount,
+    );
+    if (tooLong !== null) {
+      this.#counters.refused++;
+      done(tooLong);
       return;
     }
     if (!this.#wanted) this.#take();

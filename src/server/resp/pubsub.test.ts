@@ -89,6 +89,21 @@ describe("a subscriber", () => {
     ]);
   });
 
+  test("cannot hold up its node with patterns", async () => {
+    const slow = `*${"a".repeat(30_000)}b*`;
+    for (const command of [
+      ["PSUBSCRIBE"],
+      ["PUBSUB", "CHANNELS"],
+      ["CONFIG", "GET"],
+      ["COMMAND", "LIST", "FILTERBY", "PATTERN"],
+    ])
+      expect(await client.call(...command, slow)).toMatch(/at most 512 characters between two stars/);
+    client.write(`PSUBSCRIBE ${Array.from({ length: 200 }, (_, i) => `*${i}*`).join(" ")}\r\n`);
+    await client.readMany(200);
+    expect(await other.call("PUBLISH", "a".repeat(50_000), "x")).toMatch(/name has at most \d+ bytes/);
+    expect(await other.call("PUBLISH", "a".repeat(1000), "x")).toBe(0);
+  });
+
   test("of RESP2 may do nothing else until it has ended all; PING answers like a message", async () => {
     await client.call("SUBSCRIBE", "a");
     expect(await client.call("GET", "k")).toBe(
