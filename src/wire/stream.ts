@@ -39,11 +39,14 @@ export class FrameStream {
     this.#decoder = new PacketDecoder((kind) => (kind === KIND.frames ? limit : undefined));
     socket.on("data", (chunk: Uint8Array) => this.#onData(chunk));
     socket.on("drain", () => owner.onDrain());
-    socket.on("end", () => this.#end());
+    // The RESP port allows half-open connections, so nothing else would close the socket.
+    socket.on("end", () => this.destroy());
     // What is said to a connection that breaks is lost; that it broke is told by "close", which follows.
     socket.on("error", () => undefined);
     socket.on("close", () => this.#end());
     socket.write(PREFACE);
+    // The peer may have left before the socket was handed over.
+    if (socket.readableEnded || socket.destroyed) process.nextTick(() => this.destroy());
   }
 
   /** Waiting to be sent. */

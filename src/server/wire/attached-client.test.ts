@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { Failure } from "../../core/reply.ts";
@@ -264,4 +265,15 @@ test("a server that closes answers what is under way, and nothing more", async (
   await stopped;
   await expect.poll(() => client.closed).toBe(true);
   expect(replies(client).map(({ id }) => id)).toEqual([1]);
+});
+
+test("the node closes its end of the connection when a client has closed its own", async () => {
+  const [host, port] = running.server.address!.split(":");
+  const socket = connect({ host: host!, port: Number(port), allowHalfOpen: true });
+  opened.push(socket);
+  socket.write("KVORUM ATTACH 1\r\n");
+  await once(socket, "data");
+  socket.end().resume();
+  await once(socket, "close");
+  expect(running.server.stats.connections).toBe(0);
 });
