@@ -97,6 +97,10 @@ export const RUNS = {
       prints: /reads beside writes.*\ndist +\d/,
     },
     {
+      command: "churn.mjs --minutes 0.01 --samples 1 --nodes 1 --port PORT",
+      prints: /resident, MB\n( +[\d.]+){5}/,
+    },
+    {
       command: "idle.mjs --smoke --shards 2 --seconds 0.1 --load --port PORT",
       prints: /2 shards: \d+ writes/,
       needs: ["redis-server"],
