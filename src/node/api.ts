@@ -64,6 +64,11 @@ export interface CallOptions {
   readonly traceparent?: string | undefined;
   /** For scripts: their caller may publish. Default: true. */
   readonly mayPublish?: boolean;
+  /**
+   * For scripts: the shard that keeps the sources of their caller. Null: the caller may not write where the script
+   * runs, so its source is not stored. Default: the first shard of `default`.
+   */
+  readonly scriptHome?: GroupId | null;
   /** For transactions. Default: as EXEC. */
   readonly mode?: TransactionMode;
   /** For transactions: which of their shards decides, and remembers the envelope. Default: that of the first queue, else the last one. Where keys move, also for commands: the shard that the caller takes for theirs. */

@@ -129,7 +129,8 @@ function* runScript(
         ? stored(records, scripts, name.toLowerCase())
         : libraryFor(records, name, all[2]!);
   if (program instanceof Failure) return program;
-  const isNew = form.script === "script" && storeSource(records, name, args[0]!);
+  const isNew =
+    form.script === "script" && scope.isTransient !== true && storeSource(records, name, args[0]!);
   // Compiling may have taken long.
   yield PAUSE;
 

@@ -18,6 +18,8 @@ export interface Scope {
   readonly unit?: string;
   readonly maxKeyBytes: number;
   readonly mayPublish: boolean;
+  /** The source of an EVAL is not stored, so that it evicts no other script. Only from cluster version 5 on. */
+  readonly isTransient?: boolean;
 }
 
 /** Leads to the first shard of the default keyspace, the *home*: it has all sources, and runs scripts without keys. */
@@ -32,16 +34,16 @@ export const runsAsScript = (spec: CommandSpec, args: Args): boolean =>
   spec.script !== undefined || spec.undeclaredKeys?.(args) === true;
 
 const COLON = 0x3a;
+const MAY_PUBLISH = 1;
+const TRANSIENT = 2;
 
-export const encodeScope = ({
-  keyspace,
-  shard,
-  shards,
-  maxKeyBytes,
-  mayPublish,
-  others,
-}: Scope): Uint8Array =>
-  binaryBytes([keyspace, shard, shards, maxKeyBytes, Number(mayPublish), ...others].join(":"));
+export const flagsOf = ({ mayPublish, isTransient }: Pick<Scope, "mayPublish" | "isTransient">): number =>
+  (mayPublish ? MAY_PUBLISH : 0) | (isTransient === true ? TRANSIENT : 0);
+
+export function encodeScope(scope: Scope): Uint8Array {
+  const { keyspace, shard, shards, maxKeyBytes, others } = scope;
+  return binaryBytes([keyspace, shard, shards, maxKeyBytes, flagsOf(scope), ...others].join(":"));
+}
 
 /** The scripts of a batch mostly have the same. */
 let last: { readonly text: string; readonly scope: Scope } | undefined;
@@ -58,7 +60,8 @@ function scopeOf(words: readonly string[]): Scope {
     shard: Number(words[1]),
     shards: Number(words[2]),
     maxKeyBytes: Number(words[3]),
-    mayPublish: words[4] === "1",
+    mayPublish: (Number(words[4]) & MAY_PUBLISH) !== 0,
+    isTransient: (Number(words[4]) & TRANSIENT) !== 0,
     others: words.slice(5),
   };
 }

@@ -1,6 +1,7 @@
 /**
  * A script's way through the node that was asked: it gets its scope, its shard gets the code, and what it published is sent once it has committed.
  * The *home* shard has all scripts and libraries; any other gets a copy when it first needs one.
+ * The scripts of a user who may not write there have another home (`CallOptions.scriptHome`).
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
@@ -10,7 +11,7 @@ import type { CommandCall, WatchedKey } from "../../data/contract.ts";
 import { internalCall } from "../../data/internal-call.ts";
 import { EMPTY } from "../../data/keys.ts";
 import { NO_SCRIPT, type Outcome } from "../../data/scripts/commands.ts";
-import { encodeScope, HOME_KEY, routingKeyOf, runsAsScript } from "../../data/scripts/scope.ts";
+import { encodeScope, flagsOf, HOME_KEY, routingKeyOf, runsAsScript } from "../../data/scripts/scope.ts";
 import type { CallOptions, Channels, ReplyCallback } from "../api.ts";
 import { DEFAULT_KEYSPACE } from "../catalog/state.ts";
 import { refuseContradiction, SCRIPT_ACROSS_SHARDS } from "./commands.ts";
@@ -29,6 +30,9 @@ export interface ScriptsHost {
   table(): RoutingTable;
 }
 
+/** Flags of a scope are below this. */
+const FLAG_VALUES = 4;
+
 const SCRIPT = internalCall(".script").spec;
 const LOG_LEVELS = ["debug", "debug", "info", "warn"] as const;
 
@@ -44,7 +48,7 @@ type Resolved = (library: Uint8Array | Failure) => void;
 
 export class Scripts {
   readonly #host: ScriptsHost;
-  /** By group, negative without the right to publish. */
+  /** By group and flags. */
   readonly #scopes = new WeakMap<RoutingTable, Map<number, Uint8Array>>();
 
   constructor(host: ScriptsHost) {
@@ -63,8 +67,8 @@ export class Scripts {
         return;
       }
       this.#host.requests.execute(this.#placed(call, library, options), options, (reply, seen) => {
-        if (isMissing(reply) && !isLast) this.#supply(group, call, (found) => attempt(found, true));
-        else this.#conclude(group, call, reply, (result) => done(result, seen));
+        if (isMissing(reply) && !isLast) this.#supply(group, call, options, (found) => attempt(found, true));
+        else this.#conclude(group, call, options, reply, (result) => done(result, seen));
       });
     };
     this.#resolve(group, call, (library) => attempt(library, group === this.#home));
@@ -92,7 +96,7 @@ export class Scripts {
         [...calls.entries()],
         ([i, call], next) =>
           runsAsScript(call.spec, call.args)
-            ? this.#conclude(group, call, replies[i]!, next)
+            ? this.#conclude(group, call, options, replies[i]!, next)
             : next(replies[i]!),
         concluded,
       );
@@ -111,7 +115,7 @@ export class Scripts {
         else done(reply, seen);
       });
     };
-    onEach(distinct, (call, next) => this.#supply(group, call, next), send);
+    onEach(distinct, (call, next) => this.#supply(group, call, options, next), send);
   }
 
   get #home(): GroupId {
@@ -133,18 +137,19 @@ export class Scripts {
     return refuseContradiction(table, [{ group, call }], {}) ?? group;
   }
 
-  #placed(call: CommandCall, library: Uint8Array, { mayPublish = true }: CallOptions): CommandCall {
+  #placed(call: CommandCall, library: Uint8Array, options: CallOptions): CommandCall {
     const key = routingKeyOf(call);
     return {
       spec: SCRIPT,
-      args: [key, this.#scopeOf(key, mayPublish), library, binaryBytes(call.spec.name), ...call.args],
+      args: [key, this.#scopeOf(key, options), library, binaryBytes(call.spec.name), ...call.args],
     };
   }
 
-  #scopeOf(key: Uint8Array, mayPublish: boolean): Uint8Array {
+  #scopeOf(key: Uint8Array, { mayPublish = true, scriptHome }: CallOptions): Uint8Array {
     const table = this.#host.table();
     const group = table.groupOf(key);
-    const id = mayPublish ? group : -group;
+    const isTransient = scriptHome === null && table.clusterVersion >= 5;
+    const id = group * FLAG_VALUES + flagsOf({ mayPublish, isTransient });
     const known = this.#scopes.get(table) ?? new Map<number, Uint8Array>();
     if (known.has(id)) return known.get(id)!;
     const { name, shards, groups, limits } = table.keyspaceOfKey(key)!;
@@ -158,6 +163,7 @@ export class Scripts {
       shards: isRanged(table.keyspaceOfGroup(group)) ? 0 : shards,
       maxKeyBytes: limits.maxKeyBytes,
       mayPublish,
+      isTransient,
     });
     this.#scopes.set(table, known.set(id, scope));
     return scope;
@@ -173,17 +179,17 @@ export class Scripts {
   }
 
   /** Sees to it that the shard has the code, if there is any; where keys move, every shard that they may be in by then. */
-  #supply(group: GroupId, call: CommandCall, done: Resolved): void {
+  #supply(group: GroupId, call: CommandCall, options: CallOptions, done: Resolved): void {
     const keyspace = this.#host.table().keyspaceOfGroup(group);
     const groups = isRanged(keyspace) ? keyspace.groups : [group];
     onEach(
       groups,
-      (each, next) => this.#supplyTo(each, call, next),
+      (each, next) => this.#supplyTo(each, call, options, next),
       (found) => done(found[groups.indexOf(group)] as Uint8Array | Failure),
     );
   }
 
-  #supplyTo(group: GroupId, call: CommandCall, done: Resolved): void {
+  #supplyTo(group: GroupId, call: CommandCall, options: CallOptions, done: Resolved): void {
     this.#resolve(group, call, (library) => {
       const sha = call.spec.script === "sha1" ? call.args[0]! : library;
       if (sha instanceof Failure || sha.length === 0 || group === this.#home) {
@@ -194,13 +200,22 @@ export class Scripts {
       const copy = (source: Reply): void => {
         if (source instanceof Uint8Array) this.#ask(group, ".script-copy", source, end);
         // The library has just been replaced or deleted.
-        else if (source === null && call.spec.script === "function") this.#supplyTo(group, call, done);
+        else if (source === null && call.spec.script === "function")
+          this.#supplyTo(group, call, options, done);
         else end(source);
       };
       this.#ask(group, ".script-exists", sha, (found) => {
-        if (Array.isArray(found) && found[0] === 0) this.#ask(this.#home, ".script-source", sha, copy);
+        if (Array.isArray(found) && found[0] === 0) this.#findSource(sha, options, copy);
         else end(found);
       });
+    });
+  }
+
+  #findSource(sha: Uint8Array, { scriptHome }: CallOptions, done: (source: Reply) => void): void {
+    const first = scriptHome ?? this.#home;
+    this.#ask(first, ".script-source", sha, (source) => {
+      if (source !== null || first === this.#home) done(source);
+      else this.#ask(this.#home, ".script-source", sha, done);
     });
   }
 
@@ -209,7 +224,13 @@ export class Scripts {
   }
 
   /** The script has committed, so nothing that fails from here on may become its reply. */
-  #conclude(group: GroupId, { args }: CommandCall, outcome: Reply, done: (reply: Reply) => void): void {
+  #conclude(
+    group: GroupId,
+    { args }: CommandCall,
+    { scriptHome = this.#home }: CallOptions,
+    outcome: Reply,
+    done: (reply: Reply) => void,
+  ): void {
     if (outcome instanceof Failure) {
       done(outcome);
       return;
@@ -227,9 +248,9 @@ export class Scripts {
           "a script's messages were not all published",
         ),
     );
-    if (!isNewSource || group === this.#home) done(reply);
+    if (!isNewSource || scriptHome === null || scriptHome === group) done(reply);
     else
-      this.#ask(this.#home, ".script-copy", args[0]!, (copied) => {
+      this.#ask(scriptHome, ".script-copy", args[0]!, (copied) => {
         this.#warn(copied, "a script is known to one shard only");
         done(reply);
       });

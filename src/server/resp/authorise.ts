@@ -1,11 +1,13 @@
 /** Whether a client may run a command, and what it is told otherwise: in the words of Redis 7.0. */
 import type { GroupId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";
+import { promisesOf } from "../../core/replications.ts";
 import type { Operation } from "../../data/batch.ts";
 import type { Args } from "../../data/contract.ts";
 import { failureReply } from "../../data/failures.ts";
 import { HOME_KEY } from "../../data/scripts/scope.ts";
 import type { KvorumNode } from "../../node/api.ts";
+import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
 import type { Role } from "../../node/catalog/users.ts";
 import type { Access } from "../security/access.ts";
 import { word } from "./values.ts";
@@ -14,7 +16,7 @@ import { UNDECIDED_ACCESS, whyUndecided } from "../security/starting.ts";
 
 const NOAUTH = new Failure("NOAUTH Authentication required.", "unauthenticated");
 
-const noCommand = (name: string): Failure =>
+export const noCommand = (name: string): Failure =>
   new Failure(`NOPERM this user has no permissions to run the '${name}' command`, "forbidden");
 
 export const NO_KEY = new Failure(
@@ -133,6 +135,19 @@ export const mayListen = (node: KvorumNode, access: Access): boolean => inAll(no
 
 export const mayPublish = (node: KvorumNode, access: Access | null): boolean =>
   access !== null && (access.everywhere("write") || inAll(node, "write", access));
+
+/**
+ * The shard that keeps the scripts which this user sends. A new script may evict others, so it has to be a shard that
+ * the user may write. Null: there is none.
+ */
+export function scriptHomeOf(node: KvorumNode, access: Access | null): GroupId | null {
+  if (access === null) return null;
+  if (access.in(DEFAULT_KEYSPACE, "write")) return node.groupOfKey(HOME_KEY);
+  const own = node
+    .keyspaces()
+    .find(({ name, replication }) => promisesOf(replication).ordered && access.in(name, "write"));
+  return own?.shardList[0]?.group ?? null;
+}
 
 const inAll = (node: KvorumNode, role: Role, access: Access): boolean =>
   node.keyspaces().every(({ name }) => access.in(name, role));

@@ -18,7 +18,7 @@ import { Failure, type Reply } from "../../core/reply.ts";
 import type { Args } from "../../data/contract.ts";
 import type { Access as Rights } from "../security/access.ts";
 import type { Principal } from "../security/security.ts";
-import { refusalOf } from "./authorise.ts";
+import { mayListen, refusalOf } from "./authorise.ts";
 import { crossSlotOfCommand } from "./cluster/cross-slot.ts";
 import { redirection } from "./cluster/redirect.ts";
 import type { CommandTable } from "./command-table.ts";
@@ -145,6 +145,8 @@ export class Connection implements MultiClient {
   /** What the server's sum holds of this connection. */
   #reportedBytes = 0;
 
+  /** The rights that were last found to allow listening. They are replaced by each login and change of the user. */
+  #listeningAs: Rights | null = null;
   #flushScheduled = false;
   #paused = false;
   /** Null while no login is under way. */
@@ -170,7 +172,7 @@ export class Connection implements MultiClient {
     this.local = `${socket.localAddress ?? "?"}:${socket.localPort ?? 0}`;
     this.#parser = new RequestParser(this.#limits, this);
     this.subscriber = new Subscriber(server.node.channels, {
-      push: (message) => this.hear(message),
+      push: (message) => this.#hearChannel(message),
       kill: (reason) => this.kill(reason),
     });
     this.keptLocks = new KeptLocks(server.node);
@@ -657,6 +659,14 @@ export class Connection implements MultiClient {
     if (this.#closed) return;
     this.reply(message);
     this.#limitPushes();
+  }
+
+  #hearChannel(message: Pushes): void {
+    const { access } = this;
+    if (access !== null && (access === this.#listeningAs || mayListen(this.server.node, access))) {
+      this.#listeningAs = access;
+      this.hear(message);
+    } else this.kill("its user may not listen any more");
   }
 
   pushAfterReads(message: Pushes, target: Session): void {

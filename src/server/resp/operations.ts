@@ -154,7 +154,7 @@ export class ScriptOperation extends Running {
     const call = { spec: command.spec, args };
     this.access = connection.scriptCalls.isDirect(connection.server.node, call) ? "write" : "barrier";
     this.#spec = command.spec;
-    this.#options = forScripts(connection, callOptionsFor(connection, call));
+    this.#options = forScripts(connection, call, callOptionsFor(connection, call));
   }
 
   keys(): string[] {

@@ -1,8 +1,9 @@
 /** Roles hold for whatever a script does, and for tracking. */
+import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import type { AdminRequest } from "../../node/api.ts";
 import { defaultOptions } from "../options.ts";
 import { Passwords } from "../security/password.ts";
@@ -23,13 +24,15 @@ beforeAll(async () => {
   const requests: AdminRequest[] = [
     { type: "keyspace-create", spec: { name: "own", shards: 1 } },
     { type: "keyspace-create", spec: { name: "seen", shards: 1 } },
+    { type: "keyspace-create", spec: { name: "own2", shards: 1 } },
     { type: "user-set", name: "root", verifier, grants: ADMIN },
+    { type: "user-set", name: "reader", verifier, grants: [{ keyspace: "*", role: "read" }] },
     {
       type: "user-set",
       name: "ann",
       verifier,
       grants: [
-        { keyspace: "own", role: "write" },
+        { keyspace: "own*", role: "write" },
         { keyspace: "seen", role: "read" },
       ],
     },
@@ -89,4 +92,62 @@ test("patterns of SORT do not leave the keyspace", async () => {
   await ann.pipeline(["RPUSH", "own:ids", "1"], ["SET", "own:name1", "one"]);
   expect(await ann.call("SORT", "own:ids", "GET", "own:name*")).toEqual(["one"]);
   expect(await ann.call("SORT", "own:ids", "GET", "secret*")).toMatch(/^-ERR SORT cannot read .secret1/);
+});
+
+async function logIn(user: string): Promise<TestClient> {
+  const client = await TestClient.connect(server.addresses.resp!);
+  onTestFinished(async () => void (await client.close()));
+  await client.call("HELLO", 3, "AUTH", user, "secret");
+  return client;
+}
+
+const shaOf = (source: string): string => createHash("sha1").update(source).digest("hex");
+
+test("a user who may only read runs scripts, but stores none", async () => {
+  const [reader, root] = [await logIn("reader"), await logIn("root")];
+  expect(await reader.call("SCRIPT", "LOAD", "return 1")).toMatch(/^-NOPERM .*'script\|load'/);
+  expect(await reader.call("EVAL_RO", "return 2", 0)).toBe(2);
+  expect((await reader.pipeline(["MULTI"], ["EVAL_RO", "return 3", 1, "own:k"], ["EXEC"]))[2]).toEqual([3]);
+  for (const source of ["return 1", "return 2", "return 3"])
+    expect(await root.call("EVALSHA", shaOf(source), 1, "own:k")).toMatch(/^-NOSCRIPT/);
+  await root.call("SCRIPT", "LOAD", "return 4");
+  expect(await reader.call("EVALSHA_RO", shaOf("return 4"), 1, "seen:k")).toBe(4);
+});
+
+test("a user who may not write in default keeps scripts in a keyspace of its own", async () => {
+  const root = await logIn("root");
+  const shas = ["return 5", "return 6", "return 7"].map(shaOf);
+  await ann.pipeline(["SCRIPT", "LOAD", "return 5"], ["EVAL", "return 6", 1, "own2:k"]);
+  await root.call("SCRIPT", "LOAD", "return 7");
+  expect(await root.call("SCRIPT", "EXISTS", ...shas)).toEqual([0, 0, 1]);
+  expect(await ann.call("SCRIPT", "EXISTS", ...shas)).toEqual([1, 1, 1]);
+  for (const key of ["own:k", "own2:k"])
+    expect(await ann.pipeline(...shas.map((sha) => ["EVALSHA", sha, 1, key]))).toEqual([5, 6, 7]);
+});
+
+test.each([[["AUTH", "ann", "secret"]], [["HELLO", 3, "AUTH", "ann", "secret"]], [["RESET"]]])(
+  "the target of a redirect hears of no key after %j",
+  async (change) => {
+    const [cache, target] = [await logIn("root"), await logIn("root")];
+    const id = (await target.call("CLIENT", "ID")) as number;
+    await cache.call("CLIENT", "TRACKING", "ON", "REDIRECT", id, "BCAST");
+    await target.call(...change);
+    await ann.call("SET", "own:k", 1);
+    expect(await cache.read()).toEqual({ push: ["tracking-redir-broken", id] });
+    expect(await target.call("QUIT")).toBe("+OK");
+  },
+);
+
+test("a client that logs in as a lesser user drops its cache without hearing the keys", async () => {
+  const [cache, root] = [await logIn("root"), await logIn("root")];
+  await cache.pipeline(["CLIENT", "TRACKING", "ON"], ["GET", "secret"], ["AUTH", "ann", "secret"]);
+  await root.call("SET", "secret", 2);
+  expect(await cache.read()).toEqual({ push: ["invalidate", null] });
+});
+
+test("a subscriber that logs in as a lesser user gets no further message", async () => {
+  const [subscriber, root] = [await logIn("root"), await logIn("root")];
+  await subscriber.pipeline(["SUBSCRIBE", "news"], ["AUTH", "ann", "secret"]);
+  await root.call("PUBLISH", "news", "secret");
+  await expect(subscriber.read()).rejects.toThrow(/closed/);
 });

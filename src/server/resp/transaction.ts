@@ -146,7 +146,8 @@ export class Transaction {
   options(session: Session): CallOptions {
     const calls = this.calls();
     const options = transactionOptions(session, calls);
-    return calls.some(({ spec }) => spec.script !== undefined) ? forScripts(session, options) : options;
+    const script = calls.find(({ spec }) => spec.script !== undefined);
+    return script === undefined ? options : forScripts(session, script, options);
   }
 
   /** `probe` reads a key's version; it stands in where only watches have to be checked. */

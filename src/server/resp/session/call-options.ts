@@ -2,8 +2,9 @@ import { type Consistency, promisesOf } from "../../../core/replications.ts";
 import type { CallOptions } from "../../../node/api.ts";
 import type { SeenPositions } from "../../../node/requests/seen-positions.ts";
 import type { CommandCall } from "../../../data/contract.ts";
+import { routingKeyOf } from "../../../data/scripts/scope.ts";
 import type { Session } from "../session.ts";
-import { mayPublish } from "../authorise.ts";
+import { mayPublish, scriptHomeOf } from "../authorise.ts";
 
 /** Linearizable is what a connection begins with, not what it asks of keyspaces that have no such reads. */
 export const optionsByConsistency = (positions: SeenPositions | undefined): Session["callOptions"] => ({
@@ -48,8 +49,15 @@ export function transactionOptions(session: Chooser, calls: readonly CommandCall
 }
 
 /** Roles in keyspaces are checked before a script runs; whether it publishes shows only then. */
-export const forScripts = ({ server, access }: Session, options: CallOptions): CallOptions =>
-  mayPublish(server.node, access) ? options : { ...options, mayPublish: false };
+export function forScripts(
+  { server: { node }, access }: Session,
+  script: CommandCall,
+  options: CallOptions,
+): CallOptions {
+  if (mayPublish(node, access)) return options;
+  const mayWrite = access?.in(node.keyspaceOfKey(routingKeyOf(script)) ?? "", "write") === true;
+  return { ...options, mayPublish: false, scriptHome: mayWrite ? scriptHomeOf(node, access) : null };
+}
 
 const hasChosen = ({ quorum, ack }: Chooser): boolean => quorum !== null || ack !== null;
 

@@ -5,6 +5,7 @@ import type { Args } from "../../../data/contract.ts";
 import { sourcesIn } from "../../../data/scripts/dump.ts";
 import { HOME_KEY } from "../../../data/scripts/scope.ts";
 import { onEach } from "../../../node/requests/on-each.ts";
+import { noCommand, scriptHomeOf } from "../authorise.ts";
 import { NO_SHARDS } from "../cluster/view.ts";
 import { printable } from "../failures.ts";
 import type { ImmediateCommand, OrderedCommand, Session } from "../session.ts";
@@ -40,12 +41,12 @@ const OF_SCRIPT: Readonly<Record<string, AskingShards>> = {
   load: {
     arity: 3,
     help: ["LOAD <script>", "Stores a script and answers its SHA-1."],
-    run: atHome(".script-load"),
+    run: loadScript,
   },
   exists: {
     arity: -3,
     help: ["EXISTS <sha1> [<sha1> ...]", "Tells which of these are known."],
-    run: atHome(".script-exists"),
+    run: scriptsExist,
   },
   flush: {
     arity: -2,
@@ -141,6 +142,33 @@ const isFlushMode = (args: Args): boolean =>
 
 const tooManyArguments = (name: string): Failure =>
   new Failure(`ERR unknown subcommand or wrong number of arguments for '${name}'. Try FUNCTION HELP.`);
+
+function loadScript({ server: { node, security }, access, address }: Session, args: Args, done: Done): void {
+  const home = scriptHomeOf(node, access);
+  if (home !== null) onShard(node, home, ".script-load", args, {}, done);
+  else if (node.groupOfKey(HOME_KEY) === null) done(NO_SHARDS);
+  else {
+    if (typeof access?.user === "string") security.audit.refused(access.user, address, "resp", "script|load");
+    done(noCommand("script|load"));
+  }
+}
+
+function scriptsExist({ server: { node }, access }: Session, args: Args, done: Done): void {
+  const common = node.groupOfKey(HOME_KEY);
+  if (common === null) {
+    done(NO_SHARDS);
+    return;
+  }
+  onEach(
+    [...new Set([common, scriptHomeOf(node, access) ?? common])],
+    (home, next) => onShard(node, home, ".script-exists", args, {}, next),
+    (replies) =>
+      done(
+        firstFailure(replies) ??
+          args.map((_, i) => Math.max(...replies.map((found) => (found as number[])[i]!))),
+      ),
+  );
+}
 
 function flushScripts({ server: { node } }: Session, args: Args, done: Done): void {
   if (!isFlushMode(args)) {

@@ -6,7 +6,7 @@ import type { Args } from "../../../data/contract.ts";
 import { quoted, SYNTAX_ERROR } from "../../../data/failures.ts";
 import type { Session } from "../session.ts";
 import { bulk, bulks, type Subcommand, word } from "../values.ts";
-import { Tracker, type TrackingSettings } from "./tracker.ts";
+import { isSameUser, Tracker, type TrackingSettings } from "./tracker.ts";
 
 const MODES = ["bcast", "optin", "optout"];
 const MOST_PREFIXES = 256;
@@ -31,7 +31,7 @@ function parseSettings(session: Session, args: Args): TrackingSettings | Failure
       if (id instanceof Failure) return id;
       const target = session.server.clients.get(id);
       if (target === undefined) return new Failure("ERR The client ID you want redirect to does not exist");
-      if (target.access?.user !== session.access?.user)
+      if (!isSameUser(session, target))
         return new Failure("NOPERM Invalidations can only be redirected to a client of the same user");
       settings.redirect = id;
     }

@@ -65,8 +65,12 @@ export class TrackingTable {
     if (isBroadcast) this.#broadcasts.add(cache);
   }
 
-  leave(cache: Cache): void {
+  forgetAllOf(cache: Cache): void {
     for (const key of this.#keysOf.get(cache) ?? []) this.forget(cache, key);
+  }
+
+  leave(cache: Cache): void {
+    this.forgetAllOf(cache);
     this.#keysOf.delete(cache);
     this.#broadcasts.delete(cache);
     if (this.#keysOf.size > 0) return;

@@ -50,6 +50,10 @@ const keysOf = ({ spec, args }: CommandCall): string[] => [
   ...new Set(spec.keys(args).map((at) => binaryString(args[at]!))),
 ];
 
+/** Asked for every message, as either client may log in anew, or lose its login. */
+export const isSameUser = ({ access }: Session, other: Session): boolean =>
+  access !== null && access.user === other.access?.user;
+
 export class Tracker implements Cache {
   settings: TrackingSettings;
   /** CLIENT CACHING has made an exception for the next command or transaction. */
@@ -119,12 +123,15 @@ export class Tracker implements Cache {
   }
 
   broadcast(keys: readonly string[]): readonly string[] {
-    const { access, server } = this.#session;
-    const mayRead = (key: string): boolean =>
-      access?.in(server.node.keyspaceOfKey(binaryBytes(key)) ?? "", "read") === true;
     return keys.filter(
-      (key) => this.settings.prefixes.some((prefix) => key.startsWith(prefix)) && mayRead(key),
+      (key) => this.settings.prefixes.some((prefix) => key.startsWith(prefix)) && this.#mayRead(key),
     );
+  }
+
+  #mayRead(key: string): boolean {
+    const { access, server } = this.#session;
+    if (access === null) return false;
+    return access.everywhere("read") || access.in(server.node.keyspaceOfKey(binaryBytes(key)) ?? "", "read");
   }
 
   skips(key: string): boolean {
@@ -138,6 +145,10 @@ export class Tracker implements Cache {
     if (keys === null) {
       this.#ownWrites.clear();
       this.#send([null]);
+    } else if (!keys.every((key) => this.#mayRead(key))) {
+      // They were read under another login or role. The client has to drop them, but may not hear their names.
+      this.#table.forgetAllOf(this);
+      this.invalidate(null);
     } else if (keys.length > 0) {
       for (const key of keys) this.#ownWrites.delete(key);
       const messages = this.#isBroadcast
@@ -175,7 +186,7 @@ export class Tracker implements Cache {
     const session = this.#session;
     const { redirect } = this.settings;
     const target = redirect === 0 ? session : session.server.clients.get(redirect);
-    if (target === undefined || (redirect !== 0 && target.isLeaving)) {
+    if (target === undefined || (redirect !== 0 && (target.isLeaving || !isSameUser(session, target)))) {
       this.isRedirectBroken = true;
       if (session.version === 3) session.pushAfterReads(new Pushes([[BROKEN, redirect]]), session);
     } else if (target.version === 3 || (redirect !== 0 && target.subscriber.count > 0)) {
