@@ -37,7 +37,8 @@ export interface Random {
  */
 export class DiskError extends Error {
   override readonly name = "DiskError";
-  readonly kind: "full" | "sync" | "io" | "missing" | "corrupt" | "foreign" | "locked";
+  /** `descriptors`: the process has none left. The data is intact, and can be opened anew once it has. */
+  readonly kind: "full" | "descriptors" | "sync" | "io" | "missing" | "corrupt" | "foreign" | "locked";
   readonly path: string;
   constructor(kind: DiskError["kind"], path: string, detail: string) {
     super(`${path}: ${detail}`);

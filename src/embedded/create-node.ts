@@ -31,7 +31,7 @@ export interface EmbeddedNode {
   connect<const K extends Keyspaces = Record<never, never>>(options: ClientOptions<K>): Promise<Database<K>>;
   /** What the node knows of itself and its cluster. */
   status(): NodeStatus;
-  /** Called when the node can never serve from its directory again: corruption, a failed disk. It stays to be closed. */
+  /** Called when the node can never serve from its directory again: corruption, a failed disk, no file descriptors for 30 s. It stays to be closed. */
   onFatal(callback: (error: Error) => void): void;
   /** Hands leaderships over, answers what is under way, closes everything. Nothing of it is left in the process. */
   close(): Promise<void>;

@@ -7,6 +7,7 @@ import {
   type OptionLeaf,
   type ServerOptions,
 } from "../server/options.ts";
+import { containerMemory, fitToMemory } from "../server/options/memory.ts";
 
 /** Addresses are texts here too: `host:port`, founding members `name=host:port`. */
 type Given<T> = T extends readonly unknown[] ? readonly string[] : T extends object ? Partial<T> : T;
@@ -30,6 +31,7 @@ export function readSettings(given: NodeSettings): ServerOptions {
   const problems: string[] = [];
   const values = new Map<OptionLeaf, unknown>();
   const rest = flatten(given);
+  const set = new Set(rest.keys());
   for (const leaf of OPTION_LEAVES) {
     const name = leaf.path.join(".");
     const value = rest.get(name) ?? DEFAULTS.get(name);
@@ -45,7 +47,8 @@ export function readSettings(given: NodeSettings): ServerOptions {
   for (const name of rest.keys()) problems.push(`${name}: there is no such option`);
   if (typeof given.dataDir !== "string") problems.push("dataDir: it is needed, and is a path");
   if (problems.length === 0) {
-    const options = assembleOptions(values);
+    // The other half of the container is the application's.
+    const options = fitToMemory(assembleOptions(values), Math.floor(containerMemory() / 2), (path) => set.has(path));
     for (const { problem, advice } of contradictions(options)) problems.push(`${problem}; ${advice}`);
     if (problems.length === 0) return options;
   }

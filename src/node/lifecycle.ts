@@ -116,6 +116,8 @@ export class Lifecycle {
         else this.#waitFor(reason);
       },
       startAnew: (empty) => this.formation.start(empty),
+      closeStorage: (done) => this.#stopServing(done),
+      openStorage: () => this.formation.start(state.identity),
       onFatal,
     });
   }
@@ -137,12 +139,20 @@ export class Lifecycle {
   #saveIdentity(identity: Identity, done: () => void): void {
     saveIdentity(this.#world.disk, identity, (error) => {
       if (error?.kind === "full") this.trouble.awaitRoom(() => this.#saveIdentity(identity, done));
+      else if (error?.kind === "descriptors") this.#retryLater(() => this.#saveIdentity(identity, done));
       else if (error !== null) {
         this.trouble.failed(error);
       } else {
         this.#state.identity = identity;
         done();
       }
+    });
+  }
+
+  #retryLater(again: () => void): void {
+    this.#waitFor("free file descriptors");
+    this.#world.clock.setTimer(SWEEP_REPLICAS_MS, () => {
+      if (!this.#state.closing) again();
     });
   }
 
@@ -163,7 +173,7 @@ export class Lifecycle {
         onFailed: (error) => {
           if (error.kind === "full" && this.#state.running === null)
             this.trouble.awaitRoom(() => this.#openStorage(identity));
-          else this.trouble.failed(error, instance);
+          else this.trouble.storageFailed(error, instance);
         },
       },
       (storage) => this.#run(identity, storage),
@@ -182,6 +192,7 @@ export class Lifecycle {
     if (this.#state.closing) return storage.state.close(() => storage.log.close(() => undefined));
     const running = new Running(this.#runningHost(identity), identity, storage);
     this.#state.running = running;
+    this.trouble.onOpened();
     this.formation.tellHoldings = (...question) =>
       tellHoldings(this.#state, this.trouble.isDamaged, ...question);
     try {
@@ -189,7 +200,7 @@ export class Lifecycle {
     } catch (error) {
       // Replicas read the catalog and their open transactions as they are opened.
       if (error instanceof DiskError) {
-        this.trouble.failed(error);
+        this.trouble.storageFailed(error, identity.instance);
         return;
       }
       if (!(error instanceof InvariantError || error instanceof CodecError)) throw error;
@@ -212,7 +223,7 @@ export class Lifecycle {
       counters: this.#parts.report.counters,
       table: () => this.#state.table,
       onCatalog: (catalog) => this.#onCatalog(catalog),
-      storageFailed: (error) => this.trouble.failed(error, instance),
+      storageFailed: (error) => this.trouble.storageFailed(error, instance),
       foundWrong: (problem) => this.trouble.foundWrong(problem),
       onDoubt: (group, problem) => this.#parts.report.onDoubt(group, problem),
       onDeleted: (replica) => this.#parts.report.gone.add(replica),
@@ -242,12 +253,12 @@ export class Lifecycle {
     });
   }
 
-  /** Adds to the identity. On a full disk it is left to the next time. */
+  /** Adds to the identity. On a full disk, or without descriptors, it is left to the next time. */
   #note(news: Pick<Identity, "served" | "peerVersion" | "hasUsers">, done: () => void): void {
     const noted: Identity = { ...this.#state.identity, ...news };
     saveIdentity(this.#world.disk, noted, (error) => {
       if (error === null) this.#state.identity = noted;
-      else if (error.kind !== "full") {
+      else if (error.kind !== "full" && error.kind !== "descriptors") {
         this.trouble.failed(error);
         return;
       }
@@ -386,6 +397,7 @@ export class Lifecycle {
 
   #sweep(running: Running): void {
     if (this.#state.closing || running !== this.#state.running) return;
+    if (this.trouble.isReopening) return;
     const { identity, peers, replicas, router } = running;
     if (running.state.isStuck && !running.space.isLow && this.trouble.problem === null) {
       this.#reopenStorage(identity);

@@ -108,6 +108,8 @@ export interface NodeOptions {
   readonly diskUsed?: () => number | null;
   /** Bytes of its volume; null while unknown. */
   readonly diskSize?: () => number | null;
+  /** Storage has stopped for good, and a new process might get it back. The node goes on forwarding requests. */
+  readonly onStorageStopped?: (error: Error) => void;
   readonly tracer?: Tracer | undefined;
   /** Is told what the replicas do, for the checkers of a simulation. Absent in production. */
   readonly observe?: (event: ReplicaEvent) => void;

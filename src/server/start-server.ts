@@ -11,7 +11,7 @@ import { DEFAULT_PLACEMENT, type NodeOptions } from "../node/options.ts";
 import { NodeDisk } from "../storage/disk/node-disk.ts";
 import { lockDirectory } from "../storage/directory.ts";
 import { FencedError, readFence } from "../storage/fence.ts";
-import { openLevelStore } from "../storage/state/level-store.ts";
+import { LEVEL_DEFAULTS, openLevelStore } from "../storage/state/level-store.ts";
 import { createTcpNetwork } from "../transport/tcp-network.ts";
 import { plainTcp, type SocketFactory } from "../transport/sockets.ts";
 import { type TlsIdentity, tlsSockets } from "../transport/tls-sockets.ts";
@@ -24,6 +24,8 @@ import { watchDiskUsage } from "./history/disk-usage.ts";
 import { recordHistory } from "./history/recorder.ts";
 import { type HttpServer, startHttpServer } from "./http/http-server.ts";
 import { type ServerOptions, formatAddress } from "./options.ts";
+import { memoryBounds, memoryShare } from "./options/memory.ts";
+import { type ConnectionBudget, processBudget } from "./connection-budget.ts";
 import { canonicalFlags } from "./resp/notifications/flags.ts";
 import type { RespOptions } from "./resp/options.ts";
 import { type RespServer, createRespServer } from "./resp/server.ts";
@@ -51,7 +53,7 @@ export interface RunningServer {
   take(socket: Socket): void;
   /** With an adminPasswordFile: once somebody can log in. */
   readonly administered?: Promise<void>;
-  /** The node can never serve from its directory (corruption, a failed disk): why. Called at most once. */
+  /** The node can never serve from its directory (corruption, a failed disk, no file descriptors): why. Called at most once. */
   onFatal(callback: (error: Error) => void): void;
   close(): Promise<void>;
 }
@@ -78,6 +80,8 @@ export async function startServer(
   const lock = await lockDirectory(directory);
   const undo: (() => Promise<void>)[] = [() => lock.release()];
   try {
+    const budget = processBudget();
+    logResources(options, budget, log);
     const adminPassword =
       options.adminPasswordFile === null ? null : readAdminPassword(options.adminPasswordFile);
     const engine = await etcdEngine(options, log);
@@ -90,6 +94,8 @@ export async function startServer(
     const disk = new NodeDisk(directory, {
       openStore: (path, done) =>
         openLevelStore(path, done, {
+          cacheBytes: Math.min(LEVEL_DEFAULTS.cacheBytes, memoryShare(options, 32)),
+          writeBufferBytes: Math.min(LEVEL_DEFAULTS.writeBufferBytes, memoryShare(options, 48)),
           onUnwatched: ({ message }) =>
             log.warn(
               { problem: message },
@@ -104,7 +110,7 @@ export async function startServer(
       random,
       log,
       disk,
-      network: createTcpNetwork({ clock, random, log, sockets: dev?.cable.carry(sockets) ?? sockets }),
+      network: createTcpNetwork({ clock, random, log, sockets: dev?.cable.carry(sockets) ?? sockets, options: { maxAnonymous: budget.maxAnonymousPeers } }),
     };
     const held = new HeldPorts(options.host);
     undo.push(async () => held.releaseAll());
@@ -117,7 +123,7 @@ export async function startServer(
     const fatal = new Fatal();
     const lag = measureLoopLag();
     undo.push(async () => lag.stop());
-    const room = keepGarbageRoom();
+    const room = keepGarbageRoom(undefined, undefined, memoryShare(options, 8));
     undo.push(async () => room.stop());
     const box = new ProcessBox(directory, log, options.quarantine.enabled);
     undo.push(async () => box.close());
@@ -135,6 +141,7 @@ export async function startServer(
         ...engine,
         diskUsed: usage.bytes,
         diskSize: usage.volumeBytes,
+        onStorageStopped: (error) => fatal.report(error),
         tracer: tracing?.tracer,
       },
       fatal,
@@ -159,15 +166,15 @@ export async function startServer(
     const administrator =
       adminPassword === null ? null : makeFirstAdministrator(node, security.passwords, adminPassword, log);
     undo.push(async () => administrator?.stop());
-    const behind: Behind = { node, security, log, loopDelays: lag.delays, ...(tls === null ? {} : { tls }) };
+    const behind: Behind = { node, security, log, budget, loopDelays: lag.delays, ...(tls === null ? {} : { tls }) };
     held.releaseAll();
     let resp: RespServer | null = null;
     const http =
       ports.http === null
         ? null
-        : await openHttp({ ...behind, holder, restarter, resp: () => resp }, options, ports.http, dev);
+        : await openHttp({ ...behind, holder, restarter, resp: () => resp, fatalError: () => fatal.error }, options, ports.http, dev);
     if (http !== null) opened.push(() => http.close());
-    const shared = new Shared(node, log, respOptions(options));
+    const shared = new Shared(node, log, respOptions(options, budget), memoryShare(options, 16));
     shared.notifications.flags = canonicalFlags(options.notifyKeyspaceEvents) ?? "";
     resp = ports.resp === null ? null : await openResp({ ...behind, shared }, options, ports.resp);
     if (resp !== null) opened.push(() => new Promise((done) => resp.close(done)));
@@ -189,6 +196,15 @@ export async function startServer(
   } catch (error) {
     await closeAll(undo);
     throw error;
+  }
+}
+
+function logResources(options: ServerOptions, budget: ConnectionBudget, log: Logger): void {
+  const { memoryBytes, maxConnections } = options.limits;
+  if (memoryBytes > 0) log.info({ memoryBytes, ...memoryBounds(options) }, "caches and buffers are sized by the memory limit");
+  if (budget.maxOfOneKind < maxConnections) {
+    const fields = { descriptors: budget.limit, maxConnections: budget.maxOfOneKind };
+    log.info(fields, "the limit on file descriptors lowers limits.maxConnections");
   }
 }
 
@@ -300,13 +316,14 @@ interface Behind {
   readonly node: KvorumNode;
   readonly security: Security;
   readonly log: Logger;
+  readonly budget: ConnectionBudget;
   readonly loopDelays: LoopDelays;
   readonly tls?: TlsIdentity;
   readonly restarter?: Restarter | undefined;
 }
 
 function openHttp(
-  { node, log, ...behind }: Behind & CommandOptions & { readonly holder: Holder },
+  { node, log, ...behind }: Behind & CommandOptions & { readonly holder: Holder; readonly fatalError: () => Error | null },
   options: ServerOptions,
   port: number,
   dev: DevLink | undefined,
@@ -318,8 +335,8 @@ function openHttp(
   return startHttpServer(node, { ...http, ...(dev && { tickets: dev.tickets }) }, log);
 }
 
-const respOptions = ({ limits }: ServerOptions): Partial<RespOptions> => ({
-  maxConnections: limits.maxConnections,
+const respOptions = ({ limits }: ServerOptions, budget: ConnectionBudget): Partial<RespOptions> => ({
+  maxConnections: Math.min(limits.maxConnections, budget.maxOfOneKind),
   // How large a value may be is the keyspace's to say; the door only keeps out what no keyspace allows.
   maxBulkBytes: MAX_OPERATION_BYTES,
   maxCommandBytes: limits.maxCommandBytes,
@@ -369,6 +386,10 @@ function addressesOf(
 class Fatal {
   #error: Error | null = null;
   #callback: ((error: Error) => void) | null = null;
+
+  get error(): Error | null {
+    return this.#error;
+  }
 
   report(error: Error): void {
     if (this.#error !== null) return;

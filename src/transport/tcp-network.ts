@@ -116,6 +116,7 @@ export class TcpTransport
     server.on("error", (error) =>
       this.warnings.warn("accept", { reason: error.message }, "cannot accept a connection"),
     );
+    this.#boundSockets();
     this.#lastTick = this.clock.now();
     this.#ticker = this.#armTicker();
   }
@@ -222,6 +223,12 @@ export class TcpTransport
     this.#anonymous.delete(connection);
     this.#anonymousSockets.delete(connection.socket);
     this.enter(hello, connection);
+    this.#boundSockets();
+  }
+
+  /** Sockets in their TLS handshake reach `accept` only afterwards. One more than it takes, so that it can warn. */
+  #boundSockets(): void {
+    this.#server.maxConnections = this.accepted.size + this.options.maxAnonymous + 1;
   }
 
   incomingFrames(peer: NodeId, frames: readonly Uint8Array[]): void {

@@ -19,8 +19,8 @@ const MAX_PERCENT = 400;
 const PERIOD_MS = 10_000;
 const FLAG = "--heap-growing-percent";
 
-export function growthPercent(liveBytes: number): number {
-  const percent = Math.round((100 * ROOM_BYTES) / Math.max(1, liveBytes));
+export function growthPercent(liveBytes: number, maxRoomBytes = Infinity): number {
+  const percent = Math.round((100 * Math.min(ROOM_BYTES, maxRoomBytes)) / Math.max(1, liveBytes));
   return Math.min(MAX_PERCENT, Math.max(MIN_PERCENT, percent));
 }
 
@@ -31,9 +31,10 @@ export function growthPercent(liveBytes: number): number {
 export function keepGarbageRoom(
   given: readonly string[] = [...process.execArgv, process.env["NODE_OPTIONS"] ?? ""],
   setFlag: (flag: string) => void = setFlagsFromString,
+  maxRoomBytes = Infinity,
 ): { stop(): void } {
   if (given.some((option) => option.replaceAll("_", "-").includes(FLAG))) return { stop: () => undefined };
-  const adapt = (): void => setFlag(`${FLAG}=${growthPercent(getHeapStatistics().used_heap_size)}`);
+  const adapt = (): void => setFlag(`${FLAG}=${growthPercent(getHeapStatistics().used_heap_size, maxRoomBytes)}`);
   adapt();
   const timer = setInterval(adapt, PERIOD_MS);
   timer.unref();

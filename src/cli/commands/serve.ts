@@ -4,6 +4,7 @@ import { OPTION_LEAVES, type OptionLeaf, type ServerOptions } from "../../server
 import { DevLink } from "../../server/dev-link.ts";
 import type { ServerLogger } from "../../server/logger.ts";
 import { parseBoolean } from "../../server/notation.ts";
+import { containerMemory } from "../../server/options/memory.ts";
 import { leftOutWarnings } from "../../server/processes/left-out.ts";
 import { Supervision } from "../../server/processes/supervision.ts";
 import { RESTART_EXIT_CODE, type Restarter, SUPERVISED_VARIABLE } from "../../server/restart.ts";
@@ -58,7 +59,7 @@ export function defineServe(serve: Command, context: CliContext): void {
       return;
     }
     const given = options.map(({ leaf, option }) => [pathOf(leaf), flags[option.attributeName()]] as const);
-    const loaded = loadOptions({ flags: new Map(given), env: context.env, configFile: flags.config });
+    const loaded = loadOptions({ flags: new Map(given), env: context.env, configFile: flags.config, memoryBytes: containerMemory() });
     if (flags.explainConfig === true) {
       for (const warning of loaded.warnings) context.stderr.write(`warning: ${warning}\n`);
       context.stdout.write(explainOptions(loaded, context.style));
@@ -229,6 +230,8 @@ function startFailure(error: unknown, dataDir: string): CliError {
 
 function adviceFor(kind: unknown, error: unknown, dataDir: string): string {
   if (kind === "locked") return `Stop the process that uses ${dataDir}, or choose another --data-dir.`;
+  if (kind === "descriptors") return "Raise the limit on open files (ulimit -n, LimitNOFILE), and start the node again.";
+  if (kind === "io" || kind === "sync") return `Check the disk of ${dataDir}, and start the node again.`;
   if (kind === "corrupt") return `The directory is ${dataDir}; keep a copy of it for analysis.`;
   if (codeOf(error) === "EADDRINUSE" || /\bport\b.*\bin use\b/.test(messageOf(error))) {
     return "Other ports: --resp-port, --http-port, --peer-port, --cluster-port; `kvorum serve --explain-config` shows the present ones.";

@@ -10,6 +10,7 @@ import {
   type OptionLeaf,
   type ServerOptions,
 } from "../../server/options.ts";
+import { fitToMemory } from "../../server/options/memory.ts";
 import { SUPERVISED_VARIABLE } from "../../server/restart.ts";
 import { isServiceVariable, variable } from "../environment.ts";
 import { usage, type CliError } from "../failure.ts";
@@ -24,9 +25,11 @@ export interface Sources {
   readonly env: Readonly<Record<string, string | undefined>>;
   /** The YAML file named by `--config`; `KVORUM_CONFIG` comes second. */
   readonly configFile: string | undefined;
+  /** The memory limit of the container. Default: 0, for none. */
+  readonly memoryBytes?: number;
 }
 
-/** One option with its value and where that came from: `--resp-port`, `KVORUM_RESP_PORT`, `kvorum.yaml:3` or `default`. */
+/** One option with its value and where that came from: `--resp-port`, `KVORUM_RESP_PORT`, `kvorum.yaml:3`, `memory limit` or `default`. */
 export interface ResolvedOption {
   readonly leaf: OptionLeaf;
   readonly value: unknown;
@@ -59,7 +62,7 @@ export function loadOptions(sources: Sources): LoadedOptions {
     fileLayer(sources.configFile ?? variable(sources.env, "KVORUM_CONFIG"), problems),
   ];
 
-  const resolved = OPTION_LEAVES.map((leaf): ResolvedOption => {
+  const parsed = OPTION_LEAVES.map((leaf): ResolvedOption => {
     let chosen: ResolvedOption | null = null;
     for (const layer of layers) {
       const given = layer.get(pathOf(leaf));
@@ -72,7 +75,15 @@ export function loadOptions(sources: Sources): LoadedOptions {
   });
   if (problems.length > 0) throw refuse(problems);
 
-  const options = assembleOptions(new Map(resolved.map(({ leaf, value }) => [leaf, value])));
+  const options = fitToMemory(
+    assembleOptions(new Map(parsed.map(({ leaf, value }) => [leaf, value]))),
+    sources.memoryBytes ?? 0,
+    (path) => layers.some((layer) => layer.has(path)),
+  );
+  const resolved = parsed.map((option): ResolvedOption => {
+    const value = option.leaf.path.reduce<unknown>((part, name) => (part as Record<string, unknown>)[name], options);
+    return value === option.value ? option : { leaf: option.leaf, value, source: "memory limit" };
+  });
   const conflicts = contradictions(options).map(({ options: paths, problem, advice }) => {
     const given = resolved.filter(({ leaf, source }) => paths.includes(pathOf(leaf)) && source !== "default");
     const from = given.map(({ leaf, source }) => `${pathOf(leaf)} from ${source}`).join(", ");

@@ -1,4 +1,5 @@
 /** What is wrong with the data directory of a node, and what is done about it: it waits for room, has the directory healed, or says why neither helps. */
+import type { Millis } from "../../core/machine.ts";
 import type { Clock, Logger } from "../../core/world.ts";
 import { DiskError } from "../../core/world.ts";
 import type { Replica } from "../../replication/replica.ts";
@@ -7,6 +8,10 @@ import type { Healing } from "../cluster/healing.ts";
 import type { NodeOptions } from "../options.ts";
 
 const ROOM_RETRY_MS = 1000;
+
+const DESCRIPTORS_RETRY_MS = 1000;
+/** A shortage that lasts longer is probably a leak, which only a new process ends. */
+const DESCRIPTORS_TIMEOUT_MS = 30_000;
 
 const NOBODY_ELSE =
   "No other node has this data: restore the directory from a backup, or start with an empty one to go on without it.";
@@ -29,6 +34,9 @@ export interface TroubleHost {
   waitFor(reason: string | null): void;
   /** Joins again with a directory that is empty now. */
   startAnew(empty: Identity): void;
+  /** Closes log and store, if they are open. */
+  closeStorage(done: () => void): void;
+  openStorage(): void;
   /** What the directory holds cannot be served from: the node will never be ready. */
   onFatal(error: Error): void;
 }
@@ -39,6 +47,10 @@ export class Trouble {
   #isDamaged = false;
   #lost: string | null = null;
   #needsRoom = false;
+  /** Since when storage could not be opened for lack of descriptors. */
+  #shortSince: Millis | null = null;
+  /** Storage has run out of descriptors, and is not closed yet. */
+  #isReopening = false;
 
   constructor(host: TroubleHost) {
     this.#host = host;
@@ -73,6 +85,48 @@ export class Trouble {
     });
   }
 
+  onOpened(): void {
+    this.#shortSince = null;
+  }
+
+  /** Log or store have stopped, or could not be opened. */
+  storageFailed(error: DiskError, instance: string): void {
+    // Other parts fail in its wake. Damage that they report is found again.
+    if (this.#isReopening) return;
+    const host = this.#host;
+    const mayPass = error.kind === "descriptors" && this.#problem === null && instance === host.identity().instance;
+    if (!mayPass) this.failed(error, instance);
+    else if (host.clock.now() - (this.#shortSince ?? Infinity) < DESCRIPTORS_TIMEOUT_MS) this.#reopen(error);
+    else {
+      const advice = `no file descriptors for ${DESCRIPTORS_TIMEOUT_MS / 1000} s; raise the limit (ulimit -n)`;
+      const detail = error.message.slice(error.path.length + 2);
+      this.failed(new DiskError(error.kind, error.path, `${detail}: ${advice}`));
+    }
+  }
+
+  /** As after a crash of the process: what was acknowledged is in the log, which is read again. */
+  #reopen(error: DiskError): void {
+    const host = this.#host;
+    if (this.#shortSince === null)
+      host.logger.warn({ problem: error.message }, "out of file descriptors: storage is opened anew once there are some");
+    this.#shortSince ??= host.clock.now();
+    this.#isReopening = true;
+    host.waitFor("free file descriptors");
+    for (const replica of host.replicas() ?? []) replica.fail(error);
+    host.clock.setTimer(DESCRIPTORS_RETRY_MS, () => {
+      if (host.isClosing()) return;
+      host.closeStorage(() => {
+        this.#isReopening = false;
+        if (!host.isClosing()) host.openStorage();
+      });
+    });
+  }
+
+  /** Storage is about to be closed and opened anew. */
+  get isReopening(): boolean {
+    return this.#isReopening;
+  }
+
   /**
    * The disk failed for good, or holds damaged data: every replica here stops and says so; the node goes on as a way to the others. What is
    * damaged is healed, if it can be. `instance`: of the directory that the failure is of, which may have been given up meanwhile.
@@ -85,6 +139,8 @@ export class Trouble {
     for (const replica of replicas ?? []) replica.fail(error);
     if (error.kind === "corrupt") this.#heal(error);
     else if (replicas === null) this.#host.onFatal(error);
+    // While damage is healed or waits for an operator, a restart would change nothing.
+    else if (!this.#isDamaged && !this.#host.isClosing()) this.#host.options.onStorageStopped?.(error);
   }
 
   /** One replica here is wrong, and has stopped: the others go on until the directory is given up. */

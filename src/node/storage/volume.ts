@@ -15,14 +15,15 @@ const MIB = 1024 * 1024;
 const FIRST_LEVEL = 12 * MIB;
 
 /** The usual sizes fit from 1 GiB on, and from 4 GiB on what is kept of a shard's log for replicas that lag behind. */
-export function fitToVolume(limits: Pick<NodeLimits, Fitted>, volumeBytes: number): StorageSizes {
+export function fitToVolume(limits: Pick<NodeLimits, Fitted | "maxOverlayBytes">, volumeBytes: number): StorageSizes {
   const share = (most: number, part: number): number => Math.min(most, Math.ceil(volumeBytes / part));
   return {
     logSegmentBytes: share(limits.logSegmentBytes, 32),
     logRetainBytes: share(limits.logRetainBytes, 8),
     compactAtBytes: share(limits.compactAtBytes, 512),
     compactForcedAtBytes: share(limits.compactForcedAtBytes, 64),
-    flushBytes: share(STATE_LIMITS.flushBytes, 128),
+    // Writers are slowed down from four times as much on, which has to be well before they are refused.
+    flushBytes: share(Math.min(STATE_LIMITS.flushBytes, Math.max(MIB, limits.maxOverlayBytes / 16)), 128),
     reserveBytes: Math.min(STATE_LIMITS.reserveBytes, FIRST_LEVEL + Math.ceil(volumeBytes / 12)),
     deletionBytes: share(STATE_LIMITS.reserveBytes, 16),
   };

@@ -12,18 +12,21 @@ interface Health {
 }
 
 /**
- * Live is whoever answers: a node that catches up, waits for a leader or has a full disk is not helped by being killed. So no
- * probe of liveness should ask for readiness.
+ * A node is live unless it needs a restart. One that catches up, waits for a leader or has a full disk is not helped by
+ * being killed, so no probe of liveness should ask for readiness.
  */
-export function serveHealth(app: FastifyInstance, node: KvorumNode): void {
-  app.get("/health/live", async () => ({ live: true }));
+export function serveHealth(app: FastifyInstance, node: KvorumNode, fatalError: () => Error | null): void {
+  app.get("/health/live", async (_request, reply) => {
+    const error = fatalError();
+    return error === null ? { live: true } : reply.code(503).send({ live: false, reason: error.message });
+  });
   app.get("/health/ready", async (_request, reply) => {
     const health = healthOf(node);
     return reply.code(health.ready ? 200 : 503).send(health);
   });
   app.get("/health", async (_request, reply) => {
     const health = healthOf(node);
-    return reply.code(health.ready ? 200 : 503).send({ live: true, ...health });
+    return reply.code(health.ready ? 200 : 503).send({ live: fatalError() === null, ...health });
   });
 }
 

@@ -2,7 +2,7 @@
  * The HTTP endpoint: health for orchestrators, metrics for Prometheus, status and administration as JSON, and the data.
  *
  *   GET  /               the console (`console/`); for programs a plain status page
- *   GET  /health/live    200 while the process runs
+ *   GET  /health/live    200 while the process runs; 503 once only a restart can help
  *   GET  /health/ready   200 once the node serves requests; 503 with the reason until then
  *   GET  /health         both
  *   GET  /metrics        Prometheus
@@ -29,6 +29,7 @@ import Fastify, { type FastifyHttpsOptions, type FastifyInstance, type FastifyRe
 import type { Address, Logger } from "../../core/world.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import type { TlsIdentity } from "../../transport/tls-sockets.ts";
+import type { ConnectionBudget } from "../connection-budget.ts";
 import { formatAddress } from "../notation.ts";
 import { Security } from "../security/security.ts";
 import { type AccessOptions, guardAccess } from "./access.ts";
@@ -43,6 +44,7 @@ import { serveSessions } from "./console/session-routes.ts";
 import { ConsoleSessions } from "./console/sessions.ts";
 import { type ConsoleSettings, DEFAULT_CONSOLE } from "./console/settings.ts";
 import { shareTickets, Tickets } from "./console/tickets.ts";
+import { boundConnections } from "./connections.ts";
 import { serveChannels } from "./channels/serve.ts";
 import { serveData } from "./data/serve.ts";
 import { serveDocuments } from "./documents.ts";
@@ -66,6 +68,10 @@ export interface HttpOptions extends AccessOptions, AdministrationOptions, Comma
   readonly holder?: Holder;
   /** For typed clients in web pages. Default: as at the RESP port. */
   readonly clientLimits?: Partial<WebClientLimits>;
+  /** Default: connections are not bounded. */
+  readonly budget?: ConnectionBudget;
+  /** Why the node will not serve again in this process; null: there is no such reason. */
+  readonly fatalError?: () => Error | null;
 }
 
 export interface HttpServer {
@@ -105,6 +111,7 @@ export function buildApp(
   app.addHook("onRoute", ({ method, url }) => {
     for (const each of [method].flat()) onRoute(each, url);
   });
+  if (options.budget !== undefined) boundConnections(app, options.budget);
   guardAccess(app, options);
   const security = options.security ?? new Security({ node, log });
   const { console = DEFAULT_CONSOLE, tickets = new Tickets() } = options;
@@ -113,7 +120,7 @@ export function buildApp(
   if (console.mode !== "off") serveConsoleFiles(app);
   const authentication = authenticate(app, security, sessions, options.openMetrics ?? false);
   if (console.mode !== "off") serveSessions(app, { node, security, authentication, sessions }, console);
-  serveHealth(app, node);
+  serveHealth(app, node, options.fatalError ?? (() => null));
   serveHistory(app, node);
   serveLive(app, { ...liveTopics(node), ...serveCluster(app, node, authentication) }, authentication, log);
   serveAdministration(app, node, security, authentication, options);

@@ -11,6 +11,7 @@ import type { KvorumNode } from "../../node/api.ts";
 import { MAX_FRAME_BYTES } from "../../core/sizes.ts";
 import type { FrameStreamOwner } from "../../wire/stream.ts";
 import { CLOSE_CODES, loginOf, WEB_PATH, WEB_PROTOCOL } from "../../wire/web.ts";
+import type { ConnectionBudget } from "../connection-budget.ts";
 import { DEFAULT_OPTIONS } from "../resp/options.ts";
 import type { LoginOutcome, Principal, Security } from "../security/security.ts";
 import { AttachedClient, type AttachedHost, type ClientStream } from "../wire/attached-client.ts";
@@ -38,7 +39,7 @@ class Refusal extends Error {
 export function serveWebClients(
   app: FastifyInstance,
   { node, security, log }: { readonly node: KvorumNode; readonly security: Security; readonly log: Logger },
-  options: AccessOptions & { readonly clientLimits?: Partial<WebClientLimits> },
+  options: AccessOptions & { readonly clientLimits?: Partial<WebClientLimits>; readonly budget?: ConnectionBudget },
 ): void {
   const guard = guardOf(options);
   const clients = new Set<AttachedClient>();
@@ -66,6 +67,7 @@ export function serveWebClients(
     if (!guard.isOwn(origin, name) && !guard.isInvited(origin)) {
       throw new Refusal("forbidden", `Web pages of ${origin} may not use this node: see corsOrigins.`);
     }
+    if (options.budget?.admits(request.socket, "http") === false) throw new Refusal("throttled", options.budget.refusal);
     if (sockets.clients.size > limits.maxConnections)
       throw new Refusal("throttled", `${limits.maxConnections} clients are connected: see maxConnections.`);
     if (!protocols.split(/ *, */).includes(WEB_PROTOCOL)) {

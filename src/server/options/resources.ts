@@ -11,12 +11,17 @@ export const limits = z.strictObject({
     3_600_000,
     "How long a request may take before it fails with `timeout` (indefinite) or `no-leader` (definite).",
   ),
+  memoryBytes: byteCount(
+    0,
+    0,
+    "Memory of all processes of the node, by which caches and buffers that are not set are sized; 0: the container's limit, if any.",
+  ),
   maxConnections: count(
     DEFAULT_RESP_OPTIONS.maxConnections,
     1,
     1_000_000,
     "connections",
-    "Simultaneous connections on the RESP port. Further ones get an error and are closed.",
+    "Simultaneous connections on the RESP port. Further ones get an error and are closed. The limit on file descriptors may lower it.",
   ),
   maxInFlight: count(
     DEFAULT_NODE_LIMITS.maxInFlight,

@@ -56,6 +56,7 @@ export function planProcesses(options: ServerOptions): MachinePlan {
       dataDir: processDirectory(options.dataDir, number),
       zone: options.zone ?? options.name,
       processes: 1,
+      limits: { ...options.limits, memoryBytes: Math.floor(options.limits.memoryBytes / options.processes) },
       processRespPort: null,
       defaultReplicas: replicas,
       defaultShards: options.defaultShards ?? shardsFor(founders.length),

@@ -158,6 +158,7 @@ export class Connection implements MultiClient {
   /** Nothing more will be read; the socket closes once all replies are sent. */
   #ending = false;
   #closed = false;
+  readonly #onSocketClose = (): void => this.#onClose();
 
   constructor(id: number, socket: Socket, server: ConnectionHost, writer = server.writer) {
     this.id = id;
@@ -183,7 +184,7 @@ export class Connection implements MultiClient {
     socket.on("error", (error) => {
       server.log.debug({ client: this.peer, error: error.message }, "a client's connection broke");
     });
-    socket.on("close", () => this.#onClose());
+    socket.on("close", this.#onSocketClose);
   }
 
   /** Nothing is owed to the client, and it waits for nothing. */
@@ -496,7 +497,9 @@ export class Connection implements MultiClient {
   #handOver(): void {
     const { address, peer, principal, server } = this;
     const socket = this.#socket;
-    for (const event of ["data", "drain", "end", "error", "close"]) socket.removeAllListeners(event);
+    for (const event of ["data", "drain", "end", "error"]) socket.removeAllListeners(event);
+    // Others listen for it too, to count the socket.
+    socket.off("close", this.#onSocketClose);
     this.#onClose();
     server.attach(socket, { peer, address, access: () => server.security.access(principal, address) });
     socket.resume();

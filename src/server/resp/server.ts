@@ -17,6 +17,7 @@ import type { CommandSpec } from "../../data/contract.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import { frugal } from "../../transport/frugal-socket.ts";
 import { TLS_HANDSHAKE_MS, type TlsIdentity } from "../../transport/tls-sockets.ts";
+import type { ConnectionBudget } from "../connection-budget.ts";
 import { Security } from "../security/security.ts";
 import { FrameStream } from "../../wire/stream.ts";
 import { AttachedClient, type AttachedHost, type AttachedPeer } from "../wire/attached-client.ts";
@@ -43,6 +44,8 @@ export interface RespServerSettings {
   readonly shared?: Shared;
   /** Default: one of its own, which knows the node's users. */
   readonly security?: Security;
+  /** Default: only `maxConnections` bounds clients. */
+  readonly budget?: ConnectionBudget;
   /** Encrypts; without it, the port does not. */
   readonly tls?: TlsIdentity;
   /** Makes it a port for cluster-aware clients, whose slot map describes this keyspace. Without it they are redirected when they ask for it. */
@@ -64,6 +67,7 @@ export interface RespServer {
 }
 
 const TOO_MANY = "-ERR max number of clients reached\r\n";
+const REFUSAL_WARNING_MS = 60_000;
 const RATE_SAMPLES = 4;
 const RATE_INTERVAL_MS = 1000;
 const IDLE_SWEEPS = 4;
@@ -120,7 +124,9 @@ class RespDoor implements RespServer, ConnectionHost {
   readonly #host: string;
   readonly #port: number;
   readonly #server: Server;
+  readonly #budget: ConnectionBudget | undefined;
   #nextId = 1;
+  #warnedAt = -Infinity;
   #toFlush: Connection[] = [];
   #timers: { stop(): void }[] = [];
   /** What `#idleSweeper` is for; 0: there is none. */
@@ -145,6 +151,7 @@ class RespDoor implements RespServer, ConnectionHost {
     this.probe = probe;
     this.#host = host;
     this.#port = port;
+    this.#budget = settings.budget;
     // A client may send its last command, close its side, and still wait for the replies.
     const accept = (socket: Socket): void => this.#accept(socket);
     const common = { allowHalfOpen: true, noDelay: true };
@@ -287,6 +294,8 @@ class RespDoor implements RespServer, ConnectionHost {
   #encrypted(tls: TlsIdentity, common: ServerOpts, accept: (socket: Socket) => void): Server {
     const handshakeTimeout = TLS_HANDSHAKE_MS;
     const server = createTlsServer({ ...tls.options, ...common, handshakeTimeout }, accept);
+    // A connection takes its descriptor before the handshake.
+    server.on("connection", (socket: Socket) => this.#budget?.admits(socket, "resp"));
     server.on("tlsClientError", (error, socket) =>
       this.log.debug({ address: socket.remoteAddress, reason: error.message }, "a TLS handshake failed"),
     );
@@ -295,7 +304,9 @@ class RespDoor implements RespServer, ConnectionHost {
   }
 
   #accept(socket: Socket): void {
-    if (this.stats.connections >= this.options.maxConnections) {
+    const isAdmitted = this.#budget?.admits(socket, "resp") ?? true;
+    if (!isAdmitted || this.stats.connections >= this.options.maxConnections) {
+      this.#warnOfRefusal(isAdmitted || this.#budget === undefined ? "limits.maxConnections is reached" : this.#budget.refusal);
       this.stats.rejectedConnections++;
       socket.on("error", (error) =>
         this.log.debug({ error: error.message }, "a refused client's connection broke"),
@@ -305,6 +316,13 @@ class RespDoor implements RespServer, ConnectionHost {
     }
     socket.setKeepAlive(true, this.options.keepAlive);
     this.#connect(socket, this.writer);
+  }
+
+  #warnOfRefusal(reason: string): void {
+    const now = performance.now();
+    if (now - this.#warnedAt < REFUSAL_WARNING_MS) return;
+    this.#warnedAt = now;
+    this.log.warn({ connections: this.stats.connections, reason }, "refusing new Redis clients");
   }
 
   #connect(socket: Socket, writer: ReplyWriter): Connection {

@@ -1,5 +1,6 @@
 /** From the operating system's errors to the kinds of `DiskError` that the rest of Kvorum decides by. */
 import { DiskError } from "../../core/world.ts";
+import { lacksDescriptors } from "../descriptors.ts";
 
 const FULL_CODES: ReadonlySet<string> = new Set(["ENOSPC", "EDQUOT", "EFBIG"]);
 
@@ -12,6 +13,7 @@ const hasNoSpace = (cause: NodeJS.ErrnoException): boolean =>
 /** Of anything but a sync. */
 export function diskError(path: string, cause: NodeJS.ErrnoException): DiskError {
   if (hasNoSpace(cause)) return new DiskError("full", path, cause.message);
+  if (lacksDescriptors(cause)) return new DiskError("descriptors", path, cause.message);
   if (cause.code === "ENOENT") return new DiskError("missing", path, cause.message);
   return new DiskError("io", path, cause.message);
 }

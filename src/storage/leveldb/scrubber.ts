@@ -4,6 +4,7 @@
  */
 import { stat } from "node:fs/promises";
 import { untilNextPeriod } from "../../core/periods.ts";
+import { lacksDescriptors } from "../descriptors.ts";
 import { closeFolder } from "../private.ts";
 import { damageOfTableFile, tablesInUse } from "./verify.ts";
 import type { FileDamage } from "./verify.ts";
@@ -49,7 +50,8 @@ export class Scrubber {
       if (damage === null) this.#rest();
       else this.#report(damage);
     } catch (error) {
-      if (!this.#stopped) this.#problem(error as Error);
+      if (lacksDescriptors(error)) this.#rest();
+      else if (!this.#stopped) this.#problem(error as Error);
     }
   }
 

@@ -15,6 +15,7 @@ import {
   watch,
 } from "node:fs";
 import { join } from "node:path";
+import { lacksDescriptors } from "../descriptors.ts";
 import { fileNumber } from "./manifest.ts";
 import { damageOfTable, endsAsTable, MAGIC_BYTES } from "./table.ts";
 import type { Damage } from "./table.ts";
@@ -93,6 +94,11 @@ export class TableWatch {
       if (damage === null) return;
       ({ offset, why } = damage);
     } catch (error) {
+      if (lacksDescriptors(error)) {
+        // That is no damage. The table is looked at with the next event, and by the scrubber.
+        this.#growing = name;
+        return;
+      }
       // LevelDB removes tables as it goes.
       this.#finished.delete(name);
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return;

@@ -15,7 +15,8 @@ import { ClassicLevel } from "classic-level";
 import type { Snapshot } from "classic-level";
 import { DiskError } from "../../core/world.ts";
 import type { Done, Store, StoreEntry, StoreOperation, StoreRange, StoreSnapshot } from "../../core/world.ts";
-import { mostOpenTables } from "../leveldb/open-tables.ts";
+import { demandDescriptors, descriptorLimit } from "../descriptors.ts";
+import { openTablesUnder } from "../leveldb/open-tables.ts";
 import { Scrubber } from "../leveldb/scrubber.ts";
 import { TableWatch } from "../leveldb/table-watch.ts";
 import { findDamage, findTornList, noteDamage, tablesInUse } from "../leveldb/verify.ts";
@@ -61,6 +62,9 @@ const END = new Uint8Array(8).fill(0xff);
 /** Of a small volume the write buffer is this part at most: up to twelve tables of its size are merged at once. */
 const BUFFER_SHARE = 128;
 
+/** More than LevelDB and the write-ahead log open together. */
+const OPENING_DESCRIPTORS = 16;
+
 interface Span {
   readonly from: Uint8Array;
   readonly to: Uint8Array;
@@ -95,6 +99,8 @@ async function openVerified(path: string, options: LevelOptions, tables: TableWa
   const damage = await findDamage(path);
   if (damage === null) tables.forgetAllBut((await tablesInUse(path)) ?? []);
   const { blocks, bsize } = await statfs(dirname(path));
+  // LevelDB skips a log that it cannot open, and then deletes it.
+  await demandDescriptors(dirname(path), OPENING_DESCRIPTORS);
   // Made only now, as it opens by itself.
   const db: Level = new ClassicLevel<Uint8Array, Uint8Array>(path, {
     keyEncoding: "view",
@@ -102,7 +108,7 @@ async function openVerified(path: string, options: LevelOptions, tables: TableWa
     cacheSize: options.cacheBytes,
     writeBufferSize: Math.min(options.writeBufferBytes, Math.ceil((blocks * bsize) / BUFFER_SHARE)),
     maxFileSize: options.maxFileBytes,
-    maxOpenFiles: await mostOpenTables(),
+    maxOpenFiles: openTablesUnder(descriptorLimit()),
     // What looked like damage may be another process at work. LevelDB takes its lock before it refuses a store that exists, and changes nothing.
     ...(damage === null ? {} : { createIfMissing: false, errorIfExists: true }),
   });
@@ -455,5 +461,6 @@ function kindOf(code: string, text: string): DiskError["kind"] {
   if (code === "LEVEL_LOCKED") return "locked";
   if (code === "LEVEL_CORRUPTION") return "corrupt";
   if (/No space left on device|ENOSPC|Disk quota exceeded|EDQUOT/.test(text)) return "full";
+  if (/too many open files|file table overflow|No file descriptors available/i.test(text)) return "descriptors";
   return "io";
 }

@@ -37,7 +37,7 @@ export class TrackingTable {
   constructor(node: KvorumNode, limits: Limits, mostBytes = MOST_BYTES) {
     this.#node = node;
     this.#limits = limits;
-    this.#mostBytes = mostBytes;
+    this.#mostBytes = Math.min(mostBytes, MOST_BYTES);
   }
 
   /** 0: only their bytes are bounded. */

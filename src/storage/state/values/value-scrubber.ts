@@ -65,6 +65,8 @@ export class ValueScrubber {
     this.#folder.read(reference, (error) => {
       this.#unneeded.ended(moment);
       if (error === null) this.#look(bytes - reference.length);
+      // The file is read in the next round.
+      else if (error.kind === "descriptors") this.#look(0);
       else if (!this.#stopped) this.#report(error);
     });
   }

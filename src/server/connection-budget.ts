@@ -1,0 +1,94 @@
+/**
+ * Divides the file descriptors of the process, so that no number of clients leaves storage or peers without any.
+ *
+ *   | node's own files | LevelDB's tables | peers | overflow | clients: RESP, HTTP and WebSocket |
+ *
+ * A connection beyond the clients' share lives briefly in the overflow, to be told why it is refused or to ask for
+ * health. The oldest one there makes way for a new one, so silent connections cannot keep a health probe out.
+ */
+import type { Socket } from "node:net";
+import { descriptorLimit } from "../storage/descriptors.ts";
+import { tableDescriptors } from "../storage/leveldb/open-tables.ts";
+import { DEFAULT_TCP_OPTIONS } from "../transport/options.ts";
+
+export type ClientKind = "resp" | "http";
+
+/** The runtime, listeners, log segments, value files, and what LevelDB writes: about 45 at most. */
+const OWN_FILES = 64;
+const OVERFLOW = 32;
+const OVERFLOW_TIMEOUT_MS = 5000;
+/** Two for each peer, and for callers that have not said who they are. */
+const MAX_PEER_DESCRIPTORS = 1024;
+/** Clients of one kind leave an eighth of the share to the other kind, but no more than this. */
+const MAX_LEFT_TO_OTHERS = 256;
+const MIN_CLIENTS = 8;
+
+export class ConnectionBudget {
+  /** Of the process; infinite where there is none. */
+  readonly limit: number;
+  readonly maxClients: number;
+  readonly maxOfOneKind: number;
+  /** For `TcpOptions.maxAnonymous`. */
+  readonly maxAnonymousPeers: number;
+  readonly #counts: Record<ClientKind, number> = { resp: 0, http: 0 };
+  /** By their ends, which a TLS socket shares with the socket beneath it. */
+  readonly #admitted = new Map<string, Socket>();
+  /** Oldest first. */
+  readonly #overflow = new Map<string, Socket>();
+
+  constructor(limit: number) {
+    const peers = Math.min(MAX_PEER_DESCRIPTORS, Math.floor(limit / 8));
+    this.limit = limit;
+    this.maxClients = Math.max(MIN_CLIENTS, limit - OWN_FILES - tableDescriptors(limit) - peers - OVERFLOW);
+    this.maxOfOneKind = this.maxClients - Math.min(MAX_LEFT_TO_OTHERS, Math.floor(this.maxClients / 8));
+    this.maxAnonymousPeers = Math.min(DEFAULT_TCP_OPTIONS.maxAnonymous, Math.ceil(peers / 2));
+  }
+
+  /** Why a connection is not admitted, for its client. */
+  get refusal(): string {
+    return `The node has as many connections as its ${this.limit} file descriptors allow (ulimit -n).`;
+  }
+
+  /**
+   * Counts the connection until it closes. False: it is in the overflow, and will be closed within seconds. Asking
+   * again, also with the TLS socket on top of it, gives the same answer.
+   */
+  admits(socket: Socket, kind: ClientKind): boolean {
+    if (socket.destroyed) return false;
+    const ends = `${socket.remoteAddress} ${socket.remotePort} ${socket.localAddress} ${socket.localPort}`;
+    if (this.#admitted.get(ends)?.destroyed === false) return true;
+    if (this.#overflow.get(ends)?.destroyed === false) return false;
+    const counts = this.#counts;
+    if (counts[kind] >= this.maxOfOneKind || counts.resp + counts.http >= this.maxClients) {
+      this.#holdBriefly(socket, ends);
+      return false;
+    }
+    counts[kind]++;
+    enter(this.#admitted, ends, socket, () => counts[kind]--);
+    return true;
+  }
+
+  #holdBriefly(socket: Socket, ends: string): void {
+    for (const [oldest, other] of this.#overflow) {
+      if (this.#overflow.size < OVERFLOW) break;
+      this.#overflow.delete(oldest);
+      other.destroy();
+    }
+    const timer = setTimeout(() => socket.destroy(), OVERFLOW_TIMEOUT_MS).unref();
+    enter(this.#overflow, ends, socket, () => clearTimeout(timer));
+  }
+}
+
+function enter(sockets: Map<string, Socket>, ends: string, socket: Socket, closed: () => void): void {
+  sockets.set(ends, socket);
+  socket.once("close", () => {
+    // A new connection may have the same ends by now.
+    if (sockets.get(ends) === socket) sockets.delete(ends);
+    closed();
+  });
+}
+
+let ofProcess: ConnectionBudget | undefined;
+
+/** The nodes of one process share it. */
+export const processBudget = (): ConnectionBudget => (ofProcess ??= new ConnectionBudget(descriptorLimit() ?? Infinity));

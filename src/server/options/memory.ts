@@ -1,0 +1,65 @@
+/**
+ * Sizes caches and buffers by the memory that a node may use. The defaults suit 4 GiB and more; below that, each bound
+ * that the user has not set becomes a share of what there is.
+ */
+import { totalmem } from "node:os";
+import { MIB } from "./kinds.ts";
+import type { ServerOptions } from "./schema.ts";
+
+/** What a node takes before it holds any data: the runtime and its code. */
+const BASE_BYTES = 128 * MIB;
+const MIN_SHARED_BYTES = 64 * MIB;
+
+interface Share {
+  readonly section: "limits" | "storage";
+  readonly name: string;
+  /** It gets one part in so many. All shares exceed the whole a little, as they are never all used at once. */
+  readonly parts: number;
+  /** What other options demand of it. */
+  readonly atLeast?: (options: ServerOptions) => number;
+}
+
+const SHARES: readonly Share[] = [
+  { section: "limits", name: "recordCacheBytes", parts: 8 },
+  { section: "limits", name: "recordIndexBytes", parts: 12 },
+  { section: "limits", name: "maxOverlayBytes", parts: 8 },
+  { section: "limits", name: "maxUnsyncedBytes", parts: 12 },
+  { section: "limits", name: "watchTotalBytes", parts: 24 },
+  { section: "limits", name: "maxBufferedBytes", parts: 3, atLeast: ({ limits }) => Math.max(64 * MIB, limits.maxPipelinedBytes) },
+  // Each shard keeps its log in memory too, and a node that starts reads the whole of it.
+  { section: "storage", name: "compactForcedAtBytes", parts: 32, atLeast: ({ storage }) => storage.compactAtBytes },
+  { section: "storage", name: "logRetainBytes", parts: 4, atLeast: ({ storage }) => 2 * storage.logSegmentBytes },
+];
+
+/** The memory limit of the process' control group, as in a container; 0: it has none. */
+export function containerMemory(): number {
+  // Without a limit, Node answers undefined, 0 or 2^64, depending on its version.
+  const bytes = process.constrainedMemory() || 0;
+  return bytes < totalmem() ? bytes : 0;
+}
+
+/** One part in `parts` of what a process has for data. Infinite without a limit. */
+export function memoryShare({ limits, processes }: ServerOptions, parts: number): number {
+  if (limits.memoryBytes === 0) return Infinity;
+  const shared = Math.max(MIN_SHARED_BYTES, limits.memoryBytes / processes - BASE_BYTES);
+  return Math.ceil(shared / parts / MIB) * MIB;
+}
+
+const valueOf = (options: ServerOptions, { section, name }: Share): number =>
+  (options[section] as Readonly<Record<string, number>>)[name]!;
+
+/** `available` stands in for `limits.memoryBytes` where that is 0. `isSet` takes a path such as `limits.maxShards`. */
+export function fitToMemory(given: ServerOptions, available: number, isSet: (path: string) => boolean): ServerOptions {
+  let options = { ...given, limits: { ...given.limits, memoryBytes: given.limits.memoryBytes || available } };
+  for (const share of SHARES) {
+    const { section, name, parts, atLeast } = share;
+    if (isSet(`${section}.${name}`)) continue;
+    const fitted = Math.max(memoryShare(options, parts), atLeast?.(options) ?? 0);
+    options = { ...options, [section]: { ...options[section], [name]: Math.min(valueOf(options, share), fitted) } };
+  }
+  return options;
+}
+
+/** The bounds that depend on memory, by name, for the log. */
+export const memoryBounds = (options: ServerOptions): Record<string, number> =>
+  Object.fromEntries(SHARES.map((share) => [share.name, valueOf(options, share)]));

@@ -1,0 +1,42 @@
+/** The file descriptors of this process. */
+import { readFileSync } from "node:fs";
+import { type FileHandle, open } from "node:fs/promises";
+
+const EXHAUSTED: ReadonlySet<unknown> = new Set(["EMFILE", "ENFILE"]);
+
+/** Whether the process or the system had no descriptor left. That says nothing about the file that was to be opened. */
+export const lacksDescriptors = (error: unknown): boolean =>
+  EXHAUSTED.has((error as NodeJS.ErrnoException | null)?.code);
+
+/** How many descriptors the process may have; null where the system has no limit, or does not tell it. */
+export function descriptorLimit(): number | null {
+  if (process.platform === "linux") {
+    try {
+      return limitIn(readFileSync("/proc/self/limits", "utf8"));
+    } catch (error) {
+      if (lacksDescriptors(error)) throw error;
+      // Without /proc the report below tells, which takes longer.
+    }
+  }
+  const { userLimits } = process.report.getReport() as { userLimits?: { open_files?: { soft?: unknown } } };
+  const soft = userLimits?.open_files?.soft;
+  return typeof soft === "number" ? soft : null;
+}
+
+/** `limits`: as in Linux' /proc/self/limits. */
+export function limitIn(limits: string): number | null {
+  const soft = /^Max open files\s+(\d+)/m.exec(limits)?.[1];
+  return soft === undefined ? null : Number(soft);
+}
+
+/** Rejects unless `count` descriptors are free at this moment. `folder` is any folder that can be read. */
+export async function demandDescriptors(folder: string, count: number): Promise<void> {
+  // Windows cannot open folders, and has no limit that a process reaches.
+  if (process.platform === "win32") return;
+  const handles: FileHandle[] = [];
+  try {
+    while (handles.length < count) handles.push(await open(folder, "r"));
+  } finally {
+    await Promise.all(handles.map((handle) => handle.close()));
+  }
+}
