@@ -195,8 +195,8 @@ export const ERRORS = {
   "disk-full": {
     definite: true,
     status: 507,
-    sentence: "The leader's disk is full; the request was not accepted.",
-    hint: "Free space on that node or delete keys; writes resume by themselves.",
+    sentence: "The disk of the leader, or of replicas that it needs, is full; the request was not accepted.",
+    hint: "Free space on those nodes or delete keys; writes resume by themselves.",
   },
   "storage-failed": {
     definite: false,

@@ -48,7 +48,9 @@ export function readSettings(given: NodeSettings): ServerOptions {
   if (typeof given.dataDir !== "string") problems.push("dataDir: it is needed, and is a path");
   if (problems.length === 0) {
     // The other half of the container is the application's.
-    const options = fitToMemory(assembleOptions(values), Math.floor(containerMemory() / 2), (path) => set.has(path));
+    const options = fitToMemory(assembleOptions(values), Math.floor(containerMemory() / 2), (path) =>
+      set.has(path),
+    );
     for (const { problem, advice } of contradictions(options)) problems.push(`${problem}; ${advice}`);
     if (problems.length === 0) return options;
   }

@@ -20,12 +20,14 @@ import { saveIdentity } from "./cluster/identity.ts";
 import type { NodeState } from "./node-state.ts";
 import type { Report } from "./report/report.ts";
 import { RoutingTable } from "./requests/routing-table.ts";
+import { removeBallast } from "./storage/ballast.ts";
 import { Running, type RunningHost } from "./running.ts";
 import { type OpenStorage, openStorage } from "./storage/open-storage.ts";
 import { Trouble } from "./storage/trouble.ts";
 import { KnownUsers } from "./catalog/known-users.ts";
 
 const SWEEP_REPLICAS_MS = 1000;
+const REOPEN_WHILE_LOW_MS = 15_000;
 const CURRENT_RETRY_MS = 100;
 
 /** What a node has for as long as it exists. */
@@ -59,6 +61,7 @@ export class Lifecycle {
   readonly #readyCallbacks: (() => void)[] = [];
   #ready = false;
   #leaderlessSweeps = 0;
+  #reopenedAt = -Infinity;
 
   constructor(state: NodeState, parts: LastingParts) {
     const { world, options, transport, onFatal } = parts;
@@ -171,17 +174,26 @@ export class Lifecycle {
         },
         onFlushed: (group, index) => this.#state.running?.compact(group, index),
         onFailed: (error) => {
-          if (error.kind === "full" && this.#state.running === null)
-            this.trouble.awaitRoom(() => this.#openStorage(identity));
-          else this.trouble.storageFailed(error, instance);
+          if (error.kind === "full" && this.#state.running === null) {
+            const { disk, log } = this.#world;
+            removeBallast(disk, log, () => this.trouble.awaitRoom(() => this.#openStorage(identity)));
+          } else this.trouble.storageFailed(error, instance);
         },
       },
       (storage) => this.#run(identity, storage),
     );
   }
 
+  /** Below the reserve too, or deletions would never reach the store. But not often, as it may fail again at once. */
+  #mayReopen({ space, sizes }: Running): boolean {
+    if (!space.isLow) return true;
+    const hasRested = this.#world.clock.now() - this.#reopenedAt > REOPEN_WHILE_LOW_MS;
+    return hasRested && (space.free ?? 0) > sizes.ballastBytes / 2;
+  }
+
   /** What was acknowledged is in the log, which is read again. */
   #reopenStorage(identity: EstablishedIdentity): void {
+    this.#reopenedAt = this.#world.clock.now();
     this.#world.log.warn({}, "the disk has room again: the state store, which had failed, is opened anew");
     this.#waitFor("the state store to be opened anew");
     this.#stopServing(() => this.formation.start(identity));
@@ -399,13 +411,14 @@ export class Lifecycle {
     if (this.#state.closing || running !== this.#state.running) return;
     if (this.trouble.isReopening) return;
     const { identity, peers, replicas, router } = running;
-    if (running.state.isStuck && !running.space.isLow && this.trouble.problem === null) {
+    if (running.state.isStuck && this.#mayReopen(running) && this.trouble.problem === null) {
       this.#reopenStorage(identity);
       return;
     }
     for (const replica of replicas.all()) replica.sweep();
     router.sweep();
     running.tendTime();
+    running.peerRoom.sweep();
     running.quarantine.sweep();
     this.#parts.report.obstacle();
     this.#fencing.sweep();

@@ -44,10 +44,11 @@ import type { Router } from "./requests/router.ts";
 import type { RoutingTable } from "./requests/routing-table.ts";
 import type { Watches } from "./requests/watches.ts";
 import { ShardApplier } from "./shard-applier.ts";
-import { DiskSpace } from "./storage/disk-space.ts";
+import type { DiskSpace } from "./storage/disk-space.ts";
 import type { LostFiles } from "./storage/lost-files.ts";
 import type { OpenStorage } from "./storage/open-storage.ts";
-import { reserveOf, type StorageSizes } from "./storage/volume.ts";
+import type { PeerRoom } from "./storage/peer-room.ts";
+import type { StorageSizes } from "./storage/volume.ts";
 import { Coordinator } from "./transactions/coordinator.ts";
 import type { Recovery } from "./transactions/recovery.ts";
 import type { LeaseMessage } from "./views/leases.ts";
@@ -70,6 +71,7 @@ import {
   startChannels,
 } from "./wiring/data.ts";
 import { replicaSetHost } from "./wiring/replicas.ts";
+import { createDiskSpace, createPeerRoom } from "./wiring/space.ts";
 
 export interface RunningHost {
   readonly world: World;
@@ -106,6 +108,7 @@ export class Running {
   readonly sizes: StorageSizes;
   readonly persister: Persister;
   readonly space: DiskSpace;
+  readonly peerRoom: PeerRoom;
   readonly loop: TurnLoop;
   readonly router: Router;
   readonly replicas: ReplicaSet;
@@ -130,7 +133,7 @@ export class Running {
   #stopped = false;
 
   constructor(host: RunningHost, identity: EstablishedIdentity, storage: OpenStorage) {
-    const { clock, random, log: logger, disk } = host.world;
+    const { clock, random, log: logger } = host.world;
     const { log, state, recovered, sizes } = storage;
     this.host = host;
     this.identity = identity;
@@ -144,13 +147,8 @@ export class Running {
       stateLag: () => state.lag,
       onFailed: (error) => host.storageFailed(error),
     });
-    this.space = new DiskSpace(clock, disk, logger, {
-      reserve: () => reserveOf(sizes, state.overlayBytes()),
-      relieve: () => {
-        log.relieve();
-        state.reclaim();
-      },
-    });
+    this.peerRoom = createPeerRoom(this);
+    this.space = createDiskSpace(this);
     this.loop = new TurnLoop(clock, this.persister, host.transport, () => this.router);
     this.epoch = Math.floor(random.next() * 2 ** 32);
     this.quarantine = createQuarantine(this);
@@ -268,6 +266,9 @@ export class Running {
       case "clock":
         this.host.clusterClock.onMessage(from, frame.message as ClockMessage);
         break;
+      case "room":
+        this.peerRoom.onReport(from, frame.report);
+        break;
       case "load":
         this.host.loads.onReport(this.host.world.clock.now(), from, frame.lag);
         break;
@@ -315,7 +316,8 @@ export class Running {
   refusesWrite(operation: Operation): { error: ErrorCode; detail: string } | null {
     const { persister, space, state } = this;
     if (persister.full || (space.isLow && !freesSpace(operation))) return { error: "disk-full", detail: "" };
-    if (state.overloaded) {
+    // What does not fit on the disk stays in memory, and only deletions make it less.
+    if (state.overloaded && !space.isLow) {
       return { error: "overloaded", detail: "Applied state waits to be stored (maxOverlayBytes)." };
     }
     if (persister.pendingBytes > this.host.options.limits.maxUnsyncedBytes) {

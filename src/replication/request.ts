@@ -99,6 +99,8 @@ export class Request {
   /** The key of a transaction that it was last seen waiting for. */
   heldKey: string | null = null;
   trace: RequestTrace | null = null;
+  /** Gives back the disk space that is reserved for the present attempt. */
+  releaseSpace: (() => void) | null = null;
   /** Grows with every request of this process. */
   readonly sequence: number = ++lastSequence;
   readonly #retry: RetryPolicy | null;
@@ -139,6 +141,7 @@ export class Request {
   /** An attempt failed: the request goes on with another one where that is safe. */
   fail(error: ErrorCode, detail = "", leader: NodeId | null = null): void {
     if (this.settled) return;
+    this.releaseSpace?.();
     this.trace?.attemptFailed(error);
     if (this.#retry !== null && this.#retry(this, error, leader)) return;
     this.giveUp(error, detail, leader);
@@ -157,6 +160,7 @@ export class Request {
   #settle(reply: Reply, failure: RequestFailure | null, seen: Seen | null): void {
     const done = this.#done;
     this.settled = true;
+    this.releaseSpace?.();
     this.operation = NOTHING;
     this.#done = NOBODY;
     this.trace?.end(reply, failure);

@@ -91,4 +91,5 @@ function enter(sockets: Map<string, Socket>, ends: string, socket: Socket, close
 let ofProcess: ConnectionBudget | undefined;
 
 /** The nodes of one process share it. */
-export const processBudget = (): ConnectionBudget => (ofProcess ??= new ConnectionBudget(descriptorLimit() ?? Infinity));
+export const processBudget = (): ConnectionBudget =>
+  (ofProcess ??= new ConnectionBudget(descriptorLimit() ?? Infinity));

@@ -110,7 +110,13 @@ export async function startServer(
       random,
       log,
       disk,
-      network: createTcpNetwork({ clock, random, log, sockets: dev?.cable.carry(sockets) ?? sockets, options: { maxAnonymous: budget.maxAnonymousPeers } }),
+      network: createTcpNetwork({
+        clock,
+        random,
+        log,
+        sockets: dev?.cable.carry(sockets) ?? sockets,
+        options: { maxAnonymous: budget.maxAnonymousPeers },
+      }),
     };
     const held = new HeldPorts(options.host);
     undo.push(async () => held.releaseAll());
@@ -166,13 +172,25 @@ export async function startServer(
     const administrator =
       adminPassword === null ? null : makeFirstAdministrator(node, security.passwords, adminPassword, log);
     undo.push(async () => administrator?.stop());
-    const behind: Behind = { node, security, log, budget, loopDelays: lag.delays, ...(tls === null ? {} : { tls }) };
+    const behind: Behind = {
+      node,
+      security,
+      log,
+      budget,
+      loopDelays: lag.delays,
+      ...(tls === null ? {} : { tls }),
+    };
     held.releaseAll();
     let resp: RespServer | null = null;
     const http =
       ports.http === null
         ? null
-        : await openHttp({ ...behind, holder, restarter, resp: () => resp, fatalError: () => fatal.error }, options, ports.http, dev);
+        : await openHttp(
+            { ...behind, holder, restarter, resp: () => resp, fatalError: () => fatal.error },
+            options,
+            ports.http,
+            dev,
+          );
     if (http !== null) opened.push(() => http.close());
     const shared = new Shared(node, log, respOptions(options, budget), memoryShare(options, 16));
     shared.notifications.flags = canonicalFlags(options.notifyKeyspaceEvents) ?? "";
@@ -201,7 +219,8 @@ export async function startServer(
 
 function logResources(options: ServerOptions, budget: ConnectionBudget, log: Logger): void {
   const { memoryBytes, maxConnections } = options.limits;
-  if (memoryBytes > 0) log.info({ memoryBytes, ...memoryBounds(options) }, "caches and buffers are sized by the memory limit");
+  if (memoryBytes > 0)
+    log.info({ memoryBytes, ...memoryBounds(options) }, "caches and buffers are sized by the memory limit");
   if (budget.maxOfOneKind < maxConnections) {
     const fields = { descriptors: budget.limit, maxConnections: budget.maxOfOneKind };
     log.info(fields, "the limit on file descriptors lowers limits.maxConnections");
@@ -323,7 +342,11 @@ interface Behind {
 }
 
 function openHttp(
-  { node, log, ...behind }: Behind & CommandOptions & { readonly holder: Holder; readonly fatalError: () => Error | null },
+  {
+    node,
+    log,
+    ...behind
+  }: Behind & CommandOptions & { readonly holder: Holder; readonly fatalError: () => Error | null },
   options: ServerOptions,
   port: number,
   dev: DevLink | undefined,

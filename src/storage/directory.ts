@@ -32,11 +32,20 @@ export async function lockDirectory(path: string): Promise<DirectoryLock> {
   try {
     await mkdir(path, { recursive: true, mode: PRIVATE_FOLDER });
     const held = await holdDirectory(path);
-    await writeFile(note, JSON.stringify({ pid: process.pid, host: hostname() }), { mode: PRIVATE_FILE });
+    await writeNote(note);
     await closeToOthers(path);
     return { release: () => release(held, note) };
   } catch (error) {
     throw error instanceof DiskError ? error : diskError(path, error as NodeJS.ErrnoException);
+  }
+}
+
+/** A node has to start on a full volume, to delete. */
+async function writeNote(note: string): Promise<void> {
+  try {
+    await writeFile(note, JSON.stringify({ pid: process.pid, host: hostname() }), { mode: PRIVATE_FILE });
+  } catch (error) {
+    if (diskError(note, error as NodeJS.ErrnoException).kind !== "full") throw error;
   }
 }
 

@@ -34,7 +34,8 @@ export function keepGarbageRoom(
   maxRoomBytes = Infinity,
 ): { stop(): void } {
   if (given.some((option) => option.replaceAll("_", "-").includes(FLAG))) return { stop: () => undefined };
-  const adapt = (): void => setFlag(`${FLAG}=${growthPercent(getHeapStatistics().used_heap_size, maxRoomBytes)}`);
+  const adapt = (): void =>
+    setFlag(`${FLAG}=${growthPercent(getHeapStatistics().used_heap_size, maxRoomBytes)}`);
   adapt();
   const timer = setInterval(adapt, PERIOD_MS);
   timer.unref();

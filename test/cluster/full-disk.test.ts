@@ -1,6 +1,6 @@
 /** A volume that somebody else fills to the last byte, under a node and before its start. Small volumes can be made by root only. */
 import { spawnSync } from "node:child_process";
-import { appendFileSync, mkdirSync, rmSync } from "node:fs";
+import { appendFileSync, mkdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Store } from "../../src/core/world.ts";
@@ -86,6 +86,7 @@ test("a node goes on by itself when a full volume has room again, and has everyt
   await until(async () => (await node.status())?.storage.overlayBytes === 0, "all to be stored");
 
   await node.signal("SIGKILL");
+  rmSync(join(node.directory, "ballast"), { force: true });
   fillVolume();
   node.start();
   await until(async () => (await problem()) === "disk-full", "the node to say what it waits for");
@@ -96,3 +97,32 @@ test("a node goes on by itself when a full volume has room again, and has everyt
   expect(values).toEqual(acknowledged.map((key) => key.padEnd(2000)));
   redis.disconnect();
 });
+
+test.for(["running", "stopped"])(
+  "deleting gets a node out of a volume that was filled to the last byte while it was %s",
+  async (state, context) => {
+    context.skip(missing("the right to mount a volume", !isMounted));
+    cluster.start();
+    await cluster.untilReady();
+    const redis = await node.connected();
+    const ballast = (): number | undefined =>
+      statSync(join(node.directory, "ballast"), { throwIfNoEntry: false })?.size;
+    await until(async () => ballast() === 20 * MIB, "the ballast");
+    const keys = Array.from({ length: 20 }, (_, i) => `large-${i}`);
+    for (const key of keys) await redis.setrange(key, 2 * MIB, "x");
+    if (state === "stopped") await node.signal("SIGTERM");
+    fillVolume();
+    cluster.start();
+    await until(
+      async () => (await problem()) === "disk-full" && redis.status === "ready",
+      "the disk to be full",
+    );
+    const succeeds = async (call: Promise<unknown>): Promise<boolean> =>
+      (await Promise.allSettled([call]))[0].status === "fulfilled";
+    await until(() => succeeds(redis.del(keys)), "a deletion");
+    await until(() => succeeds(redis.set("after", "x")), "a write");
+    expect(await redis.exists(keys)).toBe(0);
+    redis.disconnect();
+    rmSync(filler());
+  },
+);

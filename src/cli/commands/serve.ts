@@ -59,7 +59,12 @@ export function defineServe(serve: Command, context: CliContext): void {
       return;
     }
     const given = options.map(({ leaf, option }) => [pathOf(leaf), flags[option.attributeName()]] as const);
-    const loaded = loadOptions({ flags: new Map(given), env: context.env, configFile: flags.config, memoryBytes: containerMemory() });
+    const loaded = loadOptions({
+      flags: new Map(given),
+      env: context.env,
+      configFile: flags.config,
+      memoryBytes: containerMemory(),
+    });
     if (flags.explainConfig === true) {
       for (const warning of loaded.warnings) context.stderr.write(`warning: ${warning}\n`);
       context.stdout.write(explainOptions(loaded, context.style));
@@ -230,7 +235,8 @@ function startFailure(error: unknown, dataDir: string): CliError {
 
 function adviceFor(kind: unknown, error: unknown, dataDir: string): string {
   if (kind === "locked") return `Stop the process that uses ${dataDir}, or choose another --data-dir.`;
-  if (kind === "descriptors") return "Raise the limit on open files (ulimit -n, LimitNOFILE), and start the node again.";
+  if (kind === "descriptors")
+    return "Raise the limit on open files (ulimit -n, LimitNOFILE), and start the node again.";
   if (kind === "io" || kind === "sync") return `Check the disk of ${dataDir}, and start the node again.`;
   if (kind === "corrupt") return `The directory is ${dataDir}; keep a copy of it for analysis.`;
   if (codeOf(error) === "EADDRINUSE" || /\bport\b.*\bin use\b/.test(messageOf(error))) {

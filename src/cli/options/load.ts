@@ -81,7 +81,10 @@ export function loadOptions(sources: Sources): LoadedOptions {
     (path) => layers.some((layer) => layer.has(path)),
   );
   const resolved = parsed.map((option): ResolvedOption => {
-    const value = option.leaf.path.reduce<unknown>((part, name) => (part as Record<string, unknown>)[name], options);
+    const value = option.leaf.path.reduce<unknown>(
+      (part, name) => (part as Record<string, unknown>)[name],
+      options,
+    );
     return value === option.value ? option : { leaf: option.leaf, value, source: "memory limit" };
   });
   const conflicts = contradictions(options).map(({ options: paths, problem, advice }) => {

@@ -25,6 +25,7 @@ import type { Reply } from "../../core/reply.ts";
 import { decodeSeen, encodeSeen, type Seen } from "../../core/seen.ts";
 import { type NumberedCall, type Operation, decodeOperation, encodeOperation } from "../../data/batch.ts";
 import type { CommandCall } from "../../data/contract.ts";
+import type { RoomReport } from "../storage/peer-room.ts";
 
 const KIND = {
   protocol: 1,
@@ -40,6 +41,7 @@ const KIND = {
   protocolOfEra: 11,
   quarantine: 30,
   clock: 38,
+  room: 40,
 } as const;
 
 /** Taken apart by src/node/mesh, before the node sees it. */
@@ -52,6 +54,7 @@ export const toleratesLoss = (frame: Uint8Array): boolean =>
   frame[0] === KIND.membership ||
   frame[0] === KIND.load ||
   frame[0] === KIND.clock ||
+  frame[0] === KIND.room ||
   // Last words cannot wait for a handshake.
   frame[0] === KIND.quarantine ||
   frame[0] === KIND.lease;
@@ -112,6 +115,7 @@ export type PeerFrame =
   | { readonly kind: "channel"; readonly guarantee: number; readonly message: Uint8Array }
   | { readonly kind: "load"; readonly lag: Millis }
   | { readonly kind: "clock"; readonly message: unknown }
+  | { readonly kind: "room"; readonly report: RoomReport }
   | { readonly kind: "comparison" | "lease" | "quarantine"; readonly message: unknown };
 
 /** What stands before a message of the group in its frame. */
@@ -144,6 +148,15 @@ export function encodeLoadFrame(lag: Millis): Uint8Array {
   const writer = new ByteWriter(8);
   writer.u8(KIND.load);
   writer.varint(lag);
+  return writer.finish();
+}
+
+/** From cluster version 5 on. */
+export function encodeRoomFrame({ bytes, isOverloaded }: RoomReport): Uint8Array {
+  const writer = new ByteWriter(16);
+  writer.u8(KIND.room);
+  writer.varint(bytes);
+  writer.u8(Number(isOverloaded));
   return writer.finish();
 }
 
@@ -323,6 +336,11 @@ export function decodePeerFrame(bytes: Uint8Array): PeerFrame {
     }
     case KIND.clock:
       return { kind: "clock", message: parseJson(reader.raw(reader.remaining)) };
+    case KIND.room: {
+      const report = { bytes: reader.varint(), isOverloaded: reader.u8() === 1 };
+      reader.end();
+      return { kind: "room", report };
+    }
     case KIND.quarantine:
       return { kind: "quarantine", message: parseJson(reader.raw(reader.remaining)) };
     case KIND.comparison:

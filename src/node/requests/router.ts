@@ -26,6 +26,7 @@ import { Questions } from "./questions.ts";
 import { SeenRequests } from "./seen-requests.ts";
 import { MAX_GATHERED_BYTES, MAX_OPERATION_BYTES } from "../../core/sizes.ts";
 import type { Quarantine } from "../quarantine/quarantine.ts";
+import type { SpaceAdmission } from "../storage/space-admission.ts";
 import { refusalOf } from "../../data/merging/index.ts";
 import type { Shortage } from "../views/short-shards.ts";
 import { MERGES_NOW } from "../../core/migration.ts";
@@ -36,6 +37,7 @@ export interface RouterHost {
   /** Drawn at the start of this process, below 2^32. */
   readonly epoch: number;
   readonly quarantine: Pick<Quarantine, "refuses" | "delays">;
+  readonly space: Pick<SpaceAdmission, "queuesBehindOthers" | "admits">;
   replica(group: GroupId): Replica | undefined;
   /** The group's keyspace merges. */
   merges(group: GroupId): boolean;
@@ -181,6 +183,7 @@ export class Router {
     if (request.settled || this.#host.quarantine.refuses(request)) return;
     const { group, write, forwarded } = request;
     if (request.isNumbered && request.number === 0) this.#numbered.add(request);
+    if (write && this.#host.space.queuesBehindOthers(request)) return;
     if (write && !forwarded && this.#waitsInLine(request)) {
       this.#park(request);
       return;
@@ -235,6 +238,7 @@ export class Router {
         request.fail(refusal.error, refusal.detail);
         return;
       }
+      if (!this.#host.space.admits(request)) return;
       if (request.isNumbered) this.#numbered.stamp(request);
     }
     request.trace?.enter(!request.write ? "read" : replica.kind === "ordered" ? "queue" : "replicate");

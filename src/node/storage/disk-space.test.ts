@@ -10,7 +10,17 @@ test("below its reserve a disk is low, until there is room again", () => {
   const disk = { free: (done: (error: null, bytes: number) => void) => clock.defer(() => done(null, free)) };
   const say = (): void => undefined;
   let reliefs = 0;
-  const host = { reserve: () => 100, relieve: () => void reliefs++ };
+  let written = 0;
+  let isBlocked = false;
+  let hasBallast = false;
+  const host = {
+    reserve: () => 100,
+    relieve: () => void reliefs++,
+    written: () => written,
+    isBlocked: () => isBlocked,
+    onNear: say,
+    ballast: { bytes: 50, keep: () => void (hasBallast = true), release: () => void (hasBallast = false) },
+  };
   const space = new DiskSpace(clock, disk, { debug: say, info: say, warn: say, error: say }, host);
   const after = (bytes: number): boolean => {
     free = bytes;
@@ -18,8 +28,13 @@ test("below its reserve a disk is low, until there is room again", () => {
     return space.isLow;
   };
   expect([after(500), reliefs]).toEqual([false, 0]);
+  written += 30;
+  expect(space.room).toBe(370);
   expect(after(99)).toBe(true);
   expect(reliefs).toBeGreaterThan(1);
+  expect(hasBallast).toBe(true);
+  isBlocked = true;
+  expect([after(99), hasBallast]).toEqual([true, false]);
   const before = reliefs;
   expect([after(100), reliefs]).toEqual([false, before]);
   space.stop();

@@ -5,18 +5,28 @@
 import type { Millis } from "../../core/machine.ts";
 import { untilNextPeriod } from "../../core/periods.ts";
 import type { Clock, Disk, Logger } from "../../core/world.ts";
+import type { Ballast } from "./ballast.ts";
 
 /** Far from the reserve it is looked at seldom. */
 const SELDOM: Millis = 2000;
 const OFTEN: Millis = 100;
 /** What gives room back takes some itself, so it is not asked for all the time. */
 const RELIEF: Millis = 1000;
+/** With plenty of room, the ballast is not worth slowing down a start, or a node that lives only briefly. */
+const BALLAST_AFTER: Millis = 60_000;
 
 export interface SpaceHost {
+  readonly ballast: Pick<Ballast, "bytes" | "keep" | "release">;
   /** Bytes that only deletions may use. */
   reserve(): number;
   /** Gives back room that is taken for nothing. Called again and again while the disk is low. */
   relieve(): void;
+  /** Bytes that log and store have taken since they were opened. */
+  written(): number;
+  /** Log or store have been refused a write for lack of room. */
+  isBlocked(): boolean;
+  /** Called after each look that has found the reserve near. */
+  onNear(): void;
 }
 
 export class DiskSpace {
@@ -24,7 +34,10 @@ export class DiskSpace {
   readonly #disk: Pick<Disk, "free">;
   readonly #logger: Logger;
   readonly #host: SpaceHost;
+  readonly #startedAt: Millis;
   #isLow = false;
+  /** `SpaceHost.written` when `#free` was asked for. */
+  #writtenAtLook = 0;
   #free: number | null = null;
   #relievedAt: Millis = Number.NEGATIVE_INFINITY;
   #stopped = false;
@@ -34,7 +47,14 @@ export class DiskSpace {
     this.#disk = disk;
     this.#logger = logger;
     this.#host = host;
+    this.#startedAt = clock.now();
     this.#look();
+  }
+
+  /** Bytes above the reserve at this moment, as far as this node's own writes go; negative below it. */
+  get room(): number {
+    if (this.#free === null) return Infinity;
+    return this.#free - (this.#host.written() - this.#writtenAtLook) - this.#host.reserve();
   }
 
   get isLow(): boolean {
@@ -52,9 +72,11 @@ export class DiskSpace {
 
   #look(): void {
     if (this.#stopped) return;
+    const written = this.#host.written();
     this.#disk.free((error, free = 0) => {
       if (this.#stopped) return;
       this.#free = error === null ? free : null;
+      this.#writtenAtLook = written;
       const reserve = this.#host.reserve();
       // A disk that does not tell is found out by writing.
       const isLow = error === null && free < reserve;
@@ -62,9 +84,22 @@ export class DiskSpace {
       this.#isLow = isLow;
       if (isLow) this.#relieve();
       const isFar = error !== null || free > 10 * reserve;
+      if (!isFar) this.#host.onNear();
+      if (error === null) this.#tendBallast(free, reserve, isFar);
       const delay = isFar ? untilNextPeriod(SELDOM, this.#clock.wall()) : OFTEN;
       this.#clock.setTimer(delay, () => this.#look());
     });
+  }
+
+  #tendBallast(free: number, reserve: number, isFar: boolean): void {
+    const { ballast } = this.#host;
+    // With more room than that, deletions are stored without it.
+    if (free < 2 * ballast.bytes && this.#host.isBlocked()) ballast.release();
+    else if (
+      free > reserve + 2 * ballast.bytes &&
+      (!isFar || this.#clock.now() - this.#startedAt > BALLAST_AFTER)
+    )
+      ballast.keep();
   }
 
   #relieve(): void {

@@ -1,5 +1,6 @@
 /** Stories of nodes whose volumes are nearly full, in virtual time. */
 import { expect, test } from "vitest";
+import { PEER_VERSION } from "../../core/world.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 
 const MIB = 1024 * 1024;
@@ -67,5 +68,129 @@ test.each(["leader", "follower"])(
     story.until("its disk to be healthy", () => full.node!.status().storage.healthy);
     story.pass(3000);
     expect(story.do(full.name, "get a", { consistency: "stale" })).toMatch(/x49$/);
+  },
+);
+
+const COPIES = Array.from({ length: 40 }, (_, i) => `copy${i}`);
+const SMALL = { defaultShards: 1, peerVersion: PEER_VERSION, disk: { capacity: 64 * MIB } };
+
+/** All at once, with a value of 1 MiB. Answers how many were acknowledged. */
+function amplify(story: Story, name: string, command: (key: string) => string, prefix = ""): number {
+  story.do(name, `setrange ${prefix}template ${MIB} x`);
+  const asked = COPIES.map((key) => story.ask(name, command(prefix + key)));
+  story.until("the answers", () => asked.every(({ done }) => done));
+  const refused = asked.filter(({ answer }) => typeof answer === "string");
+  for (const { answer } of refused) expect(answer).toMatch(/^DISKFULL/);
+  return asked.length - refused.length;
+}
+
+function untilStored(story: Story): void {
+  const { hosts } = story.cluster;
+  story.until("all to be stored", () => hosts.every(({ node }) => node!.status().storage.overlayBytes === 0));
+}
+
+function untilWritable(story: Story, name: string, key = "small"): void {
+  story.until("the disks to have room", () =>
+    story.cluster.hosts.every(({ node }) => node!.status().storage.healthy),
+  );
+  story.pass(2500);
+  expect(story.do(name, `set ${key} x`)).toBe("OK");
+}
+
+test.each([
+  ["COPY", (key: string) => `copy template ${key}`],
+  ["SETRANGE", (key: string) => `setrange ${key} ${MIB} x`],
+  ["a script", (key: string) => `eval return(redis.call('copy','template',KEYS[1])) 1 ${key}`],
+])(
+  "given a pipeline of %s that would overfill the disk, then only what fits is acknowledged",
+  (_, command) => {
+    const story = new Story({ ...SMALL, nodes: 1 });
+    story.pass(500);
+    const acknowledged = amplify(story, "n1", command);
+    expect(acknowledged).toBeGreaterThan(15);
+    expect(acknowledged).toBeLessThan(COPIES.length);
+    untilStored(story);
+    expect(story.do("n1", `del ${COPIES.join(" ")}`)).toBe(acknowledged);
+    untilWritable(story, "n1");
+  },
+);
+
+test("given writes that wait for room, then later writes do not overtake them", () => {
+  const story = new Story({ ...SMALL, nodes: 1 });
+  story.pass(500);
+  const commands = ["a", "b", "c", "d"].flatMap((value) => [`set from ${value}`, `copy from to-${value}`]);
+  const asked = commands.map((command) => story.ask("n1", command));
+  story.until("the answers", () => asked.every(({ done }) => done));
+  expect(story.do("n1", "mget to-a to-b to-c to-d")).toEqual(["a", "b", "c", "d"]);
+});
+
+test.each([
+  ["raft", 2],
+  ["chain", 1],
+] as const)(
+  "given %s with %i followers on small disks, then the leader does not overfill them",
+  (replication, count) => {
+    const story = new Story({ ...SMALL, disk: { capacity: 200 * MIB } });
+    expect(
+      story.admin("n1", { type: "keyspace-create", spec: { name: "k", shards: 1, replication } }).ok,
+    ).toBe(true);
+    story.pass(5000);
+    const leader = story.leaderOf("k:a");
+    for (const { disk } of story.cluster.hosts.filter((host) => host !== leader).slice(0, count))
+      disk.setCapacity(disk.used() + 70 * MIB);
+    story.pass(500);
+    const acknowledged = amplify(story, leader.name, (key) => `copy k:template ${key}`, "k:");
+    expect(acknowledged).toBeGreaterThan(3);
+    expect(acknowledged).toBeLessThan(20);
+    untilStored(story);
+    expect(story.do(leader.name, `del ${COPIES.map((key) => `k:${key}`).join(" ")}`)).toBe(acknowledged);
+    untilWritable(story, leader.name, "k:small");
+  },
+);
+
+test("given a follower that the shard can do without, then it holds little that it cannot store, and recovers", () => {
+  const story = new Story({ ...SMALL, disk: { capacity: 200 * MIB }, limits: { maxOverlayBytes: 4 * MIB } });
+  story.pass(5000);
+  const leader = story.leaderOf("a");
+  const full = story.cluster.hosts.find((host) => host !== leader)!;
+  full.fillDisk(20 * MIB);
+  const answers = COPIES.slice(0, 10).map((key) => {
+    story.pass(1100);
+    return story.do(leader.name, `setrange ${key} ${MIB} x`);
+  });
+  expect(answers.at(-1)).toMatch(/^DISKFULL .*replicas/);
+  expect(full.node!.status().storage.overlayBytes).toBeLessThan(6 * MIB);
+  expect(story.do(leader.name, "set small x")).toBe("OK");
+  story.do(leader.name, `del ${COPIES.join(" ")}`);
+  story.pass(3000);
+  expect(story.do(leader.name, `setrange again ${MIB} x`)).toBe(MIB + 1);
+});
+
+test.each([false, true])(
+  "given more acknowledged data than a disk that others filled can store, then deleting gets out of it (restart: %s)",
+  (restarts) => {
+    const story = new Story({ ...SMALL, nodes: 1, limits: { maxOverlayBytes: 12 * MIB } });
+    const host = story.host("n1");
+    story.pass(500);
+    story.do("n1", `setrange kept ${MIB} x`);
+    story.do("n1", `setrange stored ${8 * MIB} x`);
+    untilStored(story);
+    host.store.setFull(true);
+    expect(story.do("n1", `setrange pending ${15 * MIB} x`)).toBe(15 * MIB + 1);
+    story.pass(100);
+    host.disk.setCapacity(host.disk.used());
+    host.store.setFull(false);
+    if (restarts) {
+      host.crash("process");
+      host.start();
+    }
+    story.pass(10_000);
+    expect(story.do("n1", "set small x")).toMatch(/^DISKFULL/);
+    expect(story.do("n1", "del pending stored")).toBe(2);
+    untilStored(story);
+    host.crash("process");
+    host.start();
+    story.pass(5000);
+    expect(story.do("n1", "exists kept stored pending")).toBe(1);
   },
 );

@@ -94,7 +94,8 @@ export class Trouble {
     // Other parts fail in its wake. Damage that they report is found again.
     if (this.#isReopening) return;
     const host = this.#host;
-    const mayPass = error.kind === "descriptors" && this.#problem === null && instance === host.identity().instance;
+    const mayPass =
+      error.kind === "descriptors" && this.#problem === null && instance === host.identity().instance;
     if (!mayPass) this.failed(error, instance);
     else if (host.clock.now() - (this.#shortSince ?? Infinity) < DESCRIPTORS_TIMEOUT_MS) this.#reopen(error);
     else {
@@ -108,7 +109,10 @@ export class Trouble {
   #reopen(error: DiskError): void {
     const host = this.#host;
     if (this.#shortSince === null)
-      host.logger.warn({ problem: error.message }, "out of file descriptors: storage is opened anew once there are some");
+      host.logger.warn(
+        { problem: error.message },
+        "out of file descriptors: storage is opened anew once there are some",
+      );
     this.#shortSince ??= host.clock.now();
     this.#isReopening = true;
     host.waitFor("free file descriptors");

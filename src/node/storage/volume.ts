@@ -8,6 +8,7 @@ export interface StorageSizes
   extends Pick<NodeLimits, Fitted>, Pick<StateLimits, "flushBytes" | "reserveBytes"> {
   /** For deletions, beyond what the state store needs to merge its tables. */
   readonly deletionBytes: number;
+  readonly ballastBytes: number;
 }
 
 const MIB = 1024 * 1024;
@@ -15,7 +16,10 @@ const MIB = 1024 * 1024;
 const FIRST_LEVEL = 12 * MIB;
 
 /** The usual sizes fit from 1 GiB on, and from 4 GiB on what is kept of a shard's log for replicas that lag behind. */
-export function fitToVolume(limits: Pick<NodeLimits, Fitted | "maxOverlayBytes">, volumeBytes: number): StorageSizes {
+export function fitToVolume(
+  limits: Pick<NodeLimits, Fitted | "maxOverlayBytes">,
+  volumeBytes: number,
+): StorageSizes {
   const share = (most: number, part: number): number => Math.min(most, Math.ceil(volumeBytes / part));
   return {
     logSegmentBytes: share(limits.logSegmentBytes, 32),
@@ -26,6 +30,7 @@ export function fitToVolume(limits: Pick<NodeLimits, Fitted | "maxOverlayBytes">
     flushBytes: share(Math.min(STATE_LIMITS.flushBytes, Math.max(MIB, limits.maxOverlayBytes / 16)), 128),
     reserveBytes: Math.min(STATE_LIMITS.reserveBytes, FIRST_LEVEL + Math.ceil(volumeBytes / 12)),
     deletionBytes: share(STATE_LIMITS.reserveBytes, 16),
+    ballastBytes: share(STATE_LIMITS.reserveBytes, 8),
   };
 }
 

@@ -8,6 +8,7 @@ import { Router } from "../requests/router.ts";
 import type { Running } from "../running.ts";
 import { ShardApplier } from "../shard-applier.ts";
 import { Recovery } from "../transactions/recovery.ts";
+import { createSpaceAdmission } from "./space.ts";
 
 export function createQuarantine(running: Running): Quarantine {
   const { world, options, transport, table } = running.host;
@@ -33,6 +34,7 @@ export function createRouter(running: Running): Router {
   const { world, transport, requests, table } = running.host;
   return new Router({
     quarantine: running.quarantine,
+    space: createSpaceAdmission(running),
     clock: world.clock,
     self: running.identity.node,
     epoch: running.epoch,

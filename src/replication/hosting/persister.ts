@@ -53,6 +53,8 @@ const PAUSE_STEP: Millis = 25;
 const emptyBatch = (): Batch => ({ records: [], writes: [], bytes: 0 });
 
 export class Persister {
+  /** Of all batches that have become durable. */
+  appendedBytes = 0;
   readonly #log: Appendable;
   readonly #host: PersisterHost;
   #open: Batch = emptyBatch();
@@ -118,6 +120,7 @@ export class Persister {
   #succeeded(batch: Batch): void {
     if (this.#state === "full") this.#host.logger.info({}, "the disk has free space again: accepting writes");
     this.#state = "healthy";
+    this.appendedBytes += batch.bytes;
     this.#pauseAfter(batch.bytes, this.#host.clock.now());
     // What waited for this write leaves now. Records that came meanwhile follow at the turn's end, after its messages.
     this.#host.turn(() => {

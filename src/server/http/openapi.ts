@@ -198,7 +198,12 @@ const OTHER_ROUTES: readonly RouteInfo[] = [
   ...SESSION_ROUTES,
   ...COMMAND_ROUTES,
   ...BACKUP_ROUTES,
-  get("/health/live", "live", "Is the process running?", z.strictObject({ live: z.boolean() })),
+  get(
+    "/health/live",
+    "live",
+    "Is the process running? 503 with the reason once it needs a restart.",
+    z.strictObject({ live: z.boolean(), reason: z.string().optional() }),
+  ),
   get(
     "/health/ready",
     "ready",

@@ -39,7 +39,10 @@ class Refusal extends Error {
 export function serveWebClients(
   app: FastifyInstance,
   { node, security, log }: { readonly node: KvorumNode; readonly security: Security; readonly log: Logger },
-  options: AccessOptions & { readonly clientLimits?: Partial<WebClientLimits>; readonly budget?: ConnectionBudget },
+  options: AccessOptions & {
+    readonly clientLimits?: Partial<WebClientLimits>;
+    readonly budget?: ConnectionBudget;
+  },
 ): void {
   const guard = guardOf(options);
   const clients = new Set<AttachedClient>();
@@ -67,7 +70,8 @@ export function serveWebClients(
     if (!guard.isOwn(origin, name) && !guard.isInvited(origin)) {
       throw new Refusal("forbidden", `Web pages of ${origin} may not use this node: see corsOrigins.`);
     }
-    if (options.budget?.admits(request.socket, "http") === false) throw new Refusal("throttled", options.budget.refusal);
+    if (options.budget?.admits(request.socket, "http") === false)
+      throw new Refusal("throttled", options.budget.refusal);
     if (sockets.clients.size > limits.maxConnections)
       throw new Refusal("throttled", `${limits.maxConnections} clients are connected: see maxConnections.`);
     if (!protocols.split(/ *, */).includes(WEB_PROTOCOL)) {

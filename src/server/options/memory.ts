@@ -25,10 +25,25 @@ const SHARES: readonly Share[] = [
   { section: "limits", name: "maxOverlayBytes", parts: 8 },
   { section: "limits", name: "maxUnsyncedBytes", parts: 12 },
   { section: "limits", name: "watchTotalBytes", parts: 24 },
-  { section: "limits", name: "maxBufferedBytes", parts: 3, atLeast: ({ limits }) => Math.max(64 * MIB, limits.maxPipelinedBytes) },
+  {
+    section: "limits",
+    name: "maxBufferedBytes",
+    parts: 3,
+    atLeast: ({ limits }) => Math.max(64 * MIB, limits.maxPipelinedBytes),
+  },
   // Each shard keeps its log in memory too, and a node that starts reads the whole of it.
-  { section: "storage", name: "compactForcedAtBytes", parts: 32, atLeast: ({ storage }) => storage.compactAtBytes },
-  { section: "storage", name: "logRetainBytes", parts: 4, atLeast: ({ storage }) => 2 * storage.logSegmentBytes },
+  {
+    section: "storage",
+    name: "compactForcedAtBytes",
+    parts: 32,
+    atLeast: ({ storage }) => storage.compactAtBytes,
+  },
+  {
+    section: "storage",
+    name: "logRetainBytes",
+    parts: 4,
+    atLeast: ({ storage }) => 2 * storage.logSegmentBytes,
+  },
 ];
 
 /** The memory limit of the process' control group, as in a container; 0: it has none. */
@@ -49,13 +64,20 @@ const valueOf = (options: ServerOptions, { section, name }: Share): number =>
   (options[section] as Readonly<Record<string, number>>)[name]!;
 
 /** `available` stands in for `limits.memoryBytes` where that is 0. `isSet` takes a path such as `limits.maxShards`. */
-export function fitToMemory(given: ServerOptions, available: number, isSet: (path: string) => boolean): ServerOptions {
+export function fitToMemory(
+  given: ServerOptions,
+  available: number,
+  isSet: (path: string) => boolean,
+): ServerOptions {
   let options = { ...given, limits: { ...given.limits, memoryBytes: given.limits.memoryBytes || available } };
   for (const share of SHARES) {
     const { section, name, parts, atLeast } = share;
     if (isSet(`${section}.${name}`)) continue;
     const fitted = Math.max(memoryShare(options, parts), atLeast?.(options) ?? 0);
-    options = { ...options, [section]: { ...options[section], [name]: Math.min(valueOf(options, share), fitted) } };
+    options = {
+      ...options,
+      [section]: { ...options[section], [name]: Math.min(valueOf(options, share), fitted) },
+    };
   }
   return options;
 }

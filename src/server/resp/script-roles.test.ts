@@ -140,7 +140,10 @@ test.each([[["AUTH", "ann", "secret"]], [["HELLO", 3, "AUTH", "ann", "secret"]],
 
 test("a client that logs in as a lesser user drops its cache without hearing the keys", async () => {
   const [cache, root] = [await logIn("root"), await logIn("root")];
-  await cache.pipeline(["CLIENT", "TRACKING", "ON"], ["GET", "secret"], ["AUTH", "ann", "secret"]);
+  await cache.call("CLIENT", "TRACKING", "ON");
+  // By its reply the node watches its shards, so the key is tracked and not invalidated at once.
+  await root.call("SET", "own:k", 1);
+  await cache.pipeline(["GET", "secret"], ["AUTH", "ann", "secret"]);
   await root.call("SET", "secret", 2);
   expect(await cache.read()).toEqual({ push: ["invalidate", null] });
 });

@@ -306,7 +306,9 @@ class RespDoor implements RespServer, ConnectionHost {
   #accept(socket: Socket): void {
     const isAdmitted = this.#budget?.admits(socket, "resp") ?? true;
     if (!isAdmitted || this.stats.connections >= this.options.maxConnections) {
-      this.#warnOfRefusal(isAdmitted || this.#budget === undefined ? "limits.maxConnections is reached" : this.#budget.refusal);
+      this.#warnOfRefusal(
+        isAdmitted || this.#budget === undefined ? "limits.maxConnections is reached" : this.#budget.refusal,
+      );
       this.stats.rejectedConnections++;
       socket.on("error", (error) =>
         this.log.debug({ error: error.message }, "a refused client's connection broke"),

@@ -16,7 +16,12 @@ export class Shared {
   /** Settings of Redis that mean nothing here, as CONFIG SET left them. */
   readonly accepted = new Map<string, string>();
 
-  constructor(node: KvorumNode, log: Logger, options: Partial<RespOptions> = {}, maxTrackingBytes = Infinity) {
+  constructor(
+    node: KvorumNode,
+    log: Logger,
+    options: Partial<RespOptions> = {},
+    maxTrackingBytes = Infinity,
+  ) {
     this.notifications = new Notifications(node, log);
     this.options = { ...DEFAULT_OPTIONS, ...options };
     this.tracking = new TrackingTable(node, this.options, maxTrackingBytes);

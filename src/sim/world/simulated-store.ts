@@ -58,7 +58,7 @@ export class SimulatedStoreDisk {
   #stalled = false;
   #damage: DiskError | null = null;
   #waiting: (() => void)[] = [];
-  #failNext: "io" | "full" | null = null;
+  #failNext: "io" | "full" | "descriptors" | null = null;
   #crashes = 0;
 
   constructor(options: SimulatedStoreOptions) {
@@ -121,7 +121,7 @@ export class SimulatedStoreDisk {
    * The next write fails, as on a broken disk or one that is full before anybody knew. By chance it is done or not; the handle takes no
    * further one.
    */
-  failNextWrite(kind: "io" | "full" | null = "io"): void {
+  failNextWrite(kind: "io" | "full" | "descriptors" | null = "io"): void {
     this.#failNext = kind;
   }
 

@@ -5,6 +5,9 @@
  *
  * A group's layer is never split over two writes, so the store always holds the state after some entry; several groups
  * may share a write. Operations are made in pieces, so that a large layer does not hold up the event loop.
+ *
+ * A layer that does not fit on the disk absorbs the later changes before it is tried again. So deleting what it holds
+ * makes it fit, and it holds up no other group.
  */
 import type { Clock, DiskError, Store, StoreOperation, TimerHandle } from "../../core/world.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -59,7 +62,7 @@ interface Batch {
 const newBatch = (): Batch => ({ parts: [], bytes: 0, source: null });
 
 const FIRST_RETRY: Millis = 250;
-const LAST_RETRY: Millis = 5000;
+const LAST_RETRY: Millis = 2000;
 
 export class Flusher {
   /** Bytes of all overlays, and of all layers on their way. */
@@ -70,6 +73,8 @@ export class Flusher {
   /** Completed writes and the records in them. */
   writes = 0;
   records = 0;
+  /** Of all layers that were written. */
+  flushedBytes = 0;
 
   readonly #host: FlushHost;
   readonly #keys = new RecordKeys();
@@ -77,7 +82,9 @@ export class Flusher {
   #sealed: GroupState[] = [];
   #busy = false;
   #timer: TimerHandle | null = null;
-  #retry: { readonly timer: TimerHandle; readonly attempt: () => void } | null = null;
+  /** Groups whose layers the disk has refused, until they are tried again. */
+  readonly #refused = new Set<GroupState>();
+  #retry: TimerHandle | null = null;
   #retryDelay = FIRST_RETRY;
   #closing = false;
   #failed: DiskError | null = null;
@@ -104,13 +111,7 @@ export class Flusher {
     state.wantsFlush = false;
     if (!state.dirty) return;
     const layer = state.overlay;
-    state.overlay = new Layer();
-    state.flushing = {
-      layer,
-      index: state.appliedIndex,
-      meta: state.meta,
-      indexChanges: new IndexChanges(),
-    };
+    seal(state, layer);
     this.overlayBytes -= layer.bytes;
     this.flushingBytes += layer.bytes;
     this.#enqueue(state);
@@ -150,6 +151,7 @@ export class Flusher {
     if (state.flushing !== null) this.flushingBytes -= state.flushing.layer.bytes;
     state.flushing = null;
     state.wantsFlush = false;
+    this.#refused.delete(state);
   }
 
   /** After a snapshot did or did not take the group's place: goes on with what is left to write. */
@@ -163,18 +165,15 @@ export class Flusher {
   beginClosing(): void {
     this.#closing = true;
     this.#timer?.cancel();
-    const retry = this.#retry;
-    if (retry === null) return;
-    this.#retry = null;
-    retry.timer.cancel();
-    retry.attempt();
+    this.#retry?.cancel();
+    this.#tryAgain();
   }
 
   /** The store failed for good, or is closed: nothing more is written. */
   fail(error: DiskError): void {
     this.#failed ??= error;
     this.#timer?.cancel();
-    this.#retry?.timer.cancel();
+    this.#retry?.cancel();
     for (const state of this.#host.groups()) failWaiters(state, this.#failed);
   }
 
@@ -194,6 +193,7 @@ export class Flusher {
   }
 
   #enqueue(state: GroupState): void {
+    this.#refused.delete(state);
     if (!this.#sealed.includes(state)) this.#sealed.push(state);
     if (this.#busy) return;
     this.#busy = true;
@@ -226,11 +226,17 @@ export class Flusher {
   /** Nothing is left to write, unless enough has come in the meantime. */
   #rest(): void {
     this.#busy = false;
+    if (this.#refused.size === 0) {
+      this.problem = null;
+      this.#retryDelay = FIRST_RETRY;
+    }
     if (this.overlayBytes >= this.#host.limits.flushBytes) this.#wantAll();
     else this.#watchAge();
   }
 
   #nextSource(batch: Batch): Iterator<StoreOperation> | null {
+    // On a full disk each group is written alone, as some may fit.
+    if (this.problem !== null && batch.parts.length > 0) return null;
     while (batch.bytes < this.#host.limits.batchBytes) {
       const state = this.#sealed.shift();
       if (state === undefined) return null;
@@ -249,7 +255,6 @@ export class Flusher {
     // Since it was sealed, a group may have been destroyed or given up its place to a snapshot.
     const valid = parts.filter(({ state, sealed }) => state.flushing === sealed && !state.switching);
     if (valid.length === 0) {
-      this.problem = null;
       this.#gather(newBatch());
       return;
     }
@@ -264,14 +269,14 @@ export class Flusher {
       else this.#host.fail(error);
       return;
     }
-    this.problem = null;
-    this.#retryDelay = FIRST_RETRY;
+    if (this.#refused.size === 0) this.problem = null;
     this.writes++;
     for (const { state, sealed } of parts) {
       if (state.flushing !== sealed) continue;
       this.#host.index.apply(sealed.indexChanges);
       state.flushing = null;
       this.flushingBytes -= sealed.layer.bytes;
+      this.flushedBytes += sealed.layer.bytes;
       this.records += sealed.layer.records;
       state.durableIndex = sealed.index;
       state.durableMeta = sealed.meta;
@@ -290,12 +295,32 @@ export class Flusher {
       for (const state of this.#host.groups()) failWaiters(state, error);
       return;
     }
-    const attempt = (): void => {
-      this.#retry = null;
-      this.#write(parts);
-    };
-    this.#retry = { timer: this.#host.clock.setTimer(this.#retryDelay, attempt), attempt };
-    this.#retryDelay = Math.min(this.#retryDelay * 2, LAST_RETRY);
+    for (const { state } of parts) this.#refused.add(state);
+    if (this.#retry === null) {
+      this.#retry = this.#host.clock.setTimer(this.#retryDelay, () => this.#tryAgain());
+      this.#retryDelay = Math.min(this.#retryDelay * 2, LAST_RETRY);
+    }
+    this.#gather(newBatch());
+  }
+
+  #tryAgain(): void {
+    this.#retry = null;
+    for (const state of this.#refused) {
+      // A group that is switching to a snapshot comes back by `resume`.
+      if (state.flushing === null || state.switching) continue;
+      if (!state.midEntry) this.#absorbOverlay(state, state.flushing.layer);
+      this.#enqueue(state);
+    }
+    this.#refused.clear();
+    if (!this.#busy && this.#failed === null) this.#rest();
+  }
+
+  #absorbOverlay(state: GroupState, layer: Layer): void {
+    this.overlayBytes -= state.overlay.bytes;
+    this.flushingBytes -= layer.bytes;
+    layer.absorb(state.overlay);
+    this.flushingBytes += layer.bytes;
+    seal(state, layer);
   }
 
   #answer(state: GroupState): void {
@@ -305,6 +330,17 @@ export class Flusher {
     for (const waiter of waiters) if (waiter.index <= state.durableIndex) waiter.run(null);
     if (state.waiters.length > 0) this.want(state);
   }
+}
+
+/** `layer` holds all changes of the group that the store lacks. */
+function seal(state: GroupState, layer: Layer): void {
+  state.overlay = new Layer();
+  state.flushing = {
+    layer,
+    index: state.appliedIndex,
+    meta: state.meta,
+    indexChanges: new IndexChanges(),
+  };
 }
 
 /** Answers everybody who waits for this group's flush. */

@@ -11,7 +11,7 @@ import type { IndexChanges, RecordIndex } from "./record-index.ts";
 
 export const EMPTY = new Uint8Array(0);
 
-/** A layer that ends at an entry's boundary and is on its way to the store. No longer changed. */
+/** A layer that ends at an entry's boundary and is on its way to the store. Not changed while it is being written. */
 export interface Sealed {
   readonly layer: Layer;
   readonly index: LogIndex;

@@ -1,6 +1,7 @@
 /**
  * Changes that the store does not have yet: a map of maps, from space and id to the value, or to null where the record
- * was deleted. One layer takes the writes; another, no longer changed, may be on its way to the disk.
+ * was deleted. One layer takes the writes; another may be on its way to the disk, and changes only if that
+ * refuses it.
  */
 
 /** What a record costs in memory besides its id and value: two map slots, a string header, a view. An estimate. */
@@ -114,6 +115,13 @@ export class Layer {
     this.dropped.add(space);
     this.bytes += grown;
     return grown;
+  }
+
+  /** Takes over the changes of a layer that came after this one. */
+  absorb(later: Layer): void {
+    for (const space of later.dropped) this.drop(space);
+    for (const [space, { records }] of later.spaces)
+      for (const [id, value] of records) this.set(space, id, value);
   }
 }
 

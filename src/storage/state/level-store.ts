@@ -461,6 +461,7 @@ function kindOf(code: string, text: string): DiskError["kind"] {
   if (code === "LEVEL_LOCKED") return "locked";
   if (code === "LEVEL_CORRUPTION") return "corrupt";
   if (/No space left on device|ENOSPC|Disk quota exceeded|EDQUOT/.test(text)) return "full";
-  if (/too many open files|file table overflow|No file descriptors available/i.test(text)) return "descriptors";
+  if (/too many open files|file table overflow|No file descriptors available/i.test(text))
+    return "descriptors";
   return "io";
 }

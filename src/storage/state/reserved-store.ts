@@ -4,34 +4,37 @@
  */
 import { DiskError } from "../../core/world.ts";
 import type { Done, Store, StoreEntry, StoreOperation, StoreRange, StoreSnapshot } from "../../core/world.ts";
+import { isRecordKey } from "./keys.ts";
 
 interface QueuedWrite {
   readonly operations: readonly StoreOperation[];
   readonly done: Done;
 }
 
-/** A write goes through LevelDB's log and, later, its tables. */
+/** A write goes through LevelDB's log and, later, its tables. A value in a file of its own is written once. */
 const COPIES = 2;
-/** Put along with deletions; what grows the store is mostly larger. */
+/** Enough to note up to where a group was applied; what grows the store is mostly larger. */
 const SMALL_BYTES = 8 * 1024;
 
 export class ReservedStore implements Store {
   readonly #store: Store;
   readonly #free: (done: Done<number>) => void;
   readonly #reserveBytes: number;
+  readonly #fileBytes: number;
   /** Looked at in turn, so that writes keep their order. */
   readonly #writes: QueuedWrite[] = [];
   #checking = false;
   #closing: Done | null = null;
 
   /**
-   * `reserveBytes` are left to compaction. Deletions, which make room in the end, may use three quarters of them; what is put with them,
-   * such as up to where a group was applied, is small.
+   * `reserveBytes` are left to compaction. Deletions, which make room in the end, may use three quarters of them, together
+   * with whatever has to be stored in the same write.
    */
-  constructor(store: Store, free: (done: Done<number>) => void, reserveBytes: number) {
+  constructor(store: Store, free: (done: Done<number>) => void, reserveBytes: number, fileBytes: number) {
     this.#store = store;
     this.#free = free;
     this.#reserveBytes = reserveBytes;
+    this.#fileBytes = fileBytes;
   }
 
   get isStuck(): boolean {
@@ -100,13 +103,18 @@ export class ReservedStore implements Store {
   #needs(operations: readonly StoreOperation[]): number {
     let bytes = 0;
     let put = 0;
+    let deletes = false;
     for (const operation of operations) {
-      bytes += operation.key.length;
-      if (operation.type === "put") {
-        put += operation.key.length + operation.value.length;
-        bytes += operation.value.length;
+      bytes += operation.key.length * COPIES;
+      if (operation.type === "delete") deletes = true;
+      else {
+        const { key, value } = operation;
+        put += key.length + value.length;
+        bytes += value.length * (value.length >= this.#fileBytes ? 1 : COPIES);
+        // Such a mark lists a dropped space for the purger.
+        deletes ||= value.length === 0 && !isRecordKey(key);
       }
     }
-    return bytes * COPIES + (put > SMALL_BYTES ? this.#reserveBytes : this.#reserveBytes / 4);
+    return bytes + (put > SMALL_BYTES && !deletes ? this.#reserveBytes : this.#reserveBytes / 4);
   }
 }

@@ -625,12 +625,12 @@ test("a disk that is nearly full is not filled up", () => {
   node.restart();
   const records = node.state.openGroup(G1);
   apply(records, ["s", "a", "x".repeat(70_000)]);
-  node.free = 100_000;
+  node.free = 70_000;
   const { writes } = node.disk.counts;
   node.clock.run(10_000);
   expect(node.disk.counts.writes).toBe(writes);
-  expect(node.state.problem).toContain("100000 bytes free");
-  node.free = 200_000;
+  expect(node.state.problem).toContain("70000 bytes free");
+  node.free = 80_000;
   node.clock.run(10_000);
   expect(records.flushedIndex).toBe(1);
   expect(node.state.problem).toBeNull();

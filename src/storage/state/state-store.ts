@@ -156,7 +156,9 @@ export class StateStore {
     this.#pages = new Pacer(options.clock, this.#demand);
     this.#limits = { ...STATE_LIMITS, ...options.limits };
     this.#store =
-      options.free === undefined ? store : new ReservedStore(store, options.free, this.#limits.reserveBytes);
+      options.free === undefined
+        ? store
+        : new ReservedStore(store, options.free, this.#limits.reserveBytes, this.#limits.fileBytes);
     this.#cache = new RecordCache(this.#limits.cacheBytes);
     const { isIndexed = () => false } = options;
     this.#index = new RecordIndex(this.#limits.indexBytes, options.random.bytes(16), isIndexed);
@@ -276,6 +278,11 @@ export class StateStore {
   /** Memory of the changes that are not in the store yet. */
   overlayBytes(): number {
     return this.#flusher.overlayBytes + this.#flusher.flushingBytes;
+  }
+
+  /** The same of all changes that have reached it since it was opened. */
+  get flushedBytes(): number {
+    return this.#flusher.flushedBytes;
   }
 
   /** By how much more than usual waits for the store: 0 while it keeps up, 1 at twice the usual, 2 at three times. */

@@ -1,0 +1,39 @@
+import { expect, test } from "vitest";
+import { contradictions, defaultOptions } from "../options.ts";
+import { planProcesses } from "../processes/plan.ts";
+import { MIB } from "./kinds.ts";
+import { fitToMemory, memoryBounds, memoryShare } from "./memory.ts";
+
+const unset = (): boolean => false;
+const DEFAULTS = defaultOptions();
+
+test("without a limit, or with a large one, the defaults hold", () => {
+  expect(fitToMemory(DEFAULTS, 0, unset)).toEqual(DEFAULTS);
+  expect(memoryBounds(fitToMemory(DEFAULTS, 4096 * MIB, unset))).toEqual(memoryBounds(DEFAULTS));
+});
+
+test("bounds are shares of the limit, unless they are set", () => {
+  const { limits } = fitToMemory(DEFAULTS, 512 * MIB, (path) => path === "limits.recordIndexBytes");
+  expect(limits).toMatchObject({
+    memoryBytes: 512 * MIB,
+    recordCacheBytes: 48 * MIB,
+    recordIndexBytes: 256 * MIB,
+  });
+});
+
+test("the option comes before the container's limit", () => {
+  const given = defaultOptions({ limits: { ...DEFAULTS.limits, memoryBytes: 512 * MIB } });
+  expect(fitToMemory(given, 8192 * MIB, unset).limits.recordCacheBytes).toBe(48 * MIB);
+});
+
+test("processes divide the memory", () => {
+  const machine = fitToMemory(defaultOptions({ processes: 4 }), 2048 * MIB, unset);
+  for (const process of planProcesses(machine).processes) {
+    expect(process.limits).toMatchObject({ memoryBytes: 512 * MIB, recordCacheBytes: 48 * MIB });
+    expect(memoryShare(process, 32)).toBe(12 * MIB);
+  }
+});
+
+test.each([1, 128, 256, 1024])("with %i MiB the options still fit together", (mebibytes) => {
+  expect(contradictions(fitToMemory(DEFAULTS, mebibytes * MIB, unset))).toEqual([]);
+});
