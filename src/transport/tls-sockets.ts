@@ -57,7 +57,7 @@ export function tlsSockets(identity: TlsIdentity, log: Logger): SocketFactory {
           socket.destroy();
         },
       );
-      server.on("tlsClientError", (error, socket) =>
+      server.on("tlsClientError", (error, socket) => {
         log.warn(
           {
             audit: "peer-refused",
@@ -65,8 +65,10 @@ export function tlsSockets(identity: TlsIdentity, log: Logger): SocketFactory {
             reason: tlsProblem(error) ?? error.message,
           },
           "refused a connection of peers: no TLS, or no certificate of this cluster",
-        ),
-      );
+        );
+        // After a timeout, Node leaves it open.
+        socket.destroy();
+      });
       identity.renew(server);
       return server;
     },

@@ -28,7 +28,7 @@ import type { IncomingMessage } from "node:http";
 import Fastify, { type FastifyHttpsOptions, type FastifyInstance, type FastifyRequest } from "fastify";
 import type { Address, Logger } from "../../core/world.ts";
 import type { KvorumNode } from "../../node/api.ts";
-import type { TlsIdentity } from "../../transport/tls-sockets.ts";
+import { TLS_HANDSHAKE_MS, type TlsIdentity } from "../../transport/tls-sockets.ts";
 import type { ConnectionBudget } from "../connection-budget.ts";
 import { formatAddress } from "../notation.ts";
 import { Security } from "../security/security.ts";
@@ -151,7 +151,10 @@ export function bareApp(log: Logger, tls?: TlsIdentity): FastifyInstance {
   const app =
     tls === undefined
       ? Fastify({ ...settings, http })
-      : encrypted({ ...settings, https: { ...http, ...tls.options } }, tls);
+      : encrypted(
+          { ...settings, https: { ...http, ...tls.options, handshakeTimeout: TLS_HANDSHAKE_MS } },
+          tls,
+        );
   app.removeAllContentTypeParsers();
   app.addContentTypeParser("*", async ({ headers, is404 }: FastifyRequest, payload: IncomingMessage) => {
     if (is404) {
@@ -186,6 +189,8 @@ export function listenProblem(code: string | undefined, address: Address, option
 /** The same to everybody but the socket. */
 function encrypted(settings: FastifyHttpsOptions<TlsServer>, tls: TlsIdentity): FastifyInstance {
   const app = Fastify(settings);
+  // After a timeout, Node leaves it open.
+  app.server.on("tlsClientError", (_error, socket) => socket.destroy());
   tls.renew(app.server);
   return app as unknown as FastifyInstance;
 }

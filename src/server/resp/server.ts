@@ -296,9 +296,11 @@ class RespDoor implements RespServer, ConnectionHost {
     const server = createTlsServer({ ...tls.options, ...common, handshakeTimeout }, accept);
     // A connection takes its descriptor before the handshake.
     server.on("connection", (socket: Socket) => this.#budget?.admits(socket, "resp"));
-    server.on("tlsClientError", (error, socket) =>
-      this.log.debug({ address: socket.remoteAddress, reason: error.message }, "a TLS handshake failed"),
-    );
+    server.on("tlsClientError", (error, socket) => {
+      this.log.debug({ address: socket.remoteAddress, reason: error.message }, "a TLS handshake failed");
+      // After a timeout, Node leaves it open.
+      socket.destroy();
+    });
     tls.renew(server);
     return server;
   }
