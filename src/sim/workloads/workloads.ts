@@ -33,6 +33,7 @@ import {
   mergingSortedSets,
 } from "./merging.ts";
 import type { MakeWorkload } from "./workload.ts";
+import { prefixes } from "./prefixes.ts";
 import { scans } from "./scans.ts";
 
 interface WorkloadRow {
@@ -119,6 +120,10 @@ export const WORKLOADS = {
   connections: {
     meaning: "Redis connections: writes count once and in order through failovers, and READONLY sees them",
     make: connections,
+  },
+  prefixes: {
+    meaning: "keyspaces are created over keys in use, and dropped: no write is lost, no key hidden",
+    make: prefixes,
   },
   "merging-counters": { meaning: "counters that grow at every node", make: mergingCounters },
   "merging-sets": {
