@@ -110,7 +110,9 @@ export class Restore {
       const { restored, kept, expired, hidden } = await this.#keyspace(transfer);
       keyspaces.push({ name, restored, kept, expired });
       if (hidden > 0)
-        notes.push(`${hidden} keys of ${name} begin with the name of another keyspace, which hides them`);
+        notes.push(
+          `${hidden} keys of ${name} begin with the name of another keyspace, which hides them until \`kvorum keyspace take-over\``,
+        );
     }
     for (const hash of code ? manifest.code : [])
       notes.push(...(await this.#persist(async () => this.#endpoint.code(await this.#repository.get(hash)))));

@@ -24,6 +24,8 @@ const STATUS_TIMEOUT_MS = 3_000;
 const LOGIN_TIMEOUT_MS = 10_000;
 /** Moving replicas and leaders takes a while; the node itself gives up earlier. */
 const ADMIN_TIMEOUT_MS = 60_000;
+/** Keys are copied, however many there are. The node gives up by itself when that stalls. */
+const HANDOVER_TIMEOUT_MS = 3_600_000;
 /** Every record of a shard is read. */
 const VERIFY_TIMEOUT_MS = 3_600_000;
 
@@ -165,7 +167,8 @@ function refusedLogin(message: string, body: unknown): CliError {
 
 /** Carries out a request through this node and returns what it says. */
 export async function administer(url: string, request: AdminInput): Promise<string> {
-  return (await carryOut(url, request, ADMIN_TIMEOUT_MS)).detail;
+  const movesKeys = request.type === "keyspace-create" || request.type === "keyspace-take-over";
+  return (await carryOut(url, request, movesKeys ? HANDOVER_TIMEOUT_MS : ADMIN_TIMEOUT_MS)).detail;
 }
 
 /** Compares the replicas of a shard. */

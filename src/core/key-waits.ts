@@ -262,6 +262,18 @@ export class KeyWaits {
     }
   }
 
+  /** Those who wait for a key that lies in another shard by now try again, and then watch that shard. */
+  followKeys(): void {
+    for (const watch of Array.from(this.#watches.values())) {
+      const reach = this.#host.reachOf?.(watch.group) ?? [watch.group];
+      const isThere = ({ name }: WaitedKey): boolean =>
+        reach.includes(this.#host.groupOf(binaryBytes(name))!);
+      if ([...watch.keys].every(isThere)) continue;
+      this.#drop(watch);
+      this.#wake(watch.keys);
+    }
+  }
+
   /** False: the key has no shard now. */
   #watch(waited: WaitedKey): boolean {
     if (waited.watch !== null) return true;

@@ -36,6 +36,7 @@ import type { OpenTransactions } from "./transactions/open.ts";
 import { isAllOrNothing } from "./transactions/perform.ts";
 import type { AttemptId } from "./transactions/steps.ts";
 import { transact } from "./transactions/transact.ts";
+import type { Prefixes } from "./prefixes/prefixes.ts";
 import { NOT_HERE, type Ownership } from "./ranges/ownership.ts";
 import { Meter } from "./meter.ts";
 import { amplifiesWrites, COSTS_VERSION, hasSmallReply, MAX_ENTRY_BYTES } from "./cost.ts";
@@ -118,6 +119,10 @@ export class ShardMachine {
     return this.#state.history;
   }
 
+  get prefixes(): Prefixes | null {
+    return this.#state.prefixes;
+  }
+
   get transactions(): OpenTransactions {
     return this.#state.transactions;
   }
@@ -159,12 +164,14 @@ export class ShardMachine {
    * batches back in between (or repeats the read from the start). By `now` (wall clock) times to live count down while nothing
    * is written, and no key is answered that has expired by then: see `EarlyStep`. Zero: the log time alone decides.
    */
-  read({ spec, args }: CommandCall, loaded?: readonly LoadedRange[], now = 0): ReadStep {
+  read(call: CommandCall, loaded?: readonly LoadedRange[], now = 0): ReadStep {
+    const { spec, args } = call;
     if (spec.access !== "read") throw new InvariantError(`${spec.name} is no read`);
     invariant(!this.busy, "a read was served in the middle of a batch");
     const { ownership } = this.#state;
     if (ownership !== null && !ownsAll(ownership, spec.keys(args), args))
       return { type: "done", reply: NOT_HERE };
+    if (this.#state.prefixes?.servesRead(call) === false) return { type: "done", reply: NOT_HERE };
     const context = this.#reading;
     context.beginRead(now);
     // Such a read alone can neither pause nor reach a limit.
@@ -288,6 +295,10 @@ export class BatchRun {
       this.#collected.length === 0 && !this.#waiting && this.#work === null && this.#script === null;
     if (atStart && this.#answerFromMemory(operation)) return null;
     if (atStart && this.#state.ownership?.admits(namedKeys(operation)) === false) {
+      this.#replies.push(NOT_HERE);
+      return null;
+    }
+    if (atStart && this.#state.prefixes?.admits(operation) === false) {
       this.#replies.push(NOT_HERE);
       return null;
     }

@@ -83,6 +83,10 @@ const GIVEN: Readonly<Record<number, string>> = {
   // Backups
   720: ".position .restore .restore-tidy .header",
 
+  // Prefixes
+  740: ".prefix-assign .prefix-states .prefix-recall .prefix-headers .prefix-elements .prefix-peek",
+  746: ".prefix-import .prefix-adopt .prefix-purge .prefix-remove .restore-hidden",
+
   // Histories
   770: ".new-history",
 };

@@ -42,6 +42,7 @@ import { preparedCommand } from "./transactions/in-doubt.ts";
 import { partCommand, transferCommands, versionedCommand } from "./transactions/commands.ts";
 import { turnCommands } from "./transactions/turns.ts";
 import { newHistoryCommand } from "./new-history.ts";
+import { prefixCommands } from "./prefixes/commands.ts";
 import { stepCommands } from "./ranges/steps.ts";
 import { sliceCommands } from "./ranges/transfer.ts";
 import { spanCommands } from "./ranges/scans.ts";
@@ -93,6 +94,7 @@ const all: readonly CommandSpec[] = [
   ...sliceCommands,
   ...spanCommands,
   newHistoryCommand,
+  ...prefixCommands(findCommand),
 ];
 
 const byName: ReadonlyMap<string, CommandSpec> = new Map(all.map((spec) => [spec.name, spec]));

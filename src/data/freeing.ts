@@ -17,6 +17,7 @@ import {
   splitExpiryId,
 } from "./header.ts";
 import { expireKey } from "./keys.ts";
+import { BEING_HANDED_OVER } from "./prefixes/prefixes.ts";
 import { expireRemembered, forgetRemembered, rangesOfRemembered } from "./remembered.ts";
 import { DEADLINE_INDEXES, type Rewind } from "./rewinds.ts";
 import type { Garbage, ShardContext, ShardState } from "./shard-state.ts";
@@ -151,6 +152,7 @@ export function rangesOfFlush(
 /** Removes every key of the shard, in constant time. */
 export function flush(records: RecordWriter, _args: Args, context: ShardContext): Reply {
   const { shard } = context;
+  if (shard.prefixes?.isCopying === true) return BEING_HANDED_OVER;
   const headers = context.loaded[0];
   if (shard.collections > 0 && headers === undefined) {
     shard.garbage.push(garbageOf(shard));

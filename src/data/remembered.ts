@@ -5,7 +5,7 @@
  * The limits here are part of the log's format: replicas that differ in them would answer differently.
  */
 import { ByteReader, ByteWriter, binaryBytes, binaryString } from "../core/bytes.ts";
-import type { LoadedRange, RangeRequest, RecordWriter } from "../core/records.ts";
+import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../core/records.ts";
 import { decodeReply, encodeReply } from "../core/reply-codec.ts";
 import type { Reply } from "../core/reply.ts";
 import { type Envelope, type IdempotencyEnvelope, SESSION_WINDOW, type SessionEnvelope } from "./delivery.ts";
@@ -193,6 +193,27 @@ function recallByKey(
   }
   return head.slice(DIGEST_OFFSET) === digest ? decodeKept(remembered, REPLY_OFFSET) : MISMATCH;
 }
+
+/** What is remembered under an idempotency key at this time, for a request whose keys have left the shard. */
+export function rememberedReply(
+  records: RecordReader,
+  time: number,
+  key: string,
+): { readonly digest: string; readonly reply: Reply } | undefined {
+  const remembered = records.get(KEYS, key);
+  if (remembered === undefined) return undefined;
+  const head = binaryString(remembered.subarray(0, REPLY_OFFSET));
+  if (splitExpiryId(head).expiry <= time) return undefined;
+  return { digest: head.slice(DIGEST_OFFSET), reply: decodeKept(remembered, REPLY_OFFSET) };
+}
+
+/** The one that expires last; its id begins with that time. */
+export const LAST_IDEMPOTENCY_KEY: RangeRequest = {
+  space: KEYS_BY_EXPIRY,
+  from: "",
+  reverse: true,
+  limit: 1,
+};
 
 function forgetKey(records: RecordWriter, shard: ShardState, id: string): void {
   records.delete(KEYS_BY_EXPIRY, id);

@@ -60,6 +60,10 @@ export function parseStep(count: Uint8Array, pattern: Uint8Array, areLimitsInFor
   return (areLimitsInForce ? refuseGlobs([pattern]) : null) ?? stepSize(count);
 }
 
+/** A copy of a key that a new keyspace has taken over. */
+const isLeftOver = ({ shard }: ShardContext, key: string): boolean =>
+  shard.prefixes?.stateOfId(key) === "purging";
+
 /** An empty pattern matches everything. */
 export function matcher(pattern: Uint8Array): (text: string) => boolean {
   return pattern.length === 0 ? () => true : compileGlob(binaryString(pattern));
@@ -81,7 +85,10 @@ function* scan(_records: RecordReader, args: Args, context: ShardContext): Work 
   const found = yield* matching(
     context.loaded[0]?.entries ?? [],
     ({ id, value }) =>
-      !context.isDue(expireAt(value)) && (type === "" || typeName(value) === type) && matches(id),
+      !context.isDue(expireAt(value)) &&
+      !isLeftOver(context, id) &&
+      (type === "" || typeName(value) === type) &&
+      matches(id),
   );
   return stepReply(
     context.loaded[0],
@@ -139,7 +146,7 @@ const indexScan = (type: IndexedType, facts: CommandFacts): CommandSpec =>
       stepReply(
         context.loaded[0],
         (context.loaded[0]?.entries ?? [])
-          .filter(({ id }) => findKey(records, context, id) !== undefined)
+          .filter(({ id }) => findKey(records, context, id) !== undefined && !isLeftOver(context, id))
           .map(({ id }) => binaryBytes(id)),
       ),
   });
@@ -157,7 +164,10 @@ function rangesOfRandomKey(
 
 function randomKey(_records: RecordReader, _args: Args, context: ShardContext): Reply {
   const live = sampleOf(context.loaded).filter(
-    ({ id, value }) => context.shard.ownership?.owns(id) !== false && !context.isDue(expireAt(value)),
+    ({ id, value }) =>
+      context.shard.ownership?.owns(id) !== false &&
+      !isLeftOver(context, id) &&
+      !context.isDue(expireAt(value)),
   );
   const chosen = chooseOne(live, () => context.random());
   return chosen === undefined ? null : binaryBytes(chosen.id);

@@ -12,13 +12,16 @@ import type { RecordReader } from "../core/records.ts";
 import { OpenTransactions } from "./transactions/open.ts";
 import { countedFrom, decodeRewinds, encodeRewinds, FIXED_DEADLINE, type Rewind } from "./rewinds.ts";
 import type { Scope } from "./scripts/scope.ts";
+import { Prefixes } from "./prefixes/prefixes.ts";
 import { Ownership } from "./ranges/ownership.ts";
 import type { Meter } from "./meter.ts";
 
 /** Format 1 had no removals, format 2 no sessions and idempotency keys. Format 3 has no transactions, and is written while there are none: older nodes read it. Format 5 is for shards whose keys move. */
 const RANGES_FORMAT = 5;
 /** For shards with sessions of nodes, or with a floor. */
-const META_FORMAT = 6;
+const SESSIONS_FORMAT = 6;
+/** For shards that have taken part in the hand-over of a prefix. */
+const META_FORMAT = 7;
 
 /** Added to the format while rewinds are in effect, which then end the meta. */
 const HAS_REWINDS = 128;
@@ -60,6 +63,8 @@ export class ShardState {
   readonly transactions = new OpenTransactions();
   /** Null: no key has ever moved here or away. */
   ownership: Ownership | null = null;
+  /** Null: it has not taken part in the hand-over of a prefix. */
+  prefixes: Prefixes | null = null;
   #scratch: ShardState | null = null;
   /** For each class of keys: the number of the command that last removed one of them. */
   readonly #removals = new Float64Array(REMOVAL_CLASSES);
@@ -88,6 +93,7 @@ export class ShardState {
     copy.collections = this.collections;
     copy.sessions = this.sessions;
     copy.ownership = this.ownership;
+    copy.prefixes = this.prefixes;
     copy.#removals.set(this.#removals);
     if (copy.epoch !== this.epoch) copy.epoch = this.epoch;
     return copy;
@@ -180,9 +186,14 @@ export interface ShardContext extends CommandContext {
 
 export function encodeShardState(state: ShardState): Uint8Array {
   const writer = new ByteWriter(48);
-  const { transactions, ownership, nodeSessions } = state;
+  const { transactions, ownership, nodeSessions, prefixes } = state;
   const olderFormat = ownership !== null ? RANGES_FORMAT : transactions.isBlank ? 3 : 4;
-  const format = nodeSessions.size > 0 || state.floor > 0 ? META_FORMAT : olderFormat;
+  const format =
+    prefixes !== null
+      ? META_FORMAT
+      : nodeSessions.size > 0 || state.floor > 0
+        ? SESSIONS_FORMAT
+        : olderFormat;
   writer.u8(state.rewinds.length > 0 ? format + HAS_REWINDS : format);
   writer.varint(state.logTime);
   writer.varint(state.version);
@@ -211,6 +222,7 @@ export function encodeShardState(state: ShardState): Uint8Array {
     writer.u8(ownership === null ? 0 : 1);
   }
   ownership?.encode(writer);
+  prefixes?.encode(writer);
   if (state.rewinds.length > 0) encodeRewinds(writer, state.rewinds);
   return writer.finish();
 }
@@ -248,6 +260,7 @@ export function decodeShardState(
   if (format >= 6) state.floor = reader.varint();
   if (format >= 6) state.nodeSessions.decode(reader);
   if (format >= 6 ? reader.u8() === 1 : format === RANGES_FORMAT) state.ownership = Ownership.decode(reader);
+  if (format >= 7) state.prefixes = Prefixes.decode(reader);
   if (first >= HAS_REWINDS) state.rewinds = decodeRewinds(reader);
   reader.end();
   state.history.begin(state.version);

@@ -27,6 +27,7 @@ import type { Inquiries } from "./report/inquiries.ts";
 import type { SeenPositions } from "./requests/seen-positions.ts";
 import type { Migration } from "../core/migration.ts";
 import type { Promotion } from "./catalog/in-sync.ts";
+import type { TakeOverRequest } from "./catalog/handovers.ts";
 import type { MigrationRequest } from "./catalog/migration.ts";
 
 export interface CallOptions {
@@ -324,6 +325,7 @@ export type AdminRequest =
   | { readonly type: "keyspace-drop"; readonly name: string }
   /** Spreads its shards evenly over the nodes that there are now. */
   | { readonly type: "keyspace-spread"; readonly name: string }
+  | TakeOverRequest
   | RangeRequest
   | MigrationRequest
   | Promotion

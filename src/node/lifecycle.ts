@@ -18,6 +18,7 @@ import { handOverEverything } from "./cluster/hand-over.ts";
 import { Healing } from "./cluster/healing.ts";
 import { saveIdentity } from "./cluster/identity.ts";
 import type { NodeState } from "./node-state.ts";
+import type { PrefixRouting } from "./prefixes/routing.ts";
 import type { Report } from "./report/report.ts";
 import { RoutingTable } from "./requests/routing-table.ts";
 import { removeBallast } from "./storage/ballast.ts";
@@ -45,6 +46,7 @@ interface LastingParts extends Pick<
   | "clusterClock"
 > {
   readonly report: Report;
+  readonly prefixes: PrefixRouting;
   onFatal(error: Error): void;
 }
 
@@ -332,9 +334,11 @@ export class Lifecycle {
       views.follow(catalog);
       router.retryParked();
       this.#parts.requests.ranges.retry();
+      this.#parts.prefixes.retry();
       running.ranges.tend();
       // The upgrade that allows a log time to be set back may have come.
       running.tendLogTimes();
+      running.handovers.tend();
       running.migrations.follow();
     });
   }

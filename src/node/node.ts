@@ -36,6 +36,7 @@ import { MeshTransport } from "./mesh/mesh-transport.ts";
 import type { NodeState } from "./node-state.ts";
 import { backupAccess } from "./open-backup-access.ts";
 import type { NodeOptions } from "./options.ts";
+import { PrefixRouting } from "./prefixes/routing.ts";
 import type { MeasuredLegs } from "./report/explain.ts";
 import { Inquiries } from "./report/inquiries.ts";
 import { Report, type Vitals } from "./report/report.ts";
@@ -54,6 +55,7 @@ export class Node implements KvorumNode {
   readonly #state: Readonly<NodeState>;
   readonly #lifecycle: Lifecycle;
   readonly #requests: Requests;
+  readonly #prefixes: PrefixRouting;
   readonly #scripts: Scripts;
   readonly #watches: Watches;
   readonly #blocked: BlockedCalls;
@@ -82,8 +84,18 @@ export class Node implements KvorumNode {
       waiting: { reason: "the data directory", since: world.clock.now() },
       closing: false,
     };
+    this.#prefixes = new PrefixRouting({
+      clock: world.clock,
+      requestTimeout: options.requestTimeout,
+      maxWaiting: options.limits.maxInFlight,
+      table: () => this.#state.table,
+      execute: (call, given, done) => this.#executeOnce(call, given, done),
+      transaction: (calls, watched, given, done) => this.#transactOnce(calls, watched, given, done),
+      askShard: (...asked) => this.#requests.askShard(...asked),
+      onNewKeyspace: () => world.clock.defer(() => this.#blocked.followKeys()),
+    });
     this.#requests = new Requests(
-      requestsHost(world, options, this.#state, () => this.#lifecycle.trouble.lost),
+      requestsHost(world, options, this.#state, () => this.#lifecycle.trouble.lost, this.#prefixes),
     );
     this.#watches = createWatches(world, options, this.#state, this.#requests);
     const { clock, random, log: logger } = world;
@@ -125,6 +137,7 @@ export class Node implements KvorumNode {
       options,
       transport,
       requests: this.#requests,
+      prefixes: this.#prefixes,
       watches: this.#watches,
       channels: this.channels,
       lost: this.lost,
@@ -185,12 +198,17 @@ export class Node implements KvorumNode {
 
   close(done: () => void): void {
     if (!this.#state.closing) this.#blocked.close();
+    this.#prefixes.close();
     this.#lifecycle.close(done);
   }
 
   // Requests -----------------------------------------------------------------------------------------------------
 
   execute(call: CommandCall, options: CallOptions, done: ReplyCallback): void {
+    this.#prefixes.execute(call, options, done);
+  }
+
+  #executeOnce(call: CommandCall, options: CallOptions, done: ReplyCallback): void {
     const { woken } = this.#blocked;
     if (runsAsScript(call.spec, call.args)) this.#scripts.execute(call, options, done);
     else if (woken.precede(call))
@@ -203,6 +221,15 @@ export class Node implements KvorumNode {
   }
 
   transaction(
+    calls: readonly CommandCall[],
+    watched: readonly WatchedKey[],
+    options: CallOptions,
+    done: ReplyCallback,
+  ): void {
+    this.#prefixes.transaction(calls, watched, options, done);
+  }
+
+  #transactOnce(
     calls: readonly CommandCall[],
     watched: readonly WatchedKey[],
     options: CallOptions,

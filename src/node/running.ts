@@ -33,6 +33,7 @@ import { TurnLoop } from "./loop.ts";
 import type { MeshTransport } from "./mesh/mesh-transport.ts";
 import type { Migrations } from "./migration/migrations.ts";
 import type { NodeOptions } from "./options.ts";
+import type { HandoverKeeper } from "./prefixes/keeper.ts";
 import type { QuarantineMessage } from "./quarantine/messages.ts";
 import type { Quarantine } from "./quarantine/quarantine.ts";
 import type { RangeKeeper } from "./ranges/keeper.ts";
@@ -67,6 +68,7 @@ import {
   createRouter,
   createRecovery,
   createRangeKeeper,
+  createHandoverKeeper,
   createMigrations,
   startChannels,
 } from "./wiring/data.ts";
@@ -124,6 +126,7 @@ export class Running {
   readonly recovery: Recovery;
   readonly quarantine: Quarantine;
   readonly ranges: RangeKeeper;
+  readonly handovers: HandoverKeeper;
   readonly migrations: Migrations;
   readonly external: ExternalEngine;
   readonly host: RunningHost;
@@ -163,6 +166,7 @@ export class Running {
     this.coordinator = new Coordinator(host.requests.shards, identity.node, this.epoch);
     this.recovery = createRecovery(this);
     this.ranges = createRangeKeeper(this);
+    this.handovers = createHandoverKeeper(this);
     this.migrations = createMigrations(this);
     this.elections = new Elections(clock, random, () => this.lateness());
     this.replicas = new ReplicaSet(replicaSetHost(this), log, state, recovered);

@@ -12,6 +12,7 @@ import type { ShardRecords } from "../storage/state/records.ts";
 import type { Applier, EarlyStep, ReadRun, Run, RunStep } from "../replication/hosting/applier.ts";
 import { internalCall } from "../data/internal-call.ts";
 import { MAX_LEAD_MS } from "../data/rewinds.ts";
+import type { Prefixes } from "../data/prefixes/prefixes.ts";
 import type { Obstacle } from "../data/transactions/holds.ts";
 import type { OpenTransactions, Prepared } from "../data/transactions/open.ts";
 import type { AttemptId } from "../data/transactions/steps.ts";
@@ -109,6 +110,10 @@ export class ShardApplier implements Applier {
 
   get history(): History {
     return this.#machine.history;
+  }
+
+  get prefixes(): Prefixes | null {
+    return this.#machine.prefixes;
   }
 
   get transactions(): OpenTransactions {

@@ -1,6 +1,7 @@
 /** What can be made of the survivors of one cluster, and what is lost. All of it happens in their working copies. */
 import { type GroupId, SYSTEM_GROUP } from "../core/ids.ts";
 import { isUnderWay } from "../core/migration.ts";
+import { withHandoversCalledOff } from "../node/catalog/handovers.ts";
 import { promisesOf, type Replication } from "../core/replications.ts";
 import { CatalogApplier } from "../node/catalog/applier.ts";
 import { applyCatalogCommand } from "../node/catalog/commands.ts";
@@ -58,7 +59,7 @@ export async function examine(survivors: readonly Survivor[], newest: Catalog): 
     .filter(({ migration }) => isUnderWay(migration))
     .reduce(
       (before, { name }) => applyCatalogCommand(before, { type: "migration-cancel", name }).catalog,
-      newest,
+      withHandoversCalledOff(newest),
     );
   const found = new Map<Remains, Salvaged>();
   const ordered = new Map<GroupId, OrderedShard>();

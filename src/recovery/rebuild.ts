@@ -107,7 +107,12 @@ function firstNode({ nodes, nextNode }: Catalog, name: string, instance: string)
 /** Keyspaces keep the number of replicas that they ask for: nodes that join make up for it (`regrown`). */
 function successorOf({ catalog, survivors, salvaged }: Examination, self: CatalogNode, at: number): Catalog {
   const only = [self.id];
-  const alone = ({ era: _era, sealed: _sealed, ...group }: CatalogGroup): CatalogGroup => ({
+  const alone = ({
+    era: _era,
+    sealed: _sealed,
+    takenOver: _takenOver,
+    ...group
+  }: CatalogGroup): CatalogGroup => ({
     ...group,
     founders: only,
     departed: [],

@@ -19,6 +19,7 @@ import { MIGRATION_BUGS } from "./bugs/migration.ts";
 import { NODE_BUGS } from "./bugs/node.ts";
 import { PAXOS_BUGS } from "./bugs/paxos.ts";
 import { POSITION_BUGS } from "./bugs/positions.ts";
+import { PREFIX_BUGS } from "./bugs/prefixes.ts";
 import { PRIMARY_BUGS } from "./bugs/primary.ts";
 import { QUEUE_BUGS } from "./bugs/queues.ts";
 import { RANGE_BUGS } from "./bugs/ranges.ts";
@@ -45,6 +46,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...RANGE_BUGS,
   ...MIGRATION_BUGS,
   ...CONNECTION_BUGS,
+  ...PREFIX_BUGS,
   ...LOCK_BUGS,
   ...DIRECTORY_BUGS,
   ...POP_BUGS,

@@ -243,6 +243,13 @@ const SCENARIOS = {
   migrating: MIGRATING,
   "migrating-appends": { ...MIGRATING, workload: "appends" },
   "unnumbered-migrating-appends": { ...MIGRATING, workload: "appends", cluster: UNNUMBERED },
+  prefixes: {
+    ...USUAL,
+    meaning: "keyspaces are created over keys in use, and dropped; partitions, pauses",
+    workload: "prefixes",
+    faults: ["isolate", "bridge", "pause"],
+    interval: 1000,
+  },
   "moving-registers": { ...MOVING, workload: "registers" },
   "moving-scans": { ...MOVING, workload: "scans" },
   "moving-retries": { ...MOVING, workload: "retries" },

@@ -92,7 +92,7 @@ const addChoices = (to: Command): Command =>
 function addCreate(keyspace: Command, context: CliContext): void {
   const create = command(keyspace, "create <name>")
     .description(
-      "Create a keyspace. It contains all keys that start with NAME: from then on, and hides those that default has.",
+      "Create a keyspace. It contains all keys that start with NAME:, and takes over those that default has.",
     )
     .option(
       "--replication <protocol>",
@@ -265,6 +265,18 @@ function addChange(keyspace: Command, context: CliContext): void {
       await send(context, url, { type: "keyspace-spread", name });
     });
   addHelp(spread, [["kvorum keyspace spread default", ""]]);
+
+  const takeOver = command(keyspace, "take-over <name>")
+    .description(
+      "Move the keys that it hides in default into it (kvorum doctor names them). Where both have a key, the keyspace keeps its own, and the other stays hidden.",
+    )
+    .option("--discard", "delete the hidden keys that the keyspace has too")
+    .option(...URL_OPTION)
+    .action(async (name: string, flags: UrlFlag & { discard?: true }) => {
+      const { url } = await reachNode(nodeUrls(flags.url, context.env));
+      await send(context, url, { type: "keyspace-take-over", name, discard: flags.discard === true });
+    });
+  addHelp(takeOver, [["kvorum keyspace take-over carts", ""]]);
 
   const drop = command(keyspace, "drop <name>")
     .description("Delete a keyspace with all its data, on every node. This cannot be undone.")

@@ -8,10 +8,11 @@ import type { KeyspaceInfo, NodeInfo } from "../../node/api.ts";
 import type { ClusterView } from "../../node/report/cluster-view.ts";
 import { type Problem, warning } from "../../node/report/diagnosis.ts";
 import { alike, listOf } from "../../node/report/phrases.ts";
+import type { PrefixReport } from "../../server/http/prefixes.ts";
 import { messageOf } from "../failure.ts";
 import { urlOfHost } from "../http-client.ts";
 import { requestJson, requestWith } from "../http-request.ts";
-import { bytes, duration } from "../text/units.ts";
+import { bytes, duration, plural } from "../text/units.ts";
 
 const TIMEOUT_MS = 10_000;
 const MOST_SKEW_MS = 1000;
@@ -57,6 +58,7 @@ export async function checkCluster(view: ClusterView): Promise<Problem[]> {
     ...replicaProblems(answering[0]?.status?.keyspaces ?? [], members),
     ...growthProblems(view),
     ...(await accessProblems(askedUrl, members).catch(failed("The users"))),
+    ...(await prefixesAt(askedUrl).catch(failed("Hidden keys"))),
     ...unchecked,
   ];
 }
@@ -190,6 +192,27 @@ export function* growthProblems({ nodes, shards }: ClusterView): Iterable<Proble
       "few-voters",
       "The system group has fewer than three voters, and stops when one is down",
       "If nodes have just joined, wait. Otherwise put nodes into three zones.",
+    );
+}
+
+async function prefixesAt(url: string): Promise<Problem[]> {
+  const { status, body } = await requestJson("GET", `${url}/v1/prefixes`, TIMEOUT_MS);
+  // Older nodes cannot tell, only administrators may ask, and an outage is a finding of its own.
+  return status === 200 ? [...prefixProblems(body as PrefixReport)] : [];
+}
+
+export function* prefixProblems({ hidden, handovers }: PrefixReport): Iterable<Problem> {
+  for (const { keyspace, keys, examples } of hidden)
+    yield warning(
+      "hidden-keys",
+      `The keyspace ${keyspace} hides ${plural(keys, "key")} that default has with its prefix, such as ${listOf(examples)}`,
+      `Move them there with \`kvorum keyspace take-over ${keyspace}\`. Where both have a key, the keyspace keeps its own.`,
+    );
+  for (const { keyspace, phase } of handovers)
+    yield warning(
+      "handover",
+      `The prefix "${keyspace}:" is being handed over (${phase}), and requests for its keys may have to wait`,
+      "It ends by itself once the shards of default are available.",
     );
 }
 

@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { Failure } from "../../core/reply.ts";
 import { compileGlob } from "../../data/glob.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, usage } from "../failure.ts";
@@ -14,6 +15,7 @@ import { binaryOf, inBatches, quoted, type Source } from "./items.ts";
 import { libraryLine, pieceLine } from "./json-writer.ts";
 import { librariesOf } from "./libraries.ts";
 import { checkSurvival, lifeOf } from "./life.ts";
+import { listOf, textOf } from "./link.ts";
 import { Mirror } from "./mirror.ts";
 import { NameSet } from "./name-set.ts";
 import { readKeys, scan } from "./reading.ts";
@@ -207,6 +209,38 @@ export async function runExport(
   for (const { name, conflicts } of cluster.keyspaces.values())
     if (conflicts === "siblings" && (flags.keyspace ?? name) === name)
       report.say(`of concurrent values in the keyspace ${name}, only the latest is exported`);
+  const hidden = await hiddenKeys(cluster, flags);
+  const summary = await exportVisible(cluster, to, flags, context, report);
+  if (hidden.size === 0) return summary;
+  const counts = [...hidden].map(([name, keys]) => `${plural(keys, "key")} of default that ${name} hides`);
+  const incomplete = `${summary}; left out: ${counts.join(", ")}`;
+  if (flags.skipUnsupported === true) return incomplete;
+  throw new CliError(
+    incomplete,
+    `Run \`kvorum keyspace take-over ${[...hidden.keys()][0]}\` and export again, or accept that with --skip-unsupported.`,
+  );
+}
+
+/** By keyspace: how many of the wanted keys no command can read. */
+async function hiddenKeys({ link }: Server, flags: Flags): Promise<ReadonlyMap<string, number>> {
+  const [reply] = await link.all([["KVORUM", "HIDDEN", matchOf(flags)]]);
+  // An older node cannot tell.
+  if (reply instanceof Failure && /unknown subcommand/i.test(reply.message)) return new Map();
+  const words = listOf(link.accepted(reply, "KVORUM HIDDEN"));
+  const counts = words.flatMap((word, at) =>
+    at % 2 === 0 ? [[textOf(word), Number(words[at + 1])] as const] : [],
+  );
+  const { keyspace = "default" } = flags;
+  return new Map(counts.filter(([name]) => keyspace === "default" || keyspace === name));
+}
+
+async function exportVisible(
+  cluster: Server,
+  to: string,
+  flags: Flags,
+  context: CliContext,
+  report: Report,
+): Promise<string> {
   const whole = serverSource(cluster, flags);
   const source = flags.stripKeyspace === true ? stripped(whole, `${flags.keyspace}:`.length) : whole;
   if (isAddress(to))

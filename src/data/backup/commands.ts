@@ -46,10 +46,19 @@ function checked(piece: Piece): Piece {
   return piece;
 }
 
+interface Restoring {
+  /** Tells the pieces of one restore from those of others. */
+  readonly token: string;
+  /** Directories skip the fencing tokens that may have been given out since the backup. */
+  readonly skipsTokens?: boolean;
+  /** Only for a shard in which no key has had a version before. */
+  readonly keepsVersions?: boolean;
+}
+
 function* restorePiece(
   records: RecordWriter,
   context: ShardContext,
-  token: string,
+  { token, keepsVersions }: Restoring,
   piece: Piece,
 ): Work<number> {
   const { key, follows, elements, header } = piece;
@@ -75,7 +84,11 @@ function* restorePiece(
     return FATE.staged;
   }
   if (stage !== undefined) records.delete(STAGES, key);
-  const renewed = withExpiry(header, version, expireAt(header));
+  const renewed = withExpiry(
+    header,
+    keepsVersions === true ? headerVersion(header) : version,
+    expireAt(header),
+  );
   storeKey(records, context, key, undefined, isCollection(header) ? withCollectionId(renewed, id) : renewed);
   return FATE.restored;
 }
@@ -90,12 +103,31 @@ function* restore(records: RecordWriter, args: Args, context: ShardContext): Wor
     if (shard.keys === 0) shard.history.noteGap(-1, floor);
     shard.leapTo(floor);
   }
-  const token = keyArg(args, 1);
+  return yield* store(records, pieces, context, { token: keyArg(args, 1), skipsTokens: floor > 0 });
+}
+
+/** Adds the absent keys among the pieces, which follow two other arguments. Answers the fate of each piece. */
+export function* restorePieces(
+  records: RecordWriter,
+  args: Args,
+  context: ShardContext,
+  how: Restoring,
+): Work {
+  const pieces = piecesOf(args, checked);
+  return pieces instanceof Failure ? pieces : yield* store(records, pieces, context, how);
+}
+
+function* store(
+  records: RecordWriter,
+  pieces: readonly Piece[],
+  context: ShardContext,
+  how: Restoring,
+): Work {
   const fates: number[] = [];
   for (const piece of pieces) {
-    const fate = yield* restorePiece(records, context, token, piece);
+    const fate = yield* restorePiece(records, context, how, piece);
     // A directory counts its own fencing tokens.
-    if (fate === FATE.restored && floor > 0 && headerType(piece.header!) === DIRECTORY) {
+    if (fate === FATE.restored && how.skipsTokens === true && headerType(piece.header!) === DIRECTORY) {
       const directory = new Directory(records, context, piece.key);
       directory.skipAhead();
       directory.save(records);

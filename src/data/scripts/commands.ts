@@ -115,7 +115,9 @@ function* runScript(
 ): Task<Outcome | Failure> {
   const form = find(binaryString(all[3]!));
   const args = all.slice(4);
-  const scope = decodeScope(all[1]!, all[0]!);
+  const given = decodeScope(all[1]!, all[0]!);
+  const { prefixes } = context.shard;
+  const scope = prefixes === null ? given : { ...given, handedOver: prefixes };
   if (form?.undeclaredKeys !== undefined)
     return [yield* runInScope(records, { spec: form, args }, context, scope), false, [], []];
   if (form?.script === undefined) return SYNTAX_ERROR;

@@ -4,6 +4,7 @@ import { Failure } from "../../core/reply.ts";
 import { hashSlot, shardOfSlot } from "../../placement/hash-slot.ts";
 import type { Args, CommandCall, CommandSpec } from "../contract.ts";
 import { textOfKey } from "../failures.ts";
+import type { Prefixes } from "../prefixes/prefixes.ts";
 import { unitOf } from "../../placement/spans.ts";
 
 export interface Scope {
@@ -11,6 +12,8 @@ export interface Scope {
   readonly keyspace: string;
   /** For the default keyspace: the names of all others. */
   readonly others: readonly string[];
+  /** The same as the shard's own log has them, since the catalog that gave `others` may have been outdated. */
+  readonly handedOver?: Pick<Prefixes, "stateOf">;
   readonly shard: number;
   /** 0: the keyspace is placed by range. */
   readonly shards: number;
@@ -32,6 +35,12 @@ export function routingKeyOf({ spec, args }: CommandCall): Uint8Array {
 
 export const runsAsScript = (spec: CommandSpec, args: Args): boolean =>
   spec.script !== undefined || spec.undeclaredKeys?.(args) === true;
+
+/** Of the arguments of `.script`: the keys that EVAL, EVALSHA or FCALL declares. */
+export function declaredKeysOf(args: Args): Args {
+  const count = Number(binaryString(args[5]!));
+  return count > 0 ? args.slice(6, 6 + count) : [];
+}
 
 const COLON = 0x3a;
 const MAY_PUBLISH = 1;
@@ -71,7 +80,8 @@ export function refuseKey(scope: Scope, key: Uint8Array): Failure | null {
   const { keyspace, others, shard, shards, maxKeyBytes } = scope;
   if (key.length > maxKeyBytes)
     return new Failure(`ERR A key has ${key.length} bytes; the keyspace allows ${maxKeyBytes}.`);
-  if (keyspace === "" ? others.some((name) => isIn(name, key)) : !isIn(keyspace, key))
+  const isForeign = keyspace === "" ? others.some((name) => isIn(name, key)) : !isIn(keyspace, key);
+  if (isForeign || scope.handedOver?.stateOf(key) !== undefined)
     return nonLocal(key, `is not in the script's keyspace '${keyspace || "default"}'`);
   if (scope.unit !== undefined && unitOf(binaryString(key)) !== scope.unit)
     return nonLocal(key, "may be in another range; let the script's keys be equal up to the end of a {tag}");

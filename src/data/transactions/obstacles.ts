@@ -45,8 +45,9 @@ export function obstaclesToRead(
 ): readonly Obstacle<AttemptId>[] {
   const claim = claimOf(read);
   if (claim === NO_CLAIM) {
-    // The listing of prepared parts must not wait for them to end.
-    if (waited || (read.kind === "command" && read.spec.name === ".prepared")) return [];
+    // The listing of prepared parts must not wait for them to end. A hand-over has waited for those of its prefix.
+    const name = read.kind === "command" ? read.spec.name : "";
+    if (waited || name === ".prepared" || name.startsWith(".prefix-")) return [];
     return [...shard.transactions.prepared].flatMap(
       ([
         holder,

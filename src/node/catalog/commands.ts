@@ -38,6 +38,14 @@ import {
 import { changeView, firstView, preservedAck, type ViewCommand, viewAnew } from "./views.ts";
 import { deleteUser, setUser, type UserDelete, type UserSet } from "./users.ts";
 import { changeDocket, EMPTY_DOCKET, type QuarantineCommand } from "./quarantine.ts";
+import {
+  beginHandover,
+  handoverInTheWay,
+  type HandoverStep,
+  ordersHandovers,
+  stepHandover,
+  type TakeOverRequest,
+} from "./handovers.ts";
 import { awaitedVersion } from "./known-everywhere.ts";
 import { changeLayout, isRangeCommand, type RangeCommand } from "./ranges.ts";
 import { changeMigration, type MigrationCommand, migrationInTheWay } from "./migration.ts";
@@ -68,6 +76,8 @@ export type CatalogCommand =
     }
   | { readonly type: "keyspace-drop"; readonly name: string }
   | { readonly type: "keyspace-spread"; readonly name: string }
+  | TakeOverRequest
+  | HandoverStep
   | UserSet
   | UserDelete
   | ChannelCommand
@@ -88,9 +98,10 @@ export type CatalogCommand =
       readonly held: boolean;
     };
 
+/** `handover`: the version of the catalog that has the hand-over which the command has begun, or has to wait for. */
 export type CatalogResult =
-  | { readonly ok: true; readonly detail: string; readonly node?: NodeId }
-  | { readonly ok: false; readonly code: ErrorCode; readonly message: string };
+  | { readonly ok: true; readonly detail: string; readonly node?: NodeId; readonly handover?: number }
+  | { readonly ok: false; readonly code: ErrorCode; readonly message: string; readonly handover?: number };
 
 export interface CatalogChange {
   readonly catalog: Catalog;
@@ -116,9 +127,13 @@ function accept(
   };
 }
 
+const AT_ONCE = { create: createKeyspace, drop: dropKeyspace };
+
 export function applyCatalogCommand(catalog: Catalog, command: CatalogCommand): CatalogChange {
   if (isRangeCommand(command)) return changeRanges(catalog, command);
-  const conflict = migrationInTheWay(disturbedBy(catalog, command));
+  const conflict =
+    migrationInTheWay(disturbedBy(catalog, command)) ??
+    (command.type === "migration-start" ? handoverInTheWay(catalog, command.name) : null);
   if (conflict !== null) return refuse(catalog, "config-change-pending", conflict);
   switch (command.type) {
     case "cluster-found":
@@ -132,11 +147,19 @@ export function applyCatalogCommand(catalog: Catalog, command: CatalogCommand): 
     case "node-forget":
       return forgetNode(catalog, command.node);
     case "keyspace-create":
-      return createKeyspace(catalog, command.spec);
+      return ordersHandovers(catalog)
+        ? beginHandover(catalog, command, AT_ONCE)
+        : createKeyspace(catalog, command.spec);
+    case "keyspace-take-over":
+      return beginHandover(catalog, command, AT_ONCE);
+    case "handover-step":
+      return stepHandover(catalog, command, AT_ONCE);
     case "keyspace-alter":
       return alterKeyspace(catalog, command);
     case "keyspace-drop":
-      return dropKeyspace(catalog, command.name);
+      return ordersHandovers(catalog)
+        ? beginHandover(catalog, command, AT_ONCE)
+        : dropKeyspace(catalog, command.name);
     case "keyspace-spread":
       return spreadKeyspace(catalog, command.name);
     case "migration-start":
@@ -192,6 +215,7 @@ function disturbedBy({ keyspaces }: Catalog, command: CatalogCommand): readonly 
   if (command.type === "node-remove") return keyspaces;
   const disturbs =
     command.type === "keyspace-drop" ||
+    command.type === "keyspace-take-over" ||
     command.type === "keyspace-spread" ||
     (command.type === "keyspace-alter" &&
       ((command.ack ?? command.minInSync) !== undefined || isShadow(command.name)));

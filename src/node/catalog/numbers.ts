@@ -75,7 +75,7 @@ export function withNewHistories(before: Catalog, after: Catalog): Catalog {
 
 const nextFloor = ({ numbers }: CatalogGroup): number => (numbers?.reached ?? 0) + HISTORY_LEAP;
 
-const withFloor = (group: CatalogGroup, floor: number): CatalogGroup =>
+export const withFloor = (group: CatalogGroup, floor: number): CatalogGroup =>
   floor === 0 ? group : { ...group, numbers: { floor, reached: floor } };
 
 function mayLackWrites({ basis, enough }: GroupView, next: GroupView, choice: ReplicationChoice): boolean {

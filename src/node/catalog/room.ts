@@ -2,12 +2,16 @@
  * How many shards a node holds. Asked before a keyspace is created, and not while the catalog is applied: there all nodes have to
  * come to the same result, whatever their options and versions are.
  */
-import { applyCatalogCommand, type CatalogCommand, currentLoads } from "./commands.ts";
+import { applyCatalogCommand, type CatalogCommand, createKeyspace, currentLoads } from "./commands.ts";
 import type { Catalog } from "./state.ts";
 
 /** Why the keyspace or shadow that the command creates would be too much for a node; null: it is not. Keyspaces that exist go on, however many shards they have. */
 export function lackOfRoom(catalog: Catalog, command: CatalogCommand, maxShards: number): string | null {
-  const { catalog: after } = applyCatalogCommand(catalog, command);
+  // The command itself only begins the hand-over of the prefix.
+  const { catalog: after } =
+    command.type === "keyspace-create"
+      ? createKeyspace(catalog, command.spec)
+      : applyCatalogCommand(catalog, command);
   // It is refused for another reason, creates nothing, or there are no nodes yet.
   const busiest =
     after.nextGroup === catalog.nextGroup

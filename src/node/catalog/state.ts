@@ -6,6 +6,7 @@ import type { Acceptors } from "../../core/per-key.ts";
 import type { Address } from "../../core/world.ts";
 import type { KeyspaceSpec } from "../api.ts";
 import { type ChannelMembership, NO_CHANNEL_MEMBERS } from "./channels.ts";
+import type { Handovers, TakenOver } from "./handovers.ts";
 import type { DroppedNumbers, GroupNumbers } from "./numbers.ts";
 import type { CatalogUser } from "./users.ts";
 import type { GroupView } from "./views.ts";
@@ -60,6 +61,8 @@ export interface CatalogGroup {
   readonly replaces?: GroupId;
   /** Absent until the shard has counted far, or has begun a new history. */
   readonly numbers?: GroupNumbers;
+  /** Only where its keyspace was created over keys of `default`. */
+  readonly takenOver?: TakenOver;
 }
 
 export interface CatalogKeyspace extends KeyspaceSpec {
@@ -94,6 +97,8 @@ export interface Catalog {
   readonly dropped?: DroppedNumbers;
   /** Absent until a request is accused. */
   readonly quarantine?: Docket;
+  /** Absent until a prefix is handed over. */
+  readonly handovers?: Handovers;
   /** Only in a cluster that `kvorum recover` has made; the oldest first. */
   readonly predecessors?: readonly Predecessor[];
 }

@@ -25,6 +25,14 @@ import { isRangeCommand, isRanged, refuseUnranged } from "../catalog/ranges.ts";
 import type { TrafficReport } from "../ranges/traffic.ts";
 import type { Inquiry } from "../report/inquiries.ts";
 import { MIGRATION_VERSION } from "../catalog/migration.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
+import type { CommandCall } from "../../data/contract.ts";
+import { PREFIXES_VERSION } from "../../data/prefixes/prefixes.ts";
+import { type HandoverRequest, ordersHandovers } from "../catalog/handovers.ts";
+import { KEYSPACE_NAME } from "../catalog/keyspace.ts";
+import { requestHandover } from "../prefixes/awaiting.ts";
+import { findHidden } from "../prefixes/hidden.ts";
+import { keysText } from "../prefixes/phases.ts";
 import { AnnouncedKeyspaces } from "./announced-keyspaces.ts";
 import { transferAsAsked } from "./asked-transfer.ts";
 
@@ -46,6 +54,9 @@ export interface AdministrationHost {
   readonly hasEngine: boolean;
   /** Null: this node does not lead the group. */
   leadership(group: GroupId): LeadershipInfo | null;
+  /** Of the protocol between nodes, as this node is built. */
+  readonly ownVersion: number;
+  askShard(group: GroupId, call: CommandCall, done: (reply: Reply) => void): void;
   onTraffic(report: TrafficReport): void;
   answer(inquiry: Inquiry): unknown;
   /** False: the frame was dropped, and surely not sent. */
@@ -95,6 +106,7 @@ const INQUIRY_VERSION = 4;
 
 const NEW_COMMANDS = [
   { prefix: "quarantine-", version: QUARANTINE_VERSION, what: "Quarantine", code: "upgrade-pending" },
+  { prefix: "keyspace-take-over", version: PREFIXES_VERSION, what: "A take-over", code: "upgrade-pending" },
   { prefix: "migration-", version: MIGRATION_VERSION, what: "A migration", code: "upgrade-pending" },
   { prefix: "shard-promote", version: IN_SYNC_VERSION, what: "A promotion", code: "upgrade-pending" },
 ] as const;
@@ -128,13 +140,15 @@ export class Administration {
       done({ ok: false, code: "contradiction", message: NO_ETCD });
       return;
     }
-    if (request.type === "keyspace-create" || request.type === "keyspace-drop") {
-      const [name, exists] =
-        request.type === "keyspace-create" ? [request.spec.name, true] : [request.name, false];
-      this.change(request, (result) => {
-        if (result.ok) this.#untilKnown(name, exists, () => done(result));
-        else done(result);
-      });
+    if (request.type === "keyspace-create") {
+      const { name } = request.spec;
+      this.#refuseToHide(name, (refusal) =>
+        refusal === null ? this.#handOver(request, name, done) : done(refusal),
+      );
+      return;
+    }
+    if (request.type === "keyspace-drop" || request.type === "keyspace-take-over") {
+      this.#handOver(request, request.name, done);
       return;
     }
     // Not only when it is applied: where no keyspace has ranges, some nodes may be too old to know these.
@@ -175,10 +189,38 @@ export class Administration {
     }
   }
 
+  #handOver(request: HandoverRequest, name: string, done: (result: AdminResult) => void): void {
+    const { clock, table, readCatalog } = this.#host;
+    const host = { clock, table, readCatalog, change: this.change.bind(this), isClosed: () => this.#closed };
+    requestHandover(host, request, (result) => {
+      if (!result.ok) done(failed(result.code, result.message));
+      else if (request.type === "keyspace-take-over") done(result);
+      else this.#untilKnown(name, request.type === "keyspace-create", () => done(result));
+    });
+  }
+
+  /** While some nodes are too old to hand keys over, a keyspace is not created over keys that are there. */
+  #refuseToHide(name: string, done: (refusal: CatalogResult | null) => void): void {
+    const host = this.#host;
+    const table = host.table();
+    const home = table.keyspace(DEFAULT_KEYSPACE);
+    const isUpgrading = table.clusterVersion < PREFIXES_VERSION && host.ownVersion >= PREFIXES_VERSION;
+    if (!isUpgrading || home === undefined || table.keyspace(name) !== undefined || !KEYSPACE_NAME.test(name))
+      return done(null);
+    return findHidden(host.askShard, home.groups, [name], (found) => {
+      if (found instanceof Failure)
+        return done(failed("no-leader", `"${name}" was not created: ${found.message}`));
+      if (found.length === 0) return done(null);
+      const what = `Taking over the ${keysText(found[0]!.keys)} that ${DEFAULT_KEYSPACE} has with the prefix "${name}:"`;
+      const novelty = { version: PREFIXES_VERSION, what, code: "upgrade-pending" } as const;
+      return done(failed(...whyNotYet(table.catalog, novelty, (node) => host.versionOf(node))));
+    });
+  }
+
   /**
-   * A node whose catalog lags would take keys of a new keyspace for ones of the default keyspace, and acknowledge writes that
-   * nobody finds again: so nobody is told that a keyspace exists before all nodes that are up know it, or have had the time to
-   * hear that they must refuse its keys.
+   * Nobody is told that a keyspace exists before all nodes that are up know it, so that it can be used at any of them.
+   * Until all nodes are upgraded, this is also all that keeps a node whose catalog lags from acknowledging writes into
+   * the default keyspace: it has had the time to hear that it must refuse these keys.
    */
   #untilKnown(name: string, exists: boolean, done: () => void): void {
     const { catalog } = this.#host.table();
@@ -195,7 +237,8 @@ export class Administration {
 
   #awaitKeyspace(name: string, exists: boolean, done: () => void): void {
     const deadline = this.#host.clock.now() + NOTICE_MS;
-    const settle = exists && !this.#closed ? this.announced.add(name) : null;
+    const isAnnounced = exists && !this.#closed && !ordersHandovers(this.#host.table().catalog);
+    const settle = isAnnounced ? this.announced.add(name) : null;
     const look = (): void => {
       const known = this.#host.table().catalog.keyspaces.some((keyspace) => keyspace.name === name);
       if (known === exists || this.#closed || this.#host.clock.now() >= deadline) {

@@ -42,7 +42,7 @@ export function runErrand(
   resume();
 }
 
-function* awaited<T>(start: (host: ErrandHost, done: (result: T) => void) => void): Errand<T> {
+export function* awaited<T>(start: (host: ErrandHost, done: (result: T) => void) => void): Errand<T> {
   let outcome: T;
   yield (host, resume) =>
     start(host, (result) => {

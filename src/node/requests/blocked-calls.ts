@@ -57,6 +57,11 @@ export class BlockedCalls {
     return () => undefined;
   }
 
+  /** Some keys belong to another keyspace from now on. */
+  followKeys(): void {
+    this.#waits.followKeys();
+  }
+
   close(): void {
     this.#closed = true;
     this.#waits.close();

@@ -6,6 +6,7 @@ import { binaryBytes } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { Failure, NullArray, type Reply } from "../../core/reply.ts";
+import type { Seen } from "../../core/seen.ts";
 import type { Clock } from "../../core/world.ts";
 import { inEnvelope, isLasting, opensSession, type Operation } from "../../data/batch.ts";
 import type { CommandCall, WatchedKey } from "../../data/contract.ts";
@@ -66,6 +67,8 @@ export interface RequestsHost {
   lost(): string | null;
   /** Null: every member understands the operation, done in so many shards, and this one knows its keyspaces. Only while there is a router. */
   refuseNovelty(operation: Operation, shards: number): Failure | null;
+  /** A shard has refused its part of a command, which was split by `table`: its keys have changed their keyspace. */
+  retryPart(call: CommandCall, options: CallOptions, table: RoutingTable, done: ReplyCallback): void;
   random(): number;
   /** Only while there is a router. */
   readonly change: ErrandHost["change"];
@@ -196,12 +199,18 @@ export class Requests {
     const replies: Reply[] = [];
     let open = parts.length;
     let bytes = 0;
+    const table = this.#host.table();
     parts.forEach((part, i) => {
-      this.#submit(part.group, { kind: "command", ...part.call }, write, options, (reply) => {
+      const answered = (reply: Reply): void => {
         // Each shard bounds only its own part.
         bytes += sizeOfReply(reply);
         replies[i] = !write && bytes > MAX_REPLY_BYTES ? REPLY_TOO_LARGE : reply;
         if (--open === 0) done(mergeReplies(call, parts, replies), null);
+      };
+      this.#submit(part.group, { kind: "command", ...part.call }, write, options, (reply) => {
+        if (reply instanceof Failure && reply.code === "wrong-shard")
+          this.#host.retryPart(part.call, options, table, answered);
+        else answered(reply);
       });
     });
   }
@@ -424,13 +433,14 @@ export class Requests {
     const { envelope, consistency = "linearizable" } = options;
     const positions = this.#positionsOf(group, options);
     const wanted = positions !== null && !write && consistency === "sequential" ? positions.of(group) : 0;
+    const atLeast = options.atLeast ?? wanted;
     const request = new Request(
       {
         group,
         operation: envelope === undefined ? operation : inEnvelope(operation, envelope),
         write,
         consistency,
-        atLeast: options.atLeast ?? wanted,
+        atLeast: consistency === "linearizable" ? atLeast : this.#withTakenOver(group, atLeast),
         maxStaleness: options.maxStaleness ?? null,
         quorum: options.quorum ?? null,
         ack: isLasting(operation)
@@ -468,6 +478,12 @@ export class Requests {
   #positionsOf(group: GroupId, { atLeast, positions }: CallOptions): SeenPositions | null {
     if (atLeast !== undefined) return null;
     return positions?.admits(group) === true ? positions : this.#sharedPositions;
+  }
+
+  /** Not even a stale read may miss the keys that its shard has taken over from `default`. */
+  #withTakenOver(group: GroupId, atLeast: Seen): Seen {
+    const taken = this.#host.table().group(group)?.takenOver?.index ?? 0;
+    return typeof atLeast === "number" ? Math.max(atLeast, taken) : atLeast;
   }
 
   #submitLater(router: Router, request: Request): void {

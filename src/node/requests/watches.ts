@@ -30,6 +30,8 @@ export interface WatchesHost {
   exists(group: GroupId): boolean;
   /** A migration has put a group that merges in its place. */
   isReplaced?(group: GroupId): boolean;
+  /** Why the keys with this prefix are not in the group any more, or null. */
+  handedOver?(group: GroupId, prefix: string): { readonly error: ErrorCode; readonly detail: string } | null;
   /** Of a replica here that has a state and works. */
   history(group: GroupId): History | null;
   /** Why the replica here may not hear of changes; null also where there is none. */
@@ -172,7 +174,9 @@ export class Watches {
       const isReplaced = gone && this.#host.isReplaced?.(group) === true;
       const here = this.#host.history(group);
       for (const watcher of watchers) {
+        const left = this.#host.handedOver?.(group, watcher.prefix) ?? null;
         if (isReplaced) this.#end(watcher, "contradiction", MERGES_NOW, null);
+        else if (left !== null) this.#end(watcher, left.error, left.detail, watcher.at);
         else if (gone) this.#end(watcher, "unknown-keyspace", "", watcher.at);
         else if (this.#isSilentTooLong(watcher, cutOff)) this.#endAsCutOff(watcher, cutOff, now);
         else if (here === null || !watcher.started || watcher.unanswered || isForgotten(here, watcher))

@@ -2,7 +2,7 @@
 import { type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import { zoneDistance } from "../../placement/zone-distance.ts";
 import type { OrderedReplica } from "../../replication/log/ordered-replica.ts";
-import { SHARDS_OF_DEFAULT_KEYSPACE } from "../catalog/state.ts";
+import { committedVersion, SHARDS_OF_DEFAULT_KEYSPACE } from "../catalog/state.ts";
 import { Administration } from "../cluster/administration.ts";
 import type { ClockPeers } from "../cluster/cluster-clock.ts";
 import { Comparisons } from "../cluster/comparison.ts";
@@ -29,6 +29,8 @@ export function createAdministration(running: Running): Administration {
     hasEngine: running.external !== NO_ENGINE,
     leadership: (group) => running.leaderships.describe(group),
     answer: (inquiry) => running.host.inquiries.answer(inquiry),
+    ownVersion: committedVersion(options.addresses),
+    askShard: (group, call, done) => running.host.requests.askShard(group, call, {}, done),
     onTraffic: (report) => running.ranges.onTraffic(report),
     send: (to, frame) => running.send(to, frame),
   });

@@ -1,7 +1,9 @@
 /** Connects the parts that carry clients' requests and move their data. Parts refer to each other lazily: some do not exist yet. */
-import { SYSTEM_GROUP } from "../../core/ids.ts";
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
+import { type GroupId, SYSTEM_GROUP } from "../../core/ids.ts";
 import { committedVersion } from "../catalog/state.ts";
 import { Migrations } from "../migration/migrations.ts";
+import { HandoverKeeper } from "../prefixes/keeper.ts";
 import { Quarantine } from "../quarantine/quarantine.ts";
 import { RangeKeeper } from "../ranges/keeper.ts";
 import { Router } from "../requests/router.ts";
@@ -84,6 +86,40 @@ export function createRangeKeeper(running: Running): RangeKeeper {
     reportTraffic: () => {
       for (const report of requests.ranges.traffic.take()) running.administration.reportTraffic(report);
     },
+  });
+}
+
+const COVERS = "covers-context";
+
+export function createHandoverKeeper(running: Running): HandoverKeeper {
+  const { world, requests, inquiries, table } = running.host;
+  type Asked = { readonly group: GroupId; readonly context: string };
+  inquiries.serve<Asked>(COVERS, ({ group, context }) => {
+    const replica = running.replicas.get(group);
+    if (replica?.kind !== "merging" || !replica.isReady || replica.state.busy) return false;
+    if (replica.state.summary.covers(binaryBytes(context))) return true;
+    // Rumors get lost, and none carries a large value.
+    const others =
+      table()
+        .group(group)
+        ?.replicas.filter((node) => node !== running.identity.node && running.isUp(node)) ?? [];
+    if (others.length > 0 && replica.appliedIndex === replica.machine.lastIndex)
+      replica.exchangeWith(others[Math.floor(world.random.next() * others.length)]!);
+    return false;
+  });
+  return new HandoverKeeper({
+    clock: world.clock,
+    logger: world.log,
+    table,
+    decides: () => !running.isStopped && running.replicas.ordered(SYSTEM_GROUP)?.isReady === true,
+    isUp: (node) => running.isUp(node),
+    ask: (group, call, done) => requests.askShard(group, call, {}, done),
+    askShard: (...asked) => requests.askShard(...asked),
+    change: (command, done) => running.administration.change(command, done),
+    covers: (node, group, context, done) =>
+      inquiries.ask(node, COVERS, { group, context: binaryString(context) }, (covers) =>
+        done(covers === true),
+      ),
   });
 }
 

@@ -170,6 +170,7 @@ function onLeaderChange(running: Running, replica: OrderedReplica): void {
   running.router.onLeaderChange(group);
   if (group === SYSTEM_GROUP) running.views.onSystemLeader();
   if (group === SYSTEM_GROUP) running.ranges.tend();
+  if (group === SYSTEM_GROUP) running.handovers.tend();
   running.migrations.hurry();
   if (replica.isReady && replica.applier instanceof ShardApplier) replica.applier.onLead();
 }

@@ -3,10 +3,11 @@ import type { ErrorCode } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { World } from "../../core/world.ts";
 import type { History } from "../../data/history.ts";
-import { committedVersion } from "../catalog/state.ts";
+import { committedVersion, DEFAULT_KEYSPACE } from "../catalog/state.ts";
 import { noveltyOf, refuseNovelty } from "../cluster/upgrade.ts";
 import type { NodeState } from "../node-state.ts";
 import type { NodeOptions } from "../options.ts";
+import type { PrefixRouting } from "../prefixes/routing.ts";
 import type { Requests, RequestsHost } from "../requests/requests.ts";
 import { Watches } from "../requests/watches.ts";
 import { ShardApplier } from "../shard-applier.ts";
@@ -16,6 +17,7 @@ export function requestsHost(
   options: NodeOptions,
   state: Readonly<NodeState>,
   lost: () => string | null,
+  prefixes: PrefixRouting,
 ): RequestsHost {
   const ownVersion = committedVersion(options.addresses);
   return {
@@ -29,6 +31,7 @@ export function requestsHost(
       if (novelty === null) return state.running!.administration.announced.refuse(operation);
       return refuseNovelty(catalog, novelty, (node) => state.running!.versionOf(node));
     },
+    retryPart: (...part) => prefixes.retryPart(...part),
     quarantine: () => state.running?.quarantine,
     random: () => world.random.next(),
     change: (command, done) => state.running!.administration.change(command, done),
@@ -54,6 +57,7 @@ export function createWatches(
     refuses: () => refusesWatches(state),
     exists: (group) => !state.catalogCurrent || state.table.group(group) !== undefined,
     isReplaced: (group) => state.table.successorOf(group) !== undefined,
+    handedOver: (group, prefix) => handedOver(state, group, prefix),
     history: (group) => historyOf(state, group),
     cutOff: (group) =>
       (state.table.isExternal(group)
@@ -70,6 +74,27 @@ function refusesWatches(
   if (state.closing) return { error: "closing", detail: "" };
   if (state.running !== null && state.catalogCurrent) return null;
   return { error: "no-leader", detail: `The node is starting: waiting for ${state.waiting?.reason}.` };
+}
+
+/** The keys with this prefix have left `default`, by this node's catalog or by its replica's log. */
+function handedOver(
+  { table, running }: Readonly<NodeState>,
+  group: GroupId,
+  prefix: string,
+): { readonly error: ErrorCode; readonly detail: string } | null {
+  const name = prefix.slice(0, Math.max(0, prefix.indexOf(":")));
+  if (name === "" || name === DEFAULT_KEYSPACE || table.group(group)?.keyspace !== DEFAULT_KEYSPACE)
+    return null;
+  if (table.keyspace(name) !== undefined)
+    return {
+      error: "contradiction",
+      detail: `These keys belong to the keyspace "${name}": watch them there.`,
+    };
+  const applier = running?.replicas.ordered(group)?.applier;
+  const state = applier instanceof ShardApplier ? applier.prefixes?.states.get(name) : undefined;
+  return state === undefined || state === "frozen"
+    ? null
+    : { error: "no-leader", detail: `This node has yet to learn what has become of the prefix "${name}:".` };
 }
 
 /** Null where there is no replica that has a state, works and keeps up: then another node is asked. */

@@ -8,6 +8,7 @@ import type { NodeId } from "../../core/ids.ts";
 import { promisesOf } from "../../core/replications.ts";
 import { contextOfMeta } from "../../data/merging/meta.ts";
 import type { KeyspaceInfo, ShardInfo } from "../../node/api.ts";
+import { openHandovers } from "../../node/catalog/handovers.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
 import { Cutter, feedOf, type OrderedSnapshot, type Snapshot, spansOf } from "./cut.ts";
 import { Feed } from "./feed.ts";
@@ -174,6 +175,12 @@ export class Backups implements BackupEndpoint {
 
   async #choose(names: readonly string[]): Promise<readonly KeyspaceInfo[]> {
     const all = await currentKeyspaces(this.#holder.node);
+    // Until then `default` has outdated copies, which a restore would bring back as hidden keys.
+    const purging = openHandovers(accessOf(this.#holder.node).catalog).find(
+      ({ phase }) => phase === "purging",
+    );
+    if (purging !== undefined && (names.length === 0 || names.includes(DEFAULT_KEYSPACE)))
+      throw new Interruption(`${purging.name} is taking keys over from ${DEFAULT_KEYSPACE}`);
     for (const name of names) {
       const keyspace = all.find((each) => each.name === name);
       if (keyspace === undefined)

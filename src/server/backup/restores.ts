@@ -21,6 +21,7 @@ import { newHeader, STRING } from "../../data/header.ts";
 import { SPACE as LIBRARIES } from "../../data/scripts/libraries.ts";
 import { sha1 } from "../../data/scripts/sha1.ts";
 import type { AdminRequest, AdminResult, KeyspaceInfo, KvorumNode, ShardInfo } from "../../node/api.ts";
+import { ordersHandovers } from "../../node/catalog/handovers.ts";
 import { DEFAULT_KEYSPACE, storingNodes } from "../../node/catalog/state.ts";
 import { EVERY_KEYSPACE } from "../../node/catalog/users.ts";
 import { shardOfKey } from "../../placement/layout.ts";
@@ -107,7 +108,8 @@ export class Restores implements RestoreEndpoint {
         writePiece(writer, piece);
         args.push(key, writer.finish());
       }
-      const reply = await replyOf(this.#node, shard, ".restore", args);
+      const isHidden = this.#isHidden(shard.keyspace, pieces[0]!);
+      const reply = await replyOf(this.#node, shard, isHidden ? ".restore-hidden" : ".restore", args);
       if (reply instanceof Failure && reply.code === "wrong-shard" && performance.now() < deadline)
         return sleep(MOVE_POLL_MS, pieces);
       for (const number of succeeded<number[]>(shard, reply)) {
@@ -117,11 +119,26 @@ export class Restores implements RestoreEndpoint {
       tally.hidden += hidden;
       return [];
     };
-    for (let left = decodeChunk(chunk); left.length > 0;)
-      left = (
-        await inParallel(batchesOf(this.#keyspace(destination.keyspace), left), CALLS_AT_ONCE, send)
-      ).flat();
+    for (let left = decodeChunk(chunk); left.length > 0;) {
+      const keyspace = this.#keyspace(destination.keyspace);
+      const batches = [false, true].flatMap((isHidden) =>
+        batchesOf(
+          keyspace,
+          left.filter((piece) => this.#isHidden(keyspace.name, piece) === isHidden),
+        ),
+      );
+      left = (await inParallel(batches, CALLS_AT_ONCE, send)).flat();
+    }
     return tally;
+  }
+
+  /** Its prefix is another keyspace's here, so that `default` would refuse it. It is kept for a take-over. */
+  #isHidden(keyspace: string, { key }: Piece): boolean {
+    return (
+      keyspace === DEFAULT_KEYSPACE &&
+      this.#node.keyspaceOfKey(binaryBytes(key)) !== DEFAULT_KEYSPACE &&
+      ordersHandovers(accessOf(this.#node).catalog)
+    );
   }
 
   async code(chunk: Uint8Array): Promise<string[]> {

@@ -68,6 +68,7 @@ export const adminSchema = z.discriminatedUnion("type", [
   }),
   z.strictObject({ type: z.literal("migration-cancel"), name }),
   z.strictObject({ type: z.literal("keyspace-drop"), name }),
+  z.strictObject({ type: z.literal("keyspace-take-over"), name, discard: z.boolean().exactOptional() }),
   z.strictObject({ type: z.literal("keyspace-spread"), name }),
   z.strictObject({ type: z.literal("shard-promote"), name, shard, node: name }),
   z.strictObject({ type: z.literal("range-split"), name, key, shard: shard.exactOptional() }),

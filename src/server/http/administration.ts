@@ -14,6 +14,7 @@ import { errorAnswer } from "./errors.ts";
 import { HTML_TYPE, PAGE_POLICY } from "./html.ts";
 import { serveLostWrites } from "./lost-writes.ts";
 import { metricsPage } from "./metrics.ts";
+import { servePrefixes } from "./prefixes.ts";
 import { serveRestart } from "./restart.ts";
 import { statusPage } from "./status-page.ts";
 import { NO_QUARANTINE } from "../../node/quarantine/describe.ts";
@@ -65,6 +66,7 @@ export function serveAdministration(
   );
   app.get("/v1/users", async () => node.users().map(({ name, grants }) => ({ name, grants })));
   serveLostWrites(app, node, security, authentication);
+  servePrefixes(app, node);
   serveRestart(app, node, security, authentication, restarter);
   app.post("/v1/admin", async (request, reply) => {
     if (request.body === undefined)

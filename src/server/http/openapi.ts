@@ -222,6 +222,15 @@ const OTHER_ROUTES: readonly RouteInfo[] = [
   get("/v1/keyspaces", "keyspaces", "All keyspaces with their shards.", z.array(keyspaceInfo)),
   get("/v1/users", "users", "The users and their roles, without passwords.", z.array(userInfo)),
   get("/v1/quarantine", "quarantine", "Requests that have ended or stalled a process.", quarantineInfo),
+  get(
+    "/v1/prefixes",
+    "prefixes",
+    "Keys of `default` that other keyspaces hide, and prefixes that are being handed over.",
+    z.strictObject({
+      hidden: z.array(z.strictObject({ keyspace: z.string(), keys: z.int(), examples: z.array(z.string()) })),
+      handovers: z.array(z.strictObject({ keyspace: z.string(), phase: z.string() })),
+    }),
+  ),
   get("/v1/lost", "lostFiles", "Files of lost writes that this node keeps.", z.array(lostFile)),
   get(
     "/v1/lost/{file}",

@@ -7,10 +7,13 @@ import { Failure } from "../../core/reply.ts";
 import type { Node } from "../../node/node.ts";
 import type { Outcome } from "../carry-out.ts";
 import type { Verdict } from "../checkers/verdict.ts";
+import { binaryString } from "../../core/bytes.ts";
+import type { CommandCall } from "../../data/contract.ts";
+import { keysOf } from "../../node/transactions/rounds.ts";
 import type { Nemesis } from "../nemesis.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { PlannedOperation } from "../workloads/workload.ts";
-import { DurabilityChecker } from "./durability.ts";
+import { DurabilityChecker, type PendingWrite } from "./durability.ts";
 import { GroundTruth } from "./ground-truth.ts";
 import { ServiceChecker } from "./service.ts";
 import { shardSpecOf } from "./shard-spec.ts";
@@ -40,6 +43,7 @@ export class Oracle {
   readonly #cluster: SimulatedCluster;
   readonly #nemesis: Nemesis;
   readonly #node: Node;
+  readonly #prefix: string;
   /** The disks that each write is promised: whatever has failed, and before anything has. */
   readonly #disks: { readonly always: number; readonly withoutFaults: number };
   readonly #truth: GroundTruth;
@@ -60,6 +64,7 @@ export class Oracle {
     this.#cluster = cluster;
     this.#nemesis = nemesis;
     this.#node = node;
+    this.#prefix = `${options.keyspace}:`;
     const shard = shardSpecOf(table.catalog, table.keyspace(options.keyspace)!.groups[0]!);
     const others = options.migratesTo.map((other) => ({ quorum: null, conflicts: null, ...other }));
     const choices = [shard.choice, ...others];
@@ -84,7 +89,12 @@ export class Oracle {
   /** A client begins an operation. The result is to be told its outcome; undefined: it got none. */
   begin({ calls, watch, consistency }: PlannedOperation): (outcome: Outcome | undefined) => void {
     // What a transaction writes after it has read is not known beforehand.
-    const writes = watch === undefined ? calls.map((call) => this.#durability.begin(call)) : [];
+    const judged = (call: CommandCall): PendingWrite | null =>
+      // Other keyspaces make other promises.
+      keysOf(call).every((key) => binaryString(key).startsWith(this.#prefix))
+        ? this.#durability.begin(call)
+        : null;
+    const writes = watch === undefined ? calls.map(judged) : [];
     return (outcome) => {
       const isServed = outcome !== undefined && !outcome?.some((reply) => reply instanceof Failure);
       writes.forEach((write, at) => {

@@ -6,8 +6,8 @@ export const CONNECTION_BUGS: readonly PlantedBug[] = [
     name: "readonly-ignores-position",
     breaks: "A sequential read takes any state, and misses its connection's own write.",
     file: "requests/requests.ts",
-    find: `atLeast: options.atLeast ?? wanted,`,
-    replace: `atLeast: options.atLeast ?? 0,`,
+    find: `const atLeast = options.atLeast ?? wanted;`,
+    replace: `const atLeast = options.atLeast ?? 0;`,
     scenarios: ["connections"],
   },
   {

@@ -5,6 +5,7 @@ import type { OrderedCommand, Session } from "../session.ts";
 import { SYNTAX_ERROR } from "../failures.ts";
 import { word } from "../values.ts";
 import { callOptionsOf } from "./call-options.ts";
+import { withCurrentKeyspaces } from "./current-keyspaces.ts";
 import { type Page, readPage } from "./pages.ts";
 import { countKeys, flushKeys, keysIn, type Portion, portionsOf, randomKeyOf } from "./portions.ts";
 import { firstFailure } from "./shards.ts";
@@ -15,7 +16,7 @@ type Done = (reply: Reply) => void;
 const KEYS_PER_PAGE = 1000;
 const NOTHING = new Uint8Array(0);
 
-export const KEYSPACE_COMMANDS: readonly OrderedCommand[] = [
+const COMMANDS: readonly OrderedCommand[] = [
   {
     kind: "ordered",
     name: "dbsize",
@@ -61,6 +62,8 @@ export const KEYSPACE_COMMANDS: readonly OrderedCommand[] = [
   flush("flushall"),
   flush("flushdb"),
 ];
+
+export const KEYSPACE_COMMANDS: readonly OrderedCommand[] = COMMANDS.map(withCurrentKeyspaces);
 
 const sum = (counts: readonly number[]): number => counts.reduce((total, count) => total + count, 0);
 

@@ -5,6 +5,8 @@ import { Failure, MapReply, OK, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/contract.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import { type KeyspaceInfo } from "../../../node/api.ts";
+import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
+import { hiddenKeysAt } from "../../../node/prefixes/hidden.ts";
 import { explainLeaders } from "../../../node/report/explain-leader.ts";
 import { hashSlot } from "../../../placement/hash-slot.ts";
 import { SYNTAX_ERROR, textOf } from "../failures.ts";
@@ -118,6 +120,14 @@ export const KVORUM = container(
       ],
       run: misplaced,
     },
+    hidden: {
+      arity: 3,
+      help: [
+        "HIDDEN <pattern>",
+        "Answers for each keyspace how many keys it hides in 'default'. Earlier versions and restores leave such keys.",
+      ],
+      run: misplaced,
+    },
   },
 );
 
@@ -172,6 +182,26 @@ export const EXPLAIN: OrderedCommand = {
   arity: 2,
   flags: ["noscript", "loading", "stale"],
   run: (session, args, done) => explain(session, args[0]!, done),
+};
+
+export const HIDDEN: OrderedCommand = {
+  kind: "ordered",
+  name: "kvorum|hidden",
+  group: "kvorum",
+  since: "0.1.0",
+  summary: "Counts the keys of the default keyspace that other keyspaces hide",
+  arity: 2,
+  flags: ["noscript"],
+  run({ server, access }, [pattern], done) {
+    if (access?.in(DEFAULT_KEYSPACE, "read") !== true) return done(new MapReply([]));
+    return hiddenKeysAt(server.node, {}, pattern!, (found) =>
+      done(
+        found instanceof Failure
+          ? found
+          : new MapReply(found.map(({ keyspace, keys }) => [bulk(keyspace), keys])),
+      ),
+    );
+  },
 };
 
 function explain({ server, access }: Session, key: Uint8Array, done: (reply: Reply) => void): void {

@@ -12,6 +12,7 @@ import type { OrderedCommand, Session, TranslatedRead } from "../session.ts";
 import { bulk } from "../values.ts";
 import { onlyMatching, pageOf, patternOf, readPage, type Page } from "./pages.ts";
 import { callOptionsOf } from "./call-options.ts";
+import { withCurrentKeyspaces } from "./current-keyspaces.ts";
 import { keysIn, portionsWithin } from "./portions.ts";
 import { internalCommand } from "./shards.ts";
 
@@ -22,7 +23,7 @@ const INVALID_CURSOR = new Failure("ERR invalid cursor");
 const MAX_CURSOR = 2n ** 64n;
 
 export const SCAN_COMMANDS: readonly OrderedCommand[] = [
-  {
+  withCurrentKeyspaces({
     kind: "ordered",
     name: "scan",
     syntax: "cursor [MATCH pattern] [COUNT count] [TYPE type]",
@@ -33,7 +34,7 @@ export const SCAN_COMMANDS: readonly OrderedCommand[] = [
     summary: "Lists the keys of all keyspaces, page by page",
     flags: ["readonly"],
     run: scan,
-  },
+  }),
   elementScan("hscan", "hash", "Reads a hash page by page"),
   elementScan("sscan", "set", "Reads a set page by page"),
   elementScan("zscan", "sorted-set", "Reads a sorted set page by page"),

@@ -6,7 +6,7 @@ import type { Args } from "../../../data/contract.ts";
 import type { Command, DataCommand } from "../session.ts";
 import { word } from "../values.ts";
 import { CLUSTER_LATER } from "./cluster.ts";
-import { EXPLAIN } from "./kvorum.ts";
+import { EXPLAIN, HIDDEN } from "./kvorum.ts";
 import { PUBSUB_LATER } from "./pubsub.ts";
 import { internalCommand } from "./shards.ts";
 import { SCRIPTING_LATER } from "./scripting.ts";
@@ -14,6 +14,7 @@ import { SCRIPTING_LATER } from "./scripting.ts";
 const LATER: ReadonlyMap<string, Command> = new Map(
   [
     EXPLAIN,
+    HIDDEN,
     onData("kvorum|siblings", ".siblings"),
     onData("kvorum|resolve", ".resolve"),
     ...CLUSTER_LATER,

@@ -1,0 +1,322 @@
+/** The catalog's part in handing a prefix over between `default` and a keyspace (src/data/prefixes/SPEC.md). */
+import { unreachable } from "../../core/assert.ts";
+import type { ErrorCode } from "../../core/errors.ts";
+import type { LogIndex, Millis } from "../../core/machine.ts";
+import { promisesOf } from "../../core/replications.ts";
+import { PREFIXES_VERSION, type PrefixState } from "../../data/prefixes/prefixes.ts";
+import type { KeyspaceDeclaration, KeyspaceSpec } from "../api.ts";
+import type { CatalogChange, CatalogResult } from "./commands.ts";
+import { withFloor } from "./numbers.ts";
+import { isShadow, shadowOf } from "./shadow.ts";
+import { type Catalog, type CatalogKeyspace, clusterVersion, DEFAULT_KEYSPACE } from "./state.ts";
+
+export type HandoverPhase =
+  | "closing"
+  | "copying"
+  | "switching"
+  | "purging"
+  | "taking"
+  | "dropping"
+  | "settling";
+
+export interface Handover {
+  readonly name: string;
+  /** The versions of the catalog that began it, and its present phase or attempt. */
+  readonly id: number;
+  readonly step: number;
+  readonly phase: HandoverPhase;
+  /** How often copying has begun. */
+  readonly attempts: number;
+  /** Of a creation: what was asked for, and what that comes to. */
+  readonly declared?: KeyspaceDeclaration;
+  readonly spec?: KeyspaceSpec;
+  /** While purging: how many keys were copied. */
+  readonly keys?: number;
+  /** Of a take-over: hidden keys that the keyspace has too are deleted. */
+  readonly discard?: boolean;
+}
+
+/** A refusal, or what there is to add to the answer. */
+export type HandoverOutcome =
+  | { readonly ok: true; readonly note: string }
+  | { readonly ok: false; readonly code: ErrorCode; readonly message: string };
+
+export interface Handovers {
+  /** At most one for each name. */
+  readonly open: readonly Handover[];
+  /** Of the latest that have one to tell, for the node that waits. */
+  readonly outcomes: readonly (HandoverOutcome & { readonly id: number })[];
+}
+
+/** Of a group that began with keys of `default`. */
+export interface TakenOver {
+  /** A replica has all of them from this entry on. */
+  readonly index: LogIndex;
+  /** Until then, by the wall clock, `default` may remember requests for them under idempotency keys. */
+  readonly rememberedUntil: Millis;
+}
+
+export type HandoverRequest =
+  | { readonly type: "keyspace-create"; readonly spec: KeyspaceDeclaration }
+  | { readonly type: "keyspace-drop"; readonly name: string }
+  | TakeOverRequest;
+
+/** Moves the keys that a keyspace hides in `default` into it. */
+export interface TakeOverRequest {
+  readonly type: "keyspace-take-over";
+  readonly name: string;
+  readonly discard?: boolean;
+}
+
+export type Transition =
+  /** There are no keys. The keyspace's command numbers begin above `floor`. */
+  | { readonly to: "create"; readonly floor: number }
+  /** Copying begins, or begins anew; a creation gets an empty shadow. */
+  | { readonly to: "attempt" }
+  | { readonly to: "release" }
+  | { readonly to: "switch"; readonly keys: number; readonly takenOver: readonly TakenOver[] }
+  | { readonly to: "drop"; readonly note: string }
+  | { readonly to: "settle"; readonly outcome: HandoverOutcome }
+  | { readonly to: "end" };
+
+/** Refused unless `step` is the present one. Its result's detail is the next step. */
+export type HandoverStep = {
+  readonly type: "handover-step";
+  readonly name: string;
+  readonly step: number;
+} & Transition;
+
+/** The changes that take effect at once. */
+export interface KeyspaceChanges {
+  create(catalog: Catalog, declared: KeyspaceDeclaration): CatalogChange;
+  drop(catalog: Catalog, name: string): CatalogChange;
+}
+
+const MAX_OUTCOMES = 64;
+
+export const openHandovers = ({ handovers }: Catalog): readonly Handover[] => handovers?.open ?? [];
+
+export const handoverOf = (catalog: Catalog, name: string): Handover | undefined =>
+  openHandovers(catalog).find((handover) => handover.name === name);
+
+const keyspaceOf = ({ keyspaces }: Catalog, name: string): CatalogKeyspace | undefined =>
+  keyspaces.find((keyspace) => keyspace.name === name);
+
+/** Otherwise keyspaces come and go in one change: some node is too old, or `default` has no log. */
+export function ordersHandovers(catalog: Catalog): boolean {
+  const home = keyspaceOf(catalog, DEFAULT_KEYSPACE);
+  return (
+    clusterVersion(catalog) >= PREFIXES_VERSION && home !== undefined && promisesOf(home.replication).ordered
+  );
+}
+
+const STATES: Readonly<Record<Exclude<HandoverPhase, "settling">, PrefixState>> = {
+  closing: "closed",
+  copying: "frozen",
+  switching: "released",
+  purging: "purging",
+  taking: "taking",
+  dropping: "closed",
+};
+
+/** What the shards of `default` are to be told, by name. */
+export function prefixStates(catalog: Catalog): ReadonlyMap<string, PrefixState> {
+  const states = new Map<string, PrefixState>();
+  for (const { name } of catalog.keyspaces)
+    if (name !== DEFAULT_KEYSPACE && !isShadow(name)) states.set(name, "closed");
+  for (const { name, phase } of openHandovers(catalog))
+    if (phase !== "settling") states.set(name, STATES[phase]);
+  return states;
+}
+
+/** Why the keyspace, or the one whose shadow it is, must not be dropped or migrated now; null: it may. */
+export function handoverInTheWay(catalog: Catalog, name: string): string | null {
+  const found = openHandovers(catalog).find(
+    (handover) => handover.phase !== "settling" && [handover.name, shadowOf(handover.name)].includes(name),
+  );
+  return found === undefined ? null : `The prefix "${found.name}:" is being handed over: wait for that.`;
+}
+
+const refused = (catalog: Catalog, code: ErrorCode, message: string): CatalogChange => ({
+  catalog,
+  result: { ok: false, code, message },
+});
+
+/** The version after `before`, with the keyspaces of `changed` and this hand-over in the place of the name's. */
+function next(
+  before: Catalog,
+  changed: Catalog,
+  name: string,
+  handover: Omit<Handover, "step"> | null,
+  outcome?: Handovers["outcomes"][number],
+): Catalog {
+  const version = before.version + 1;
+  const others = openHandovers(before).filter((other) => other.name !== name);
+  const outcomes = before.handovers?.outcomes ?? [];
+  const isWorthTelling = outcome !== undefined && !(outcome.ok && outcome.note === "");
+  const handovers = {
+    open: handover === null ? others : [...others, { ...handover, step: version }],
+    outcomes: isWorthTelling ? [...outcomes, outcome].slice(-MAX_OUTCOMES) : outcomes,
+  };
+  return { ...changed, version, handovers };
+}
+
+/** Checks the request as if it took effect at once, and leaves the rest to the keeper. */
+export function beginHandover(
+  catalog: Catalog,
+  request: HandoverRequest,
+  changes: KeyspaceChanges,
+): CatalogChange {
+  const name = request.type === "keyspace-create" ? request.spec.name : request.name;
+  const id = catalog.version + 1;
+  const begun = (
+    result: CatalogResult,
+    fields: Partial<Handover> & Pick<Handover, "phase">,
+  ): CatalogChange => {
+    if (!result.ok) return { catalog, result };
+    const conflict = handoverInTheWay(catalog, name);
+    if (conflict !== null)
+      return {
+        catalog,
+        result: { ok: false, code: "config-change-pending", message: conflict, handover: id - 1 },
+      };
+    return {
+      catalog: next(catalog, catalog, name, { name, id, attempts: 0, ...fields }),
+      result: { ...result, handover: id },
+    };
+  };
+  if (request.type === "keyspace-create") {
+    const { catalog: tried, result } = changes.create(catalog, request.spec);
+    if (!result.ok) return { catalog, result };
+    return begun(result, {
+      phase: "closing",
+      declared: request.spec,
+      spec: specOf(keyspaceOf(tried, name)!),
+    });
+  }
+  if (request.type === "keyspace-drop")
+    return begun(changes.drop(catalog, name).result, { phase: "dropping" });
+  if (name === DEFAULT_KEYSPACE || !ordersHandovers(catalog))
+    return refused(catalog, "contradiction", `"${name}" cannot take over keys of "${DEFAULT_KEYSPACE}".`);
+  if (keyspaceOf(catalog, name) === undefined)
+    return refused(catalog, "unknown-keyspace", `There is no keyspace "${name}".`);
+  return begun(
+    { ok: true, detail: `keyspace ${name}` },
+    { phase: "taking", discard: request.discard === true },
+  );
+}
+
+const specOf = ({ groups: _groups, ...spec }: CatalogKeyspace): KeyspaceSpec => spec;
+
+export function stepHandover(
+  catalog: Catalog,
+  command: HandoverStep,
+  changes: KeyspaceChanges,
+): CatalogChange {
+  const handover = handoverOf(catalog, command.name);
+  if (handover?.step !== command.step)
+    return refused(catalog, "contradiction", "That step of the hand-over is over.");
+  const after = stepped(catalog, handover, command, changes);
+  return { catalog: after, result: { ok: true, detail: String(after.version) } };
+}
+
+function stepped(catalog: Catalog, handover: Handover, step: Transition, changes: KeyspaceChanges): Catalog {
+  const { name, id, attempts, declared } = handover;
+  const settled = (changed: Catalog, outcome: HandoverOutcome): Catalog =>
+    next(catalog, changed, name, { name, id, attempts, phase: "settling" }, { ...outcome, id });
+  switch (step.to) {
+    case "attempt": {
+      const again = { ...handover, attempts: attempts + 1 };
+      if (declared === undefined) return next(catalog, catalog, name, again);
+      const { catalog: created, result } = changes.create(withoutShadow(catalog, handover), declared);
+      if (!result.ok) return settled(withoutShadow(catalog, handover), result);
+      const spec = specOf(keyspaceOf(created, name)!);
+      return next(catalog, asShadow(created, name), name, { ...again, spec, phase: "copying" });
+    }
+    case "release":
+      return next(catalog, catalog, name, { ...handover, phase: "switching" });
+    case "switch": {
+      const purging = { name, id, attempts, phase: "purging", keys: step.keys } as const;
+      return next(catalog, promoted(catalog, handover, step.takenOver), name, purging);
+    }
+    case "create": {
+      const { catalog: created, result } = changes.create(catalog, declared!);
+      if (!result.ok) return settled(catalog, result);
+      const groups = created.groups.map((group) =>
+        group.keyspace === name && step.floor > (group.numbers?.floor ?? 0)
+          ? withFloor(group, step.floor)
+          : group,
+      );
+      // The shards of `default` have the prefix closed, as they are to have it from now on.
+      return next(catalog, { ...created, groups }, name, null);
+    }
+    case "drop":
+      return settled(changes.drop(catalog, name).catalog, { ok: true, note: step.note });
+    case "settle":
+      return settled(withoutShadow(catalog, handover), step.outcome);
+    case "end":
+      return next(catalog, catalog, name, null);
+    default:
+      return unreachable(step);
+  }
+}
+
+function withoutShadow(catalog: Catalog, { name, declared }: Handover): Catalog {
+  if (declared === undefined) return catalog;
+  return {
+    ...catalog,
+    keyspaces: catalog.keyspaces.filter((keyspace) => keyspace.name !== shadowOf(name)),
+    groups: catalog.groups.filter((group) => group.keyspace !== shadowOf(name)),
+  };
+}
+
+/** No key leads to a shadow, and nothing moves its shards or ranges. */
+function asShadow(catalog: Catalog, name: string): Catalog {
+  const { layout: _layout, ...keyspace } = keyspaceOf(catalog, name)!;
+  const shadow = { ...keyspace, name: shadowOf(name), placement: "spread" } as const;
+  return {
+    ...catalog,
+    keyspaces: catalog.keyspaces.map((other) => (other.name === name ? shadow : other)),
+    groups: catalog.groups.map((group) =>
+      group.keyspace === name ? { ...group, keyspace: shadow.name } : group,
+    ),
+  };
+}
+
+function promoted(catalog: Catalog, { name, spec }: Handover, takenOver: readonly TakenOver[]): Catalog {
+  const shadow = keyspaceOf(catalog, shadowOf(name))!;
+  return {
+    ...catalog,
+    keyspaces: [
+      ...catalog.keyspaces.filter((other) => other !== shadow),
+      { ...spec!, groups: shadow.groups },
+    ],
+    groups: catalog.groups.map((group) => {
+      if (group.keyspace !== shadow.name) return group;
+      const taken = takenOver[group.shard];
+      return { ...group, keyspace: name, ...(taken && { takenOver: taken }) };
+    }),
+  };
+}
+
+/**
+ * For a recovery, in which catalog and shards may be of different moments. Creations are called off, and nothing is
+ * purged: what `default` still has of a keyspace counts as hidden. Its shards are then told their prefixes anew.
+ */
+export function withHandoversCalledOff(catalog: Catalog): Catalog {
+  if (catalog.handovers === undefined) return catalog;
+  const version = catalog.version + 1;
+  const settling = {
+    name: DEFAULT_KEYSPACE,
+    id: version,
+    step: version,
+    phase: "settling",
+    attempts: 0,
+  } as const;
+  const drops = openHandovers(catalog).filter(({ phase }) => phase === "dropping");
+  return {
+    ...openHandovers(catalog).reduce(withoutShadow, catalog),
+    version,
+    handovers: { open: [...drops, settling], outcomes: [] },
+  };
+}

@@ -1,0 +1,127 @@
+/** How the work on a hand-over asks shards: many questions at once, repeated where that is safe. */
+import { binaryBytes } from "../../core/bytes.ts";
+import { ERRORS, type ErrorCode, mayPass } from "../../core/errors.ts";
+import type { GroupId, NodeId } from "../../core/ids.ts";
+import type { Millis } from "../../core/machine.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
+import type { Seen } from "../../core/seen.ts";
+import type { Clock } from "../../core/world.ts";
+import type { CommandCall } from "../../data/contract.ts";
+import { internalCall } from "../../data/internal-call.ts";
+import type { CallOptions, ReplyCallback } from "../api.ts";
+import type { CatalogCommand, CatalogResult } from "../catalog/commands.ts";
+import { awaited, type Errand, rest } from "../ranges/errand.ts";
+import { onEach } from "../requests/on-each.ts";
+import type { RoutingTable } from "../requests/routing-table.ts";
+
+export interface HandoverHost {
+  readonly clock: Clock;
+  table(): RoutingTable;
+  askShard(group: GroupId, call: CommandCall, options: CallOptions, done: ReplyCallback): void;
+  change(command: CatalogCommand, done: (result: CatalogResult) => void): void;
+  isUp(node: NodeId): boolean;
+  /** Whether that node's replica of a group that merges has all events of this causal context. */
+  covers(node: NodeId, group: GroupId, context: Uint8Array, done: (covers: boolean) => void): void;
+}
+
+export interface Question {
+  readonly group: GroupId;
+  readonly call: CommandCall;
+}
+
+export interface Answer<T = Reply> {
+  readonly reply: T;
+  readonly seen: Seen | null;
+}
+
+export interface Asking {
+  /** How long questions are repeated. */
+  readonly limit?: Millis;
+  /** Writes that nothing fences: one with an unknown outcome may still take effect, and ends the attempt. */
+  readonly unfenced?: boolean;
+  /** A refusal that will not pass is an answer like any other. */
+  readonly refusable?: boolean;
+  readonly options?: CallOptions;
+}
+
+/** The attempt cannot go on. */
+export class Stalled extends Error {
+  readonly code: ErrorCode;
+  /** Another attempt may succeed at once. */
+  readonly restarts: boolean;
+
+  constructor(code: ErrorCode, message: string, restarts = false) {
+    super(message);
+    this.code = code;
+    this.restarts = restarts;
+  }
+}
+
+/** Longer than a failover takes. */
+export const STALL_LIMIT_MS = 10_000;
+const FIRST_RETRY_MS = 5;
+const LAST_RETRY_MS = 250;
+
+type Word = Uint8Array | string | number;
+
+export const question = (group: GroupId, name: string, words: readonly Word[]): Question => ({
+  group,
+  call: {
+    spec: internalCall(name).spec,
+    args: words.map((word) => (word instanceof Uint8Array ? word : binaryBytes(String(word)))),
+  },
+});
+
+export function titleOf(host: Pick<HandoverHost, "table">, id: GroupId): string {
+  const group = host.table().group(id);
+  return group === undefined ? `group ${id}` : `${group.keyspace.split(":")[0]}/${group.shard}`;
+}
+
+/** Answers in the order of the questions. Throws `Stalled`. */
+export function* askAll<T = Reply>(
+  host: HandoverHost,
+  questions: readonly Question[],
+  { limit = STALL_LIMIT_MS, unfenced = false, refusable = false, options = {} }: Asking = {},
+): Errand<Answer<T>[]> {
+  const answers: Answer[] = [];
+  const deadline = host.clock.now() + limit;
+  const isOpen = (at: number): boolean => {
+    const { reply } = answers[at]!;
+    if (!(reply instanceof Failure)) return false;
+    const { group, call } = questions[at]!;
+    const { code } = reply;
+    if (code !== null && mayPass(code)) return true;
+    const isUnknown = code !== null && !ERRORS[code].definite;
+    if (isUnknown && !(unfenced && call.spec.access === "write")) return true;
+    const restarts = isUnknown || code === "wrong-shard";
+    if (refusable && !restarts) return false;
+    throw new Stalled(
+      restarts ? "no-leader" : "contradiction",
+      `${titleOf(host, group)}: ${reply.message}`,
+      restarts,
+    );
+  };
+  let open = [...questions.keys()];
+  for (let pause = FIRST_RETRY_MS; ; pause = Math.min(2 * pause, LAST_RETRY_MS)) {
+    // Half of the time, so that a question to a lost leader can be repeated.
+    const timeout = limit / 2;
+    const askOne = (at: number, done: (reply: Reply) => void): void =>
+      host.askShard(questions[at]!.group, questions[at]!.call, { ...options, timeout }, (reply, seen) => {
+        answers[at] = { reply, seen };
+        done(null);
+      });
+    yield* awaited((_, done) => onEach(open, askOne, done));
+    open = open.filter(isOpen);
+    if (open.length === 0) return answers as Answer<T>[];
+    if (host.clock.now() >= deadline) {
+      const { code, message } = answers[open[0]!]!.reply as Failure;
+      const title = titleOf(host, questions[open[0]!]!.group);
+      throw new Stalled(code === "disk-full" ? code : "no-leader", `${title} is not available: ${message}`);
+    }
+    yield* rest(pause);
+  }
+}
+
+export function* askOne<T = Reply>(host: HandoverHost, asked: Question, how?: Asking): Errand<T> {
+  return (yield* askAll<T>(host, [asked], how))[0]!.reply;
+}

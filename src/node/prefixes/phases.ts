@@ -1,0 +1,331 @@
+/** What the keeper does in each phase of a hand-over (src/data/prefixes/SPEC.md). Safe beside another keeper. */
+import type { GroupId } from "../../core/ids.ts";
+import { isExternal, promisesOf } from "../../core/replications.ts";
+import { indexOf } from "../../core/seen.ts";
+import { textOfKey } from "../../data/failures.ts";
+import type { Standing } from "../../data/prefixes/commands.ts";
+import type { CatalogResult } from "../catalog/commands.ts";
+import {
+  type Handover,
+  handoverOf,
+  prefixStates,
+  type TakenOver,
+  type Transition,
+} from "../catalog/handovers.ts";
+import { shadowOf } from "../catalog/shadow.ts";
+import { type CatalogKeyspace, DEFAULT_KEYSPACE, DEFAULT_LIMITS } from "../catalog/state.ts";
+import { awaited, type Errand, rest } from "../ranges/errand.ts";
+import { askAll, askOne, type HandoverHost, question, STALL_LIMIT_MS, Stalled } from "./asking.ts";
+import { eachPage, type Page } from "./source.ts";
+import { Target, whyUnfit } from "./targets.ts";
+
+/** Each one copies from the start, while the prefix takes no writes. */
+const MAX_ATTEMPTS = 5;
+const RETRY_MS = 100;
+const HELD_POLL_MS = 10;
+/** For shards without which a drop goes on. */
+const OPTIONAL = { limit: 2000 } as const;
+const MAX_EXAMPLES = 3;
+
+/** The catalog is at another step, or did not confirm this one. */
+class Superseded extends Error {}
+
+/** What the shards of `default` say of a prefix, taken together. */
+interface Found {
+  readonly hasRecords: boolean;
+  readonly hasRemoved: boolean;
+  readonly version: number;
+  readonly time: number;
+  readonly rememberedUntil: number;
+}
+
+/** How many of some keys there are, with a sentence on the first. */
+class Tally {
+  count = 0;
+  readonly #examples: string[] = [];
+
+  add(sentences: readonly string[]): void {
+    this.count += sentences.length;
+    this.#examples.push(...sentences.slice(0, MAX_EXAMPLES - this.#examples.length));
+  }
+
+  get examples(): string {
+    return this.#examples.join(", ") + (this.count > this.#examples.length ? ", …" : "");
+  }
+}
+
+export const keysText = (count: number): string => `${count} ${count === 1 ? "key" : "keys"}`;
+
+/** Ends after one phase or several, or early: whoever calls it looks at the catalog again. */
+export function* advance(host: HandoverHost, handover: Handover): Errand {
+  try {
+    yield* new Run(host, handover).run();
+  } catch (error) {
+    if (!(error instanceof Superseded)) throw error;
+    yield* rest(RETRY_MS);
+  }
+}
+
+class Run {
+  readonly #host: HandoverHost;
+  readonly #name: string;
+  /** As of this keeper's last step. */
+  #handover: Handover;
+
+  constructor(host: HandoverHost, handover: Handover) {
+    this.#host = host;
+    this.#name = handover.name;
+    this.#handover = handover;
+  }
+
+  *run(): Errand {
+    const { phase } = this.#handover;
+    try {
+      if (phase === "settling") yield* this.#settle();
+      else if (phase === "purging") yield* this.#purge();
+      else if (phase === "dropping") yield* this.#drop();
+      else if (phase === "taking") yield* this.#takeOver();
+      else yield* this.#create();
+    } catch (error) {
+      if (!(error instanceof Stalled)) throw error;
+      const mustEnd = phase === "settling" || phase === "purging";
+      if (mustEnd || error.restarts) return yield* rest(RETRY_MS);
+      const what =
+        phase === "taking"
+          ? `Not all hidden keys of "${this.#name}" were taken over`
+          : `The keyspace "${this.#name}" was not created, and nothing has changed`;
+      yield* this.#step({
+        to: "settle",
+        outcome: { ok: false, code: error.code, message: `${what}: ${error.message}` },
+      });
+    }
+  }
+
+  get #sources(): readonly GroupId[] {
+    return this.#host.table().keyspace(DEFAULT_KEYSPACE)!.groups;
+  }
+
+  *#step(transition: Transition): Errand<number> {
+    const command = {
+      type: "handover-step",
+      name: this.#name,
+      step: this.#handover.step,
+      ...transition,
+    } as const;
+    const result = yield* awaited<CatalogResult>((_, done) => this.#host.change(command, done));
+    if (!result.ok) throw new Superseded();
+    return Number(result.detail);
+  }
+
+  /** Takes a step after which this run goes on, with a catalog that shows it. */
+  *#enter(transition: Transition): Errand {
+    const step = yield* this.#step(transition);
+    const handover = handoverOf(this.#host.table().catalog, this.#name);
+    if (handover?.step !== step || handover.phase === "settling") throw new Superseded();
+    this.#handover = handover;
+  }
+
+  *#beginAttempt(): Errand {
+    if (this.#handover.attempts >= MAX_ATTEMPTS)
+      throw new Stalled("no-leader", `copying was interrupted ${MAX_ATTEMPTS} times.`);
+    yield* this.#enter({ to: "attempt" });
+  }
+
+  /** Tells all shards of `default` what the catalog says of all prefixes. */
+  *#assign(): Errand<readonly Standing[]> {
+    const { catalog } = this.#host.table();
+    if (handoverOf(catalog, this.#name)?.step !== this.#handover.step) throw new Superseded();
+    const words = [catalog.version, this.#name, ...[...prefixStates(catalog)].flat()];
+    const questions = this.#sources.map((group) => question(group, ".prefix-assign", words));
+    return (yield* askAll<Standing>(this.#host, questions)).map(({ reply }) => reply);
+  }
+
+  /** The same, until the keys with this prefix stand still. */
+  *#stopWrites(): Errand<Found> {
+    const deadline = this.#host.clock.now() + STALL_LIMIT_MS;
+    for (; this.#host.clock.now() < deadline; yield* rest(HELD_POLL_MS)) {
+      const standings = yield* this.#assign();
+      const highest = (at: number): number => Math.max(...standings.map((standing) => standing[at]!));
+      if (highest(0) === 1) continue;
+      return {
+        hasRecords: highest(1) === 1,
+        hasRemoved: highest(2) === 1,
+        version: highest(3),
+        time: highest(4),
+        rememberedUntil: highest(5),
+      };
+    }
+    throw new Stalled("contended", "a transaction that has not ended holds one of its keys (kvorum doctor).");
+  }
+
+  *#create(): Errand {
+    const { phase, spec } = this.#handover;
+    const { ordered } = promisesOf(spec!.replication);
+    if (phase === "closing") {
+      const found = yield* this.#stopWrites();
+      if (found.hasRecords) yield* this.#checkFit();
+      if (!found.hasRecords || isExternal(spec!.replication)) {
+        // A lock that is free now has given out fencing tokens, above which the next ones must be.
+        yield* this.#step({ to: "create", floor: ordered && found.hasRemoved ? found.version + 1 : 0 });
+        return;
+      }
+    }
+    yield* this.#beginAttempt();
+    const keyspace = this.#shadow;
+    const { version: floor } = yield* this.#stopWrites();
+    const target = new Target(this.#host, { keyspace, step: this.#handover.step, isNew: true, floor });
+    let keys = 0;
+    const unfit = new Tally();
+    yield* eachPage(this.#host, this.#sources, this.#name, function* (page) {
+      const stored = yield* target.store(page);
+      keys += stored.taken.length;
+      unfit.add(stored.unfit);
+    });
+    this.#refuse(unfit, keys + unfit.count);
+    yield* target.secure();
+    yield* this.#tidy(target);
+
+    yield* this.#enter({ to: "release" });
+    const released = yield* this.#stopWrites();
+    const { rememberedUntil } = released;
+    const indexes = ordered ? yield* this.#adopt(keyspace, released) : keyspace.groups.map(() => 0);
+    const takenOver = indexes.map((index): TakenOver => ({ index, rememberedUntil }));
+    yield* this.#step({ to: "switch", keys, takenOver });
+  }
+
+  /** The keyspace as it will be. */
+  get #shadow(): CatalogKeyspace {
+    return { ...this.#handover.spec!, groups: this.#host.table().keyspace(shadowOf(this.#name))!.groups };
+  }
+
+  /** Refuses before anything is copied, as far as the headers tell. */
+  *#checkFit(): Errand {
+    const spec = this.#handover.spec!;
+    if (promisesOf(spec.replication).ordered && spec.limits.maxKeyBytes >= DEFAULT_LIMITS.maxKeyBytes) return;
+    let keys = 0;
+    const unfit = new Tally();
+    yield* eachPage(this.#host, this.#sources, this.#name, (page) => {
+      keys += page.keys.length;
+      unfit.add(page.keys.flatMap((key) => whyUnfit(spec, key) ?? []));
+    });
+    // What was written to etcd would stay there if the creation failed, and nothing could fence a late write.
+    if (isExternal(spec.replication) && keys > 0)
+      throw new Stalled(
+        "contradiction",
+        `${DEFAULT_KEYSPACE} has ${keysText(keys)} with this prefix, which cannot move to ${spec.replication} in one step. Export and delete them first.`,
+      );
+    this.#refuse(unfit, keys);
+  }
+
+  #refuse(unfit: Tally, keys: number): void {
+    if (unfit.count === 0) return;
+    const { replication } = this.#handover.spec!;
+    throw new Stalled(
+      "contradiction",
+      `${DEFAULT_KEYSPACE} has ${keysText(keys)} with this prefix, and this ${replication} keyspace cannot hold ${unfit.count} of them (${unfit.examples}). Choose otherwise, or rename or delete them.`,
+    );
+  }
+
+  /** Answers for each shard the index of the entry that ends its imports. */
+  *#adopt({ groups }: CatalogKeyspace, { version, time }: Pick<Found, "version" | "time">): Errand<number[]> {
+    const questions = groups.map((group) =>
+      question(group, ".prefix-adopt", [this.#handover.step, version, time]),
+    );
+    return (yield* askAll(this.#host, questions)).map(({ seen }) => indexOf(seen ?? 0));
+  }
+
+  *#tidy({ staged }: Target): Errand {
+    for (const group of staged)
+      for (let left = 1; left > 0;)
+        left = yield* askOne<number>(this.#host, question(group, ".restore-tidy", []));
+  }
+
+  *#purge(): Errand {
+    yield* this.#assign();
+    for (const group of this.#sources)
+      for (let left = 1; left > 0;)
+        left = yield* askOne<number>(this.#host, question(group, ".prefix-purge", [this.#name]));
+    const { keys = 0 } = this.#handover;
+    const note = keys === 0 ? "" : `; it has taken over ${keysText(keys)} from ${DEFAULT_KEYSPACE}`;
+    yield* this.#step({ to: "settle", outcome: { ok: true, note } });
+  }
+
+  *#settle(): Errand {
+    yield* this.#assign();
+    yield* this.#step({ to: "end" });
+  }
+
+  *#drop(): Errand {
+    const host = this.#host;
+    const { groups, replication } = host.table().keyspace(this.#name)!;
+    let note = "";
+    let hidden = 0;
+    try {
+      yield* eachPage(host, this.#sources, this.#name, ({ keys }) => void (hidden += keys.length), OPTIONAL);
+    } catch (error) {
+      // The count only informs, and the prefix stays closed until `default` is back.
+      if (!(error instanceof Stalled)) throw error;
+    }
+    if (hidden > 0) note += `; ${DEFAULT_KEYSPACE} shows ${keysText(hidden)} again that it hid`;
+    const words = [this.#handover.step, this.#name, this.#name, "closed"];
+    const sealed = promisesOf(replication).ordered ? groups : [];
+    try {
+      yield* askAll(
+        host,
+        sealed.map((group) => question(group, ".prefix-assign", words)),
+        OPTIONAL,
+      );
+    } catch (error) {
+      // A keyspace whose replicas are lost has to be droppable.
+      if (!(error instanceof Stalled)) throw error;
+      note +=
+        "; some of its shards could not be told: if their replicas are cut off, they serve until they are back";
+    }
+    yield* this.#step({ to: "drop", note });
+  }
+
+  *#takeOver(): Errand {
+    const host = this.#host;
+    yield* this.#beginAttempt();
+    const { step, attempts } = this.#handover;
+    const keyspace = host.table().keyspace(this.#name)!;
+    const { ordered } = promisesOf(keyspace.replication);
+    // Where collections are copied by several commands, an earlier attempt may have left half of one.
+    const discards = this.#handover.discard === true && (ordered || attempts === 1);
+    const { version } = yield* this.#stopWrites();
+    const target = new Target(host, { keyspace, step, isNew: false, floor: version });
+    const [inBoth, unfit] = [new Tally(), new Tally()];
+    let taken = 0;
+    yield* eachPage(host, this.#sources, this.#name, function* (page: Page) {
+      const stored = yield* target.store(page);
+      yield* target.secure();
+      const done = discards ? [...stored.taken, ...stored.inBoth] : stored.taken;
+      if (done.length > 0) yield* askOne(host, question(page.source, ".prefix-remove", done));
+      taken += stored.taken.length;
+      inBoth.add(stored.inBoth.map(textOfKey));
+      unfit.add(stored.unfit);
+    });
+    yield* this.#tidy(target);
+    if (ordered) yield* this.#adopt(keyspace, { version, time: 0 });
+
+    const notes = [` has taken over ${keysText(taken)} from ${DEFAULT_KEYSPACE}`];
+    if (inBoth.count > 0)
+      notes.push(
+        `it has ${keysText(inBoth.count)} of the same name (${inBoth.examples}), ` +
+          (discards
+            ? "whose hidden values are deleted"
+            : "whose hidden values stay: rename or delete its own and run this again, or add --discard"),
+      );
+    if (unfit.count > 0) notes.push(`it cannot hold ${keysText(unfit.count)} (${unfit.examples})`);
+    const note = notes.join("; ");
+    const isComplete = unfit.count === 0 && (discards || inBoth.count === 0);
+    const outcome = isComplete
+      ? ({ ok: true, note } as const)
+      : ({
+          ok: false,
+          code: "contradiction",
+          message: `Some keys are still hidden: ${this.#name}${note}.`,
+        } as const);
+    yield* this.#step({ to: "settle", outcome });
+  }
+}

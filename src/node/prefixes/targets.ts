@@ -1,0 +1,230 @@
+/** Stores keys of `default` in the shards of a keyspace, in the way that its protocol allows. */
+import { binaryBytes, ByteWriter } from "../../core/bytes.ts";
+import type { GroupId } from "../../core/ids.ts";
+import { majorityOf } from "../../core/in-sync.ts";
+import type { LoadedRecord } from "../../core/records.ts";
+import { isMerging, promisesOf } from "../../core/replications.ts";
+import { Failure } from "../../core/reply.ts";
+import { eventsOf } from "../../core/seen.ts";
+import { FATE, type Piece, writePiece } from "../../data/backup/pieces.ts";
+import { textOfKey } from "../../data/failures.ts";
+import { expireAt, isCollection, stringValue, typeName } from "../../data/header.ts";
+import { EMPTY } from "../../data/keys.ts";
+import { type CausalContext, causalContexts, fromBytes, toBytes } from "../../data/lattices/index.ts";
+import { shardOfKey } from "../../placement/layout.ts";
+import type { CatalogKeyspace } from "../catalog/state.ts";
+import { copyKeys } from "../migration/copy-keys.ts";
+import { awaited, type Errand, rest } from "../ranges/errand.ts";
+import { askEach } from "../requests/questions.ts";
+import {
+  askAll,
+  type HandoverHost,
+  type Question,
+  question,
+  STALL_LIMIT_MS,
+  Stalled,
+  titleOf,
+} from "./asking.ts";
+import { eachBatch, type Page } from "./source.ts";
+
+/** What became of the keys of a page. Those that have expired meanwhile are in none of these. */
+export interface Stored {
+  readonly taken: string[];
+  /** The keyspace has a key of this name, and keeps it. */
+  readonly inBoth: string[];
+  /** A sentence for each that the keyspace cannot hold. */
+  readonly unfit: string[];
+}
+
+export interface Destination {
+  /** With the groups of its shadow, while it is being created. */
+  readonly keyspace: CatalogKeyspace;
+  readonly step: number;
+  /** No client has used it yet. */
+  readonly isNew: boolean;
+  /** The highest command number of the sources. */
+  readonly floor: number;
+}
+
+const MERGING_TYPES: readonly string[] = ["string", "hash", "set", "zset"];
+/** Where each key takes requests of its own. */
+const KEYS_AT_A_TIME = 250;
+const SPREAD_POLL_MS = 20;
+
+/** Why the keyspace cannot hold the key, as far as its header tells; null: it can. */
+export function whyUnfit(
+  { replication, limits }: Pick<CatalogKeyspace, "replication" | "limits">,
+  { id, value }: LoadedRecord,
+): string | null {
+  if (id.length > limits.maxKeyBytes) return `${textOfKey(id)} is longer than ${limits.maxKeyBytes} bytes`;
+  if (promisesOf(replication).ordered || !isCollection(value)) return null;
+  const type = typeName(value);
+  if (!isMerging(replication) || !MERGING_TYPES.includes(type)) return `${textOfKey(id)} is a ${type}`;
+  return expireAt(value) === 0 ? null : `${textOfKey(id)} is a ${type} that expires`;
+}
+
+function bytesOf(piece: Piece): Uint8Array {
+  const writer = new ByteWriter(64);
+  writePiece(writer, piece);
+  return writer.finish();
+}
+
+export class Target {
+  /** Those that were sent a collection in several pieces, which may have stayed incomplete. */
+  readonly staged = new Set<GroupId>();
+  readonly #host: HandoverHost;
+  readonly #to: Destination;
+  /** Where replicas merge: the events that were written, by group. */
+  readonly #written = new Map<GroupId, CausalContext>();
+
+  constructor(host: HandoverHost, destination: Destination) {
+    this.#host = host;
+    this.#to = destination;
+  }
+
+  /** Replaces no key. Throws `Stalled`. */
+  *store({ source, keys }: Page): Errand<Stored> {
+    const { keyspace } = this.#to;
+    const stored: Stored = { taken: [], inBoth: [], unfit: [] };
+    const fit = keys.filter((key) => {
+      const why = whyUnfit(keyspace, key);
+      if (why !== null) stored.unfit.push(why);
+      return why === null;
+    });
+    if (promisesOf(keyspace.replication).ordered) {
+      yield* eachBatch(this.#host, { source, keys: fit }, (pieces) => this.#import(pieces, stored));
+      return stored;
+    }
+    for (let at = 0; at < fit.length; at += KEYS_AT_A_TIME) {
+      const some = fit.slice(at, at + KEYS_AT_A_TIME);
+      yield* isMerging(keyspace.replication)
+        ? this.#merge(source, some, stored)
+        : this.#setStrings(some, stored);
+    }
+    return stored;
+  }
+
+  /** A replica that merges acknowledges alone: waits until all that are up, and at least a majority, have the copies. */
+  *secure(): Errand {
+    const host = this.#host;
+    for (const [group, context] of this.#written) {
+      const events = toBytes(causalContexts, context);
+      for (const deadline = host.clock.now() + STALL_LIMIT_MS; ; yield* rest(SPREAD_POLL_MS)) {
+        const holders = host.table().group(group)?.replicas ?? [];
+        const up = holders.filter((node) => host.isUp(node));
+        const answers = yield* awaited<ReadonlyMap<number, boolean>>((_, done) =>
+          askEach(up, (node, answer) => host.covers(node, group, events, answer), done),
+        );
+        const complete = [...answers.values()].filter(Boolean).length;
+        const isLate = host.clock.now() >= deadline;
+        if (complete >= majorityOf(holders.length) && (complete === up.length || isLate)) break;
+        if (isLate) throw new Stalled("no-leader", `no majority of ${titleOf(host, group)} got the keys`);
+      }
+    }
+    this.#written.clear();
+  }
+
+  #groupOf(key: string): GroupId {
+    const { keyspace } = this.#to;
+    return keyspace.groups[keyspace.shards === 1 ? 0 : shardOfKey(keyspace, binaryBytes(key))]!;
+  }
+
+  *#import(pieces: readonly Piece[], stored: Stored): Errand {
+    const { step, isNew, floor } = this.#to;
+    const parts = new Map<GroupId, Piece[]>();
+    for (const piece of pieces) {
+      const group = this.#groupOf(piece.key);
+      if (parts.get(group)?.push(piece) === undefined) parts.set(group, [piece]);
+      if (piece.header === null) this.staged.add(group);
+    }
+    const questions = [...parts].map(([group, own]) =>
+      question(group, ".prefix-import", [
+        step,
+        isNew ? 0 : floor,
+        ...own.flatMap((piece) => [piece.key, bytesOf(piece)]),
+      ]),
+    );
+    const answers = yield* askAll<readonly number[] | null>(this.#host, questions);
+    for (const [i, own] of [...parts.values()].entries()) {
+      const fates = answers[i]!.reply;
+      if (fates === null || fates.includes(FATE.broken))
+        throw new Stalled("no-leader", "the copy was disturbed by another one", true);
+      own.forEach(({ key }, at) => this.#note(key, fates[at]!, stored));
+    }
+  }
+
+  #note(key: string, fate: number, stored: Stored): void {
+    // In a new keyspace, only an earlier try of the same request can have stored it.
+    if (fate === FATE.restored || (fate === FATE.kept && this.#to.isNew)) stored.taken.push(key);
+    else if (fate === FATE.kept) stored.inBoth.push(key);
+  }
+
+  /** Under paxos, and in etcd. */
+  *#setStrings(keys: readonly LoadedRecord[], stored: Stored): Errand {
+    const { keyspace, floor } = this.#to;
+    const questionOf = ({ id, value }: LoadedRecord): Question => {
+      const group = this.#groupOf(id);
+      if (promisesOf(keyspace.replication).perKey === true)
+        return question(group, ".restore", [
+          floor,
+          "",
+          id,
+          bytesOf({ key: id, follows: "", elements: [], header: value }),
+        ]);
+      const expiry = expireAt(value) === 0 ? [] : ["pxat", expireAt(value)];
+      return question(group, "set", [id, stringValue(value), "nx", ...expiry]);
+    };
+    const answers = yield* askAll(this.#host, keys.map(questionOf), { unfenced: true, refusable: true });
+    for (const [i, { reply }] of answers.entries()) {
+      const { id } = keys[i]!;
+      if (reply instanceof Failure) stored.unfit.push(`${textOfKey(id)} is refused (${reply.message})`);
+      else if (Array.isArray(reply)) this.#note(id, reply[0] as number, stored);
+      else this.#note(id, reply === null ? FATE.kept : FATE.restored, stored);
+    }
+  }
+
+  /** By ordinary commands, as a migration does. */
+  *#merge(source: GroupId, headers: readonly LoadedRecord[], stored: Stored): Errand {
+    const host = this.#host;
+    let keys = headers.map(({ id }) => id);
+    if (!this.#to.isNew) {
+      const found = yield* askAll(
+        host,
+        keys.map((key) => question(this.#groupOf(key), "exists", [key])),
+      );
+      stored.inBoth.push(...keys.filter((_, i) => found[i]!.reply !== 0));
+      keys = keys.filter((_, i) => found[i]!.reply === 0);
+    }
+    const { keyspace } = this.#to;
+    const job = copyKeys(keys.map((key) => binaryBytes(key)));
+    let step = job.next();
+    while (step.done !== true) {
+      const questions = step.value.map(({ side, call }) =>
+        side === "source"
+          ? question(source, ".prefix-peek", [call.spec.name, ...call.args])
+          : { group: keyspace.groups[shardOfKey(keyspace, call.args[0]!)]!, call },
+      );
+      // With `atLeast`, a replica that merges answers which events it has.
+      const answers = yield* askAll(host, questions, {
+        unfenced: true,
+        refusable: true,
+        options: { atLeast: EMPTY },
+      });
+      for (const [i, { seen }] of answers.entries())
+        if (questions[i]!.call.spec.access === "write")
+          this.#noteEvents(questions[i]!.group, eventsOf(seen ?? 0));
+      step = job.next(answers.map(({ reply }) => reply));
+    }
+    const problems = step.value;
+    stored.unfit.push(...problems);
+    stored.taken.push(
+      ...keys.filter((key) => !problems.some((problem) => problem.startsWith(`${textOfKey(key)} `))),
+    );
+  }
+
+  #noteEvents(group: GroupId, events: Uint8Array | null): void {
+    if (events === null) return;
+    const known = this.#written.get(group) ?? causalContexts.bottom;
+    this.#written.set(group, causalContexts.join(known, fromBytes(causalContexts, events)));
+  }
+}

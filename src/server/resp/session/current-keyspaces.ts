@@ -1,0 +1,56 @@
+/** Commands over all keyspaces go by the node's catalog, which may lack one: `default` knows in its log which there are. */
+import { binaryString } from "../../../core/bytes.ts";
+import { Failure, type Reply } from "../../../core/reply.ts";
+import type { Args } from "../../../data/contract.ts";
+import { failureReply } from "../../../data/failures.ts";
+import { PREFIXES_VERSION } from "../../../data/prefixes/prefixes.ts";
+import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
+import type { OrderedCommand, Session } from "../session.ts";
+import { callOptionsOf } from "./call-options.ts";
+import { onShard } from "./shards.ts";
+
+const RETRY_MS = 20;
+const MAX_WAIT_MS = 3000;
+
+const OUTDATED = failureReply(
+  "contended",
+  "A keyspace is being created or dropped, or this node has yet to learn of that.",
+);
+
+/** `words`: names and states in turn. While a prefix is frozen its keys can be read, and not flushed. */
+function agrees({ server }: Session, words: Args, writes: boolean): boolean {
+  const known = new Set(server.node.keyspaces().map(({ name }) => name));
+  known.delete(DEFAULT_KEYSPACE);
+  for (let at = 0; at < words.length; at += 2) {
+    const state = binaryString(words[at + 1]!);
+    if (state === "released" || (writes && (state === "frozen" || state === "taking"))) return false;
+    if (state !== "frozen" && !known.delete(binaryString(words[at]!))) return false;
+  }
+  return known.size === 0;
+}
+
+/** The command, begun once the node knows the keyspaces that there are. Reads that may be stale do not wait. */
+export function withCurrentKeyspaces(command: OrderedCommand): OrderedCommand {
+  const writes = command.everywhere === "write";
+  const run: OrderedCommand["run"] = (session, args, done) => {
+    const { node } = session.server;
+    const isLinearizable = writes || callOptionsOf(session).consistency === undefined;
+    const isAsked =
+      isLinearizable &&
+      (node.clusterVersion ?? 0) >= PREFIXES_VERSION &&
+      session.access?.in(DEFAULT_KEYSPACE, "read") === true;
+    const home = isAsked ? node.groupOfKey(new Uint8Array(0)) : null;
+    if (home === null) return command.run(session, args, done);
+    const deadline = performance.now() + MAX_WAIT_MS;
+    const answered = (reply: Reply): void => {
+      // Without `default`, the command itself says what it can do.
+      if (reply instanceof Failure || reply === null || agrees(session, reply as Args, writes))
+        command.run(session, args, done);
+      else if (performance.now() >= deadline) done(OUTDATED);
+      else setTimeout(ask, RETRY_MS);
+    };
+    const ask = (): void => onShard(node, home, ".prefix-states", [], { unmetered: true }, answered);
+    return ask();
+  };
+  return { ...command, run };
+}
