@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { groupId, nodeId } from "../../core/ids.ts";
+import { groupId, type NodeId, nodeId } from "../../core/ids.ts";
 import { type Complaint, Links } from "./links.ts";
 
 const [A, B] = [nodeId(1), nodeId(2)];
@@ -8,11 +8,13 @@ const [GROUP, OTHER] = [groupId(1), groupId(2)];
 /** Reviews every 100 ms. */
 function reviewed() {
   const links = new Links(0);
+  const gone = new Set<NodeId>();
   let now = 0;
   const pass = (milliseconds: number, ...complaints: Complaint[]): void => {
-    for (const end = now + milliseconds; now < end;) links.review((now += 100), complaints);
+    for (const end = now + milliseconds; now < end;)
+      links.review((now += 100), complaints, (node) => !gone.has(node));
   };
-  return { links, pass };
+  return { links, gone, pass };
 }
 
 test("a link is broken, in both directions, once one side has complained for a second without a pause", () => {
@@ -23,6 +25,20 @@ test("a link is broken, in both directions, once one side has complained for a s
   expect(links.isBroken(GROUP, A, B)).toBe(false);
   pass(200, { from: A, to: B });
   expect(links.isBroken(GROUP, B, A)).toBe(true);
+});
+
+test("a node that is gone breaks no link, and mends none", () => {
+  const { links, gone, pass } = reviewed();
+  const afterPause = (): boolean => {
+    gone.add(B);
+    pass(2000, { from: A, to: B });
+    gone.clear();
+    pass(100, { from: A, to: B });
+    return links.isBroken(GROUP, A, B);
+  };
+  expect(afterPause()).toBe(false);
+  pass(1000, { from: A, to: B });
+  expect(afterPause()).toBe(true);
 });
 
 test("a replica that is stalled in one group stays in the others", () => {

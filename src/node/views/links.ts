@@ -38,16 +38,22 @@ export class Links {
     this.#now = now;
   }
 
-  /** Somebody complained at the last review. */
+  /** At the last review, a node that was there complained of another that was. */
   get areTroubled(): boolean {
     return this.#areTroubled;
   }
 
-  /** `complaints`: all that stand now, between nodes that are not gone. */
-  review(now: Millis, complaints: readonly Complaint[]): void {
+  /** `complaints`: all that stand now. A node that is gone breaks no link, but its pause mends none either. */
+  review(now: Millis, complaints: readonly Complaint[], isThere: (node: NodeId) => boolean): void {
     this.#now = now;
-    this.#areTroubled = complaints.length > 0;
-    const keys = new Set(complaints.map(({ from, to, group }) => keyOf(from, to, group)));
+    this.#areTroubled = false;
+    const keys = new Set<string>();
+    for (const { from, to, group } of complaints) {
+      const key = keyOf(from, to, group);
+      const areThere = isThere(from) && isThere(to);
+      this.#areTroubled ||= areThere;
+      if (areThere || this.#links.get(key)?.isBroken === true) keys.add(key);
+    }
     for (const key of keys) {
       const link = this.#links.get(key) ?? { since: now, lastComplaint: now, isBroken: false, probation: 0 };
       this.#links.set(key, link);

@@ -353,10 +353,7 @@ export class Views {
 
   #reviewLinks(given: GivenLeases, now: Millis): void {
     const isThere = (node: NodeId): boolean => given.hasAsked(node) && !this.#isGone(given, node, now);
-    this.#links.review(
-      now,
-      given.complaints().filter(({ from, to }) => isThere(from) && isThere(to)),
-    );
+    this.#links.review(now, given.complaints(), isThere);
     // The complaint of a node that sleeps may be outdated, and it would not hear that it loses a lease.
     if (this.#links.areTroubled) this.#awaken(given, now);
   }
@@ -375,13 +372,19 @@ export class Views {
       this.#host.logger.info({ groups: views.length, first: views[0] }, "making new views");
       this.#withholdLeases(groups, views);
       this.#propose({ type: "views-next", views }, given);
-    } else if (halts.length > 0) {
+    } else if (halts.length > 0 && !this.#isSilentItself(groups, given, now)) {
       this.#host.logger.warn(
         { groups: halts.length, first: halts[0] },
         "shards halt for want of replicas, or go on",
       );
       this.#propose({ type: "views-halted", views: halts }, given);
     }
+  }
+
+  /** This node has stalled, or cannot give leases: then the silence of the others says nothing about them. */
+  #isSilentItself(groups: readonly CatalogGroup[], given: GivenLeases, now: Millis): boolean {
+    const { self } = this.#host;
+    return groups.some((group) => takesPart(self, group)) && this.#isGone(given, self, now);
   }
 
   /** What can be proposed now. Notes the members whose leases have to end first. */
