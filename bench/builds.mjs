@@ -11,6 +11,7 @@
  *   --shards        of that keyspace (1); each has 20 keys at least. With several numbers, as in 100,1000, there is a cluster for each
  *   --warm          seconds of writes before the first round (9); leaderships of hundreds of shards need minutes to follow them
  *   --spread        connections go to all three nodes instead of one
+ *   --follower      leaders stay where they are, and connections go to a node that does not lead the first shard
  *   --stall         about once a second one of the nodes that are not asked stands still for so many milliseconds
  *
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
@@ -34,6 +35,7 @@ const { values: flags, positionals } = parseArgs({
     shards: { type: "string" },
     warm: { type: "string", default: "9" },
     spread: { type: "boolean", default: false },
+    follower: { type: "boolean", default: false },
     stall: { type: "string" },
   },
 });
@@ -68,7 +70,8 @@ for (const [i, { dist, shards }] of setups.entries()) {
   process.env["KVORUM_DIST"] = resolve(dist);
   // Each import reads the variable anew.
   const { Cluster } = await import(`./lib/cluster.mjs?${i}`);
-  const cluster = new Cluster({ nodes: 3, port: Number(flags.port) + 50 * i });
+  const serveFlags = flags.follower ? ["--placement-leaders-follow-writes", "false"] : [];
+  const cluster = new Cluster({ nodes: 3, port: Number(flags.port) + 50 * i, flags: serveFlags });
   await cluster.start();
   const shape = { ...SHAPE, ports: flags.spread ? cluster.ports : cluster.ports.slice(0, 1) };
   if (flags.replication !== undefined || flags.shards !== undefined) {
@@ -78,6 +81,8 @@ for (const [i, { dist, shards }] of setups.entries()) {
     shape.prefix = `${KEYSPACE}:`;
   }
   await generate({ ...shape, kind: "fill", clients: 8, pipeline: 16, setUp: true });
+  if (flags.follower)
+    shape.ports = [await portOfFollower(cluster, shape.prefix === undefined ? "default" : KEYSPACE)];
   for (let warm = 0; warm < Number(flags.warm); warm += 3)
     await generate({ ...shape, kind: "write", clients: 64, pipeline: 1, seconds: 3 });
   builds.push({
@@ -86,6 +91,15 @@ for (const [i, { dist, shards }] of setups.entries()) {
     shape,
     results: Object.fromEntries(Object.keys(LOADS).map((load) => [load, []])),
   });
+}
+
+async function portOfFollower(cluster, name) {
+  // An idle shard's leadership takes two seconds to reach its preferred node.
+  await sleep(unlessSmoke(3000, 0));
+  const { keyspaces, nodes } = await cluster.status(cluster.nodes[0]);
+  const { leader } = keyspaces.find((keyspace) => keyspace.name === name).shardList[0];
+  const follower = nodes.find(({ id }) => id !== leader);
+  return cluster.nodes.find((node) => node.name === follower.name).port;
 }
 
 /** Lets nodes of the cluster stand still now and then, until the returned function is called. */
