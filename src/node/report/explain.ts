@@ -255,7 +255,8 @@ function chain(spec: KeyspaceSpec): Particular {
       consistency: promisesOf("chain").consistency,
       text:
         "Reads are linearizable, and any replica answers them from its own state: at once when it knows of no unfinished write, otherwise after it has asked " +
-        "the last one what is finished. Sequential and stale reads wait for nobody: sequential ones see at least what this client has seen, stale ones can have a bound.",
+        "the last one what is finished. Sequential and stale reads are served by any replica: " +
+        "sequential ones see at least what this client has seen, stale ones can have a bound.",
     },
     survives: survivalUnderViews(spec, false),
     quorum: null,
@@ -290,7 +291,8 @@ function active(spec: KeyspaceSpec): Particular {
       consistency: promisesOf("active").consistency,
       text:
         "Reads are linearizable: a read gets a place in the order, and the front end answers it from its own state once it has executed all writes before it. " +
-        "Sequential and stale reads wait for nobody: sequential ones see at least what this client has seen, stale ones can have a bound.",
+        "Sequential and stale reads are served by any replica: " +
+        "sequential ones see at least what this client has seen, stale ones can have a bound.",
     },
     survives: survivalUnderViews(
       spec,
