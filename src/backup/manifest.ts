@@ -57,7 +57,10 @@ export const momentSchema = z.object({
 const chunks = z.array(z.string().regex(/^[0-9a-f]{64}$/));
 
 const manifestSchema = momentSchema.extend({
-  /** Orders the backups of a directory: its time, or more, so that it is above all that were there. Older versions leave it out. */
+  /**
+   * Orders the backups of a directory: its time, or more, so that it is above all that were there. Older versions
+   * leave it out.
+   */
   rank: count.exactOptional(),
   keyspaces: z.array(
     z.object({

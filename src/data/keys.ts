@@ -90,7 +90,9 @@ export function expireKey(records: RecordWriter, context: ShardContext, key: str
   forgetKeyQuietly(records, context, key, header);
 }
 
-/** When the key expires; 0: never. That is before its header says if its lifetime began in a leap that was taken back. */
+/**
+ * When the key expires; 0: never. That is before its header says if its lifetime began in a leap that was taken back.
+ */
 export function expiryInEffect(
   records: RecordReader,
   { shard, time }: ShardContext,
@@ -127,8 +129,8 @@ export function forgetKeyQuietly(
 }
 
 /**
- * Stores a header in the place of `old`: whatever `old` was is removed, unless both are the same collection. `givenIn`: the command
- * gave the key its time to live in this unit; it may be the one that the key had.
+ * Stores a header in the place of `old`: whatever `old` was is removed, unless both are the same collection.
+ * `givenIn`: the command gave the key its time to live in this unit; it may be the one that the key had.
  */
 export function storeKey(
   records: RecordWriter,

@@ -1,4 +1,6 @@
-/** `.rewind`: sets a log time that is far ahead back to the leader's clock (RECORDS.md, "Setting the log time back"). */
+/**
+ * `.rewind`: sets a log time that is far ahead back to the leader's clock (RECORDS.md, "Setting the log time back").
+ */
 import type { RangeRequest, RecordReader, RecordWriter } from "../core/records.ts";
 import { Failure } from "../core/reply.ts";
 import type { Args, CommandSpec } from "./contract.ts";

@@ -43,7 +43,10 @@ export class ShardState {
   logTime = 0;
   /** Those whose `from` the log time has not reached again, the oldest first. */
   rewinds: readonly Rewind[] = [];
-  /** The time of the batch that is being applied, and whether its version notes how deadlines came about. Not part of the meta. */
+  /**
+   * The time of the batch that is being applied, and whether its version notes how deadlines came about. Not part of
+   * the meta.
+   */
   stamp = 0;
   notesOrigins = false;
   /** Number of the last command. */
@@ -115,7 +118,10 @@ export class ShardState {
     this.timeline.note(this.version, this.logTime);
   }
 
-  /** The record of a deadline in its index. `start`: the time that it was counted from; null: it was given as a moment. */
+  /**
+   * The record of a deadline in its index. `start`: the time that it was counted from; null: it was given as a
+   * moment.
+   */
   originOf(start: number | null): Uint8Array {
     if (!this.notesOrigins) return NO_ORIGIN;
     return start === null ? FIXED_DEADLINE : countedFrom(start);

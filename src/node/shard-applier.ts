@@ -1,4 +1,7 @@
-/** A shard's state machine behind the node's `Applier`, and the leader's duties: to free what expires, and to keep the log time near the clock. */
+/**
+ * A shard's state machine behind the node's `Applier`, and the leader's duties: to free what expires, and to keep the
+ * log time near the clock.
+ */
 import { InvariantError } from "../core/assert.ts";
 import type { LogIndex, Millis } from "../core/machine.ts";
 import type { LoadedRange } from "../core/records.ts";

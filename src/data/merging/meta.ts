@@ -73,8 +73,8 @@ export class Meta {
   }
 
   /**
-   * Before a batch of this time: gives up stamps from a leap of a clock. Otherwise this replica would win every race, or
-   * ignore another one's stamps, for as long as the leap was.
+   * Before a batch of this time: gives up stamps from a leap of a clock. Otherwise this replica would win every race,
+   * or ignore another one's stamps, for as long as the leap was.
    */
   forgetLeaps(now: number): void {
     // A believable stamp may have taken the clock `MAX_AHEAD_MS` ahead already.

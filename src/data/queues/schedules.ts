@@ -90,7 +90,9 @@ export function fireSchedules(queue: Queue): void {
   }
 }
 
-/** The log time is set back to the queue's: a run that is due stays so, and the others come when they would from now. */
+/**
+ * The log time is set back to the queue's: a run that is due stays so, and the others come when they would from now.
+ */
 export function rewindSchedules(queue: Queue, rewind: Rewind): void {
   const { schedules, draft, now } = queue;
   for (const { rank, number } of schedules.after(BEFORE_ALL, MOST_SCHEDULES)) {

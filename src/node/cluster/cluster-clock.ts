@@ -111,7 +111,9 @@ export class ClusterClock implements Clock {
     return this.#isAgreed && this.#agree(this.#machineOffset(), this.#ownOffset);
   }
 
-  /** How far the machine's clock is ahead of the time in use, or of the others' where it is in use; negative: behind. */
+  /**
+   * How far the machine's clock is ahead of the time in use, or of the others' where it is in use; negative: behind.
+   */
   get skew(): Millis {
     const own = this.#machineOffset();
     if (!this.#agree(own, this.#offset)) return own - this.#offset;

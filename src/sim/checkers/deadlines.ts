@@ -34,7 +34,10 @@ export function checkNothingOutlived(
     : refused("values that expired before they were read are shown", late.map(describeOperation), late);
 }
 
-/** A value's time began after its write was sent. A read may find nothing only if a value that may be the last is over. */
+/**
+ * A value's time began after its write was sent. A read may find nothing only if a value that may be the last is
+ * over.
+ */
 export function checkNothingEndedEarly(
   operations: readonly Operation[],
   lifetime: Lifetime,

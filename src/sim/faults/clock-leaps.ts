@@ -5,7 +5,10 @@ import type { Strike } from "./schedule.ts";
 const MIN_LEAP_MS = 120_000;
 const MAX_LEAP_MS = 365 * 86_400_000;
 
-/** A node that takes the time from others is off by up to half a round trip, and so may be the one it is compared with. */
+/**
+ * A node that takes the time from others is off by up to half a round trip, and so may be the one it is compared
+ * with.
+ */
 const MEASURING_ERROR_MS = 500;
 
 /** A single node notices within so long that its clock was set back, and sets its shards' time back too. */
