@@ -111,7 +111,8 @@ export class Restore {
       keyspaces.push({ name, restored, kept, expired });
       if (hidden > 0)
         notes.push(
-          `${hidden} keys of ${name} begin with the name of another keyspace, which hides them until \`kvorum keyspace take-over\``,
+          `${hidden} keys of ${name} begin with the name of another keyspace, which hides them` +
+            " until `kvorum keyspace take-over`",
         );
     }
     for (const hash of code ? manifest.code : [])

@@ -268,7 +268,8 @@ function addChange(keyspace: Command, context: CliContext): void {
 
   const takeOver = command(keyspace, "take-over <name>")
     .description(
-      "Move the keys that it hides in default into it (kvorum doctor names them). Where both have a key, the keyspace keeps its own, and the other stays hidden.",
+      "Move the keys that it hides in default into it (kvorum doctor names them). " +
+        "Where both have a key, the keyspace keeps its own, and the other stays hidden.",
     )
     .option("--discard", "delete the hidden keys that the keyspace has too")
     .option(...URL_OPTION)

@@ -205,8 +205,9 @@ export function* prefixProblems({ hidden, handovers }: PrefixReport): Iterable<P
   for (const { keyspace, keys, examples } of hidden)
     yield warning(
       "hidden-keys",
-      `The keyspace ${keyspace} hides ${plural(keys, "key")} that default has with its prefix, such as ${listOf(examples)}`,
-      `Move them there with \`kvorum keyspace take-over ${keyspace}\`. Where both have a key, the keyspace keeps its own.`,
+      `The keyspace ${keyspace} hides ${plural(keys, "key")} of default, such as ${listOf(examples)}`,
+      `Move them there with \`kvorum keyspace take-over ${keyspace}\`. ` +
+        "Where both have a key, the keyspace keeps its own.",
     );
   for (const { keyspace, phase } of handovers)
     yield warning(

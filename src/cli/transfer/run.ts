@@ -217,7 +217,8 @@ export async function runExport(
   if (flags.skipUnsupported === true) return incomplete;
   throw new CliError(
     incomplete,
-    `Run \`kvorum keyspace take-over ${[...hidden.keys()][0]}\` and export again, or accept that with --skip-unsupported.`,
+    `Run \`kvorum keyspace take-over ${[...hidden.keys()][0]}\` and export again, ` +
+      "or accept that with --skip-unsupported.",
   );
 }
 

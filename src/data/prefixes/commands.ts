@@ -239,7 +239,10 @@ function* remove(records: RecordWriter, args: Args, context: ShardContext): Work
   return OK;
 }
 
-/** `step floor [key piece ...]` is `.restore` until the step is adopted, then null. Without a floor, keys keep their versions. */
+/**
+ * `step floor [key piece ...]` is `.restore` until the step is adopted, and then answers null. Without a floor, keys
+ * keep their versions.
+ */
 function importKeys(records: RecordWriter, args: Args, context: ShardContext): Reply | Work {
   const [step, floor] = [numberArg(args, 0), numberArg(args, 1)];
   if (step <= (context.shard.prefixes?.version ?? 0)) return null;

@@ -211,7 +211,8 @@ export class Administration {
       if (found instanceof Failure)
         return done(failed("no-leader", `"${name}" was not created: ${found.message}`));
       if (found.length === 0) return done(null);
-      const what = `Taking over the ${keysText(found[0]!.keys)} that ${DEFAULT_KEYSPACE} has with the prefix "${name}:"`;
+      const keys = keysText(found[0]!.keys);
+      const what = `Taking over the ${keys} that ${DEFAULT_KEYSPACE} has with the prefix "${name}:"`;
       const novelty = { version: PREFIXES_VERSION, what, code: "upgrade-pending" } as const;
       return done(failed(...whyNotYet(table.catalog, novelty, (node) => host.versionOf(node))));
     });

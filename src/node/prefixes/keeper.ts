@@ -21,13 +21,12 @@ export class HandoverKeeper {
   /** The catalog, or the leader of the system group, may have changed. */
   tend(): void {
     const host = this.#host;
-    for (const handover of openHandovers(host.table().catalog)) {
-      const { id } = handover;
+    for (const { id, name } of openHandovers(host.table().catalog)) {
       if (this.#busy.has(id) || !host.decides()) continue;
       const isWanted = (): boolean =>
         host.decides() && openHandovers(host.table().catalog).some((open) => open.id === id);
       this.#busy.add(id);
-      runErrand(host, advance(host, handover), isWanted, () => {
+      runErrand(host, advance(host, name), isWanted, () => {
         this.#busy.delete(id);
         this.tend();
       });

@@ -57,7 +57,10 @@ class Tally {
 export const keysText = (count: number): string => `${count} ${count === 1 ? "key" : "keys"}`;
 
 /** Ends after one phase or several, or early: whoever calls it looks at the catalog again. */
-export function* advance(host: HandoverHost, handover: Handover): Errand {
+export function* advance(host: HandoverHost, name: string): Errand {
+  // Only now, a turn after the keeper has looked: a former keeper's step may have been applied since.
+  const handover = handoverOf(host.table().catalog, name);
+  if (handover === undefined) return;
   try {
     yield* new Run(host, handover).run();
   } catch (error) {
@@ -212,7 +215,8 @@ class Run {
     if (isExternal(spec.replication) && keys > 0)
       throw new Stalled(
         "contradiction",
-        `${DEFAULT_KEYSPACE} has ${keysText(keys)} with this prefix, which cannot move to ${spec.replication} in one step. Export and delete them first.`,
+        `${DEFAULT_KEYSPACE} has ${keysText(keys)} with this prefix, ` +
+          `which cannot move to ${spec.replication} in one step. Export and delete them first.`,
       );
     this.#refuse(unfit, keys);
   }
@@ -222,7 +226,8 @@ class Run {
     const { replication } = this.#handover.spec!;
     throw new Stalled(
       "contradiction",
-      `${DEFAULT_KEYSPACE} has ${keysText(keys)} with this prefix, and this ${replication} keyspace cannot hold ${unfit.count} of them (${unfit.examples}). Choose otherwise, or rename or delete them.`,
+      `${DEFAULT_KEYSPACE} has ${keysText(keys)} with this prefix, and this ${replication} keyspace ` +
+        `cannot hold ${unfit.count} of them (${unfit.examples}). Choose otherwise, or rename or delete them.`,
     );
   }
 

@@ -104,7 +104,7 @@ export class Target {
     return stored;
   }
 
-  /** A replica that merges acknowledges alone: waits until all that are up, and at least a majority, have the copies. */
+  /** A replica that merges acknowledges alone: waits until a majority, and all that are up, have the copies. */
   *secure(): Errand {
     const host = this.#host;
     for (const [group, context] of this.#written) {

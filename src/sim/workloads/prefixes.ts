@@ -1,4 +1,4 @@
-/** Registers whose prefix changes its owner: keyspaces are created over keys of `default` that are in use, and dropped. */
+/** Registers whose prefix changes its owner: keyspaces are created over keys that are in use, and dropped. */
 import { ERRORS, type ErrorCode } from "../../core/errors.ts";
 import type { AdminRequest, AdminResult, KeyspaceDeclaration } from "../../node/api.ts";
 import { clusterVersion } from "../../node/catalog/state.ts";

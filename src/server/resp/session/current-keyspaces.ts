@@ -1,4 +1,4 @@
-/** Commands over all keyspaces go by the node's catalog, which may lack one: `default` knows in its log which there are. */
+/** Commands over all keyspaces go by the node's catalog, which may lack one. The log of `default` has them all. */
 import { binaryString } from "../../../core/bytes.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/contract.ts";

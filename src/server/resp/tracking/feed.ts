@@ -38,7 +38,10 @@ export class Feed {
     return group !== null && this.#shards.get(group)?.started === true;
   }
 
-  /** To be called now and then. A new keyspace takes keys of `default`; a lost leader may mean lost writes, or that this node is cut off. */
+  /**
+   * To be called now and then. A new keyspace takes keys of `default`; a lost leader may mean lost writes, or that this
+   * node is cut off.
+   */
   follow(): void {
     let isSteady = true;
     for (const { replication, shardList } of this.#node.keyspaces()) {
