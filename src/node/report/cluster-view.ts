@@ -35,7 +35,7 @@ export interface ShardView {
   readonly merging: boolean;
   /** A majority of them agrees on each key, without a leader as well. */
   readonly perKey: boolean;
-  /** The leader by the newest term that any node reports; null while there is none. */
+  /** The leader of the newest term, or else the one that a majority follows; null while there is none. */
   readonly leader: string | null;
   readonly term: number | null;
   readonly commitIndex: number | null;
@@ -120,9 +120,9 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
   ): ShardView => {
     const { ordered, merges: merging = false, perKey = false } = promisesOf(replication);
     const known = reports.get(group) ?? [];
-    const newest = known.reduce<ReplicaStatus | null>(
-      (best, { replica }) => (best === null || replica.term > best.term ? replica : best),
-      null,
+    const newest = newestOf(
+      known.map(({ replica }) => replica),
+      replication,
     );
     const leading = known.find(
       ({ node, replica }) => replica.leader === node && replica.term === newest?.term,
@@ -177,6 +177,17 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
       keyspace.shardList.map((shard) => view(shard, shard.replicas, keyspace.replication, keyspace.quorum)),
     ),
   ];
+}
+
+/** A candidate that was cut off keeps its later term, which deposes nobody while a majority follows a leader. */
+function newestOf(replicas: readonly ReplicaStatus[], replication: Replication): ReplicaStatus | null {
+  const [newest = null] = replicas.toSorted((a, b) => b.term - a.term);
+  if (newest?.leader !== null || promisesOf(replication).views) return newest;
+  const isFollowed = ({ role, term, leader, voters }: ReplicaStatus): boolean => {
+    const followers = replicas.filter((other) => other.term === term && other.leader === leader);
+    return role === "leader" && leader !== null && 2 * followers.length > voters.length;
+  };
+  return replicas.find(isFollowed) ?? newest;
 }
 
 function sameRoots(replicas: readonly ReplicaStatus[]): boolean | null {

@@ -66,3 +66,20 @@ test("a node that has lost its disk and cannot join again is no replica", () => 
   const { view } = healthReports(story.cluster).find(({ asked }) => asked !== holder)!;
   expect(outagesOf(view).get(view.shards.at(-1)!.group)).toBe("no-replica");
 });
+
+test("a candidate that is cut off with a later term does not hide the leader that the others follow", () => {
+  const story = storyWith(3, []);
+  const leader = story.leaderOf("k").name;
+  const candidate = story.cluster.hosts.find(({ name }) => name !== leader)!;
+  const group = candidate.node!.shards()[0]!.group;
+  const { machine } = candidate.node!.running!.replicas.ordered(group)!;
+  const termBefore = machine.term;
+  // A transfer makes it a candidate at once; its requests for votes wait for its disk, and never arrive.
+  story.host(leader).node!.admin({ type: "transfer-leader", group, to: candidate.name }, () => undefined);
+  story.until("the candidacy", () => machine.term > termBefore);
+  story.cluster.network.block(partitions.isolate(["n1", "n2", "n3"], candidate.name));
+  story.pass(5000);
+  expect(story.do(leader, "set k v")).toBe("OK");
+  expect(story.host(leader).node!.running!.replicas.ordered(group)!.machine.term).toBe(termBefore);
+  expect(outageOf(story, "default")).toBeUndefined();
+});
