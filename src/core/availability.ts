@@ -16,13 +16,18 @@ export interface ShardSpec {
   readonly lastView?: { readonly basis: readonly NodeId[]; readonly enough: number } | undefined;
 }
 
+/** Until all nodes are upgraded, views shrink to a single member and take no account of broken links. */
+export const hasOldViews = ({ choice, clusterVersion }: ShardSpec): boolean =>
+  promisesOf(choice.replication).needs === "view" && clusterVersion < IN_SYNC_VERSION;
+
 /** The fewest disks that have a write when it is acknowledged, whatever has failed. `ack`: what the write asks for. */
-export function fewestDisks({ choice, replicas, clusterVersion }: ShardSpec, ack?: Ack): number {
+export function fewestDisks(shard: ShardSpec, ack?: Ack): number {
+  const { choice, replicas } = shard;
   switch (promisesOf(choice.replication).needs) {
     case "majority":
       return majorityOf(replicas.length);
     case "view":
-      return clusterVersion < IN_SYNC_VERSION ? 1 : promisedDisks(choice, replicas.length, ack);
+      return hasOldViews(shard) ? 1 : promisedDisks(choice, replicas.length, ack);
     case "quorum":
       return choice.quorum!.w;
     case "one":
@@ -49,14 +54,15 @@ export type Access = "read" | "write";
  * well serve in worse ones.
  */
 export function mustServe(shard: ShardSpec, access: Access, world: Connectivity): boolean {
-  const { choice, replicas, clusterVersion, lastView } = shard;
+  const { choice, replicas, lastView } = shard;
   const up = replicas.filter((node) => world.up.includes(node));
   const majority = majorityOf(replicas.length);
   switch (promisesOf(choice.replication).needs) {
     case "majority":
       return hasLinkedSet(up.filter(world.knowsCatalog), majority, world);
     case "view": {
-      const fewest = clusterVersion < IN_SYNC_VERSION ? 1 : minInSyncOf(choice, replicas.length);
+      if (hasOldViews(shard) && !hasLinkedSet(up, up.length, world)) return false;
+      const fewest = hasOldViews(shard) ? 1 : minInSyncOf(choice, replicas.length);
       const leased = up.filter(world.reachesSystemLeader);
       // A majority always includes a replica that has everything. Fewer can only go on from the last view.
       if (fewest >= majority || lastView === undefined) return hasLinkedSet(leased, fewest, world);

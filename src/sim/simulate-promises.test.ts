@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { extent, seeds } from "../../test/extent.ts";
 import { soakTest } from "../../test/soak.testkit.ts";
-import { isMerging, promisesOf, REPLICATIONS } from "../core/replications.ts";
+import { isMerging, REPLICATIONS } from "../core/replications.ts";
 import { describeReplay } from "./replay.ts";
 import { type SimulationOptions, simulate } from "./simulate.ts";
 
@@ -12,7 +12,7 @@ function judged(options: SimulationOptions): { acknowledgements: number; outages
   return oracle!;
 }
 
-describe.each(REPLICATIONS.filter((name) => !promisesOf(name).views))("%s", (replication) => {
+describe.each(REPLICATIONS)("%s", (replication) => {
   const usual = {
     replication,
     workload: isMerging(replication) ? "merging-counters" : "counters",

@@ -21,6 +21,7 @@ import { PAXOS_BUGS } from "./bugs/paxos.ts";
 import { POSITION_BUGS } from "./bugs/positions.ts";
 import { PREFIX_BUGS } from "./bugs/prefixes.ts";
 import { PRIMARY_BUGS } from "./bugs/primary.ts";
+import { PROMISE_BUGS } from "./bugs/promises.ts";
 import { QUEUE_BUGS } from "./bugs/queues.ts";
 import { RANGE_BUGS } from "./bugs/ranges.ts";
 import { REPLICATION_BUGS } from "./bugs/replication.ts";
@@ -37,6 +38,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...ACTIVE_BUGS,
   ...STORAGE_BUGS,
   ...VIEW_BUGS,
+  ...PROMISE_BUGS,
   ...POSITION_BUGS,
   ...NODE_BUGS,
   ...DATA_BUGS,

@@ -67,6 +67,9 @@ const USUAL = {
   lasts: 0.4,
 } as const;
 
+/** Long enough for the promises that hold only after a grace period. */
+const LASTING = { ...USUAL, workload: "idle", clients: 1, shards: 4, duration: 13_000, lasts: 1 } as const;
+
 const MERGING = { ...USUAL, workload: "merging-counters", lasts: 0.4 } as const;
 const UNEVEN_LINKS = {
   network: { delayMin: 1, delayMax: 60, dropProbability: 0.01, reorderProbability: 0.05 },
@@ -430,6 +433,32 @@ const SCENARIOS = {
     duration: 13_000,
     faults: ["lasting-isolation"],
     lasts: 1,
+  },
+  "primaries-in-outages": {
+    ...USUAL,
+    meaning: "five nodes, and a shard with a primary whose replicas go down one after the other",
+    replication: "primary",
+    nodes: 5,
+    clients: 2,
+    shards: 1,
+    duration: 10_000,
+    faults: ["outage"],
+    interval: 400,
+  },
+  "chains-over-a-broken-link": {
+    ...LASTING,
+    meaning: "chains, and a link that stays broken",
+    replication: "chain",
+    nodes: 5,
+    shards: 10,
+    faults: ["broken-link"],
+  },
+  "lasting-isolation": {
+    ...LASTING,
+    meaning: "paxos on five nodes, two of which stay cut off",
+    replication: "paxos",
+    nodes: 5,
+    faults: ["lasting-isolation"],
   },
   "gossip-counters": {
     ...MERGING,

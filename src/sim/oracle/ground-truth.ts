@@ -55,6 +55,11 @@ export class GroundTruth {
     this.#faults = described;
   }
 
+  /** As real ones are. Where silent connections stand for ever, a node cannot know that it is not heard. */
+  get areLinksWatched(): boolean {
+    return this.#cluster.network.faults.silenceCloses;
+  }
+
   /** What is wrong at the moment, for a person. */
   describe(): string {
     return this.#faults === "" ? "no fault" : `down, replaced or blocked: ${this.#faults}`;

@@ -75,7 +75,7 @@ export class Oracle {
     this.#truth = new GroundTruth(cluster, nemesis, table.catalog);
     this.#durability = new DurabilityChecker(choices);
     this.#service = options.hasFixedLayout
-      ? new ServiceChecker(cluster, this.#truth, node, table.catalog)
+      ? new ServiceChecker(cluster, this.#truth, node, table.catalog, options.ack)
       : null;
     cluster.onDurable = (host, bytes) => this.#durability.onDurable(host, bytes);
     this.#tick();

@@ -2,7 +2,7 @@
 import type { Access } from "../../core/availability.ts";
 import { binaryBytes } from "../../core/bytes.ts";
 import { type GroupId, SYSTEM_GROUP } from "../../core/ids.ts";
-import type { Millis } from "../../core/machine.ts";
+import type { Ack, Millis } from "../../core/machine.ts";
 import { promisesOf, type Replication } from "../../core/replications.ts";
 import { Failure } from "../../core/reply.ts";
 import type { CommandCall } from "../../data/contract.ts";
@@ -80,11 +80,13 @@ export function systemProbes(cluster: SimulatedCluster): readonly Probe[] {
   ];
 }
 
+/** `ack`: what the clients' writes ask for. One that waited for less could be lost, which the checkers refuse. */
 export function shardProbes(
   cluster: SimulatedCluster,
   node: Node,
   { name, replication }: { readonly name: string; readonly replication: Replication },
   group: GroupId,
+  ack: Ack | null,
 ): readonly Probe[] {
   let number = 0;
   while (node.groupOfKey(binaryBytes(`${name}:probe${number}`)) !== group) number++;
@@ -92,9 +94,10 @@ export function shardProbes(
   // A log takes every command, so there the probe need leave nothing that watchers and scans would see.
   const write = (): CommandCall =>
     promisesOf(replication).ordered ? commandCall("del", key) : commandCall("set", key, String(++number));
+  const asked = ack !== null && promisesOf(replication).acks === true && { ack };
   const probe = (access: Access, call: () => CommandCall): Probe =>
     new Probe(cluster, group, access, (through, served) =>
-      through.execute(call(), { timeout: ROUND_MS }, (reply) => {
+      through.execute(call(), { timeout: ROUND_MS, ...(access === "write" && asked) }, (reply) => {
         if (!(reply instanceof Failure)) served();
       }),
     );

@@ -1,7 +1,7 @@
 /** While faults last: every shard whose stated condition holds serves, and health tells which ones do not. */
-import { type Access, mustServe, type ShardSpec } from "../../core/availability.ts";
+import { type Access, hasOldViews, mustServe, type ShardSpec } from "../../core/availability.ts";
 import { type GroupId, SYSTEM_GROUP } from "../../core/ids.ts";
-import type { Millis } from "../../core/machine.ts";
+import type { Ack, Millis } from "../../core/machine.ts";
 import type { Catalog } from "../../node/catalog/state.ts";
 import type { Node } from "../../node/node.ts";
 import { outagesOf } from "../../node/report/availability.ts";
@@ -36,14 +36,14 @@ export class ServiceChecker {
   /** How often a shard was judged that had not served for longer than the grace period. */
   outages = 0;
 
-  constructor(cluster: SimulatedCluster, truth: GroundTruth, node: Node, catalog: Catalog) {
+  constructor(cluster: SimulatedCluster, truth: GroundTruth, node: Node, catalog: Catalog, ack: Ack | null) {
     this.#cluster = cluster;
     this.#truth = truth;
     this.#catalog = catalog;
     this.#probes = [
       ...systemProbes(cluster),
       ...catalog.keyspaces.flatMap((keyspace) =>
-        keyspace.groups.flatMap((group) => shardProbes(cluster, node, keyspace, group)),
+        keyspace.groups.flatMap((group) => shardProbes(cluster, node, keyspace, group, ack)),
       ),
     ];
   }
@@ -60,7 +60,7 @@ export class ServiceChecker {
       this.#judge(probe);
       probe.sendRound();
     }
-    if (hasLastingFault) {
+    if (hasLastingFault && this.#truth.areLinksWatched) {
       this.#checkReadiness();
       this.#checkFalseAlarms();
     } else this.#cutOffSince.clear();
@@ -98,8 +98,10 @@ export class ServiceChecker {
           `replicas: ${shard.replicas.map((id) => this.#catalog.nodes.find((node) => node.id === id)!.name).join(" ")}`,
         ]),
       );
-    const isSteady = now - this.#truth.changedAt >= GRACE_MS;
-    const silent = isSteady && healthReports(this.#cluster).find((report) => !admitsOutage(report, group));
+    // Before version 5 nodes do not tell what keeps a view from serving.
+    const isTold = !hasOldViews(shardSpecOf(this.#catalog, group));
+    const isKnowable = isTold && this.#truth.areLinksWatched && now - this.#truth.changedAt >= GRACE_MS;
+    const silent = isKnowable && healthReports(this.#cluster).find((report) => !admitsOutage(report, group));
     if (silent)
       found.set(
         "hidden outage",
