@@ -87,6 +87,17 @@ test("a node without a replica is not lulled by a former primary that still answ
   expect(watching.ended!.error).toBe("no-leader");
 });
 
+test("a watch at a backup whose disk stalls goes on with the changes of another replica", () => {
+  const story = storyOf("primary");
+  const primary = story.leaderOf("c:a").name;
+  const backup = story.cluster.hosts.find(({ name }) => name !== primary)!;
+  const watching = watch(story, backup.name, "c:a");
+  backup.disk.setFaults({ syncLatency: { min: 60_000, max: 60_000 } });
+  expect(story.do(primary, "set c:a 2")).toBe("OK");
+  story.until("the change", () => watching.changes.length > 0, 3000);
+  expect([watching.changes, watching.ended]).toEqual([["set c:a=2"], null]);
+});
+
 test("those who block for ever at a cut-off node are all told so, and take nothing later", () => {
   const story = storyOf("raft");
   const lonely = namesOf(story).find((name) => name !== story.leaderOf("c:a").name)!;

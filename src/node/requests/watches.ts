@@ -168,11 +168,12 @@ export class Watches {
     const now = this.#host.clock.now();
     for (const [group, at] of this.#cutOffAt) if (now - at > KNOWN_CUT_OFF_MS) this.#cutOffAt.delete(group);
     for (const [group, watchers] of this.#watchers) {
-      const cutOff = this.#host.cutOff(group);
-      if (cutOff === null) this.#cutOffAt.delete(group);
       const gone = !this.#host.exists(group);
       const isReplaced = gone && this.#host.isReplaced?.(group) === true;
       const here = this.#host.history(group);
+      // Without a usable replica here, all that counts is whether others answer.
+      const cutOff = here === null ? null : this.#host.cutOff(group);
+      if (cutOff === null) this.#cutOffAt.delete(group);
       for (const watcher of watchers) {
         const left = this.#host.handedOver?.(group, watcher.prefix) ?? null;
         if (isReplaced) this.#end(watcher, "contradiction", MERGES_NOW, null);

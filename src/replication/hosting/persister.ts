@@ -50,6 +50,9 @@ const LONGEST_PAUSE: Millis = 1000;
 /** A flush that ends meanwhile shortens the pause. */
 const PAUSE_STEP: Millis = 25;
 
+/** An append that takes longer counts as a stalled disk. */
+const STALLED_MS: Millis = 2000;
+
 const emptyBatch = (): Batch => ({ records: [], writes: [], bytes: 0 });
 
 export class Persister {
@@ -61,6 +64,7 @@ export class Persister {
   /** One append at a time: what comes meanwhile is the next one. So a refused batch never has a later one before it. */
   #inFlight: Batch | null = null;
   #state: "healthy" | "full" | "failed" = "healthy";
+  #appendedAt: Millis = 0;
   #isPaused = false;
   #isClosed = false;
 
@@ -72,6 +76,10 @@ export class Persister {
   /** The log has no room: nothing new should be accepted until it has. */
   get full(): boolean {
     return this.#state === "full";
+  }
+
+  get isStalled(): boolean {
+    return this.#inFlight !== null && this.#host.clock.now() - this.#appendedAt > STALLED_MS;
   }
 
   /** Bytes handed in and not yet durable. */
@@ -106,6 +114,7 @@ export class Persister {
     const batch = this.#open;
     this.#open = emptyBatch();
     this.#inFlight = batch;
+    this.#appendedAt = this.#host.clock.now();
     this.#log.append(batch.records, (error) => {
       this.#inFlight = null;
       if (error === null) this.#succeeded(batch);

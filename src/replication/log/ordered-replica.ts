@@ -227,11 +227,12 @@ export class OrderedReplica implements Hosted {
     return 2 * reached.length <= voters.length;
   }
 
-  /** False while it only learns, or its disk is full: then it may be far behind for long. */
+  /** False while it only learns, or its disk is full or stalls: then it may be far behind for long. */
   get getsChanges(): boolean {
     if (this.isLeader) return true;
     const isVoter = this.configuration.voters.includes(this.#host.self);
-    return isVoter && !this.#records.installing && !this.#host.persister.full;
+    const { persister } = this.#host;
+    return isVoter && !this.#records.installing && !persister.full && !persister.isStalled;
   }
 
   get appliedIndex(): LogIndex {
