@@ -14,7 +14,7 @@ interface Candidate {
 }
 
 /** By the term of the last entry, then by the length of the log, as in a takeover. */
-function bestReplica({ nodes }: ClusterView, { group }: ShardView): Candidate {
+export function bestReplica({ nodes }: ClusterView, { group }: ShardView): Candidate {
   const candidates = nodes.flatMap(({ info, status }) =>
     (status?.replicas ?? [])
       .filter((replica) => replica.group === group && replica.failed === null)
