@@ -87,11 +87,14 @@ export class Repository implements Sink {
     const ranks = await this.#ranks();
     const last = ranks.at(-1);
     const isFuture = ({ rank }: Rank): boolean => rank > Date.now() + MAX_AHEAD_MS;
-    if (last !== undefined && !last.isRecorded && isFuture(last) && !ranks.every(isFuture))
+    if (last !== undefined && !last.isRecorded && isFuture(last) && !ranks.every(isFuture)) {
+      // If it is damaged, that is the error to report.
+      const { id } = await this.manifest(last.id);
       throw new BackupError(
-        `the backup ${last.id} is dated in the future, so it is not known which one is the newest`,
+        `the backup ${id} is dated in the future, so it is not known which one is the newest`,
         "Take a new backup, which counts as the newest; or restore a certain one with --at ID.",
       );
+    }
     return ranks.map(({ id }) => id);
   }
 
