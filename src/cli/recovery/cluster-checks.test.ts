@@ -40,6 +40,16 @@ test.each<[Replication, number, number[], string[]]>([
   ).toEqual(expected);
 });
 
+test("two replicas of a chain are a risk where both have to be in sync", () => {
+  const nodes = [0, 1, 2].map((id) => ({ id: nodeId(id) }));
+  const replicas = [nodeId(0), nodeId(1)];
+  const inSync = { replicas, enough: 1, minimum: 2, majority: 2, barred: [], takesWrites: true };
+  const shardList = [{ group: groupId(1), keyspace: "k", shard: 0, leader: null, replicas, inSync }];
+  expect(replicaProblems([{ name: "k", replication: "chain", replicas: 2, shardList }], nodes)).toMatchObject(
+    [{ code: "two-replicas" }],
+  );
+});
+
 test("a recovered cluster can lose its first node as soon as nothing is reported of its growth", async () => {
   const story = new Disaster();
   for (const replication of REPLICATIONS)

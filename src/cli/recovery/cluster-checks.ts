@@ -145,7 +145,8 @@ export function replicaProblems(
     if (external === true) return null;
     if (shardList.some((shard) => shard.replicas.length < replicas)) return "replicas-missing";
     if (replicas === 1) return "one-replica";
-    if (replicas === 2 && merges !== true && (views !== true || nodes.length === 2)) return "two-replicas";
+    const needsBoth = views !== true || nodes.length === 2 || shardList[0]?.inSync?.minimum === 2;
+    if (replicas === 2 && merges !== true && needsBoth) return "two-replicas";
     const together = shardList.flatMap((shard) =>
       alike(shard.replicas, (id) => zones.get(id) ?? `node ${id}`),
     );
