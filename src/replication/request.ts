@@ -82,6 +82,8 @@ export class Request {
   settled = false;
   /** A read that this node's replica lags too far behind to serve: the leader has to. */
   leaderOnly = false;
+  /** A sequential read of a connection, which its later reads must not overtake. */
+  keepsOrder = false;
   /** A stale read that shows keys until the log has expired them, and so never waits for the log. */
   byLogTime = false;
   /** A merging replica lacks what the session has seen: another one is asked, if there is one. */

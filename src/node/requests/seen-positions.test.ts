@@ -34,6 +34,31 @@ test("a connection at a node that is cut off reads on, unless its own write has 
   expect(story.do(name, "get a:n", sequential(writer))).toMatch(/^CLUSTERDOWN/);
 });
 
+test("a connection's overlapping reads at a lagging follower show states in the order in which they were sent", () => {
+  const story = new TransactionStory();
+  const leader = story.leaderOf("a:n");
+  for (const { name } of story.cluster.hosts.filter((host) => host !== leader)) {
+    const options = { positions: new SeenPositions() };
+    // Questions to the leader take longer than its entries take to arrive.
+    story.cluster.network.setDelay(name, leader.name, { min: 20, max: 20 });
+    story.cluster.network.setDelay(leader.name, name, { min: 10, max: 10 });
+    for (let round = 0; round < 4; round++) {
+      story.do(leader.name, "incr a:n", options);
+      const reads = Array.from({ length: 30 }, () => {
+        const read = story.ask(name, "get a:n", sequential(options));
+        story.ask(leader.name, "incr a:n");
+        story.pass(1);
+        return read;
+      });
+      const counts = story.answers(reads).map(Number);
+      expect(counts).toEqual(counts.toSorted((a, b) => a - b));
+      story.pass(50);
+    }
+    story.cluster.network.setDelay(name, leader.name, null);
+    story.cluster.network.setDelay(leader.name, name, null);
+  }
+});
+
 test("a position that was lost with a primary holds up one read, not all until the log is that long again", () => {
   const story = new TransactionStory({ replication: "primary", ack: "primary" });
   const options = { positions: new SeenPositions() };

@@ -320,9 +320,11 @@ export class OrderedReplica implements Hosted {
   }
 
   /** What is here may not be enough for the read. Also a leader has to show that it is one: by then its state is as fresh as can be. */
-  #asksGroup({ consistency, maxStaleness, atLeast }: Request): boolean {
+  #asksGroup({ consistency, maxStaleness, atLeast, keepsOrder }: Request): boolean {
     // A position beyond the log may be of another history, and never come. A linearizable read satisfies every session.
-    if (indexOf(atLeast) > this.#machine.lastIndex + (this.#applier.floor ?? 0)) return true;
+    const isBeyondLog = indexOf(atLeast) > this.#machine.lastIndex + (this.#applier.floor ?? 0);
+    // A follower usually just lags. Once it has caught up, the connection's next read would overtake one that asks.
+    if (isBeyondLog && (!keepsOrder || this.isLeader)) return true;
     if (consistency !== "stale" || maxStaleness === null) return consistency === "linearizable";
     return this.#host.clock.now() - this.freshAt > maxStaleness;
   }

@@ -3,6 +3,7 @@
  * and read with `READONLY`. Counters are their own versions.
  */
 import { Failure, type Reply } from "../../core/reply.ts";
+import type { Clock } from "../../core/world.ts";
 import type { CallOptions, KvorumNode } from "../../node/api.ts";
 import { isDefinite } from "../../node/requests/own-sessions.ts";
 import { SeenPositions } from "../../node/requests/seen-positions.ts";
@@ -19,6 +20,7 @@ const TIMEOUT_MS = 4000;
 /** Retries pause in between, so a node may give a write up this long before its deadline. */
 const DEADLINE_MARGIN_MS = 500;
 const POLL_MS = 10;
+const READ_INTERVAL_MS = 1;
 const MAX_PIPELINE = 4;
 const SCRIPT = "return redis.call('incr', KEYS[1])";
 
@@ -47,6 +49,17 @@ class Connection {
       this.open--;
       if (reply instanceof Failure) end("fail");
       else end("ok", numberOf(reply), { version: numberOf(reply) });
+    });
+  }
+
+  /** Each is sent a moment after the one before, without waiting for its reply. */
+  readRepeatedly(key: string, count: number, clock: Clock): void {
+    this.read(key);
+    if (count === 1) return;
+    this.open++;
+    clock.setTimer(READ_INTERVAL_MS, () => {
+      this.readRepeatedly(key, count - 1, clock);
+      this.open--;
     });
   }
 
@@ -86,10 +99,11 @@ function connectionActor(stage: Stage, keys: readonly string[]): Actor {
   let host = random.pick(cluster.hosts);
   let connection: Connection | null = null;
 
-  const send = (to: Connection): void => {
+  const send = (to: Connection, clock: Clock): void => {
     const kind = random.next();
     const key = pick(random, keys);
-    if (kind < 0.5) for (const each of keys) to.read(each);
+    if (kind < 0.15) to.readRepeatedly(key, 2 * MAX_PIPELINE, clock);
+    else if (kind < 0.5) for (const each of keys) to.read(each);
     else if (kind < 0.6) to.incrementTogether(pickSeveral(random, keys, 2));
     else if (kind < 0.7) to.increment(key, true);
     else for (let left = random.next() * MAX_PIPELINE; left > 0; left--) to.increment(key, false);
@@ -112,7 +126,7 @@ function connectionActor(stage: Stage, keys: readonly string[]): Actor {
       if (current === null) return;
       clock?.deliver(() => {
         isSent = true;
-        send(current);
+        send(current, clock);
       });
     },
   };
