@@ -42,7 +42,7 @@ export class DurabilityChecker {
     const parts = this.#logsCommands ? [args[keyAt]!, args.at(-1)!] : [args[keyAt]!];
     const write = {
       call,
-      marks: parts.map((part) => part.subarray(0, MAX_MARK_BYTES)),
+      marks: parts.map(markOf),
       disks: new Set<string>(),
     };
     this.#pending.push(write);
@@ -81,9 +81,15 @@ export class DurabilityChecker {
   }
 }
 
+/** A view of a short array would move it off V8's heap, which costs more than the whole check. */
+const markOf = (part: Uint8Array): Uint8Array =>
+  part.length > MAX_MARK_BYTES ? part.slice(0, MAX_MARK_BYTES) : part;
+
 function contains(bytes: Uint8Array, part: Uint8Array): boolean {
   if (part.length === 0) return true;
-  for (let at = bytes.indexOf(part[0]!); at >= 0; at = bytes.indexOf(part[0]!, at + 1)) {
+  const first = part[0];
+  for (let at = 0; at + part.length <= bytes.length; at++) {
+    if (bytes[at] !== first) continue;
     let same = 1;
     while (same < part.length && bytes[at + same] === part[same]) same++;
     if (same === part.length) return true;
