@@ -57,7 +57,9 @@ export async function transact<Tx, R>(
         () => body(viewOf(caller, attempt) as Tx, attempt.scope(null)),
         () => {
           commitBegan = clock.now();
-          return attempt.commit(fence, turns, made < attempts && turns.areOffered);
+          // Only a run that can be repeated lets others go first: the line may be that of a dead client.
+          const mayRunAgain = made < attempts && deadline - commitBegan > 3 * (commitBegan - began);
+          return attempt.commit(fence, turns, mayRunAgain && turns.areOffered);
         },
       );
       if (!(outcome instanceof KvorumError)) return outcome.result;

@@ -154,6 +154,17 @@ test.each([
   await passing(shop.cluster, story());
 });
 
+test("a run that leaves no time for another one commits, whoever stands in line", async () => {
+  const shop = new Shop();
+  const story = async (): Promise<void> => {
+    const [ann, bob] = [await shop.connect(), await shop.connect()];
+    await shop.holdTurn(ann, bob);
+    ann.process.pause();
+    expect(await shop.sell(bob, { timeout: 1000 }, () => shop.sleep(400))).toBe(true);
+  };
+  await passing(shop.cluster, story());
+});
+
 test("a turn holds up no plain write and no last attempt; waiting for it ends by timeout or signal", async () => {
   const shop = new Shop();
   const story = async (): Promise<void> => {
