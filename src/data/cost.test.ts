@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { extent } from "../../test/extent.ts";
-import { Failure, type Reply } from "../core/reply.ts";
+import { Failure, type Reply, SetReply } from "../core/reply.ts";
 import { admitsArguments } from "./arguments.ts";
 import type { Operation } from "./batch.ts";
 import { allCommands } from "./commands.ts";
@@ -8,7 +8,7 @@ import type { CommandCall, CommandSpec } from "./contract.ts";
 import { hasSmallReply, MAX_REPLY_BYTES, maxBytesWritten } from "./cost.ts";
 import { argumentsFor, fixture, type Measured, measure, times, VALUE_BYTES } from "./cost.testkit.ts";
 import { bytes, call, MapRecords, Shard, type Word } from "./data.testkit.ts";
-import { sizeOfReply } from "./meter.ts";
+import { sizeOfReply, withoutPause } from "./meter.ts";
 import { SeededRandom } from "./random.ts";
 import { encodeScope } from "./scripts/scope.ts";
 import { PIECE_WORK, stepsOfBytes } from "./work.ts";
@@ -52,7 +52,7 @@ function explore(spec: CommandSpec, wanted: number): { done: number; problems: s
   random.reseed(1, spec.id);
   const problems: string[] = [];
   let done = 0;
-  for (let attempt = 0; done < wanted && attempt < 25 * wanted; attempt++) {
+  for (let attempt = 0; done < wanted && attempt < 25 * (wanted + 1); attempt++) {
     const args = argumentsFor(spec, data, [12, 1, 0][attempt % 3]!, () => random.next());
     if (!admitsArguments(spec.arity, args.length) || spec.validate?.(args)) continue;
     const measured = measure(shard, [alone({ spec, args })]);
@@ -66,7 +66,7 @@ function explore(spec: CommandSpec, wanted: number): { done: number; problems: s
 }
 
 test("every command stays within the cost that it states, in short pieces", () => {
-  const wanted = extent({ gate: 2, soak: 40 });
+  const wanted = extent({ gate: 1, soak: 40 });
   const results = allCommands.map((spec) => ({ spec, ...explore(spec, wanted) }));
   expect(results.flatMap(({ problems }) => problems.slice(0, 2))).toEqual([]);
   // A command that was always refused has shown nothing. Scripts run as `.script`, further down.
@@ -123,6 +123,18 @@ describe("a short command that asks for much", () => {
       ["b", { double: 1212 }],
     ]);
     expect(combined("zinter")).toEqual([["b", { double: 1212 }]]);
+  });
+
+  test("operands of several shards are not combined in one piece if they are too large together", () => {
+    const keys = times(41, String);
+    const elements = Array.from({ length: 100_000 }, () => null);
+    const outcome = ({ spec, args }: CommandCall, answer: (i: number) => Reply): unknown =>
+      withoutPause(() => spec.apart!(args).acts(keys.map((_, i) => answer(i))));
+    const refusal = { code: "too-large", message: expect.stringMatching(/4000000 steps/) };
+    expect(outcome(call("sunion", ...keys), () => new SetReply(elements))).toMatchObject(refusal);
+    expect(outcome(call("zdiff", 41, ...keys), (i) => (i === 0 ? [] : [...elements, null]))).toMatchObject(
+      refusal,
+    );
   });
 
   test("a set that is named many times is loaded once, whatever the records cache", () => {

@@ -159,9 +159,9 @@ const apart = (operation: Operation, keys: Args, use: (members: Args) => Acts): 
   acts(answers) {
     const refusal = answers.find((answer) => answer instanceof Failure);
     if (refusal !== undefined) return answering(refusal);
-    const sets = answers.map((set): readonly string[] =>
-      ((set as SetReply).members as Args).map(binaryString).sort(),
-    );
+    const operands = answers.map((set) => (set as SetReply).members as Args);
+    charge(operands.reduce((sum, { length }) => sum + length, 0));
+    const sets = operands.map((members) => members.map(binaryString).sort());
     return use(operation.of(sets).map(binaryBytes));
   },
 });

@@ -10,7 +10,7 @@ import { SYNTAX_ERROR } from "../failures.ts";
 import type { ShardContext } from "../shard-state.ts";
 import { type Acts, answering, type Plan } from "../transactions/plans.ts";
 import { compareBytes } from "../tree/page.ts";
-import { atOnce, sorted, type Work } from "../work.ts";
+import { atOnce, expectWork, sorted, type Work } from "../work.ts";
 import type { Scored } from "./arguments.ts";
 import { AGGREGATES, difference, intersection, type Operation, union, type Weighing } from "./combining.ts";
 import { countedKeys } from "../collection-commands.ts";
@@ -100,6 +100,7 @@ function open(
 const apart = (form: Form, args: Args, use: (result: Result) => Acts): Plan => ({
   asks: sourcesOf(args).map((key) => [".zoperand", key]),
   acts(answers) {
+    expectWork(answers.reduce<number>((sum, pairs) => sum + (Array.isArray(pairs) ? pairs.length : 0), 0));
     const operands =
       answers.find((answer) => answer instanceof Failure) ?? answers.map(entriesOf).map(sentOperand);
     const result = atOnce(evaluate(form, args, operands));
