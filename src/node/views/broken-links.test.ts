@@ -102,3 +102,15 @@ test("in a mesh of subsets a broken link between two members is noticed as well"
   expectSteady(story, first, 2);
   expect(story.gauge("replicas_left_out")).toBe(1);
 });
+
+test.each(Object.keys(KINDS))("%s: a replica that misses only the system leader stays out", (kind) => {
+  const story = new ViewStory(KINDS[kind]!, 3);
+  const [first, second, third] = story.holders as Three;
+  story.leadSystemGroupAt(second);
+  story.breakLink(second, third);
+  expect(story.do(first.name, "incr c:a")).toBe(1);
+  story.pass(4500);
+  expectSteady(story, first, 3);
+  story.cluster.network.heal();
+  story.untilInSync(3);
+});

@@ -127,6 +127,8 @@ export class GivenLeases {
   readonly #heard = new Map<NodeId, Millis>();
   /** What each node has said last. */
   readonly #said = new Map<NodeId, Renewal>();
+  /** By node and group: the view from which it was first left out since it last asked for a lease. */
+  readonly #leftOutOf = new Map<NodeId, Map<GroupId, number>>();
   /** They need not ask. */
   readonly #sleeping = new Set<NodeId>();
   /** Until when a node may still answer in a group in which it is not wanted: by the last lease that did not leave it out. */
@@ -141,8 +143,19 @@ export class GivenLeases {
   /** True: the node has given something up. */
   onRenewal(node: NodeId, renewal: Renewal): boolean {
     this.#said.set(node, renewal);
+    this.#leftOutOf.delete(node);
     this.#sleeping.delete(node);
     return renewal.stops || renewal.resigned.length + renewal.failed.length > 0;
+  }
+
+  noteLeftOut(node: NodeId, group: GroupId, epoch: number): void {
+    const epochs = this.#leftOutOf.get(node) ?? new Map<GroupId, number>();
+    if (!epochs.has(group)) this.#leftOutOf.set(node, epochs.set(group, epoch));
+  }
+
+  /** It was left out of a view before this one, and has not asked for a lease since. */
+  isUnheard(node: NodeId, group: GroupId, epoch: number): boolean {
+    return (this.#leftOutOf.get(node)?.get(group) ?? epoch) < epoch;
   }
 
   hasAsked(node: NodeId): boolean {

@@ -27,6 +27,7 @@ const next = (
     isReleased: (node) => released.includes(node),
     isBroken: (a, b) => broken.some((pair) => pair.includes(a) && pair.includes(b)),
     isSound: (a, b) => !broken.some((pair) => pair.includes(a) && pair.includes(b)),
+    hasRejoinedUnheard: () => false,
     heir: heir ?? null,
   });
 

@@ -14,6 +14,8 @@ export interface ViewFacts {
   isBroken(a: NodeId, b: NodeId): boolean;
   /** Neither has complained of the other for a while. */
   isSound(a: NodeId, b: NodeId): boolean;
+  /** It has joined again without reaching the system group's leader, and would do so after every view. */
+  hasRejoinedUnheard(node: NodeId): boolean;
   /** To whom the first member gives its place, in which it answers nobody any more; null: it keeps it. */
   readonly heir: NodeId | null;
 }
@@ -34,7 +36,7 @@ export function nextView(present: GroupView, facts: ViewFacts): View | "halt" | 
   const barred = learners.filter((node) =>
     wereBarred.includes(node)
       ? isGone(node) || members.some((member) => !isSound(node, member))
-      : members.some((member) => isBroken(node, member)),
+      : facts.hasRejoinedUnheard(node) || members.some((member) => isBroken(node, member)),
   );
   const isUnchanged =
     isSame(members, present.members) && isSame(learners, present.learners) && isSame(barred, wereBarred);

@@ -411,6 +411,8 @@ export class Views {
         isReleased,
         isBroken: (a, b) => this.#links.isBroken(group, a, b),
         isSound: (a, b) => this.#links.isSound(group, a, b),
+        hasRejoinedUnheard: (node) =>
+          minimum !== undefined && members.includes(node) && given.isUnheard(node, group, epoch),
         heir: given.heirOf(members[0]!, group, epoch),
       });
       if (view === null) {
@@ -420,6 +422,7 @@ export class Views {
         if (minimum !== undefined && (halted === undefined || !isSame(halted, there)))
           halts.push({ group, epoch, halted: there });
       } else {
+        for (const node of members) if (isGone(node)) given.noteLeftOut(node, group, epoch);
         const leftOut = members.filter((node) => !view.members.includes(node) && !isGone(node));
         if (leftOut.length > 0) evicted.set(group, leftOut);
         if (leftOut.every(isReleased)) views.push({ group, view, ...(minimum !== undefined && { basis }) });
