@@ -222,7 +222,7 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
       this.#operations.names,
       shards,
       decode,
-      { ...options, timeout: options.timeout ?? this.#caller.defaultTimeout },
+      options,
       info?.layout && present,
     );
   }

@@ -15,7 +15,7 @@ import { obtain } from "./lock.ts";
 import { Registration } from "./registration.ts";
 
 /** They count when the key is created, not when its value is replaced. */
-export interface EphemeralOptions extends LeaseOptions, Observing {
+export interface EphemeralOptions extends LeaseOptions, Pick<Observing, "signal"> {
   /** Milliseconds to wait while another client has the key, such as this program before it crashed. Default: not at all. */
   readonly wait?: Millis;
   /** With `fenced`: the key may be gone, and comes back as soon as it can. With any other error it stays away. */
@@ -82,7 +82,7 @@ export class EphemeralKeyspace<In, Out = In> {
 
   /**
    * A `set` for each key that is there, then what changes: applied to a map, they keep it current. It goes on through failures that
-   * pass, and ends with `no-leader` where a watch does. A slow reader skips to a key's latest value.
+   * pass. A slow reader skips to a key's latest value.
    */
   async *watch(
     options: Observing & { readonly prefix?: string } = {},
@@ -114,7 +114,8 @@ export class EphemeralKeyspace<In, Out = In> {
           yield [change.key, await this.#leases.inspect(change.key, reading)];
         }
       } catch (error) {
-        if (error instanceof KvorumError && isCutOff(error.code, error.message)) throw error;
+        const hasNoLeader = error instanceof KvorumError && isCutOff(error.code, error.message);
+        if (hasNoLeader && options.requireLeader === true) throw error;
         if (!(error instanceof CompactedError) && !isPassing(error)) throw error;
         await new Promise<void>((resolve) => this.#leases.driver.clock.setTimer(SOON.retryAfter, resolve));
       } finally {

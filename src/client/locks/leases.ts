@@ -38,6 +38,8 @@ export interface Waiting {
 export interface Observing {
   /** Ends it with `aborted`. */
   readonly signal?: AbortSignalLike;
+  /** Ends it with `no-leader` when all nodes that the client reaches stay cut off. Default: it waits for them. */
+  readonly requireLeader?: boolean;
 }
 
 const DEFAULT_TTL_MS = 10_000;
@@ -93,11 +95,14 @@ export class Leases extends Keyspace<KeyOperations> {
   }
 
   /** The present holders, then the latest ones whenever they differ. It goes on as long as a watch would. */
-  async *observe(key: string, { signal }: Observing): AsyncGenerator<LockFields, never, undefined> {
+  async *observe(
+    key: string,
+    { signal, requireLeader }: Observing,
+  ): AsyncGenerator<LockFields, never, undefined> {
     const whole = this.operations.names.inside(key);
     const reading = { consistency: "linearizable", ...(signal === undefined ? {} : { signal }) } as const;
     for (let known = ""; ;) {
-      const waiting = { key: whole, line: `after ${known}`, signal, endsIfCutOff: true };
+      const waiting = { key: whole, line: `after ${known}`, signal, requireLeader };
       const next = await waitFor(this.driver, waiting, async () => {
         const value = await this.inspect(key, reading);
         return observeAgain(value, known) ?? { value };

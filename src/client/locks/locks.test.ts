@@ -197,6 +197,34 @@ test(
 );
 
 test(
+  "observers and watchers outlast a lost majority, unless they require a leader",
+  told(async (ann, bob, scene) => {
+    const follow = (options: { requireLeader?: boolean }) =>
+      [ann.leaders.observe("cron", options), ann.services.watch(options), ann.counts.watch(options)].map(
+        collected<unknown>,
+      );
+    const waiting = follow({});
+    const ending = follow({ requireLeader: true });
+    await scene.sleep(500);
+    const down = [scene.host("n2"), scene.host("n3")];
+    for (const host of down) host.crash();
+    await scene.sleep(30_000);
+    for (const host of down) host.start();
+    await scene.sleep(3000);
+    await Promise.all([bob.leaders.campaign("cron", "bob"), bob.services.set("bob", 80)]);
+    await bob.counts.set("visits", 1);
+    await scene.sleep(3000);
+    ann.close();
+    expect(waiting.map(({ seen }) => seen.at(-1))).toMatchObject([
+      { value: "bob" },
+      { value: 80 },
+      { value: 1 },
+    ]);
+    for (const { end } of ending) expect(await end).toBe("no-leader");
+  }),
+);
+
+test(
   "an ephemeral key goes with a silent client, and returns with it",
   told(async (ann, bob, scene) => {
     const lost: string[] = [];

@@ -8,7 +8,7 @@
  *      └────── the node ended it, for a reason that passes ┘        compacted, forbidden, … : failed
  * ```
  *
- * It also fails when a node has said that it is cut off from the shard, and no other one takes over in time.
+ * With `requireLeader` it also fails when a node is cut off from the shard, and no other one takes over in time.
  */
 import { isCutOff } from "../../core/cut-off.ts";
 import { ERRORS, type ErrorCode, KvorumError, mayPass } from "../../core/errors.ts";
@@ -36,13 +36,15 @@ interface Watched {
   readonly group: GroupId;
   /** Rather than at any replica. */
   readonly atLeader?: boolean;
-  /** For how long other nodes are tried once one has said that it is cut off. Default: for ever. */
-  readonly timeout?: Millis;
+  /** Fails where all reachable nodes stay cut off from the shard. Default: it waits for them. */
+  readonly requireLeader?: boolean;
 }
 
 const BACKOFF: Backoff = { base: 50, cap: 2_000 };
 /** Replicas are tried first, so one of so many nodes would be on the side of the majority. */
 const ENOUGH_NODES = 5;
+/** With `requireLeader`, other nodes are tried for so long once one has said that it is cut off. */
+const CUT_OFF_TIMEOUT_MS = 5000;
 
 export class ShardWatch {
   readonly #driver: ClientDriver;
@@ -186,9 +188,10 @@ export class ShardWatch {
 
   /** A node has just said that it is cut off. */
   #hasTriedEnough(): boolean {
+    if (this.#shard.requireLeader !== true) return false;
     const { clock, nodes } = this.#driver;
     this.#cutOffAt ??= clock.now();
-    const isLate = clock.now() - this.#cutOffAt >= (this.#shard.timeout ?? Infinity);
+    const isLate = clock.now() - this.#cutOffAt >= CUT_OFF_TIMEOUT_MS;
     return isLate && this.#failures + 1 >= Math.min(nodes.length, ENOUGH_NODES);
   }
 

@@ -7,9 +7,6 @@ import type { ClientDriver } from "../driver.ts";
 import { ShardWatch } from "./shard-watch.ts";
 import { rangedShards } from "../../placement/layout.ts";
 
-/** For so long other nodes are tried before waiters hear that their shard is out of reach. */
-const CUT_OFF_TIMEOUT_MS = 5000;
-
 /** Not a field of the driver: programs that never wait do not bundle this. */
 const WAITS = new WeakMap<ClientDriver, KeyWaits>();
 
@@ -23,16 +20,10 @@ export function waitsOf(driver: ClientDriver): KeyWaits {
     reachOf: (group) => rangedShards(driver.topology?.keyspaces, group),
     watch(group, prefix, listener) {
       // Spared followers hear of a change 10 ms after the leader.
-      const watch = new ShardWatch(
-        driver,
-        { group, atLeader: true, timeout: CUT_OFF_TIMEOUT_MS },
-        prefix,
-        null,
-        {
-          ...listener,
-          onFailed: ({ code, message }) => listener.onEnd(code, message),
-        },
-      );
+      const watch = new ShardWatch(driver, { group, atLeader: true, requireLeader: true }, prefix, null, {
+        ...listener,
+        onFailed: ({ code, message }) => listener.onEnd(code, message),
+      });
       watch.start();
       return watch;
     },
@@ -56,7 +47,7 @@ interface Waiting {
   readonly timeout?: Millis | undefined;
   readonly signal?: AbortSignalLike | undefined;
   /** Rejects with `no-leader` when all reachable nodes are cut off: for those who take silence for no change. */
-  readonly endsIfCutOff?: boolean;
+  readonly requireLeader?: boolean | undefined;
 }
 
 /**
@@ -66,7 +57,7 @@ interface Waiting {
  */
 export function waitFor<T>(
   driver: ClientDriver,
-  { key, line, timeout = Infinity, signal, endsIfCutOff = false }: Waiting,
+  { key, line, timeout = Infinity, signal, requireLeader = false }: Waiting,
   attempt: () => Promise<{ readonly value: T } | NotYet>,
 ): Promise<T | undefined> {
   if (signal?.aborted === true) return Promise.reject(new KvorumError("aborted", abortReason(signal)));
@@ -89,7 +80,7 @@ export function waitFor<T>(
       timeout,
       attempt: (tried) => void once().then(tried),
       onCutOff(detail) {
-        if (!endsIfCutOff) return;
+        if (!requireLeader) return;
         cutOff = new KvorumError("no-leader", detail);
         cancel();
       },

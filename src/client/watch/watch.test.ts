@@ -285,9 +285,9 @@ const rest = ({ scheduler }: FakeCluster, duration: number): Promise<void> =>
   new Promise((resolve) => void scheduler.after(duration, resolve));
 
 describe("a watch whose node is cut off", () => {
-  test("goes on at another node, and ends with the reason once all are cut off", async () => {
+  test("goes on at another node, and ends once all are cut off if it requires a leader", async () => {
     const { cluster, db, let: letPass } = await story();
-    const watch = db.tags.watch();
+    const watch = db.tags.watch({ requireLeader: true });
     await letPass(watch.started());
     const { watches } = cluster;
     watches.cutOff.add(watches.asked.at(-1)!.node);
@@ -303,13 +303,13 @@ describe("a watch whose node is cut off", () => {
     expect([watch.revision, watches.open]).toEqual([revision, 0]);
   });
 
-  test("waits for the cluster if it has no timeout", async () => {
+  test("outlasts a lost majority by default", async () => {
     const { cluster, db, let: letPass } = await story();
-    const watch = db.tags.watch({ timeout: Infinity });
+    const watch = db.tags.watch();
     await letPass(watch.started());
     for (const node of cluster.topology().nodes) cluster.watches.cutOff.add(node);
     await letPass(db.tags.add("x", "red"));
-    cluster.scheduler.after(20_000, () => cluster.watches.cutOff.clear());
+    cluster.scheduler.after(30_000, () => cluster.watches.cutOff.clear());
     expect(await letPass(take(watch, 1))).toMatchObject([{ key: "x" }]);
   });
 });

@@ -1,6 +1,5 @@
 /** The changes of a whole keyspace as an async iterator: bounded, and good to go on from anywhere. */
 import { KvorumError } from "../../core/errors.ts";
-import type { Millis } from "../../core/machine.ts";
 import type { ShardInfo, WatchedChange, WatchEvent } from "../../node/api.ts";
 import { abortReason, type AbortSignalLike } from "../calls/abort-signal.ts";
 import type { ClientDriver } from "../driver.ts";
@@ -16,10 +15,10 @@ export interface WatchOptions {
   /** A `revision` of an earlier watch with the same prefix: changes begin after it. Default: the present. */
   readonly from?: string;
   /**
-   * Milliseconds for which other nodes are tried once a node has said that it is cut off from a shard. If none serves
-   * by then, the watch ends with `no-leader`. Default: the client's `timeout`; `Infinity` waits for ever.
+   * Ends the watch with `no-leader` when all nodes that the client reaches have been cut off from a shard for about
+   * ten seconds. Default: it waits until one of them serves again, and misses nothing.
    */
-  readonly timeout?: Millis;
+  readonly requireLeader?: boolean;
   /** Ends the watch: a definite `aborted`. */
   readonly signal?: AbortSignalLike;
   /**
@@ -70,8 +69,8 @@ const DONE = { done: true, value: undefined } as const;
 /**
  * Changes of one shard come in the order in which they were done, each once, also while nodes fail and the watch goes on
  * elsewhere; there is no order between shards, except for a key that moves. It begins with the first `next` (of `for await`) or `started`. It tries
- * for ever to reach a node: a signal, `return` or the client's `close` ends it. It ends with `no-leader` where
- * all nodes that it reaches are cut off from a shard, and with `compacted` when another cluster answers.
+ * for ever to reach a node: a signal, `return` or the client's `close` ends it. It ends with `compacted` when
+ * another cluster answers.
  */
 export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, undefined> {
   readonly #driver: ClientDriver;
@@ -124,7 +123,7 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
       (shard, i) =>
         new ShardWatch(
           driver,
-          { group: shard.group, timeout: options.timeout ?? Infinity },
+          { group: shard.group, requireLeader: options.requireLeader ?? false },
           prefix,
           from?.[i] ?? null,
           {
