@@ -138,7 +138,7 @@ test("where the primary alone is enough, it goes on alone, but not for a write t
   killInTurn(story, [third]);
   expect(story.do(first.name, "set c:a 1", { ack: "majority" })).toBe("OK");
   second.crash("process");
-  expect(story.do(first.name, "set c:a 2", { ack: "majority" })).toMatch(/^UNKNOWN/);
+  expect(story.do(first.name, "set c:a 2", { ack: "majority" })).toMatch(/^UNKNOWN .*fewer are in sync/);
   story.untilInSync(1);
   expect(story.do(first.name, "set c:a 3", { ack: "majority" })).toMatch(/^NOQUORUM.*It was not done/);
   expect(story.do(first.name, "set c:a 4")).toBe("OK");

@@ -108,8 +108,9 @@ export class Writes {
   onView({ members, quorum = 1 }: View): void {
     this.#lacksMajority = members.length < quorum;
     if (!this.#lacksMajority) return;
+    // For good: a write that waited for another attempt would be answered when its entry is committed by too few.
     for (const request of this.#proposals.waiting)
-      if (request.ack === "majority") request.fail("unknown", NO_MAJORITY);
+      if (request.ack === "majority") request.giveUp("unknown", NO_MAJORITY);
   }
 
   #collect(request: Request): void {
