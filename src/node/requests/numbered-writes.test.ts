@@ -1,11 +1,15 @@
 /** Writes without a session at a node that stays up: done once, in order, and answered, through failovers. */
 import { describe, expect, test } from "vitest";
 import { extent } from "../../../test/extent.ts";
+import { groupId, nodeId } from "../../core/ids.ts";
+import type { Request } from "../../replication/request.ts";
 import { type Asked, Story } from "../../sim/stories.testkit.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
+import { VirtualClock } from "../../storage/state/world.testkit.ts";
 import { link } from "../../transport/network-faults.ts";
 import type { KeyspaceDeclaration } from "../api.ts";
 import { TransactionStory } from "../transactions/transactions.testkit.ts";
+import { NumberedWrites } from "./numbered-writes.ts";
 
 const PROTOCOLS: readonly Omit<KeyspaceDeclaration, "name">[] = [
   { replication: "raft" },
@@ -108,6 +112,31 @@ test("a leader that is short of disk space takes the deletes between the writes 
     story.ask(follower, `del a:${i}`),
   ]);
   expect(story.answers(asked)).toEqual(upTo(3).flatMap(() => [expect.stringMatching(/disk/i), 1]));
+});
+
+test("writes that time out while there is no leader are let go, although newer ones always wait", () => {
+  const group = groupId(1);
+  const writes = new NumberedWrites({ clock: new VirtualClock(), self: nodeId(1), epoch: 1, repeat() {} });
+  const kept = new Set<number>();
+  let newest = 0;
+  for (const i of upTo(1000)) {
+    const request = {
+      group,
+      isNumbered: true,
+      isParked: true,
+      get settled(): boolean {
+        kept.add(i);
+        return i < newest;
+      },
+    };
+    writes.add(request as unknown as Request);
+    newest = i;
+  }
+  kept.clear();
+  // It looks at every write that is kept.
+  writes.drain(group);
+  expect(kept).toContain(1000);
+  expect(kept.size).toBeLessThan(200);
 });
 
 test("while a member runs version 4, nothing is repeated", () => {

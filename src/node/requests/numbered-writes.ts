@@ -136,8 +136,13 @@ export class NumberedWrites {
 function dropSettled(session: Session): void {
   const { open } = session;
   while (open.length > 0 && open[open.length - 1]!.settled) open.pop();
-  if (open.length === 0) session.head = 0;
-  else if (session.head >= MIN_DROPPED && 2 * session.head >= open.length) {
+  if (open.length === 0) {
+    session.head = 0;
+    return;
+  }
+  // Also without a leader, when nothing is stamped.
+  while (open[session.head]!.settled) session.head++;
+  if (session.head >= MIN_DROPPED && 2 * session.head >= open.length) {
     open.splice(0, session.head);
     session.head = 0;
   }
