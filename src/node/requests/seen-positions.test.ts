@@ -69,6 +69,41 @@ test("a position that was lost with a primary holds up one read, not all until t
   expect(options.positions.of(group)).toBeLessThan(1000);
 });
 
+test("a read that waits for a lost position is answered also by the replica that takes over meanwhile", () => {
+  const story = new TransactionStory({ replication: "primary", ack: "primary" });
+  story.do("n1", "set a:n 1", { ack: "all" });
+  const primary = story.cluster.hosts.find(({ name, node }) => {
+    const id = node!.leaderOf(node!.groupOfKey(new TextEncoder().encode("a:n"))!);
+    return node!.nodes().find((each) => each.id === id)!.name === name;
+  })!;
+  const group = primary.node!.groupOfKey(new TextEncoder().encode("a:n"))!;
+  primary.crash("process");
+  story.pass(100);
+  const reads = story.cluster.hosts
+    .filter((host) => host !== primary)
+    .map(({ name }) => {
+      const positions = new SeenPositions();
+      positions.note(group, 1000, 0);
+      return story.ask(name, "get a:n", sequential({ positions }));
+    });
+  expect(story.answers(reads)).toEqual(["1", "1"]);
+});
+
+test("a follower serves a position of a new history as soon as it has applied it", () => {
+  const story = new TransactionStory();
+  story.admin("n1", { type: "keyspace-drop", name: "a" });
+  story.admin("n1", { type: "keyspace-create", spec: { name: "a", shards: 1 } });
+  story.pass(1500);
+  const leader = story.leaderOf("a:n");
+  const { name } = story.cluster.hosts.find((host) => host !== leader)!;
+  const options = { positions: new SeenPositions() };
+  story.cluster.network.setDelay(leader.name, name, { min: 20, max: 20 });
+  expect(story.do(leader.name, "incr a:n", options)).toBe(1);
+  const read = story.ask(name, "get a:n", sequential(options));
+  story.pass(200);
+  expect(read.answer).toBe("1");
+});
+
 test("a connection keeps the positions of a limited number of shards", () => {
   const positions = new SeenPositions(2);
   expect([1, 2, 3, 1].map((group) => positions.admits(groupId(group)))).toEqual([true, true, false, true]);

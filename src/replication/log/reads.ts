@@ -43,6 +43,7 @@ interface AskedReads {
 
 interface WaitingReads {
   readonly clean: boolean;
+  /** Where the group was not asked, a position (core/seen.ts): its floor may itself be still to be applied. */
   readonly index: LogIndex;
   /** What has expired by then (wall clock) is not shown; null: by the moment in which the state is read. */
   readonly now: Millis | null;
@@ -144,9 +145,9 @@ export class Reads {
 
   /** One of whatever this replica has applied, as soon as that is what the request wants at least. */
   addLocal(request: Request): void {
-    const index = indexOf(request.atLeast) - (this.#applier.floor ?? 0);
+    const index = indexOf(request.atLeast);
     // The leader may be sparing this replica; whoever asks it gets the rest at once.
-    if (index > this.#queue.appliedIndex && this.#asked.size === 0) this.#ask([], true);
+    if (index > this.#position && this.#asked.size === 0) this.#ask([], true);
     this.#waiting.push({
       clean: false,
       index,
@@ -240,8 +241,14 @@ export class Reads {
     return obstacles?.find(({ holder }) => this.#applier.prepared.has(holder));
   }
 
-  #isServed({ index, logTime, obstacles }: WaitingReads): boolean {
+  #awaitedIndex({ index, asked }: WaitingReads): LogIndex {
+    return asked === null ? index - (this.#applier.floor ?? 0) : index;
+  }
+
+  #isServed(waiting: WaitingReads): boolean {
+    const { logTime, obstacles } = waiting;
     if (this.#obstacleAmong(obstacles) !== undefined) return false;
+    const index = this.#awaitedIndex(waiting);
     return index <= this.#queue.appliedIndex && logTime <= this.#applier.logTime;
   }
 
@@ -381,7 +388,20 @@ export class Reads {
     const isAwaited = ({ reads }: WaitingReads): boolean => reads.some((read) => !read.settled);
     this.#waiting = this.#waiting.filter(isAwaited);
     this.#toLoad = this.#toLoad.filter(isAwaited);
-    this.#passOn();
+    if (this.#host.leads()) this.#serveLostPositions();
+    else this.#passOn();
+  }
+
+  /**
+   * Reads that began to wait while this replica followed may have seen entries that were lost with a primary. A
+   * linearizable read shows all that is left of those.
+   */
+  #serveLostPositions(): void {
+    const isLost = (waiting: WaitingReads): boolean =>
+      waiting.asked === null && this.#awaitedIndex(waiting) > this.#host.lastIndex();
+    const lost = this.#waiting.filter(isLost);
+    this.#waiting = this.#waiting.filter((waiting) => !isLost(waiting));
+    for (const { reads } of lost) for (const read of reads) this.add(read);
   }
 
   #refuseHeld(): void {
@@ -395,18 +415,13 @@ export class Reads {
 
   /** A follower that catches up, by a snapshot for example, may take minutes: its leader can answer now. */
   #passOn(): void {
-    if (this.#host.leads()) return;
     const before = this.#host.clock.now() - PATIENCE_MS;
     const isLate = (waiting: WaitingReads): boolean => !this.#isServed(waiting) && waiting.since < before;
     const late = this.#waiting.filter(isLate);
     if (late.length === 0) return;
     this.#waiting = this.#waiting.filter((waiting) => !isLate(waiting));
     for (const waiting of late) {
-      if (
-        waiting.asked === null &&
-        waiting.obstacles === undefined &&
-        waiting.index <= this.#queue.appliedIndex
-      ) {
+      if (waiting.asked === null && waiting.obstacles === undefined && waiting.index <= this.#position) {
         this.#waiting.push({ ...waiting, now: 0, logTime: 0 });
         continue;
       }
