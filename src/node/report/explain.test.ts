@@ -39,6 +39,8 @@ describe("an ordered keyspace", () => {
   test("of one replica does not promise that anybody takes over", () => {
     const { failover, survives } = explained({ replicas: 1 });
     expect(failover.text).toContain("the shard is unavailable");
+    expect(failover.text).not.toContain("none is done twice");
+    expect(explained({ replicas: 3 }).failover.text).toContain("none is done twice");
     expect(survives).toMatchObject({ writes: 0, lostDisks: 0 });
   });
 });

@@ -111,6 +111,7 @@ export function explainKeyspace(spec: KeyspaceSpec, measured: MeasuredLegs | nul
     ? {
         ...common,
         kind: "ordered",
+        ...(replicas > 1 && { failover: withRepeatedWrites(particular.failover) }),
         refused: ORDERED_REFUSES,
         conflicts: NO_CONFLICTS,
         ...(spec.layout && {
@@ -155,6 +156,13 @@ type Particular = Omit<
 const EXPLANATIONS: Readonly<
   Record<Replication, (spec: KeyspaceSpec, measured: MeasuredLegs | null) => Particular>
 > = { raft, primary, chain, active, gossip, quorum, paxos, etcd: () => ETCD_EXPLANATION };
+
+const withRepeatedWrites = (failover: Explanation["failover"]): Explanation["failover"] => ({
+  ...failover,
+  text:
+    `${failover.text} A node that stays up repeats its clients' writes until their deadline, and none is done twice ` +
+    "(for Redis and HTTP clients: once all nodes are upgraded).",
+});
 
 const NO_CONFLICTS: Explanation["conflicts"] = {
   policy: null,
