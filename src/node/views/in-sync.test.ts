@@ -144,6 +144,17 @@ test("where the primary alone is enough, it goes on alone, but not for a write t
   expect(story.do(first.name, "set c:a 4")).toBe("OK");
 });
 
+test("a write that asks for a majority is not acknowledged by one disk while it waits to be repeated", () => {
+  const story = new ViewStory({ replication: "primary", ack: "primary" });
+  const [first, second, third] = story.holders as [SimulatedHost, SimulatedHost, SimulatedHost];
+  killInTurn(story, [third]);
+  second.crash("process");
+  // The node repeats a write only when the others that are under way have been answered.
+  const asked = [story.ask(first.name, "set c:a 1", { ack: "majority" }), story.ask(first.name, "set c:b 1")];
+  story.until("the answers", () => asked.every(({ done }) => done));
+  expect(asked.map(({ answer }) => answer)).toEqual([expect.stringMatching(/^UNKNOWN/), "OK"]);
+});
+
 test("the minimum is lowered and raised while replicas are down", () => {
   const story = new ViewStory(KINDS["chain"]!);
   killInTurn(story, story.holders.slice(1));

@@ -162,7 +162,7 @@ export class Writes {
 
   #batchAck(usual: Ack): Ack {
     const asked = this.#proposals.batchAck(usual);
-    // Its sender may have chosen by the protocol before, where nothing had to be asked for, or have asked for a majority.
+    // A lasting write may ask for too little: for a majority, or by the protocol of an earlier era.
     return (this.#replica.era > 0 || asked === "majority") &&
       usual !== "majority" &&
       this.#proposals.batch.some(isLasting)
@@ -235,8 +235,12 @@ export class Writes {
   #answer(requests: readonly Request[], replies: readonly Reply[], index: LogIndex): void {
     // A front end may be answered by another member before its own state has reached the floor.
     const seen = index + Math.max(this.floor, this.#replica.applier.floor ?? 0);
+    // `onView` has failed the attempts that ask for a majority, but their requests may wait to be repeated.
+    const lacksMajority = this.#lacksMajority;
     this.#gate.answerWrites(requests, () =>
-      requests.forEach((request, i) => request.succeed(replies[i]!, seen)),
+      requests.forEach((request, i) => {
+        if (!lacksMajority || request.ack !== "majority") request.succeed(replies[i]!, seen);
+      }),
     );
   }
 
