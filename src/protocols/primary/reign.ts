@@ -12,7 +12,7 @@ export class Reign implements Learners {
   /** Of the first entry of this reign. Nothing is committed before that one is. */
   readonly start: LogIndex;
   readonly asked: Asked;
-  /** Where the log ended when we took it over. Any of that may have been acknowledged, whatever we know to be committed. */
+  /** Where the log ended when we took it over: any of it may have been acknowledged, whatever the commit index. */
   readonly inherited: LogIndex;
   readonly counted = new Set<NodeId>();
   readonly reported = new Set<NodeId>();
