@@ -16,7 +16,7 @@ export function withQuorums(before: Catalog, after: Catalog): Catalog {
     const view = withQuorum(group.view, group.replicas.length, keyspaces.get(group.keyspace)!, isKnown);
     return view === group.view ? group : { ...group, view };
   });
-  return { ...after, groups };
+  return groups.every((group, at) => group === after.groups[at]) ? after : { ...after, groups };
 }
 
 /** `isKnown`: replicas may be in this view already, and its quorum must not change under them. */
