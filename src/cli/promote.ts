@@ -1,4 +1,4 @@
-/** `kvorum keyspace promote`: shards that have lost the replicas with their latest writes go on from the best one left. */
+/** `kvorum keyspace promote`: shards that have lost their current replicas go on from the best one left. */
 import type { ReplicaStatus } from "../node/api.ts";
 import { outagesOf } from "../node/report/availability.ts";
 import type { ClusterView, ShardView } from "../node/report/cluster-view.ts";

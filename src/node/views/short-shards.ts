@@ -5,7 +5,7 @@ import type { Clock } from "../../core/world.ts";
 import type { CatalogGroup } from "../catalog/state.ts";
 import { isShort } from "../catalog/views.ts";
 
-/** Writes wait this long before they are refused: by then a replica that lacks little has joined, or an overloaded one is back. */
+/** Writes wait this long: by then a replica that lacks little has joined, or an overloaded one is back. */
 const GRACE_MS = 3000;
 
 export interface Shortage {

@@ -101,7 +101,10 @@ export class Link extends Relay<Outbox<ChainVocabulary>> {
     return this.headship !== null && this.commitIndex >= this.headship.start;
   }
 
-  /** What is applied here, everybody has, also where the histories do not reach back so far; unless a promotion has lost it (V9). */
+  /**
+   * What is applied here, everybody has, also where the histories do not reach back so far; unless a promotion has
+   * lost it (V9).
+   */
   override giveUpAfter(index: LogIndex): void {
     const mayBeLost = epochOf(this.log.lastTerm) < (this.view!.promotedIn ?? 0);
     const common = mayBeLost ? index : Math.max(index, this.shownIndex);
