@@ -28,7 +28,7 @@ import { keyVersion, revisionOf } from "./keys.ts";
 import { OperationContext } from "./operation-context.ts";
 import { recall, remember } from "./remembered.ts";
 import { decodeShardState, encodeShardState, ShardState } from "./shard-state.ts";
-import { isWork, type LoadStep, PAUSE, type PauseStep, PIECE, type Task, type Work } from "./work.ts";
+import { atOnce, isWork, type LoadStep, PAUSE, type PauseStep, PIECE, type Task, type Work } from "./work.ts";
 import { failureReply } from "./failures.ts";
 import { claimOf, heldSentence, namedKeys, type Obstacle } from "./transactions/holds.ts";
 import { obstaclesToRead, obstacleTo } from "./transactions/obstacles.ts";
@@ -175,8 +175,10 @@ export class ShardMachine {
     const context = this.#reading;
     context.beginRead(now);
     // Such a read alone can neither pause nor reach a limit.
-    if (spec.cost.work === "constant" && spec.ranges === undefined)
-      return answered(spec.run(this.#records, args, context) as Reply, context);
+    if (spec.cost.work === "constant" && spec.ranges === undefined) {
+      const result = spec.run(this.#records, args, context);
+      return answered(isWork(result) ? atOnce(result) : result, context);
+    }
     const { meter } = context;
     meter.begin();
     if (loaded === undefined) {

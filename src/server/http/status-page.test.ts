@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { groupId, nodeId } from "../../core/ids.ts";
-import type { KeyspaceInfo, NodeInfo, NodeStatus } from "../../node/api.ts";
+import type { KeyspaceInfo, NodeInfo, NodeStatus, ReplicaStatus } from "../../node/api.ts";
 import { FakeNode } from "../resp/fake-node.testkit.ts";
 import { statusPage } from "./status-page.ts";
 
@@ -29,11 +29,28 @@ const keyspace = (given: Partial<KeyspaceInfo>): KeyspaceInfo => ({
   ...given,
 });
 
+const OWN_REPLICA: ReplicaStatus = {
+  group: groupId(1),
+  keyspace: "default",
+  shard: 0,
+  role: "leader",
+  term: 1,
+  leader: nodeId(1),
+  lastIndex: 1,
+  commitIndex: 1,
+  appliedIndex: 1,
+  voters: [1, 2, 3].map(nodeId),
+  learners: [],
+  detail: null,
+  lag: {},
+  failed: null,
+};
+
 const status = (given: Partial<NodeStatus> = {}): NodeStatus => ({
   ...new FakeNode().status(),
   id: nodeId(1),
   nodes: NODES,
-  replicas: [],
+  replicas: [OWN_REPLICA],
   keyspaces: [keyspace({})],
   ...given,
 });
