@@ -19,7 +19,7 @@ import {
 import { expireKey } from "./keys.ts";
 import { BEING_HANDED_OVER } from "./prefixes/prefixes.ts";
 import { expireRemembered, forgetRemembered, rangesOfRemembered } from "./remembered.ts";
-import { DEADLINE_INDEXES, type Rewind } from "./rewinds.ts";
+import { DEADLINE_INDEXES, reachedSince } from "./rewinds.ts";
 import type { Garbage, ShardContext, ShardState } from "./shard-state.ts";
 
 /** Due keys that one `.expire` removes. */
@@ -60,8 +60,7 @@ function expire(records: RecordWriter, _args: Args, context: ShardContext): Repl
   const [due, sessions, keys] = loaded;
   sweepFirstGarbage(records, context, loaded[DEADLINE_INDEXES * (1 + shard.rewinds.length)]);
   let next = expireRemembered(records, context, sessions, keys);
-  for (const [at, rewind] of shard.rewinds.entries())
-    next = Math.min(next, expireMoved(records, context, rewind, loaded.slice(DEADLINE_INDEXES * (1 + at))));
+  for (const at of shard.rewinds.keys()) next = Math.min(next, expireMoved(records, context, at));
   let held = 0;
   for (const [i, { id }] of (due?.entries ?? []).entries()) {
     const { expiry, key } = splitExpiryId(id);
@@ -76,14 +75,12 @@ function expire(records: RecordWriter, _args: Args, context: ShardContext): Repl
 const isHeld = ({ ownership, transactions }: ShardState, key: string): boolean =>
   ownership?.isInTransit(key) === true || transactions.holds.holderOf(key) !== undefined;
 
-/** Ends what was given its lifetime during the leap that `rewind` took back, and answers when to look again. */
-function expireMoved(
-  records: RecordWriter,
-  context: ShardContext,
-  rewind: Rewind,
-  loaded: readonly LoadedRange[],
-): number {
+/** Ends what got its lifetime in the leap that the rewind at this position took back. Answers when to look again. */
+function expireMoved(records: RecordWriter, context: ShardContext, at: number): number {
   const { shard, time } = context;
+  const rewind = shard.rewinds[at]!;
+  const reached = reachedSince(shard.rewinds, at, time);
+  const loaded = context.loaded.slice(DEADLINE_INDEXES * (1 + at));
   const nexts = rangesOfDeadlines(shard, 0).map(({ space }, index) => {
     for (const [i, { id, value }] of loaded[index]!.entries.entries()) {
       const { expiry, key } = splitExpiryId(id);
@@ -91,7 +88,7 @@ function expireMoved(
       if (moved >= rewind.from) break;
       if (moved > time || i === MOST_DUE) return moved;
       // Another rewind may have ended it since it was loaded.
-      if (rewind.moves(expiry, value, time) && records.get(space, id) !== undefined) {
+      if (rewind.moves(expiry, value, reached) && records.get(space, id) !== undefined) {
         if (space !== shard.expirySpace) forgetRemembered(records, shard, space, id);
         else if (isHeld(shard, key)) return time + HELD_RETRY_MS;
         else removeDueKey(records, context, id, key, expiry);

@@ -23,6 +23,7 @@ import {
   type CollectionType,
   type Header,
 } from "./header.ts";
+import { reachedSince } from "./rewinds.ts";
 import type { ShardContext } from "./shard-state.ts";
 
 /** The header of a key that exists at the context's time. */
@@ -102,7 +103,10 @@ export function expiryInEffect(
   const expiry = expireAt(header);
   if (expiry === 0 || shard.rewinds.length === 0) return expiry;
   const origin = records.get(shard.expirySpace, expiryId(expiry, key)) ?? EMPTY;
-  return expiry - (shard.rewinds.find((rewind) => rewind.moves(expiry, origin, time))?.length ?? 0);
+  const moving = shard.rewinds.find((rewind, at, all) =>
+    rewind.moves(expiry, origin, reachedSince(all, at, time)),
+  );
+  return expiry - (moving?.length ?? 0);
 }
 
 /** Removes the key but leaves the space of its elements: it is empty already, or now belongs to another key. */

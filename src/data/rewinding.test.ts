@@ -79,10 +79,21 @@ describe("keys", () => {
     expect(shard.run("pttl", "k")).toBe(HOUR - 60_000);
   });
 
-  test("of the deadlines that version 4 stored, those just behind the leap are moved", () => {
+  test("a lifetime from a second leap is not taken for one from the first", () => {
+    const shard = new Shard();
+    pass(shard, DAY);
+    setBack(shard, DAY);
+    pass(shard, HOUR);
+    shard.run("set", "k", 1, "px", DAY - HOUR / 2);
+    setBack(shard, HOUR);
+    pass(shard, 0.75 * HOUR);
+    expect(living(shard, "k")).toEqual(["k"]);
+  });
+
+  test("deadlines that version 4 stored stay: it is not known when their lifetimes began", () => {
     const shard = new Shard();
     shard.clusterVersion = 4;
-    shard.run("set", "before", 1, "px", 2 * DAY - HOUR);
+    shard.run("set", "before", 1, "px", DAY + HOUR);
     pass(shard, DAY);
     shard.run("set", "during", 1, "px", 500);
     const index = [...shard.records.spaces].find(([space]) => space.startsWith("x"))![1];
@@ -90,7 +101,7 @@ describe("keys", () => {
     shard.clusterVersion = 5;
     setBack(shard, DAY);
     pass(shard, DAY - 1);
-    expect(living(shard, "before", "during")).toEqual(["before"]);
+    expect(living(shard, "before", "during")).toEqual(["before", "during"]);
   });
 
   test("a lead of a few seconds is waited out", () => {

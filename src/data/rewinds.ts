@@ -40,7 +40,7 @@ export class Rewind {
 
   /**
    * What has passed stays past, and a deadline keeps the time that it had left. One that had more left than the rewind
-   * is long may have been set before the leap, and stays: it comes late by less than it had left, and never early.
+   * is long may have been set before the leap, and stays: it comes late by less than it had left.
    */
   setBack(time: Millis): Millis {
     if (time <= this.from) return Math.min(time, this.to);
@@ -48,23 +48,21 @@ export class Rewind {
   }
 
   /**
-   * Older versions did not note whether a deadline was counted from the wrong time. One that lies just behind that
-   * time is taken to be, as one set before the leap would hit so narrow a span only by chance.
+   * Whether a deadline comes `length` earlier than is stored. `origin`: its record in the index; one that tells no
+   * beginning stays, as a key that ends early is lost. `reached`: the latest log time since this rewind.
    */
-  seemsCounted(deadline: Millis): boolean {
-    return deadline < this.from + this.length / 10;
-  }
-
-  /** Whether a deadline comes `length` earlier than is stored. `origin`: its record in the index. */
-  moves(deadline: Millis, origin: Uint8Array, now: Millis): boolean {
+  moves(deadline: Millis, origin: Uint8Array, reached: Millis): boolean {
     if (deadline <= this.from || deadline >= this.from + this.length) return false;
-    if (origin.length === 0) return this.seemsCounted(deadline);
-    // Only a lifetime that began in the leap can have begun in the future.
+    // Only a lifetime that began in the leap can have begun at a time that has not come again.
     return (
-      origin.length > FIXED_DEADLINE.length && readU64(origin, 0) > Math.max(now, deadline - this.length)
+      origin.length > FIXED_DEADLINE.length && readU64(origin, 0) > Math.max(reached, deadline - this.length)
     );
   }
 }
+
+/** The latest log time since the rewind at this position: the next one, if there is any, went back from it. */
+export const reachedSince = (rewinds: readonly Rewind[], at: number, now: Millis): Millis =>
+  rewinds[at + 1]?.from ?? now;
 
 export const withRewind = (rewinds: readonly Rewind[], rewind: Rewind): readonly Rewind[] =>
   [...rewinds, rewind].slice(-MAX_REWINDS);

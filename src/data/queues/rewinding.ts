@@ -74,5 +74,7 @@ function rewindJob(queue: Queue, job: Job, rewind: Rewind): void {
 function isCountedInLeap({ token, addedAt, dueAt, given }: Job, rewind: Rewind): boolean {
   // One that has been started waits for a backoff, or the delay of its release.
   if (token !== 0) return true;
-  return addedAt > rewind.to && (given === "unknown" ? rewind.seemsCounted(dueAt) : given === "delay");
+  // Older versions did not note whether it was given a moment, which would lie just behind the leap only by chance.
+  const hasDelay = given === "unknown" ? dueAt < rewind.from + rewind.length / 10 : given === "delay";
+  return addedAt > rewind.to && hasDelay;
 }
