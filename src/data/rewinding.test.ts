@@ -3,10 +3,12 @@ import { call, Shard } from "./data.testkit.ts";
 import type { Envelope } from "./delivery.ts";
 import { directoryCalls } from "./directory/calls.ts";
 import { TestDirectory } from "./directory/directory.testkit.ts";
+import { Prefixes, type PrefixState } from "./prefixes/prefixes.ts";
 import { queueCalls } from "./queues/calls.ts";
 import { TestQueue } from "./queues/queues.testkit.ts";
 import { checkRecords } from "./records.testkit.ts";
 import { SESSION_LIFETIME_MS } from "./remembered.ts";
+import { encodeShardState, ShardState } from "./shard-state.ts";
 
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;
@@ -102,6 +104,16 @@ describe("keys", () => {
     setBack(shard, DAY);
     pass(shard, DAY - 1);
     expect(living(shard, "before", "during")).toEqual(["before", "during"]);
+  });
+
+  test("keys that are being handed over stand still", () => {
+    const shard = new Shard();
+    const state = Object.assign(new ShardState(), { logTime: shard.time + DAY });
+    const rewound = (prefix: PrefixState): unknown => {
+      state.prefixes = new Prefixes(1, new Map([["jobs", prefix]]));
+      return new Shard(shard.records.snapshot(), encodeShardState(state)).run(".rewind");
+    };
+    expect([rewound("frozen"), rewound("closed")]).toEqual([0, DAY]);
   });
 
   test("a lead of a few seconds is waited out", () => {

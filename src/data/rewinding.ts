@@ -30,7 +30,8 @@ function ranges(records: RecordReader, args: Args, context: ShardContext): reado
 function* run(records: RecordWriter, _args: Args, context: ShardContext): Work {
   const { shard, loaded, time } = context;
   // Prepared writes and keys on their way to another shard carry the present time with them.
-  const isBusy = shard.transactions.prepared.size > 0 || (shard.ownership?.phase ?? "idle") !== "idle";
+  const isMoving = (shard.ownership?.phase ?? "idle") !== "idle" || shard.prefixes?.isCopying === true;
+  const isBusy = shard.transactions.prepared.size > 0 || isMoving;
   // What is due and not yet freed would come back.
   if (time - shard.stamp <= MAX_LEAD_MS || isBusy || firstDeadline(loaded.slice(0, DEADLINE_INDEXES)) <= time)
     return 0;

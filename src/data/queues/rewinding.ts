@@ -60,14 +60,19 @@ function rewindJob(queue: Queue, job: Job, rewind: Rewind): void {
     remove(queue, job);
     return;
   }
+  const endsAt = job.isMoved ? job.endsAt : rewind.setBack(job.endsAt);
+  const isDue = job.dueAt <= rewind.from;
+  const moves = isDue || (!job.isMoved && isCountedInLeap(job, rewind));
+  const dueAt = moves ? rewind.setBack(job.dueAt) : job.dueAt;
+  // All that a log entry writes is in memory at once, and most delayed and blocked jobs are older than the leap.
+  if (endsAt === job.endsAt && dueAt === job.dueAt) return;
   lift(queue, job);
-  if (!job.isMoved) job.endsAt = rewind.setBack(job.endsAt);
-  if (job.dueAt <= rewind.from) job.dueAt = rewind.setBack(job.dueAt);
-  else if (!job.isMoved && isCountedInLeap(job, rewind) && rewind.setBack(job.dueAt) < job.dueAt) {
+  job.endsAt = endsAt;
+  if (!isDue && dueAt < job.dueAt) {
     job.isMoved = true;
     job.endsAt = job.dueAt;
-    job.dueAt -= rewind.length;
   }
+  job.dueAt = dueAt;
   enter(queue, job, job.state);
 }
 
