@@ -22,6 +22,7 @@ test("a replica that becomes the leader while a batch waits for the disk orders 
     },
     mayRewind: () => true,
     onRewound: () => undefined,
+    doubtsClock: () => false,
     history: DEFAULT_HISTORY_LIMITS,
     onOpenTransactions: () => undefined,
     onChanges: () => undefined,

@@ -28,6 +28,8 @@ export interface ShardApplierHost {
   /** The clocks of a majority agree with this node's, and all members know `.rewind`. */
   mayRewind(): boolean;
   onRewound(milliseconds: Millis): void;
+  /** The node has just started, and is about to compare its clock with the others'. */
+  doubtsClock(): boolean;
   readonly history: HistoryLimits;
   readonly sentry: Sentry;
   /** A batch was applied, or the state replaced: watchers may have something to hear. */
@@ -253,8 +255,10 @@ export class ShardApplier implements Applier {
     this.#timer = this.#host.clock.setTimer(delay, () => {
       this.#timer = null;
       this.#due = Number.POSITIVE_INFINITY;
+      // A shard with one replica has its leader before any other node was heard.
+      if (this.#host.doubtsClock()) this.#noteExpiry(this.#host.clock.wall() + RETRY_MS);
       // One that is under way answers what is due next.
-      this.#expire(0);
+      else this.#expire(0);
     });
   }
 

@@ -75,6 +75,23 @@ test.each([1, 3])(
   },
 );
 
+test("a node that starts with a wrong clock expires nothing in a shard that it leads alone", () => {
+  const story = storyOf(3);
+  const spec = { name: "one", replication: "raft", shards: 1, replicas: 1 } as const;
+  expect(story.admin("n1", { type: "keyspace-create", spec })).toMatchObject({ ok: true });
+  story.do("n1", "set one:long x ex 3600");
+  const host = story.leaderOf("one:long");
+  const others = story.cluster.hosts.filter((other) => other !== host);
+  for (const other of others) other.crash("process");
+  host.crash("process");
+  host.leapBy(DAY);
+  host.start();
+  story.pass(3000);
+  for (const other of others) other.start();
+  story.ready();
+  expect(story.do("n1", "get one:long")).toBe("x");
+});
+
 test("a single node that was started with a wrong clock recovers when it is started with the right one", () => {
   const story = storyOf(1);
   restart(story, "n1", 365 * DAY);

@@ -74,6 +74,7 @@ export class ClusterClock implements Clock {
   #isAgreed = false;
   #isMachineWrong = false;
   #askedAt: Millis = -Infinity;
+  #joinedAt: Millis = Infinity;
 
   constructor(machine: Clock, logger: Logger, maxSkew: Millis = MAX_SKEW_MS) {
     this.#maxSkew = maxSkew;
@@ -106,6 +107,11 @@ export class ClusterClock implements Clock {
     return this.#isConfirmed;
   }
 
+  /** It is such a guess, and the others have not had long to correct it. */
+  get awaitsConfirmation(): boolean {
+    return !this.#isConfirmed && this.now() - this.#joinedAt < HOLD_FORWARD_MS;
+  }
+
   /** A majority of the clocks showed the time in use when they were last compared. */
   get isAgreed(): boolean {
     return this.#isAgreed && this.#agree(this.#machineOffset(), this.#ownOffset);
@@ -126,6 +132,7 @@ export class ClusterClock implements Clock {
   /** The node knows its cluster from now on. */
   join(peers: ClockPeers): void {
     this.#peers = peers;
+    this.#joinedAt = this.now();
     this.#readings.clear();
     this.tend();
   }

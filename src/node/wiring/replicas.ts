@@ -138,6 +138,8 @@ function createApplier(running: Running, group: GroupId, records: ShardRecords):
     clock: world.clock,
     isLeader: () => replicas().ordered(group)?.isReady ?? false,
     mayRewind: () => running.host.clusterClock.isAgreed && running.host.table().clusterVersion >= 5,
+    doubtsClock: () =>
+      running.host.clusterClock.awaitsConfirmation && running.host.table().clusterVersion >= 5,
     onRewound: (milliseconds) =>
       world.log.warn(
         { group, title: running.titleOf(group), milliseconds },
