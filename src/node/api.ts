@@ -566,6 +566,8 @@ export interface KvorumNode {
   leaderships(groups: readonly GroupId[], done: (leaderships: readonly LeadershipInfo[]) => void): void;
   /** How long writes to these shards were on one disk alone after they were acknowledged, asked of their primaries. As `leaderships`. */
   timesAlone(groups: readonly GroupId[], done: (times: readonly TimeAlone[]) => void): void;
+  /** The time that the node goes by, in whole milliseconds since 1970. */
+  wall(): number;
   status(): NodeStatus;
   /** The members of the cluster, as in `status`. */
   nodes(): readonly NodeInfo[];

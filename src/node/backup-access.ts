@@ -27,8 +27,6 @@ export interface ReplicaRecords {
 
 export interface BackupAccess {
   readonly catalog: Catalog;
-  /** The time that the node goes by, in whole milliseconds since 1970. */
-  wall(): number;
   readonly pause: Pick<WritePause, "begin" | "end">;
   /** Of the replica here. */
   snapshot(group: GroupId, done: Done<ShardSnapshot>): void;

@@ -66,6 +66,7 @@ export class Node implements KvorumNode {
     peers: () => this.#state.running?.administration ?? null,
   });
   readonly #report: Report;
+  readonly #clock: ClusterClock;
 
   private constructor(
     machine: World,
@@ -76,6 +77,7 @@ export class Node implements KvorumNode {
   ) {
     const clusterClock = new ClusterClock(machine.clock, machine.log, options.maxClockSkew);
     const world: World = { ...machine, clock: clusterClock };
+    this.#clock = clusterClock;
     this.#state = {
       identity,
       running: null,
@@ -280,6 +282,10 @@ export class Node implements KvorumNode {
 
   keyspaceSpec(key: Uint8Array): KeyspaceSpec | null {
     return this.#state.table.keyspaceOfKey(key) ?? null;
+  }
+
+  wall(): number {
+    return Math.floor(this.#clock.wall());
   }
 
   get backup(): BackupAccess | null {

@@ -7,7 +7,6 @@ import type { Running } from "./running.ts";
 
 export const backupAccess = (requests: Requests, running: Running, catalog: Catalog): BackupAccess => ({
   catalog,
-  wall: () => Math.floor(running.host.world.clock.wall()),
   pause: requests.pause,
   snapshot(group, done) {
     if (running.replicas.get(group)?.failure === null) running.state.exportSnapshot(group, done);

@@ -40,6 +40,7 @@ test.each([DAY, -DAY])("a leader whose clock is off by %i ms goes by the others'
   expect(problemsAt(story, name)).toEqual([expect.stringMatching(/is 86\d\d\d\.\d s (ahead of|behind) the/)]);
   expect(story.host(name).node!.metrics().gauges["clock_skew_seconds"]).toBeCloseTo(leap / 1000, 0);
   const others = ["n1", "n2", "n3"].filter((other) => other !== name);
+  expect(Math.abs(story.host(name).node!.wall() - story.host(others[0]!).node!.wall())).toBeLessThan(1000);
   expect(others.flatMap((other) => problemsAt(story, other))).toEqual([]);
 
   restart(story, name, leap);

@@ -33,7 +33,7 @@ test("wherever a transaction overtakes the cut, and although nobody pauses, it i
       const ask = (group: number, _call: unknown, done: (reply: Reply) => void): void =>
         done([versionOf(group), Number(group === 2 && step > decided && step <= finished)]);
       const holder = {
-        node: { backup: { ask, wall: Date.now }, leaderOf: () => null },
+        node: { backup: { ask }, wall: Date.now, leaderOf: () => null },
         tellAll() {},
         call: async (_at: null, { group }: Call) =>
           encodeShardState(Object.assign(new ShardState(), { version: versionOf(group) })),

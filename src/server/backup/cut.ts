@@ -9,7 +9,7 @@ import { decodeShardState, ShardState } from "../../data/shard-state.ts";
 import type { ShardInfo } from "../../node/api.ts";
 import { joined, type Span } from "../../placement/spans.ts";
 import type { Holder, Wanted } from "./holder.ts";
-import { accessOf, replyOf, succeeded, titleOf } from "./shards.ts";
+import { replyOf, succeeded, titleOf } from "./shards.ts";
 import type { Chunks } from "./snapshot-chunks.ts";
 
 /** Well below the time after which a request fails. */
@@ -119,8 +119,7 @@ export class Cutter {
       inParallel([...shards.keys()], Infinity, (i) => take(i, wanted[i]![0], earlier[i]));
     // Before anybody has to wait: this wakes the shards, finds replicas that keep up, and flushes their overlays.
     let snapshots = await takeAll(await positions(), []);
-    if (shards.length <= 1)
-      return { snapshots, time: accessOf(this.#holder.node).wall(), pauseMilliseconds: 0 };
+    if (shards.length <= 1) return { snapshots, time: this.#holder.node.wall(), pauseMilliseconds: 0 };
 
     const limit = PAUSE_LIMITS_MS[Math.min(attempt, PAUSE_LIMITS_MS.length) - 1]!;
     const start = performance.now();
@@ -129,7 +128,7 @@ export class Cutter {
     try {
       let before = await positions();
       for (;;) {
-        const time = accessOf(this.#holder.node).wall();
+        const time = this.#holder.node.wall();
         const after = await positions();
         let restless = after.findIndex(
           ([number, prepared], i) => number !== before[i]![0] || prepared + before[i]![1] > 0,

@@ -142,6 +142,7 @@ export function fakeNode(changes: Partial<NodeStatus> = {}): FakeNode {
     metrics: () => node.numbers,
     channels: channelsAlone(),
     backup: null,
+    wall: () => Date.now(),
     inquiries: new Inquiries({ self: () => nodeId(1), peers: () => null }),
     lost: lostFilesIn("/does/not/exist"),
     admin(request, done) {

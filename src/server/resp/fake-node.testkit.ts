@@ -90,6 +90,7 @@ export class FakeNode implements KvorumNode {
   /** Of a node that is alone. */
   channels: Channels = channelsAlone();
   readonly backup = null;
+  wall = (): number => Date.now();
   readonly inquiries: Inquiries = new Inquiries({ self: () => this.self, peers: () => null });
   readonly lost = lostFilesIn("/does/not/exist");
   /** Calls that were made, for tests to look at. */

@@ -90,8 +90,9 @@ export const BASIC_COMMANDS: readonly SessionCommand[] = [
     since: "2.6.0",
     summary: "Reads this node's clock",
     multi: "queue",
-    run() {
-      const now = Date.now();
+    run({ server }) {
+      // Clients compute the arguments of EXPIREAT from it.
+      const now = server.node.wall();
       return bulks([String(Math.floor(now / 1000)), String((now % 1000) * 1000)]);
     },
   },
