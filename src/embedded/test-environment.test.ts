@@ -1,4 +1,5 @@
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { lock } from "../client/index.ts";
 import { createTestEnvironment } from "./test-environment.ts";
 
 test.each(["pause", "cutOff"] as const)(
@@ -21,3 +22,16 @@ test.each(["pause", "cutOff"] as const)(
     await expect.poll(() => a.handle("k", () => true)).toBe(true);
   },
 );
+
+test("the node follows a `Date` that the test sets, at once", async () => {
+  const environment = await createTestEnvironment();
+  onTestFinished(() => environment.close());
+  const connect = () => environment.connect({ keyspaces: { locks: lock() } });
+  const [first, second] = [await connect(), await connect()];
+  await first.locks.acquire("report");
+  environment.pause(first);
+  const now = Date.now;
+  const later = vi.spyOn(Date, "now").mockImplementation(() => now() + 3_600_000);
+  onTestFinished(() => later.mockRestore());
+  expect(await second.locks.tryAcquire("report")).not.toBe(null);
+});

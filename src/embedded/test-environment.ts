@@ -39,7 +39,8 @@ export interface TestEnvironment {
 export async function createTestEnvironment(): Promise<TestEnvironment> {
   const dataDir = await mkdtemp(join(tmpdir(), "kvorum-test-"));
   const remove = (): Promise<void> => rm(dataDir, { recursive: true, force: true });
-  const settings = readSettings({ dataDir, peerPort: 0, defaultShards: 1 });
+  // A test that sets `Date` means it, and cannot wait until the step has lasted.
+  const settings = { ...readSettings({ dataDir, peerPort: 0, defaultShards: 1 }), maxClockSkew: Infinity };
   const server = await startServer(settings, SILENT, packageVersion(), { resp: false, http: false }).catch(
     async (error: unknown) => {
       await remove();

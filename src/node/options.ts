@@ -102,7 +102,7 @@ export interface NodeOptions {
   readonly needsUsers?: boolean;
   /** The longest delay of the event loop lately, in milliseconds; for the status. */
   readonly loopLag: () => number;
-  /** A clock that is further off, in milliseconds, is not believed. Default 1000; simulations raise it to show skew. */
+  /** A clock that is further off, in milliseconds, is not believed. Default 1000; raised where tests set clocks. */
   readonly maxClockSkew?: number;
   /** Bytes in the data directory; null while unknown. */
   readonly diskUsed?: () => number | null;

@@ -68,7 +68,7 @@ const ALL_DOORS: Doors = { resp: true, http: true };
 
 /** Opens the directory and all doors. Fails with a sentence that says what is in the way; nothing stays open then. */
 export async function startServer(
-  options: ServerOptions,
+  options: ServerOptions & Pick<NodeOptions, "maxClockSkew">,
   log: Logger,
   version: string,
   doors = ALL_DOORS,
@@ -145,6 +145,7 @@ export async function startServer(
       {
         ...nodeOptions(options, ports, version, lag.lagMilliseconds, box),
         ...engine,
+        ...(options.maxClockSkew !== undefined && { maxClockSkew: options.maxClockSkew }),
         diskUsed: usage.bytes,
         diskSize: usage.volumeBytes,
         onStorageStopped: (error) => fatal.report(error),
