@@ -21,6 +21,8 @@ export interface ClientOptions {
   readonly pause: number;
   /** What each write waits for; null: what the keyspace says. */
   readonly ack: Ack | null;
+  /** Deadlines may come early by any time, so idempotency keys promise nothing and are not used. */
+  readonly mayExpireEarly?: boolean;
   readonly onPlanned?: (operation: PlannedOperation) => void;
   /** What it returns is told the outcome, in the moment in which the client has it; undefined: there is none. */
   readonly onBegin?: (operation: PlannedOperation) => ((outcome: Outcome | undefined) => void) | undefined;
@@ -160,7 +162,8 @@ export class Clients {
     let client = this.#typed.get(number);
     if (client === undefined) {
       const random = this.#random.fork(`typed ${number}`);
-      client = new TypedClient(this.#cluster, random, `client ${number}`, this.#options.ack);
+      const { ack, mayExpireEarly = false } = this.#options;
+      client = new TypedClient(this.#cluster, random, `client ${number}`, ack, !mayExpireEarly);
       if (this.#healed) client.heal();
       this.#typed.set(number, client);
     }

@@ -170,13 +170,6 @@ export function simulate(options: SimulationOptions): SimulationResult {
   const own = { ...checkedChoice(options), ...(options.ack && { ack: options.ack }) };
   const others = options.migrate?.map((replication) => checkedChoice({ replication }));
   const migrator = others && new Migrator(cluster, KEYSPACE, [own, ...others]);
-  const clients = new Clients(cluster, workload, {
-    clients: options.clients,
-    pause: workload.pause * (mix.slowdown ?? 1),
-    ack: options.callAck ?? null,
-    onPlanned: (operation) => reshaper?.note(operation),
-    onBegin: (operation) => oracle?.begin(operation),
-  });
   const schedule =
     options.schedule ??
     drawSchedule(random.fork("schedule"), {
@@ -184,6 +177,14 @@ export function simulate(options: SimulationOptions): SimulationResult {
       interval: mix.interval,
       duration: options.duration,
     });
+  const clients = new Clients(cluster, workload, {
+    clients: options.clients,
+    pause: workload.pause * (mix.slowdown ?? 1),
+    ack: options.callAck ?? null,
+    mayExpireEarly: allowanceFor(schedule, nodes).early === Infinity,
+    onPlanned: (operation) => reshaper?.note(operation),
+    onBegin: (operation) => oracle?.begin(operation),
+  });
   const nemesis = new Nemesis(cluster, schedule, options.keep);
   const memory = new BoundedChecker(memoryLimits(clusterOptions, workload.valueBytes ?? SMALL_VALUE_BYTES));
   const problems: string[] = [];

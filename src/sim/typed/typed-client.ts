@@ -38,14 +38,22 @@ export class TypedClient {
   readonly #random: SimulatedRandom;
   readonly #name: string;
   readonly #ack: Ack | null;
+  readonly #usesKeys: boolean;
   #life = 0;
   #transport!: SimulatedClientTransport;
   #driver!: ClientDriver;
   #healed = false;
   #keys = 0;
 
-  /** `ack`: what each write waits for; null: what the keyspace says. */
-  constructor(cluster: SimulatedCluster, random: SimulatedRandom, name: string, ack: Ack | null) {
+  /** `ack`: what each write waits for; null: what the keyspace says. `usesKeys`: idempotency keys. */
+  constructor(
+    cluster: SimulatedCluster,
+    random: SimulatedRandom,
+    name: string,
+    ack: Ack | null,
+    usesKeys: boolean,
+  ) {
+    this.#usesKeys = usesKeys;
     this.#ack = ack;
     this.#cluster = cluster;
     this.#random = random;
@@ -128,7 +136,7 @@ export class TypedClient {
     const { calls, repetition = "at-most-once", consistency = "linearizable", maxStaleness } = operation;
     const isTransaction = calls.length > 1 || watched.length > 0;
     const write = isTransaction || calls[0]!.spec.access === "write";
-    const isKeyed = repetition === "exactly-once" && random.chance(KEYED);
+    const isKeyed = repetition === "exactly-once" && random.chance(KEYED) && this.#usesKeys;
     const call: Omit<CallSpec, "deadline"> = {
       target: targetOf(operation, watched),
       operation: isTransaction
