@@ -18,6 +18,7 @@ import {
   type PlacementOptions,
   type ReplicaEvent,
 } from "../node/options.ts";
+import { BALLAST_FILE } from "../node/storage/ballast.ts";
 import { NO_DISK_FAULTS, type DiskFaults } from "./world/disk-faults.ts";
 import { SimulatedDisk } from "./world/simulated-disk.ts";
 import { SimulatedStoreDisk } from "./world/simulated-store.ts";
@@ -290,9 +291,11 @@ export class SimulatedHost {
 
   /** Flips one bit of what is on the disk; `where` in [0, 1). Returns where that was, or null when nothing is there. */
   flipBit(where: number, random: SimulatedRandom): string | null {
-    let offset = Math.floor(where * this.#disk.used());
-    for (const path of this.#disk.paths()) {
-      const size = this.#disk.peek(path).length;
+    // Nobody reads the ballast, and it is so large that it would take nearly every hit.
+    const paths = this.#disk.paths().filter((path) => path !== BALLAST_FILE);
+    let offset = Math.floor(where * paths.reduce((sum, path) => sum + this.#disk.sizeOf(path), 0));
+    for (const path of paths) {
+      const size = this.#disk.sizeOf(path);
       if (offset < size) {
         this.#disk.flipBit(path, offset, random.integer(0, 7));
         return `byte ${offset} of ${path}`;

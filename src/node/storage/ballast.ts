@@ -5,14 +5,14 @@
 import type { Clock, Disk, DiskError, Logger } from "../../core/world.ts";
 import type { Millis } from "../../core/machine.ts";
 
-const FILE = "ballast";
+export const BALLAST_FILE = "ballast";
 const RETRY_MS = 60_000;
 
 type BallastDisk = Pick<Disk, "open" | "create" | "discard">;
 
 /** For a node that cannot open its storage. A failure is logged. */
 export function removeBallast(disk: BallastDisk, logger: Logger, done: () => void): void {
-  disk.discard(FILE, (error) => {
+  disk.discard(BALLAST_FILE, (error) => {
     if (error !== null) logger.warn({ problem: error.message }, "the ballast file could not be removed");
     done();
   });
@@ -38,7 +38,7 @@ export class Ballast {
     if (this.#state === "present" || this.#state === "changing") return;
     if (this.#clock.now() - this.#failedAt < RETRY_MS) return;
     this.#state = "changing";
-    this.#disk.open(FILE, (openError, file) => {
+    this.#disk.open(BALLAST_FILE, (openError, file) => {
       if (openError?.kind === "missing") this.#create();
       else if (openError !== null) this.#kept(openError);
       else {
@@ -48,7 +48,7 @@ export class Ballast {
             if (error !== null || size === this.bytes) this.#kept(error);
             // A crash has cut it short, or the volume has another size by now.
             else
-              this.#disk.discard(FILE, (failure) =>
+              this.#disk.discard(BALLAST_FILE, (failure) =>
                 failure === null ? this.#create() : this.#kept(failure),
               );
           }),
@@ -69,7 +69,7 @@ export class Ballast {
   }
 
   #create(): void {
-    this.#disk.create(FILE, this.bytes, (error, file) => {
+    this.#disk.create(BALLAST_FILE, this.bytes, (error, file) => {
       if (error === null) file!.close((closeError) => this.#kept(closeError));
       else this.#kept(error);
     });

@@ -1,6 +1,7 @@
 /** Stories of nodes whose volumes are nearly full, in virtual time. */
 import { expect, test } from "vitest";
 import { PEER_VERSION } from "../../core/world.ts";
+import { SimulatedRandom } from "../../sim/simulated-random.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 
 const MIB = 1024 * 1024;
@@ -194,3 +195,11 @@ test.each([false, true])(
     expect(story.do("n1", "exists kept stored pending")).toBe(1);
   },
 );
+
+test("given a node with a ballast, then the simulator's damage still hits the files that it reads", () => {
+  const story = new Story({ ...SMALL, nodes: 1 });
+  const host = story.host("n1");
+  story.until("the ballast", () => host.disk.paths().includes("ballast"));
+  const random = new SimulatedRandom(1);
+  for (const where of [0.1, 0.5, 0.9]) expect(host.flipBit(where, random)).toMatch(/ of log\//);
+});

@@ -309,6 +309,10 @@ export class SimulatedDisk implements Disk {
     return [...this.#files.keys()];
   }
 
+  sizeOf(path: string): number {
+    return this.#content(path).size;
+  }
+
   /** What a process would read. */
   peek(path: string, offset = 0, length = Number.MAX_SAFE_INTEGER): Uint8Array {
     return this.#content(path).read(offset, length);
