@@ -2,6 +2,8 @@
 import type { ReplicaStatus } from "../node/api.ts";
 import { outagesOf } from "../node/report/availability.ts";
 import type { ClusterView, ShardView } from "../node/report/cluster-view.ts";
+import { startingHolders } from "../node/report/in-sync.ts";
+import { listOf } from "../node/report/phrases.ts";
 import { clusterView } from "./cluster-status.ts";
 import type { CliContext } from "./context.ts";
 import { CliError, usage } from "./failure.ts";
@@ -50,6 +52,12 @@ export async function promote(
     throw new CliError(
       `there is nothing to promote in ${only === undefined ? name : `${name}/${only}`}`,
       "That is for shards that have lost the replicas with their latest writes, and have another one: see kvorum doctor.",
+    );
+  const starting = plans.flatMap(({ shard }) => startingHolders(view, [shard]));
+  if (starting.length > 0)
+    throw new CliError(
+      `nothing was changed: the latest writes may be at ${listOf([...new Set(starting)])}, still starting`,
+      "Wait for that. If a node never finishes starting, stop it and promote again.",
     );
   for (const { shard, best } of plans) stdout.write(`${wrap(lossText(shard, best), 100).join("\n")}\n`);
   if (!isConfirmed)

@@ -7,6 +7,7 @@ import { MAX_SKEW_MS } from "../cluster/cluster-clock.ts";
 import { type Outage, outagesOf, presentNodes, worksAt } from "./availability.ts";
 import { type ClusterView, needsLeader } from "./cluster-view.ts";
 import { noCurrentAdvice, reducedViews, tooFewAdvice } from "./in-sync.ts";
+import { Links } from "./links.ts";
 import { alike, listOf, sentence, shardsOf } from "./phrases.ts";
 
 export interface Problem {
@@ -95,6 +96,7 @@ const CAUSES: Readonly<Record<Exclude<Outage, "held-write" | "no-etcd">, string>
 function unservedShards(view: ClusterView): Problem[] {
   const outages = outagesOf(view);
   const present = presentNodes(view);
+  const links = new Links(view, present);
   const unserved = view.shards
     .filter(({ group }) => outages.has(group))
     .sort((a, b) => Number(a.group === SYSTEM_GROUP) - Number(b.group === SYSTEM_GROUP));
@@ -122,7 +124,7 @@ function unservedShards(view: ClusterView): Problem[] {
           missing.filter((node) => view.nodes.some(({ info }) => info.name === node)),
         ),
       "no-current-replica": () =>
-        noCurrentAdvice(view, shards, (shard, node) => worksAt(shard, present, node)),
+        noCurrentAdvice(view, shards, (shard, node) => worksAt(shard, links.presentFor(shard), node)),
     };
     return critical(
       outage,

@@ -30,17 +30,26 @@ export function tooFewAdvice(
   );
 }
 
+/** Nodes that have the latest writes of one of these shards, and are still reading their data directory. */
+export const startingHolders = ({ nodes }: ClusterView, shards: readonly ShardView[]): readonly string[] =>
+  nodes
+    .filter(({ info, status }) => status?.id === info.id && status.obstacle?.problem === "starting")
+    .map(({ info }) => info.name)
+    .filter((name) => shards.some(({ inSync }) => inSync!.replicas.includes(name)));
+
 /** For shards of one keyspace whose last established views have too few members left. */
 export function noCurrentAdvice(
-  { nodes }: ClusterView,
+  view: ClusterView,
   shards: readonly ShardView[],
   works: (shard: ShardView, node: string) => boolean,
 ): string {
+  const starting = startingHolders(view, shards);
+  if (starting.length > 0) return `Wait for ${listOf(starting)} to finish starting.`;
   const absent = new Set(
     shards.flatMap((shard) => shard.inSync!.replicas.filter((node) => !works(shard, node))),
   );
   // A node that has come back without its data has another id, and the former one has no name any more.
-  const named = [...absent].filter((node) => nodes.some(({ info }) => info.name === node));
+  const named = [...absent].filter((node) => view.nodes.some(({ info }) => info.name === node));
   const first =
     named.length > 0
       ? `No failover will end this. Bring back ${listOf(named)} with the data. If that is impossible,`

@@ -67,6 +67,30 @@ test("a node that has lost its disk and cannot join again is no replica", () => 
   expect(outagesOf(view).get(view.shards.at(-1)!.group)).toBe("no-replica");
 });
 
+test("the only current replica is starting, or back with an empty disk: doctor tells the two apart", () => {
+  const story = storyWith(5, [{ name: "data", replication: "chain", minInSync: 1 }]);
+  const [first, second, third, other] = byRole(story, "data").map((name) => story.host(name));
+  for (const host of [second!, third!]) {
+    host.crash();
+    story.pass(2000);
+    expect(story.do(first!.name, "set data:k v")).toBe("OK");
+  }
+  first!.crash();
+  for (const host of [second!, third!]) host.start();
+  story.pass(4000);
+  const advice = (): string | undefined => {
+    const { view } = healthReports(story.cluster).find(({ asked }) => asked === other!.name)!;
+    return diagnose(view).problems.find(({ code }) => code === "no-current-replica")?.advice;
+  };
+  first!.start();
+  story.until("its first report", () => typeof first!.node?.status().id === "number");
+  expect(advice()).toBe(`Wait for ${first!.name} to finish starting.`);
+  first!.wipe();
+  first!.start();
+  story.pass(4000);
+  expect(advice()).toMatch(/^No failover.*kvorum keyspace promote data/);
+});
+
 test("a candidate that is cut off with a later term does not hide the leader that the others follow", () => {
   const story = storyWith(3, []);
   const leader = story.leaderOf("k").name;
