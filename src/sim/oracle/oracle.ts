@@ -91,9 +91,7 @@ export class Oracle {
     // What a transaction writes after it has read is not known beforehand.
     const judged = (call: CommandCall): PendingWrite | null =>
       // Other keyspaces make other promises.
-      keysOf(call).every((key) => binaryString(key).startsWith(this.#prefix))
-        ? this.#durability.begin(call)
-        : null;
+      keysOf(call).every((key) => this.#isOwn(key)) ? this.#durability.begin(call) : null;
     const writes = watch === undefined ? calls.map(judged) : [];
     return (outcome) => {
       const isServed = outcome !== undefined && !outcome?.some((reply) => reply instanceof Failure);
@@ -106,7 +104,8 @@ export class Oracle {
       const [call] = calls;
       if (call === undefined || outcome === null || watch !== undefined || consistency !== undefined) return;
       const key = call.args[call.spec.keys(call.args)[0] ?? -1];
-      const group = key === undefined ? null : this.#node.groupOfKey(key);
+      // Other prefixes change their keyspace, which the node that was up at the start may not live to learn.
+      const group = key !== undefined && this.#isOwn(key) ? this.#node.groupOfKey(key) : null;
       if (group !== null)
         this.#service?.noteOutcome(group, call.spec.access === "write" ? "write" : "read", isServed);
     };
@@ -118,6 +117,10 @@ export class Oracle {
 
   get counts(): OracleCounts {
     return { acknowledgements: this.#durability.checked, outages: this.#service?.outages ?? 0 };
+  }
+
+  #isOwn(key: Uint8Array): boolean {
+    return binaryString(key).startsWith(this.#prefix);
   }
 
   #tick(): void {
