@@ -31,6 +31,8 @@ const BYTES_OF_WORD = 24;
 const GROWTH = 16;
 /** A guess. */
 const BYTES_OF_COLLECTION = 2048;
+/** What PEXPIRETIME answers. */
+const NO_SUCH_KEY = -2;
 
 interface Commands {
   readonly scan: string;
@@ -114,6 +116,8 @@ function* copyKey(key: Uint8Array): Job<unknown> {
   const [, , ttl, value] = entry;
   if (value !== null) {
     const expiry = ttl < 0 ? 0 : Number(yield* ask("source", "pexpiretime", key));
+    // It has expired between the two questions, and must not be written as a key without an expiry.
+    if (expiry === NO_SUCH_KEY) return yield* replace("del", key);
     return yield* replace("set", key, value, ...(expiry > 0 ? ["pxat", expiry] : []));
   }
   const type = binaryString(entry[0]);
