@@ -77,9 +77,13 @@ export class Restore {
           `${into.name} (${summaryOf(spec)}) cannot hold the backup's keys (${summaryOf(saved.spec)})`,
           aside,
         );
+      const found =
+        spec === null
+          ? `${DEFAULT_KEYSPACE} already has keys with the prefix "${into.name}:"`
+          : `${into.name} already has keys${prefix === "" ? "" : " with this prefix"}`;
       if (hasKeys && !merges)
         throw new BackupError(
-          `${into.name} already has keys${prefix === "" ? "" : " with this prefix"}, which may be newer; nothing was restored`,
+          `${found}, which may be newer; nothing was restored`,
           `--merge adds only what is missing. ${aside}`,
         );
     }

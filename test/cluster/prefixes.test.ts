@@ -45,4 +45,10 @@ test("keys are taken over, and those that a restore hides are named until they a
   expect(await cli("export ~/second.jsonl")).toMatch(/^ok +2 keys written\n/m);
   expect(readFileSync(join(folder, "second.jsonl"), "utf8")).toContain("carts:b");
   expect(await clients[1].carts.get("a")).toBe(2);
+
+  await cli("backup ~/later");
+  await cli("exec set copy:a 7");
+  expect(await cli("restore ~/later --keyspace carts --as copy")).toContain(
+    'default already has keys with the prefix "copy:"',
+  );
 });

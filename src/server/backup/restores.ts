@@ -45,18 +45,22 @@ export class Restores implements RestoreEndpoint {
 
   async inspect(name: string, prefix: string): Promise<Target> {
     const keyspace = (await currentKeyspaces(this.#node)).find((each) => each.name === name);
-    if (keyspace === undefined) return { spec: null, hasKeys: false };
-    if (promisesOf(keyspace.replication).external === true)
+    if (keyspace !== undefined && promisesOf(keyspace.replication).external === true)
       throw new BackupError(
         `the data of ${name} is in ${keyspace.replication}`,
         "Restore under another name with --as.",
       );
-    const found = await inParallel(keyspace.shardList, CALLS_AT_ONCE, async (shard) => {
+    // A keyspace that the restore creates takes over what `default` has with its prefix.
+    const { shardList } = keyspace ?? this.#keyspace(DEFAULT_KEYSPACE);
+    const found = await inParallel(shardList, CALLS_AT_ONCE, async (shard) => {
       for await (const [first] of scan(this.#node, shard, prefix))
         if (first !== undefined) return binaryString(first).startsWith(prefix);
       return false;
     });
-    return { spec: specSchema.parse(keyspace), hasKeys: found.includes(true) };
+    return {
+      spec: keyspace === undefined ? null : specSchema.parse(keyspace),
+      hasKeys: found.includes(true),
+    };
   }
 
   async create(spec: Spec): Promise<Spec> {
