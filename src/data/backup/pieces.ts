@@ -3,7 +3,7 @@
  *
  *     piece = follows | count varint | (id | value) × count | is last u8 | header, if it is       each with its length
  */
-import { binaryBytes, ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
+import { binaryBytes, ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import { hash64 } from "../../core/hash64.ts";
 import type { LoadedRecord } from "../../core/records.ts";
 import { Failure } from "../../core/reply.ts";
@@ -59,3 +59,9 @@ export function piecesOf<T>(args: Args, check: (piece: Piece) => T): T[] | Failu
 
 /** What `.restore` answers for each piece. `broken`: the pieces before it are missing, so its key has to be sent again. */
 export const FATE = { staged: 0, restored: 1, kept: 2, expired: 3, broken: 4 } as const;
+
+export function bytesOfPiece(piece: Piece): Uint8Array {
+  const writer = new ByteWriter(64);
+  writePiece(writer, piece);
+  return writer.finish();
+}

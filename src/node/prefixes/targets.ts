@@ -1,12 +1,12 @@
 /** Stores keys of `default` in the shards of a keyspace, in the way that its protocol allows. */
-import { binaryBytes, ByteWriter } from "../../core/bytes.ts";
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { majorityOf } from "../../core/in-sync.ts";
 import type { LoadedRecord } from "../../core/records.ts";
 import { isMerging, promisesOf } from "../../core/replications.ts";
 import { Failure } from "../../core/reply.ts";
 import { eventsOf } from "../../core/seen.ts";
-import { FATE, type Piece, writePiece } from "../../data/backup/pieces.ts";
+import { bytesOfPiece, FATE, type Piece } from "../../data/backup/pieces.ts";
 import { textOfKey } from "../../data/failures.ts";
 import { expireAt, isCollection, stringValue, typeName } from "../../data/header.ts";
 import { EMPTY } from "../../data/keys.ts";
@@ -26,6 +26,7 @@ import {
   titleOf,
 } from "./asking.ts";
 import { eachBatch, type Page } from "./source.ts";
+import { yielding } from "./yielding.ts";
 
 /** What became of the keys of a page. Those that have expired meanwhile are in none of these. */
 export interface Stored {
@@ -61,12 +62,6 @@ export function whyUnfit(
   const type = typeName(value);
   if (!isMerging(replication) || !MERGING_TYPES.includes(type)) return `${textOfKey(id)} is a ${type}`;
   return expireAt(value) === 0 ? null : `${textOfKey(id)} is a ${type} that expires`;
-}
-
-function bytesOf(piece: Piece): Uint8Array {
-  const writer = new ByteWriter(64);
-  writePiece(writer, piece);
-  return writer.finish();
 }
 
 export class Target {
@@ -141,7 +136,7 @@ export class Target {
       question(group, ".prefix-import", [
         step,
         isNew ? 0 : floor,
-        ...own.flatMap((piece) => [piece.key, bytesOf(piece)]),
+        ...own.flatMap((piece) => [piece.key, bytesOfPiece(piece)]),
       ]),
     );
     const answers = yield* askAll<readonly number[] | null>(this.#host, questions);
@@ -169,7 +164,7 @@ export class Target {
           floor,
           "",
           id,
-          bytesOf({ key: id, follows: "", elements: [], header: value }),
+          bytesOfPiece({ key: id, follows: "", elements: [], header: value }),
         ]);
       const expiry = expireAt(value) === 0 ? [] : ["pxat", expireAt(value)];
       return question(group, "set", [id, stringValue(value), "nx", ...expiry]);
@@ -195,14 +190,19 @@ export class Target {
       stored.inBoth.push(...keys.filter((_, i) => found[i]!.reply !== 0));
       keys = keys.filter((_, i) => found[i]!.reply === 0);
     }
-    const { keyspace } = this.#to;
+    const { keyspace, isNew } = this.#to;
+    /** Those that a client has written since. */
+    const overtaken = new Set<string>();
     const job = copyKeys(keys.map((key) => binaryBytes(key)));
     let step = job.next();
     while (step.done !== true) {
       const questions = step.value.map(({ side, call }) =>
         side === "source"
           ? question(source, ".prefix-peek", [call.spec.name, ...call.args])
-          : { group: keyspace.groups[shardOfKey(keyspace, call.args[0]!)]!, call },
+          : {
+              group: this.#groupOf(binaryString(call.args[0]!)),
+              call: isNew ? call : yielding(keyspace, call),
+            },
       );
       // With `atLeast`, a replica that merges answers which events it has.
       const answers = yield* askAll(host, questions, {
@@ -210,16 +210,23 @@ export class Target {
         refusable: true,
         options: { atLeast: EMPTY },
       });
-      for (const [i, { seen }] of answers.entries())
-        if (questions[i]!.call.spec.access === "write")
-          this.#noteEvents(questions[i]!.group, eventsOf(seen ?? 0));
+      for (const [i, { reply, seen }] of answers.entries()) {
+        const { group, call } = questions[i]!;
+        if (call.spec.access === "write") this.#noteEvents(group, eventsOf(seen ?? 0));
+        const asked = step.value[i]!;
+        if (call.spec.name === ".restore" && Array.isArray(reply) && reply[0] === FATE.kept)
+          overtaken.add(binaryString(asked.call.args[0]!));
+        // `copyKeys` would take it for a key that has changed, and leave half of it out. STRLEN only guesses sizes.
+        if (asked.side === "source" && reply instanceof Failure && asked.call.spec.name !== "strlen")
+          throw new Stalled("contradiction", `${titleOf(host, group)}: ${reply.message}`);
+      }
       step = job.next(answers.map(({ reply }) => reply));
     }
     const problems = step.value;
     stored.unfit.push(...problems);
-    stored.taken.push(
-      ...keys.filter((key) => !problems.some((problem) => problem.startsWith(`${textOfKey(key)} `))),
-    );
+    for (const key of keys)
+      if (!problems.some((problem) => problem.startsWith(`${textOfKey(key)} `)))
+        (overtaken.has(key) ? stored.inBoth : stored.taken).push(key);
   }
 
   #noteEvents(group: GroupId, events: Uint8Array | null): void {
