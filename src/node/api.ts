@@ -283,6 +283,15 @@ export interface NodeStatus {
   readonly quarantine?: QuarantineInfo;
   /** Only while there are keyspaces in etcd. */
   readonly external?: ExternalStatus;
+  /** Only while creating or dropping a keyspace, or a take-over, has lasted a second or more. */
+  readonly handovers?: readonly HandoverStatus[];
+}
+
+export interface HandoverStatus {
+  readonly keyspace: string;
+  readonly phase: string;
+  /** Of keys with its prefix. */
+  readonly takesWrites: boolean;
 }
 
 /** Why the leader of a shard sits where it sits, as it sees that itself. Rates are requests a second, a read counting half. */

@@ -202,19 +202,13 @@ async function prefixesAt(url: string): Promise<Problem[]> {
   return status === 200 ? [...prefixProblems(body as PrefixReport)] : [];
 }
 
-export function* prefixProblems({ hidden, handovers }: PrefixReport): Iterable<Problem> {
+function* prefixProblems({ hidden }: PrefixReport): Iterable<Problem> {
   for (const { keyspace, keys, examples } of hidden)
     yield warning(
       "hidden-keys",
       `The keyspace ${keyspace} hides ${plural(keys, "key")} of default, such as ${listOf(examples)}`,
       `Move them there with \`kvorum keyspace take-over ${keyspace}\`. ` +
         "Where both have a key, the keyspace keeps its own.",
-    );
-  for (const { keyspace, phase } of handovers)
-    yield warning(
-      "handover",
-      `The prefix "${keyspace}:" is being handed over (${phase}), and requests for its keys may have to wait`,
-      "It ends by itself once the shards of default are available.",
     );
 }
 

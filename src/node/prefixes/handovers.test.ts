@@ -8,11 +8,13 @@ import { PEER_VERSION } from "../../core/world.ts";
 import { writePiece } from "../../data/backup/pieces.ts";
 import { bodyOffset, newHeader, STRING } from "../../data/header.ts";
 import { internalCall } from "../../data/internal-call.ts";
+import { healthReports } from "../../sim/oracle/health.ts";
 import { plain, Story } from "../../sim/stories.testkit.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";
 import type { AdminResult, KeyspaceDeclaration } from "../api.ts";
 import { type HandoverPhase, handoverOf, openHandovers } from "../catalog/handovers.ts";
 import type { Catalog } from "../catalog/state.ts";
+import { diagnose } from "../report/diagnosis.ts";
 import type { ShardApplier } from "../shard-applier.ts";
 
 type Choice = Omit<KeyspaceDeclaration, "name">;
@@ -20,11 +22,23 @@ type Choice = Omit<KeyspaceDeclaration, "name">;
 const NODES = ["n1", "n2", "n3"];
 
 class Scene extends Story {
-  constructor(defaultShards = 2) {
-    super({ peerVersion: PEER_VERSION, defaultShards });
-    this.until("the upgrade", () =>
-      NODES.every((name) => this.host(name).node!.clusterVersion === PEER_VERSION),
-    );
+  constructor(defaultShards = 2, peerVersion = PEER_VERSION) {
+    super({ peerVersion, defaultShards });
+    this.#untilVersion(peerVersion);
+  }
+
+  upgrade(): void {
+    for (const name of NODES) {
+      this.host(name).crash();
+      this.host(name).peerVersion = PEER_VERSION;
+      this.host(name).start();
+      this.ready();
+    }
+    this.#untilVersion(PEER_VERSION);
+  }
+
+  #untilVersion(version: number): void {
+    this.until("the upgrade", () => NODES.every((name) => this.host(name).node!.clusterVersion === version));
   }
 
   catalogAt(name: string): Catalog {
@@ -351,6 +365,21 @@ test("versions, and so fencing tokens, go on above those that `default` gave for
   expect(scene.do("n1", ".version p:lock")).toBeGreaterThan(before);
 });
 
+test("health says so while a prefix takes no writes", () => {
+  const scene = new Scene(1);
+  const problems = () => diagnose(healthReports(scene.cluster)[0]!.view).problems;
+  scene.fill(10);
+  scene.host("n3").crash();
+  scene.pass(3000);
+  // One of its shards is at the node that is down.
+  const result = scene.beginCreating("n1", { replicas: 1, shards: 3 });
+  scene.pass(2000);
+  expect(problems()).toContainEqual(expect.objectContaining({ code: "handover", severity: "critical" }));
+  scene.until("the refusal", () => result() !== null);
+  expect(problems().map(({ code }) => code)).not.toContain("handover");
+  expect(scene.do("n1", "incr p:k1")).toBe(2);
+});
+
 test("of simultaneous creations one succeeds, and the others find the keyspace with its keys", () => {
   const scene = new Scene();
   scene.fill(10);
@@ -407,10 +436,34 @@ describe("hidden keys", () => {
     },
   );
 
-  test("show again when their keyspace is dropped, which says so", () => {
-    const scene = new Scene(1);
+  test("do not replace what a replica that is away has acknowledged in a keyspace that merges", () => {
+    const scene = new Scene(1, 4);
+    scene.all(["mset p:k hidden", "set p:brief v px 100000", "hset p:h a hidden b 2", "zadd p:z 1 a -inf b"]);
+    expect(scene.create({ replication: "gossip", shards: 1 }).ok).toBe(true);
+    scene.upgrade();
+    const writes = ["set p:k visible", "hset p:h a visible", "zadd p:z 7 a"];
+    const away = NODES.find((name) => name !== scene.keeper)!;
+    const [near, other] = NODES.filter((name) => name !== away) as [string, string];
+    scene.pass(500);
+    for (const name of [near, other]) scene.host(name).crash();
+    expect(scene.all(writes, away)).toEqual(["OK", 1, 1]);
+    scene.pass(500);
+    scene.host(away).crash();
+    for (const name of [near, other]) scene.host(name).start();
+    scene.pass(5000);
+    expect(scene.admin(near, { type: "keyspace-take-over", name: "p" })).toMatchObject({ ok: true });
+    scene.host(away).start();
+    scene.pass(10_000);
+    const looks = ["get p:k", "hmget p:h a b", "zcount p:z 7 7", "zcount p:z -inf -inf"];
+    for (const at of NODES) expect(scene.all(looks, at)).toEqual(["visible", ["visible", "2"], 1, 1]);
+    expect(scene.do(away, "pttl p:brief")).toBeGreaterThan(0);
+  });
+
+  test("show again when their keyspace, which version 4 has created, is dropped, which says so", () => {
+    const scene = new Scene(1, 4);
+    scene.do("n1", "set p:old hidden");
     expect(scene.create().ok).toBe(true);
-    scene.hide("p:old", "hidden");
+    scene.upgrade();
     const result = scene.admin("n1", { type: "keyspace-drop", name: "p" });
     expect(result).toMatchObject({ ok: true, detail: expect.stringContaining("shows 1 key again") });
     expect(scene.do("n2", "get p:old")).toBe("hidden");

@@ -1,4 +1,6 @@
 /** Drives the open hand-overs, at the leader of the system group. It keeps nothing durable. */
+import type { Millis } from "../../core/machine.ts";
+import type { HandoverStatus } from "../api.ts";
 import { openHandovers } from "../catalog/handovers.ts";
 import { type ErrandHost, runErrand } from "../ranges/errand.ts";
 import type { HandoverHost } from "./asking.ts";
@@ -9,10 +11,15 @@ export interface HandoverKeeperHost extends HandoverHost, Omit<ErrandHost, "chan
   decides(): boolean;
 }
 
+/** Requests wait for one that is shorter, and do not fail. */
+const LASTING_MS = 1000;
+
 export class HandoverKeeper {
   readonly #host: HandoverKeeperHost;
   /** By their ids. */
   readonly #busy = new Set<number>();
+  /** When this node learned of each open one, also if it does not lead. */
+  #knownSince: ReadonlyMap<number, Millis> = new Map();
 
   constructor(host: HandoverKeeperHost) {
     this.#host = host;
@@ -21,7 +28,9 @@ export class HandoverKeeper {
   /** The catalog, or the leader of the system group, may have changed. */
   tend(): void {
     const host = this.#host;
-    for (const { id, name } of openHandovers(host.table().catalog)) {
+    const all = openHandovers(host.table().catalog);
+    this.#knownSince = new Map(all.map(({ id }) => [id, this.#knownSince.get(id) ?? host.clock.now()]));
+    for (const { id, name } of all) {
       if (this.#busy.has(id) || !host.decides()) continue;
       const isWanted = (): boolean =>
         host.decides() && openHandovers(host.table().catalog).some((open) => open.id === id);
@@ -31,5 +40,17 @@ export class HandoverKeeper {
         this.tend();
       });
     }
+  }
+
+  lasting(): readonly HandoverStatus[] {
+    const table = this.#host.table();
+    const now = this.#host.clock.now();
+    return openHandovers(table.catalog)
+      .filter(({ id }) => now - (this.#knownSince.get(id) ?? now) >= LASTING_MS)
+      .map(({ name, phase }) => ({
+        keyspace: name,
+        phase,
+        takesWrites: table.keyspace(name) !== undefined && phase !== "dropping",
+      }));
   }
 }

@@ -56,6 +56,7 @@ export function diagnose(
     ...etcdProblems(view, statuses),
     ...nobodyReady(statuses),
     ...heldWrites(view),
+    ...lastingHandovers(statuses),
     ...missingNodes(view),
     ...brokenLinks(view),
     ...[...reducedViews(view, outagesOf(view))].map(({ code, text, advice }) => warning(code, text, advice)),
@@ -174,6 +175,18 @@ const heldWrites = ({ quarantine, shards }: ClusterView): Problem[] =>
         : "It may have been acknowledged, so choose `kvorum quarantine skip` or `kvorum quarantine release`.",
     ),
   );
+
+function lastingHandovers(statuses: readonly NodeStatus[]): Problem[] {
+  const all = statuses.flatMap(({ handovers = [] }) => handovers);
+  return alike(all, ({ keyspace }) => keyspace).map((reports) => {
+    const { keyspace, phase, takesWrites } = reports.find((report) => !report.takesWrites) ?? reports[0];
+    return (takesWrites ? warning : critical)(
+      "handover",
+      `The prefix "${keyspace}:" is being handed over (${phase})${takesWrites ? "" : ", and takes no writes"}`,
+      "It ends by itself once its keys are moved. That needs the system group and all shards of default.",
+    );
+  });
+}
 
 function nobodyReady(statuses: readonly NodeStatus[]): Problem[] {
   if (statuses.some(({ ready }) => ready)) return [];

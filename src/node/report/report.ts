@@ -145,8 +145,10 @@ export class Report {
     });
     if (running === null) return status;
     const usesEngine = table.catalog.keyspaces.some(({ groups }) => table.isExternal(groups[0]!));
+    const handovers = running.handovers.lasting();
     return {
       ...status,
+      ...(handovers.length > 0 && { handovers }),
       clock: describeClock(running),
       quarantine: running.quarantine.describe(),
       ...(usesEngine && { external: running.external.status() }),

@@ -225,10 +225,9 @@ const OTHER_ROUTES: readonly RouteInfo[] = [
   get(
     "/v1/prefixes",
     "prefixes",
-    "Keys of `default` that other keyspaces hide, and prefixes that are being handed over.",
+    "Keys of `default` that other keyspaces hide.",
     z.strictObject({
       hidden: z.array(z.strictObject({ keyspace: z.string(), keys: z.int(), examples: z.array(z.string()) })),
-      handovers: z.array(z.strictObject({ keyspace: z.string(), phase: z.string() })),
     }),
   ),
   get("/v1/lost", "lostFiles", "Files of lost writes that this node keeps.", z.array(lostFile)),

@@ -1,17 +1,15 @@
-/** Keys that keyspaces hide in `default`, and prefixes that are changing their keyspace: for `kvorum doctor`. */
+/** Keys that keyspaces hide in `default`, for `kvorum doctor`. */
 import type { FastifyInstance } from "fastify";
 import { Failure } from "../../core/reply.ts";
 import { textOfKey } from "../../data/failures.ts";
 import { EMPTY } from "../../data/keys.ts";
 import type { KvorumNode } from "../../node/api.ts";
-import { openHandovers } from "../../node/catalog/handovers.ts";
 import { type HiddenKeys, hiddenKeysAt } from "../../node/prefixes/hidden.ts";
 import { problem } from "./problems.ts";
 
 export interface PrefixReport {
   /** The examples are quoted. */
   readonly hidden: readonly HiddenKeys[];
-  readonly handovers: readonly { readonly keyspace: string; readonly phase: string }[];
 }
 
 export function servePrefixes(app: FastifyInstance, node: KvorumNode): void {
@@ -21,16 +19,11 @@ export function servePrefixes(app: FastifyInstance, node: KvorumNode): void {
       hiddenKeysAt(node, { consistency: "stale" }, EMPTY, done),
     );
     if (found instanceof Failure) throw problem(found.code ?? "internal", found.message);
-    const catalog = node.backup?.catalog;
     return {
       hidden: found.map(({ keyspace, keys, examples }) => ({
         keyspace,
         keys,
         examples: examples.map(textOfKey),
-      })),
-      handovers: (catalog === undefined ? [] : openHandovers(catalog)).map(({ name, phase }) => ({
-        keyspace: name,
-        phase,
       })),
     };
   });

@@ -15,6 +15,7 @@ export function visibleStatus(status: NodeStatus, access: Access): NodeStatus {
   return {
     ...status,
     ...(status.quarantine && { quarantine: visibleQuarantine(status.quarantine, access) }),
+    ...(status.handovers && { handovers: status.handovers.filter(({ keyspace }) => access.sees(keyspace)) }),
     keyspaces: visibleKeyspaces(status.keyspaces, access),
     replicas: status.replicas.filter(({ keyspace }) => access.sees(keyspace)),
   };
