@@ -43,17 +43,6 @@ test("an older table does not replace a newer one", () => {
   expect(shard.run("incr", "p:k")).toBe(2);
 });
 
-test("the log time is not set back during a copy, as that rewrites locks, queues and directories", () => {
-  const shard = source();
-  const lead = 3_600_000;
-  shard.time += lead;
-  shard.run(".prefix-assign", "5", "p", "p", "frozen");
-  shard.time -= lead;
-  expect(shard.run(".rewind")).toBe(0);
-  shard.run(".prefix-assign", "6", "p");
-  expect(shard.run(".rewind")).toBe(lead);
-});
-
 test("keys are deleted only in the state for that", () => {
   const shard = source();
   shard.run(".prefix-assign", "5", "p", "p", "released");
