@@ -12,6 +12,7 @@ import {
   readdirSync,
   rmdirSync,
   rmSync,
+  statSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -51,6 +52,8 @@ export class Volume {
 
   /** From now on nothing reaches the image. */
   cutPower(): void {
+    // Without the mount, this would shut down the file system that holds the mount point.
+    if (statSync(this.path).dev === statSync(MOUNTS).dev) throw new Error(`${this.path} is not mounted`);
     run("perl", "-e", SHUT_DOWN, this.path);
   }
 
