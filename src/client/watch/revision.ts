@@ -4,7 +4,9 @@
  * same name that was dropped. The cluster's tag follows behind a dot; older clients and nodes give none.
  */
 import { KvorumError } from "../../core/errors.ts";
+import { isExternal } from "../../core/replications.ts";
 import type { ShardInfo } from "../../node/api.ts";
+import type { Topology } from "../transport.ts";
 
 const SEPARATOR = "-";
 const TAG = /\.([0-9a-z]{1,7})$/;
@@ -16,6 +18,12 @@ export function encodeRevision(
 ): string {
   const text = [shards[0]!.group, ...positions].map((number) => number.toString(36)).join(SEPARATOR);
   return cluster === undefined ? text : `${text}.${cluster.toString(36)}`;
+}
+
+/** None for a keyspace in etcd, whose revisions hold in every cluster that uses that etcd. */
+export function clusterTagFor(topology: Topology | null, shards: readonly ShardInfo[]): number | undefined {
+  const keyspace = topology?.keyspaces.find(({ shardList }) => shardList[0]?.group === shards[0]?.group);
+  return keyspace !== undefined && isExternal(keyspace.replication) ? undefined : topology?.cluster;
 }
 
 /** False also where the revision, or the cluster, does not say. */

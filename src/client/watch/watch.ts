@@ -5,7 +5,7 @@ import { abortReason, type AbortSignalLike } from "../calls/abort-signal.ts";
 import type { ClientDriver } from "../driver.ts";
 import { CompactedError, InvalidValueError } from "../errors.ts";
 import type { Names } from "../keyspaces/names.ts";
-import { decodeRevision, encodeRevision, isOfAnotherCluster } from "./revision.ts";
+import { clusterTagFor, decodeRevision, encodeRevision, isOfAnotherCluster } from "./revision.ts";
 import { ShardWatch } from "./shard-watch.ts";
 import { isPassing } from "./waiting.ts";
 
@@ -106,7 +106,7 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
     options: WatchOptions,
     present?: Present,
   ) {
-    this.#cluster = driver.topology?.cluster;
+    this.#cluster = clusterTagFor(driver.topology, shards);
     this.#isForeign = options.from !== undefined && isOfAnotherCluster(options.from, this.#cluster);
     const from = options.from === undefined || this.#isForeign ? null : decodeRevision(shards, options.from);
     this.#present = from === null ? present : undefined;
@@ -194,13 +194,15 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
       const onAbort = (): void => this.#end(new KvorumError("aborted", abortReason(signal!)));
       signal?.addEventListener("abort", onAbort, { once: true });
       const stop = this.#driver.onClose(() => this.#end(new KvorumError("aborted", "The client is closed.")));
-      const stopFollowing = this.#driver.onTopology(({ cluster }) => this.#onCluster(cluster));
+      const stopFollowing = this.#driver.onTopology((topology) =>
+        this.#onCluster(clusterTagFor(topology, this.#shards)),
+      );
       this.#release = () => {
         stop();
         stopFollowing();
         signal?.removeEventListener("abort", onAbort);
       };
-      this.#onCluster(this.#driver.topology?.cluster);
+      this.#onCluster(clusterTagFor(this.#driver.topology, this.#shards));
       if (this.#state === "open") void this.#startShards();
     }
   }

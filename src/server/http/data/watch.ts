@@ -3,7 +3,7 @@ import type { ServerResponse } from "node:http";
 import { z } from "zod";
 import { ERRORS, type ErrorCode } from "../../../core/errors.ts";
 import { clusterTag, type GroupId, SYSTEM_GROUP } from "../../../core/ids.ts";
-import { hasRevisions } from "../../../core/replications.ts";
+import { hasRevisions, isExternal } from "../../../core/replications.ts";
 import type { KeyspaceInfo, KvorumNode, WatchEvent, WatchHandle } from "../../../node/api.ts";
 import { type ErrorBody, errorAnswer } from "../errors.ts";
 import { type HttpProblem, problem } from "../problems.ts";
@@ -133,8 +133,9 @@ export class WatchStream {
     this.#request = request;
     this.#prefix = request.addressing.insidePrefix(Buffer.from(prefix));
     this.#opened = opened;
-    const { shardList, layout } = request.keyspace;
-    const tag = clusterTag(request.node.status().cluster ?? "");
+    const { shardList, layout, replication } = request.keyspace;
+    // The revisions of etcd hold in every cluster that uses it.
+    const tag = isExternal(replication) ? 0 : clusterTag(request.node.status().cluster ?? "");
     this.#positions.set(SYSTEM_GROUP, tag);
     const isForeign = (resumed?.get(SYSTEM_GROUP) ?? tag) !== tag;
     if (isForeign)
