@@ -19,6 +19,8 @@ export interface Clock {
   now(): Millis;
   /** Wall-clock milliseconds since 1970. May jump. */
   wall(): Millis;
+  /** Grows by the time for which the machine is suspended, which `now` leaves out. Slow, and not on every system. */
+  suspended?(): Millis;
   setTimer(delay: Millis, fire: () => void): TimerHandle;
   /** Runs `task` once what the sockets and timers have for this turn of the event loop has been delivered. */
   defer(task: () => void): void;

@@ -1,3 +1,4 @@
+import { uptime } from "node:os";
 import type { Millis } from "../core/machine.ts";
 import type { Clock, TimerHandle } from "../core/world.ts";
 
@@ -46,6 +47,11 @@ export class NodeClock implements Clock {
 
   wall(): Millis {
     return Date.now();
+  }
+
+  /** The system's uptime counts a suspension, and no step of the wall clock. */
+  suspended(): Millis {
+    return uptime() * 1000 - this.now();
   }
 
   setTimer(delay: Millis, fire: () => void): TimerHandle {

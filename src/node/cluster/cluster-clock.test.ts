@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
-import { PEER_VERSION } from "../../core/world.ts";
+import { type Clock, type Logger, PEER_VERSION } from "../../core/world.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { diagnoseClock } from "../report/diagnosis.ts";
+import { ClusterClock } from "./cluster-clock.ts";
 
 const DAY = 86_400_000;
 
@@ -112,4 +113,14 @@ test("a cluster that is not upgraded leaves its log time ahead, and says so", ()
   restart(story, "n1", 0);
   story.pass(2000);
   expect(problemsAt(story, "n1")).toEqual([expect.stringContaining("so nothing expires there")]);
+});
+
+test("the time that a machine was suspended counts at once, and a step of its clock does not", () => {
+  const machine = { wall: DAY, suspended: 0 };
+  const readings = { now: () => 5, wall: () => machine.wall, suspended: () => machine.suspended };
+  const clock = new ClusterClock(readings as Clock, {} as Logger);
+  Object.assign(machine, { wall: 2 * DAY, suspended: DAY });
+  expect(clock.wall()).toBe(2 * DAY);
+  machine.wall = 3 * DAY;
+  expect(clock.wall()).toBe(2 * DAY);
 });

@@ -5,6 +5,7 @@
  *   from it takes their median.
  * - A step is not followed at once: time goes on by the monotonic clock until the majority has kept to the new time for
  *   some seconds. So a clock that is wrong for a moment changes nothing, also on a single node.
+ * - Time for which the machine was suspended has really passed, and counts at once.
  * - Without such a majority, time goes on by the monotonic clock.
  *
  * Clocks are kept as offsets from this process's monotonic clock, so a reading stays good while time passes.
@@ -70,6 +71,8 @@ export class ClusterClock implements Clock {
   /** Of this machine's clock when it was last looked at, and of the median that the majority last agreed on. */
   #ownOffset: Millis;
   #median: Millis | null = null;
+  /** `Clock.suspended` at the last step of the machine's clock. */
+  #suspended: Millis;
   #isConfirmed = false;
   #isAgreed = false;
   #isMachineWrong = false;
@@ -82,6 +85,7 @@ export class ClusterClock implements Clock {
     this.#logger = logger;
     this.#ownOffset = this.#machineOffset();
     this.#offset = this.#ownOffset;
+    this.#suspended = machine.suspended?.() ?? 0;
   }
 
   now(): Millis {
@@ -90,7 +94,11 @@ export class ClusterClock implements Clock {
 
   wall(): Millis {
     const wall = this.#machine.wall();
-    const steady = this.#machine.now() + this.#offset;
+    const now = this.#machine.now();
+    // A request may be the first thing after a suspension.
+    if (this.#machine.suspended !== undefined && !this.#agree(wall - now, this.#ownOffset))
+      this.#lookAtMachine();
+    const steady = now + this.#offset;
     return this.#agree(wall, steady) ? wall : Math.max(0, steady);
   }
 
@@ -192,7 +200,14 @@ export class ClusterClock implements Clock {
   /** A step may also mean that the monotonic clock stood still, in a suspended machine: then all readings are off. */
   #lookAtMachine(): void {
     const own = this.#machineOffset();
-    if (!this.#agree(own, this.#ownOffset)) this.#readings.clear();
+    if (!this.#agree(own, this.#ownOffset)) {
+      this.#readings.clear();
+      const suspended = this.#machine.suspended?.() ?? 0;
+      const slept = suspended - this.#suspended;
+      this.#suspended = suspended;
+      if (slept > this.#maxSkew && this.#agree(slept, own - this.#ownOffset))
+        this.#offset += own - this.#ownOffset;
+    }
     this.#ownOffset = own;
   }
 
