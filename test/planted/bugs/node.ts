@@ -68,11 +68,12 @@ export const NODE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "acknowledged-when-proposed",
-    breaks: "A write is answered as soon as the leader has proposed it.",
+    breaks: "A SET is answered as soon as the leader has proposed it.",
     file: "writes.ts",
     find: `this.#replica.step({ type: "propose", id, command, barrier, ...choice });`,
     replace: `this.#replica.step({ type: "propose", id, command, barrier, ...choice });
-    for (const request of this.#proposals.get(id)?.requests ?? []) request.succeed(null);`,
+    for (const request of this.#proposals.get(id)?.requests ?? [])
+      if (request.operation.spec?.name === "set") request.succeed(null, 0);`,
     scenarios: ["power-failures", "partitions"],
   },
   {
