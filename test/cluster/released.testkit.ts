@@ -1,22 +1,22 @@
-/** The last release, built from this repository's history: its types are stripped, and it uses today's dependencies. */
+/** A release, built from this repository's history: its types are stripped, and it uses today's dependencies. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { transformSync } from "rolldown/utils";
 import { ROOT } from "../scripts/readme.testkit.ts";
 
-/** Kvorum 0.1.0. */
-const COMMIT = "69cbc4f";
+/** The released commits, by their version of the protocol between nodes. The first is Kvorum 0.1.0. */
+export const RELEASES = { 1: "69cbc4f", 4: "d39cd49" } as const;
 
-export const RELEASE_IN_HISTORY = `the released commit ${COMMIT} (git fetch --unshallow)`;
+export const RELEASE_IN_HISTORY = `the released commit ${RELEASES[1]} (git fetch --unshallow)`;
 
 export const hasRelease = (): boolean =>
-  spawnSync("git", ["cat-file", "-e", `${COMMIT}^{commit}`], { cwd: ROOT }).status === 0;
+  spawnSync("git", ["cat-file", "-e", `${RELEASES[1]}^{commit}`], { cwd: ROOT }).status === 0;
 
 /** Returns the path of its command line. */
-export function buildRelease(folder: string): string {
+export function buildRelease(folder: string, commit: string): string {
   const archive = join(folder, "release.tar");
-  execFileSync("git", ["archive", "--output", archive, COMMIT, "src", "package.json"], { cwd: ROOT });
+  execFileSync("git", ["archive", "--output", archive, commit, "src", "package.json"], { cwd: ROOT });
   execFileSync("tar", ["-xf", archive], { cwd: folder });
   symlinkSync(join(ROOT, "node_modules"), join(folder, "node_modules"));
   for (const file of readdirSync(join(folder, "src"), { recursive: true, encoding: "utf8" })) {

@@ -6,9 +6,10 @@ import { isDeepStrictEqual } from "node:util";
 import { Redis } from "ioredis";
 import { beforeAll, expect, onTestFailed, onTestFinished, test } from "vitest";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
+import { REPLICATIONS } from "../../src/core/replications.ts";
 import { soakTest } from "../soak.testkit.ts";
 import { sleep, TestCluster, type TestNode, until } from "./cluster.testkit.ts";
-import { buildRelease, hasRelease, RELEASE_IN_HISTORY } from "./released.testkit.ts";
+import { buildRelease, hasRelease, RELEASE_IN_HISTORY, RELEASES } from "./released.testkit.ts";
 import { missing } from "../requirements.ts";
 import { MAIN } from "../runner/bundle.ts";
 
@@ -43,16 +44,18 @@ async function send(node: TestNode, commands: readonly Words[]): Promise<unknown
 /** Every type in every protocol, through one node after the other. */
 class Load {
   readonly #acknowledged: Written[] = [];
+  readonly #keyspaces: readonly string[];
   readonly #done: Promise<void>;
   readonly #stopping = new AbortController();
 
-  constructor(nodes: readonly TestNode[]) {
+  constructor(nodes: readonly TestNode[], keyspaces: readonly string[] = PROTOCOLS) {
+    this.#keyspaces = keyspaces;
     this.#done = this.#run(nodes);
   }
 
   async #run(nodes: readonly TestNode[]): Promise<void> {
     for (let round = 0; !this.#stopping.signal.aborted; round++) {
-      const batch = PROTOCOLS.flatMap((keyspace) => writesTo(`${keyspace}:${round}`));
+      const batch = this.#keyspaces.flatMap((keyspace) => writesTo(`${keyspace}:${round}`));
       const replies = await send(
         nodes[round % nodes.length]!,
         batch.map(([write]) => write),
@@ -64,7 +67,7 @@ class Load {
 
   async progress(): Promise<void> {
     const from = this.#acknowledged.length;
-    for (const keyspace of PROTOCOLS) {
+    for (const keyspace of this.#keyspaces) {
       const isIn = ([[, key]]: Written): boolean => key!.startsWith(keyspace);
       await until(
         async () => this.#acknowledged.slice(from).filter(isIn).length >= 15,
@@ -109,12 +112,39 @@ async function answers(node: TestNode, command: Words, expected: RegExp): Promis
   await expect.poll(async () => String(await send(node, [command])), { interval: 200 }).toMatch(expected);
 }
 
+/** Restarts a node with another version, while the load goes on. */
+const switching =
+  (cluster: TestCluster, load: Load) =>
+  async (main: string, node: TestNode, signal: NodeJS.Signals = "SIGTERM"): Promise<void> => {
+    await succeeds(node, "node", "ok-to-stop", node.name, "--timeout", "0");
+    await node.signal(signal);
+    await load.progress();
+    node.main = main;
+    node.start();
+    await cluster.untilReady();
+    expect(node.isRunning).toBe(true);
+    await load.progress();
+  };
+
+/** Stops the load: all that it wrote is there, and the replicas are equal. */
+async function expectWhole(cluster: TestCluster, load: Load): Promise<void> {
+  await load.stop();
+  await load.expectAllAt(cluster.nodes.at(-1)!);
+  await cluster.untilWhole();
+  const verify = fakeProcess();
+  const code = await verify.run("verify", "--url", urlOf(cluster.nodes[0]!));
+  expect(code, `${verify.out()}${verify.err()}`).toBe(0);
+  // A node that took the other version's data for damage would have healed itself, and hidden it.
+  for (const node of cluster.nodes)
+    expect(logOf(node)).not.toMatch(/storage failed|replicas differ|malformed/);
+}
+
 let released: string;
 
 beforeAll(() => {
   if (!hasRelease()) return undefined;
   const folder = mkdtempSync(join(tmpdir(), "kvorum-release-"));
-  released = buildRelease(folder);
+  released = buildRelease(folder, RELEASES[1]);
   return () => rmSync(folder, { recursive: true });
 });
 
@@ -165,16 +195,7 @@ soakTest("the release is upgraded node by node, and back until the last one", as
   const load = new Load([n1, n2, n3]);
   onTestFinished(() => load.stop());
 
-  async function switchTo(main: string, node: TestNode, signal: NodeJS.Signals = "SIGTERM"): Promise<void> {
-    await succeeds(node, "node", "ok-to-stop", node.name, "--timeout", "0");
-    await node.signal(signal);
-    await load.progress();
-    node.main = main;
-    node.start();
-    await cluster.untilReady();
-    expect(node.isRunning).toBe(true);
-    await load.progress();
-  }
+  const switchTo = switching(cluster, load);
 
   await load.progress();
   await switchTo(MAIN, n1);
@@ -209,18 +230,40 @@ soakTest("the release is upgraded node by node, and back until the last one", as
   for (const node of [n3, n2, n1]) await switchTo(MAIN, node);
   await answers(n2, ["lpush", "list", "a"], /^\d+$/);
   await create(n3, "chained", "chain");
-  await load.stop();
-  await load.expectAllAt(n3);
-  await cluster.untilWhole();
-  const verify = fakeProcess();
-  const code = await verify.run("verify", "--url", urlOf(n1));
-  expect(code, `${verify.out()}${verify.err()}`).toBe(0);
-  // A node that took the other version's data for damage would have healed itself, and hidden it.
-  for (const node of cluster.nodes)
-    expect(logOf(node)).not.toMatch(/storage failed|replicas differ|malformed/);
+  await expectWhole(cluster, load);
 
   await n1.signal("SIGTERM");
   n1.main = released;
   n1.start();
   await expect.poll(() => logOf(n1)).toContain("written by a newer Kvorum");
+});
+
+soakTest("the release of version 4 is upgraded node by node, with all seven protocols", async ({ skip }) => {
+  skip(missing(RELEASE_IN_HISTORY, !hasRelease()));
+  const folder = mkdtempSync(join(tmpdir(), "kvorum-release-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const older = buildRelease(folder, RELEASES[4]);
+  const cluster = await TestCluster.create(3, { shards: 2 });
+  onTestFinished(() => cluster.end());
+  const [n1, n2, n3] = cluster.nodes as [TestNode, TestNode, TestNode];
+  for (const node of cluster.nodes) node.main = older;
+  cluster.start();
+  await cluster.untilReady();
+  for (const name of REPLICATIONS)
+    await succeeds(n1, "keyspace", "create", name, "--replication", name, "--shards", "1");
+  const load = new Load([n1, n2, n3], [...REPLICATIONS, "later"]);
+  onTestFinished(() => load.stop());
+  const switchTo = switching(cluster, load);
+
+  await load.progress();
+  await switchTo(MAIN, n1);
+  await succeeds(n1, "node", "transfer-leader", "system", "--to", "n1");
+  await switchTo(MAIN, n2);
+  await switchTo(older, n2);
+  await load.expectAllAt(n2);
+  for (const node of [n3, n2]) await switchTo(MAIN, node);
+  // So far the keys of "later" went to `default`, and are taken over now.
+  await succeeds(n3, "keyspace", "create", "later", "--shards", "2");
+  await load.progress();
+  await expectWhole(cluster, load);
 });
