@@ -18,7 +18,7 @@ import { type TlsIdentity, tlsSockets } from "../transport/tls-sockets.ts";
 import { keepGarbageRoom } from "../world/garbage-room.ts";
 import { type LoopDelays, measureLoopLag } from "../world/loop-lag.ts";
 import { Holder } from "./backup/holder.ts";
-import { NodeClock } from "../world/node-clock.ts";
+import { MachineClock } from "../world/machine-clock.ts";
 import { createNodeRandom } from "../world/node-random.ts";
 import { watchDiskUsage } from "./history/disk-usage.ts";
 import { recordHistory } from "./history/recorder.ts";
@@ -88,7 +88,7 @@ export async function startServer(
     const tls = openTls(options, log);
     if (tls !== null) undo.push(async () => tls.close());
     const sockets = routed(tls === null ? plainTcp : tlsSockets(tls, log), route);
-    const clock = new NodeClock();
+    const clock = new MachineClock();
     undo.push(async () => clock.release());
     const random = createNodeRandom();
     const disk = new NodeDisk(directory, {

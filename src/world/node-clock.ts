@@ -1,4 +1,3 @@
-import { uptime } from "node:os";
 import type { Millis } from "../core/machine.ts";
 import type { Clock, TimerHandle } from "../core/world.ts";
 
@@ -47,11 +46,6 @@ export class NodeClock implements Clock {
 
   wall(): Millis {
     return Date.now();
-  }
-
-  /** The system's uptime counts a suspension, and no step of the wall clock. */
-  suspended(): Millis {
-    return uptime() * 1000 - this.now();
   }
 
   setTimer(delay: Millis, fire: () => void): TimerHandle {
