@@ -2,6 +2,7 @@
 import { isUnderWay } from "../core/migration.ts";
 import { promisesOf } from "../core/replications.ts";
 import { PEER_VERSION } from "../core/world.ts";
+import { openHandovers } from "../node/catalog/handovers.ts";
 import { isShadow } from "../node/catalog/shadow.ts";
 import { clusterVersion } from "../node/catalog/state.ts";
 import { critical, type Problem, warning } from "../node/report/diagnosis.ts";
@@ -110,6 +111,13 @@ function* ofCluster({ survivors, catalog, shards }: Findings): Iterable<Problem>
         "It serves once so many are there.",
       );
   }
+  for (const { name, phase } of openHandovers(catalog))
+    if (phase === "copying" || phase === "switching")
+      yield warning(
+        "creation",
+        `The creation of ${name} is called off: its keys stay in default, unless they were already deleted there`,
+        `Count the keys that begin with "${name}:" afterwards, and restore a backup if some are missing.`,
+      );
   if (clusterVersion(catalog) < PEER_VERSION)
     yield warning(
       "upgrade",

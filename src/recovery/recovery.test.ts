@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import { REPLICATIONS } from "../core/replications.ts";
 import { MapReply } from "../core/reply.ts";
 import { fromReply, type Lease } from "../data/directory/replies.ts";
+import { handoverOf } from "../node/catalog/handovers.ts";
 import { commandCall } from "../sim/workloads/workload.ts";
 import { readFence } from "../storage/fence.ts";
 import type { Examination } from "./examine.ts";
@@ -141,6 +142,16 @@ describe("a recovered cluster", () => {
     expect(lost).toBeGreaterThan(first);
     await story.recover(["n3"]);
     expect(take("r1")).toBeGreaterThan(lost + 1e9);
+  });
+
+  it("calls off the creation of a keyspace that is taking keys over, and says so", async () => {
+    const story = new Disaster();
+    story.do("n1", "set p:a 1");
+    const node = story.host("n1").node!;
+    node.admin({ type: "keyspace-create", spec: { name: "p", shards: 1 } }, () => undefined);
+    story.until("the copy", () => handoverOf(node.backup!.catalog, "p")?.phase === "copying");
+    expect(codes(await story.recover(["n1"]))).toContain("creation");
+    expect(story.do("r1", "get p:a")).toBe("1");
   });
 
   it.each([
