@@ -47,7 +47,8 @@ test("some runs are done twice, and give the same history", () => {
 // All of them: npm run sim -- --every boundary. Here some, at other places for each kind of moment.
 describe.each(CRASH_MOMENTS)("a crash at one %s after the other", (moment) => {
   const first = CRASH_MOMENTS.indexOf(moment) + 1;
-  const numbers = seeds(extent({ gate: 3, soak: 30 }), 0).map((i) => first + 13 * i);
+  // The history has some 370 boundaries, and fewer whenever its writes are batched differently.
+  const numbers = seeds(extent({ gate: 3, soak: 25 }), 0).map((i) => first + 13 * i);
   test.each(numbers)("number %i", (n) => {
     const options = optionsOfMoment(3, moment, n, {});
     const { report } = runSeed(options);
