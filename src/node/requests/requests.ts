@@ -462,7 +462,7 @@ export class Requests {
       },
     );
     request.leaderOnly = leaderOnly;
-    request.keepsOrder = wanted > 0;
+    request.keepsOrder = wanted > 0 || (consistency === "sequential" && options.positions !== undefined);
     // Steps and clients' sessions have retries of their own, and must not wait in line with other writes.
     if (write && counts && envelope === undefined && !opensSession(operation))
       request.isNumbered = this.#host.table().takesNumberedWrites(group);

@@ -296,10 +296,16 @@ export class OrderedReplica implements Hosted {
   placeOf(request: Request, canLog: boolean): Place {
     if (request.write) return this.#writes.placeOf(request, canLog);
     if (this.#failure !== null || (request.leaderOnly && !this.isLeader)) return "leader";
-    if (!this.#asksGroup(request)) return this.appliedIndex > 0 ? "here" : "leader";
+    if (!this.#asksGroup(request))
+      return this.appliedIndex > 0 || this.#awaitsFirstEntry(request) ? "here" : "leader";
     // A follower asks its leader for the read index and then serves the read from its own state.
     if (!this.servesReads || (!this.isLeader && !canLog)) return "leader";
     return this.leader === null ? "nowhere" : "here";
+  }
+
+  /** A voter of a new shard has it in a moment. By way of the leader, the connection's next read would overtake. */
+  #awaitsFirstEntry({ keepsOrder }: Request): boolean {
+    return keepsOrder && this.configuration.voters.includes(this.#host.self);
   }
 
   take(request: Request): void {

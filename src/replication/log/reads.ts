@@ -145,7 +145,7 @@ export class Reads {
 
   /** One of whatever this replica has applied, as soon as that is what the request wants at least. */
   addLocal(request: Request): void {
-    const index = indexOf(request.atLeast);
+    const index = Math.max(indexOf(request.atLeast), request.keepsOrder ? 1 : 0);
     // The leader may be sparing this replica; whoever asks it gets the rest at once.
     if (index > this.#position && this.#asked.size === 0) this.#ask([], true);
     this.#waiting.push({
