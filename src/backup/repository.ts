@@ -1,8 +1,9 @@
 /** A directory of backups: `manifests/ID.json`, the `chunks/ab/SHA256.gz` that they share, and `changes/ID.log`. */
 import { randomUUID } from "node:crypto";
-import { access, mkdir, mkdtemp, open, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { access, mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
+import { syncFolder } from "../world/platform/files.ts";
 import { inParallel } from "./attempts.ts";
 import { ChangeLog, ChangeLogWriter } from "./change-log.ts";
 import { compress, decompress } from "./compression.ts";
@@ -30,11 +31,6 @@ const MAX_AHEAD_MS = 60_000;
 const MANIFEST_FILE = /^\d{8}T\d{9}Z-\w+\.json$/;
 const CHUNK_FILE = /^[0-9a-f]{64}\.gz/;
 const LOG_FILE = /^\d{8}T\d{9}Z-\w+\.log$/;
-
-async function sync(path: string): Promise<void> {
-  const handle = await open(path, "r");
-  await handle.sync().finally(() => handle.close());
-}
 
 const namesIn = async (directory: string): Promise<string[]> =>
   (await unlessMissing(readdir(directory, { recursive: true }))) ?? [];
@@ -221,7 +217,7 @@ export class Repository implements Sink {
   }
 
   async #sync(directories: readonly string[]): Promise<void> {
-    if (this.#isDurable) await inParallel(directories, FILES_AT_ONCE, sync);
+    if (this.#isDurable) await inParallel(directories, FILES_AT_ONCE, syncFolder);
   }
 
   async #write(path: string, bytes: Uint8Array): Promise<void> {

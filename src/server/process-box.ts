@@ -2,7 +2,6 @@
 import {
   closeSync,
   existsSync,
-  fsyncSync,
   openSync,
   readFileSync,
   renameSync,
@@ -18,6 +17,7 @@ import { DiskError, type Logger } from "../core/world.ts";
 import type { BlackBox, Interrupts } from "../node/quarantine/black-box.ts";
 import { diskError } from "../storage/disk/disk-errors.ts";
 import { PRIVATE_FILE } from "../storage/private.ts";
+import { syncFolderSync } from "../world/platform/files.ts";
 import { watchdog } from "../world/watchdog.ts";
 
 /** One line, after its checksum. What follows it in a file is left from longer ones. */
@@ -97,7 +97,7 @@ export class ProcessBox implements BlackBox {
     try {
       writeFileSync(`${path}.new`, seal(text), { mode: PRIVATE_FILE, flush: true });
       renameSync(`${path}.new`, path);
-      if (process.platform !== "win32") syncFolder(this.#directory);
+      syncFolderSync(this.#directory);
       return true;
     } catch (error) {
       this.#log.error({ problem: String(error) }, "what is quarantined cannot be stored");
@@ -129,14 +129,5 @@ export class ProcessBox implements BlackBox {
     } catch (error) {
       this.#log.error({ problem: String(error) }, "the note of the running request cannot be removed");
     }
-  }
-}
-
-function syncFolder(path: string): void {
-  const folder = openSync(path, "r");
-  try {
-    fsyncSync(folder);
-  } finally {
-    closeSync(folder);
   }
 }

@@ -19,6 +19,7 @@ import type { Server } from "node:net";
 import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { DiskError } from "../core/world.ts";
+import { filelessSocket } from "../world/platform/sockets.ts";
 import { diskError } from "./disk/disk-errors.ts";
 import { closeToOthers, PRIVATE_FILE, PRIVATE_FOLDER } from "./private.ts";
 
@@ -79,8 +80,8 @@ async function describeHolder(note: string): Promise<string> {
 
 /** Null: somebody else has the name. */
 async function listen(name: string): Promise<Server | null> {
-  if (process.platform === "linux") return listenOn(`\0${name}`);
-  if (process.platform === "win32") return listenOn(`\\\\.\\pipe\\${name}`);
+  const address = filelessSocket(name);
+  if (address !== null) return listenOn(address);
   const file = join(tmpdir(), `${name}.sock`);
   const server = await listenOn(file);
   if (server !== null || (await isAnswered(file))) return server;

@@ -3,6 +3,7 @@ import * as fs from "node:fs";
 import { dirname, join } from "node:path";
 import { DiskError } from "../../core/world.ts";
 import type { Done, NewFile } from "../../core/world.ts";
+import { HAS_DIRECT_WRITES, SYNCS_FOLDERS } from "../../world/platform/files.ts";
 import { PRIVATE_FILE } from "../private.ts";
 import { diskError, syncError, syncOrFullError } from "./disk-errors.ts";
 import { alignedBytes } from "./whole-blocks.ts";
@@ -32,7 +33,7 @@ export function createZeros(full: string, length: number, done: Done<number>): v
  * and report whatever error there is.
  */
 function fillDirectly(full: string, partFrom: PartFrom, done: (filled: number) => void): void {
-  if (process.platform !== "linux") {
+  if (!HAS_DIRECT_WRITES) {
     done(0);
     return;
   }
@@ -198,9 +199,9 @@ export function syncFolders(folder: string, last: string, done: Done): void {
   });
 }
 
-/** Makes the entries of a folder durable. Windows cannot open folders and journals names by itself. */
+/** Makes the entries of a folder durable. A failed sync is told apart from a failed open. */
 export function syncFolder(folder: string, done: Done): void {
-  if (process.platform === "win32") {
+  if (!SYNCS_FOLDERS) {
     setImmediate(() => done(null));
     return;
   }

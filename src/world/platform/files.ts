@@ -1,0 +1,27 @@
+/** What file systems do differently from one operating system to another. */
+import { closeSync, fsyncSync, openSync } from "node:fs";
+import { open } from "node:fs/promises";
+import { IS_LINUX, IS_WINDOWS } from "./system.ts";
+
+/** Windows flushes only what is open for writing, which a folder cannot be. NTFS journals names by itself. */
+export const SYNCS_FOLDERS = !IS_WINDOWS;
+
+/** Whether `O_DIRECT` exists and `O_DSYNC` reaches the drive. On macOS it leaves the data in the drive's cache. */
+export const HAS_DIRECT_WRITES = IS_LINUX;
+
+/** Makes the entries of a folder durable. */
+export async function syncFolder(path: string): Promise<void> {
+  if (!SYNCS_FOLDERS) return;
+  const folder = await open(path, "r");
+  await folder.sync().finally(() => folder.close());
+}
+
+export function syncFolderSync(path: string): void {
+  if (!SYNCS_FOLDERS) return;
+  const folder = openSync(path, "r");
+  try {
+    fsyncSync(folder);
+  } finally {
+    closeSync(folder);
+  }
+}
