@@ -43,6 +43,16 @@ describe.each(Object.entries(KINDS))("%s", (_name, choice) => {
       expect(story.problems()).toEqual([]);
     },
   );
+
+  test("a replica that is left out passes reads and writes on to the first member", () => {
+    const story = new ViewStory(choice, 3);
+    const [first, second, third] = story.holders as Three;
+    story.leadSystemGroupAt(first);
+    story.breakLink(second, third);
+    story.untilInSync(2);
+    story.pass(500);
+    expectSteady(story, third, 2);
+  });
 });
 
 test.each(["ack majority", "chain"])("%s: who was left out takes the place of a member that dies", (kind) => {

@@ -653,7 +653,11 @@ export class OrderedReplica implements Hosted {
     }
     const { error, leader = null } = outcome;
     this.#writes.onRefused(id, error, leader);
-    for (const request of reads) request.fail(error, "", leader);
+    for (const request of reads) {
+      // A replica outside of the view would refuse the next attempt too.
+      if (error === "not-leader" && this.hasViews) request.leaderOnly = true;
+      request.fail(error, "", leader);
+    }
   }
 
   /** Requests whose deadline passed are settled already; what only serves them is forgotten here. */
