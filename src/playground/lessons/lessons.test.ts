@@ -29,6 +29,33 @@ const shardsOf = ({ nodes }: Frame, node: number): readonly number[] =>
 
 /** Read from the frames, without the lessons' own goals. */
 const POINTS: Readonly<Record<string, (played: Played) => void>> = {
+  raft: ({ end, at }) => {
+    const copies = ({ nodes }: Frame): number =>
+      nodes.filter(({ replicas }) => replicas[0]!.log.some(({ text }) => text === "SET x 1")).length;
+    const moments = [at(4), at(5), at(6), end];
+    expect(moments.map(copies)).toEqual([1, 2, 2, 3]);
+    expect(moments.flatMap((frame) => results(frame, "SET"))).toEqual([null, null, "OK", "OK"]);
+    expect(at(3).nodes[1]!.replicas[0]!.epoch!.number).toBeGreaterThan(
+      at(1).nodes[1]!.replicas[0]!.epoch!.number,
+    );
+  },
+  "broken-link": ({ end, at, playground }) => {
+    const chain = ({ nodes }: Frame): readonly string[] => nodes[0]!.replicas[0]!.members;
+    expect([at(2), at(3), end].map(chain)).toEqual([
+      ["n1", "n2", "n3"],
+      ["n1", "n2"],
+      ["n1", "n2", "n3"],
+    ]);
+    expect(at(3).nodes.map(({ state }) => state)).toEqual(["up", "up", "up"]);
+    expect([results(at(3), "SET"), results(end, "GET")]).toEqual([["OK"], ["open"]]);
+    expect(playground.judge().verdict).toBe("linearizable");
+  },
+  "active-replication": ({ end, at }) => {
+    expect(values(at(3), "word")).toEqual(["s", "s", "s"]);
+    expect(results(at(5), "APPEND").toSorted()).toEqual(["1", "2", "3", "4"]);
+    expect(values(at(5), "word")[2]).toHaveLength(3);
+    expect([...new Set(values(end, "word"))]).toEqual([expect.stringMatching(/^s(on|no)g$/)]);
+  },
   "lost-acknowledgement": ({ end, playground }) => {
     expect(results(end, "INCR")).toEqual(["1", "3"]);
     expect(values(end, "likes")).toEqual(["3", "3", "3"]);

@@ -1,4 +1,6 @@
+import { activeReplication } from "./active-replication.ts";
 import { addAndRemove } from "./add-and-remove.ts";
+import { brokenLink } from "./broken-link.ts";
 import { consistentHashing } from "./consistent-hashing.ts";
 import { deliveryOrder } from "./delivery-order.ts";
 import { dirtyRead } from "./dirty-read.ts";
@@ -7,6 +9,7 @@ import { hashTree } from "./hash-tree.ts";
 import { hintedHandoff } from "./hinted-handoff.ts";
 import { lostAcknowledgement } from "./lost-acknowledgement.ts";
 import { paxos } from "./paxos.ts";
+import { raft } from "./raft.ts";
 import { requestIds } from "./request-ids.ts";
 import { rumors } from "./rumors.ts";
 import { sendToAll } from "./send-to-all.ts";
@@ -16,12 +19,15 @@ import type { Lesson } from "./lesson.ts";
 
 /** In the order in which they are best taken. */
 export const LESSONS: readonly Lesson[] = [
+  raft,
   lostAcknowledgement,
   sendToAll,
   requestIds,
   paxos,
   splitVote,
   dirtyRead,
+  brokenLink,
+  activeReplication,
   addAndRemove,
   rumors,
   hashTree,
