@@ -51,7 +51,8 @@ describe.each(Object.entries(KINDS))("%s", (_name, choice) => {
     story.breakLink(second, third);
     story.untilInSync(2);
     story.pass(500);
-    expectSteady(story, third, 2);
+    expect(story.do(third.name, "incr c:a", { timeout: 100 })).toBe(1);
+    expect(story.do(third.name, "get c:a", { timeout: 100 })).toBe("1");
   });
 });
 
