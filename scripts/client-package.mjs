@@ -10,6 +10,7 @@ import { join, resolve } from "node:path";
 import { rolldown } from "rolldown";
 import { copyDeclarations } from "./commonjs-types.mjs";
 import { ensure, ROOT } from "./ensure.mjs";
+import { npmCommand } from "./programs.mjs";
 
 ensure({ say: (line) => console.error(line) });
 
@@ -69,7 +70,7 @@ In web pages the address is that of a node's HTTP port, such as \`http://localho
   );
   const target = resolve(process.argv[2] ?? ".");
   const npm = ["pack", "--silent", "--pack-destination", target];
-  process.exitCode = spawnSync("npm", npm, { cwd: folder, stdio: "inherit" }).status ?? 1;
+  process.exitCode = spawnSync(...npmCommand(npm), { cwd: folder, stdio: "inherit" }).status ?? 1;
 } finally {
   rmSync(folder, { recursive: true });
 }

@@ -5,9 +5,10 @@
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { chmodSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join, relative } from "node:path";
+import { dirname, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { writeCommonJsTypes } from "./commonjs-types.mjs";
+import { npmCommand, toolCommand } from "./programs.mjs";
 
 export const ROOT = join(dirname(fileURLToPath(import.meta.url)), "..");
 
@@ -105,21 +106,24 @@ function readJson(path) {
 function install(root) {
   // Also with NODE_ENV=production: the build needs the compiler.
   const args = ["ci", "--include=dev", "--no-audit", "--no-fund", "--loglevel=error"];
-  const cli = process.env.npm_execpath;
-  const viaNode = cli !== undefined && /npm-cli\.[cm]?js$/.test(cli);
-  const [program, first] = viaNode ? [process.execPath, [cli]] : ["npm", []];
-  return spawnSync(program, [...first, ...args], { cwd: root, stdio: ["ignore", 2, 2] }).status === 0;
+  return succeeds(npmCommand(args), { cwd: root, stdio: ["ignore", 2, 2] });
+}
+
+/** A program that cannot be started has said nothing itself, so this says why. */
+function succeeds([program, args], options) {
+  const { status, error } = spawnSync(program, args, options);
+  if (error !== undefined) console.error(`cannot start ${program}: ${error.message}`);
+  return status === 0;
 }
 
 export function build(root) {
   removeOrphans(root);
   const inputs = fingerprint(root);
-  const tsc = join(root, "node_modules/.bin/tsc");
-  const run = (program, ...args) =>
-    spawnSync(program, args, { cwd: root, stdio: ["ignore", "inherit", "inherit"] }).status === 0;
+  const run = (command) => succeeds(command, { cwd: root, stdio: ["ignore", "inherit", "inherit"] });
   // Types are checked by `npm test`, with those of the tests; checking them here too would triple the build's time.
-  if (!run(tsc, "-p", "tsconfig.build.json", "--noCheck", "--checkers", "1")) return false;
-  if (!run(process.execPath, "console/build.mjs")) return false;
+  if (!run(toolCommand(root, "tsc", ["-p", "tsconfig.build.json", "--noCheck", "--checkers", "1"])))
+    return false;
+  if (!run([process.execPath, ["console/build.mjs"]])) return false;
   writeCommonJsTypes(join(root, "dist"));
   // npx does this only when it first links a folder, so not for a `dist` that is made anew.
   chmodSync(join(root, "dist/cli/main.js"), 0o755);
@@ -131,7 +135,7 @@ export function build(root) {
 export function removeOrphans(root) {
   const dist = join(root, "dist");
   for (const path of filesIn(dist)) {
-    const file = relative(dist, path);
+    const file = relative(dist, path).replaceAll(sep, "/");
     // What is there for CommonJS and the console is written anew with every build.
     if (/^(require\/|console\/|\.http-api)/.test(file)) continue;
     const source = /^(.*)\.(?:d\.ts|js)$/.exec(file)?.[1];

@@ -1,7 +1,7 @@
 /** `npm run exactly-once [-- COUNT [increments|jobs|transfers]]`: a test of exactly-once with more of them (100,000), and what it measured. */
 import { spawnSync } from "node:child_process";
-import { join } from "node:path";
 import { ensure, ROOT } from "./ensure.mjs";
+import { toolCommand } from "./programs.mjs";
 
 const TESTS = {
   increments: "test/client/exactly-once.test.ts",
@@ -16,7 +16,7 @@ if (!/^[1-9][0-9]*$/.test(count) || !Object.hasOwn(TESTS, what)) {
 }
 ensure();
 const args = ["run", TESTS[what], "--disable-console-intercept"];
-const { status } = spawnSync(join(ROOT, "node_modules/.bin/vitest"), args, {
+const { status } = spawnSync(...toolCommand(ROOT, "vitest", args), {
   cwd: ROOT,
   stdio: "inherit",
   env: { ...process.env, [`EXACTLY_ONCE_${what.toUpperCase()}`]: count },

@@ -8,6 +8,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { ensure, fail, ROOT } from "./ensure.mjs";
+import { toolCommand } from "./programs.mjs";
 
 const SITES = 3;
 
@@ -22,13 +23,18 @@ if (!examples.includes(name))
   );
 
 ensure();
-const tsc = join(ROOT, "node_modules/.bin/tsc");
-if (spawnSync(tsc, ["-p", "tsconfig.examples.json"], { cwd: ROOT, stdio: "inherit" }).status !== 0)
+const tsc = toolCommand(ROOT, "tsc", ["-p", "tsconfig.examples.json"]);
+if (spawnSync(...tsc, { cwd: ROOT, stdio: "inherit" }).status !== 0)
   fail("the examples do not compile", "The compiler's lines above say where.");
 
 const children = [];
 let ending = false;
-for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => end());
+process.on("SIGTERM", () => end());
+process.on("SIGINT", () => {
+  // On Windows, Ctrl-C has reached the children too, and `kill` would cut their graceful stop short.
+  if (process.platform === "win32") children.length = 0;
+  end();
+});
 
 // An example with a cluster of its own starts it itself.
 const bringsCluster = existsSync(join(ROOT, "examples", name, "cluster.ts"));

@@ -1,7 +1,7 @@
 /** `npm run fix`: mends what can be mended without thinking: lint findings with a known repair, then the format. */
 import { spawnSync } from "node:child_process";
-import { join } from "node:path";
 import { ensure, ROOT } from "./ensure.mjs";
+import { toolCommand } from "./programs.mjs";
 
 ensure();
 const steps = [
@@ -10,7 +10,7 @@ const steps = [
 ];
 let failed = false;
 for (const [tool, args] of steps) {
-  const result = spawnSync(join(ROOT, "node_modules/.bin", tool), args, { cwd: ROOT, stdio: "inherit" });
+  const result = spawnSync(...toolCommand(ROOT, tool, args), { cwd: ROOT, stdio: "inherit" });
   if (result.status !== 0) failed = true;
 }
 if (failed) console.error("Some findings need a person; they are listed above.");

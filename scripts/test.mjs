@@ -16,6 +16,7 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { ensure, fail, ROOT } from "./ensure.mjs";
+import { toolCommand } from "./programs.mjs";
 import { summarize } from "./test-summary.mjs";
 
 /** The longest first. Each checker of tsc repeats much of the others' work, so the checks get one each and run side by side. */
@@ -99,7 +100,7 @@ async function step(name, work) {
 
 /** @type {(tool: string, args: string[], env: object, output: "pipe" | "inherit") => Promise<boolean>} */
 async function run(tool, toolArgs, env, output) {
-  const child = spawn(join(ROOT, "node_modules/.bin", tool), toolArgs, {
+  const child = spawn(...toolCommand(ROOT, tool, toolArgs), {
     cwd: ROOT,
     env: { ...process.env, ...env },
     stdio: ["ignore", output, output],
