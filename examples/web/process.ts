@@ -26,7 +26,9 @@ export class Supervised {
   /** Resolves when it has ended. */
   async kill(signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
     if (this.#child === null) return;
-    this.#child.kill(signal);
+    // On Windows every signal kills at once, so a request to end travels as a message.
+    if (process.platform === "win32" && signal === "SIGTERM") this.#child.send(signal, () => undefined);
+    else this.#child.kill(signal);
     await once(this.#child, "exit");
   }
 

@@ -1,9 +1,10 @@
 /** A directory of backups: `manifests/ID.json`, the `chunks/ab/SHA256.gz` that they share, and `changes/ID.log`. */
 import { randomUUID } from "node:crypto";
-import { access, mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { access, mkdir, mkdtemp, open, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { syncFolder } from "../world/platform/files.ts";
+import { rename } from "../world/platform/rename.ts";
 import { inParallel } from "./attempts.ts";
 import { ChangeLog, ChangeLogWriter } from "./change-log.ts";
 import { compress, decompress } from "./compression.ts";

@@ -4,9 +4,9 @@ import { fileURLToPath } from "node:url";
 import type { CliContext, Output } from "./context.ts";
 import { runCli } from "./program.ts";
 import { packageVersion } from "../version.ts";
+import { obeyParent } from "../world/platform/children.ts";
+import { onStopSignal } from "../world/platform/signals.ts";
 import { createStyle, wantsColour } from "./text/style.ts";
-
-const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 function output(stream: NodeJS.WriteStream): Output {
   // `kvorum status | head`: whoever reads has enough, which is no error.
@@ -30,12 +30,13 @@ function output(stream: NodeJS.WriteStream): Output {
 }
 
 function onSignal(handle: (signal: NodeJS.Signals) => void): () => void {
-  for (const signal of SIGNALS) process.on(signal, handle);
+  const stopListening = onStopSignal(handle);
+  obeyParent();
   // A node of `kvorum dev` ends with it, also when that was killed and could tell nobody.
   const orphaned = () => handle("SIGHUP");
   if (process.connected === true) process.once("disconnect", orphaned);
   return () => {
-    for (const signal of SIGNALS) process.off(signal, handle);
+    stopListening();
     process.off("disconnect", orphaned);
     if (process.connected === true) process.disconnect();
   };

@@ -2,6 +2,7 @@
 import type { KvorumNode } from "../node/api.ts";
 import type { CatalogUser } from "../node/catalog/users.ts";
 import { Cable } from "../transport/cable.ts";
+import { obeyParent } from "../world/platform/children.ts";
 import { type Ticket, Tickets } from "./http/console/tickets.ts";
 
 export type ToDevNode = { readonly isCut: boolean } | { readonly tickets: readonly Ticket[] };
@@ -22,9 +23,10 @@ export class DevLink {
 
   constructor(port: number) {
     this.port = port;
+    obeyParent();
     process.on("message", (message: ToDevNode) => {
       if ("isCut" in message) this.cable.setCut(message.isCut);
-      else this.tickets.merge(message.tickets);
+      else if ("tickets" in message) this.tickets.merge(message.tickets);
     });
   }
 

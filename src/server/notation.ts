@@ -5,6 +5,7 @@
 import { isIP } from "node:net";
 import { homedir } from "node:os";
 import type { Address } from "../core/world.ts";
+import { IS_WINDOWS } from "../world/platform/system.ts";
 
 /** `host:port`, with an IPv6 host in brackets, also as a URL; null when it is not that. Port 0 is refused: nobody can call it. */
 export function parseAddress(text: string): Address | null {
@@ -104,19 +105,21 @@ export function parseBoolean(text: string): boolean | null {
   return ["false", "no", "off", "0", "n", "f", "disabled"].includes(word) ? false : null;
 }
 
+const HOME_PREFIX = IS_WINDOWS ? /^(?:~|\$HOME|\$\{HOME\})(?=[\\/]|$)/ : /^(?:~|\$HOME|\$\{HOME\})(?=\/|$)/;
+
 /**
  * A path with `~` and `$HOME` for the home directory, which no shell has looked at when it comes from a file, from a variable or
  * after `--flag=`. `problem`: what would become a directory of a strange name.
  */
 export function parsePath(text: string): { readonly path: string } | { readonly problem: string } {
-  const path = text.trim().replace(/^(?:~|\$HOME|\$\{HOME\})(?=\/|$)/, () => homedir());
+  const path = text.trim().replace(HOME_PREFIX, () => homedir());
   const strange = path.startsWith("~")
     ? "only ~ alone stands for a home directory"
     : /(?:^|\/)\$(?:\w+|\{.*\})(?=\/|$)/.test(path)
       ? "variables other than $HOME are not replaced"
       : /^[a-z][a-z0-9+.-]+:\/\//i.test(path)
         ? "that is a URL"
-        : process.platform !== "win32" && /^(?:[a-z]:[\\/]|\.{0,2}\\)/i.test(path)
+        : !IS_WINDOWS && /^(?:[a-z]:[\\/]|\.{0,2}\\)/i.test(path)
           ? "that is a path of Windows"
           : null;
   return strange === null ? { path } : { problem: `"${text}": ${strange}` };

@@ -4,7 +4,6 @@ import {
   existsSync,
   openSync,
   readFileSync,
-  renameSync,
   rmSync,
   statSync,
   writeFileSync,
@@ -19,6 +18,7 @@ import { diskError } from "../storage/disk/disk-errors.ts";
 import { PRIVATE_FILE } from "../storage/private.ts";
 import { syncFolderSync } from "../world/platform/files.ts";
 import { watchdog } from "../world/watchdog.ts";
+import { renameSync } from "../world/platform/rename.ts";
 
 /** One line, after its checksum. What follows it in a file is left from longer ones. */
 const seal = (text: string): string => `${crc32(text)} ${text}\n`;

@@ -1,6 +1,8 @@
 /** The file descriptors of this process. */
 import { readFileSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
+import { LIMITS_DESCRIPTORS } from "../world/platform/files.ts";
+import { IS_LINUX } from "../world/platform/system.ts";
 
 const EXHAUSTED: ReadonlySet<unknown> = new Set(["EMFILE", "ENFILE"]);
 
@@ -10,7 +12,8 @@ export const lacksDescriptors = (error: unknown): boolean =>
 
 /** How many descriptors the process may have; null where the system has no limit, or does not tell it. */
 export function descriptorLimit(): number | null {
-  if (process.platform === "linux") {
+  if (!LIMITS_DESCRIPTORS) return null;
+  if (IS_LINUX) {
     try {
       return limitIn(readFileSync("/proc/self/limits", "utf8"));
     } catch (error) {
@@ -31,8 +34,7 @@ export function limitIn(limits: string): number | null {
 
 /** Rejects unless `count` descriptors are free at this moment. `folder` is any folder that can be read. */
 export async function demandDescriptors(folder: string, count: number): Promise<void> {
-  // Windows cannot open folders, and has no limit that a process reaches.
-  if (process.platform === "win32") return;
+  if (!LIMITS_DESCRIPTORS) return;
   const handles: FileHandle[] = [];
   try {
     while (handles.length < count) handles.push(await open(folder, "r"));

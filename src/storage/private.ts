@@ -4,6 +4,7 @@
  */
 import { chmod, readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
+import { HAS_FILE_MODES } from "../world/platform/files.ts";
 
 export const PRIVATE_FOLDER = 0o700;
 export const PRIVATE_FILE = 0o600;
@@ -41,7 +42,7 @@ export async function closeFolder(path: string): Promise<void> {
 async function close(path: string): Promise<boolean> {
   const found = await stat(path);
   const isFolder = found.isDirectory();
-  if ((found.mode & 0o077) === 0) return isFolder;
+  if (!HAS_FILE_MODES || (found.mode & 0o077) === 0) return isFolder;
   try {
     await chmod(path, isFolder ? PRIVATE_FOLDER : PRIVATE_FILE);
   } catch (error) {

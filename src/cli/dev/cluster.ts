@@ -4,6 +4,7 @@ import { CliError, EXIT, usage } from "../failure.ts";
 import { whyUnreachable } from "../door.ts";
 import { fetchMembers, fetchStatus } from "../http-client.ts";
 import type { NodeStatus } from "../../node/api.ts";
+import { HAS_SIGNALS } from "../../world/platform/signals.ts";
 import { isEmpty, lastWords, nextNumber, writeMarker, type Marker } from "./directory.ts";
 import { devNode, HOST, nodeNumber, portsFit, type DevNode, type Entry } from "./layout.ts";
 import { NodeProcess, type ExitInfo, type NodeProcessSettings, type ProcessState } from "./node-process.ts";
@@ -207,7 +208,8 @@ export class DevCluster {
       this.#emit({ type: "paused", node: process.node });
     }
     this.#watchLeaders();
-    return `${list(victims)} paused with SIGSTOP. Let go on: npx kvorum dev resume ${numbers(victims)}`;
+    const how = HAS_SIGNALS ? " with SIGSTOP" : "";
+    return `${list(victims)} paused${how}. Let go on: npx kvorum dev resume ${numbers(victims)}`;
   }
 
   resume(processes: readonly NodeProcess[]): string {

@@ -1,12 +1,14 @@
 /**
  * How other terminals talk to a running `kvorum dev`: a Unix socket in its directory, one JSON line there, one back.
- * The socket is also the lock: who listens on it owns the directory.
+ * The socket is also the lock: who listens on it owns the directory. On Windows it is a named pipe, named after the
+ * directory, to which by default only its creator and administrators may write.
  */
 import { createHash } from "node:crypto";
-import { chmodSync, mkdirSync, rmSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, realpathSync, rmSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { filelessSocket, HAS_SOCKET_FILES } from "../../world/platform/sockets.ts";
 import { CliError, codeOf, EXIT, messageOf } from "../failure.ts";
 import { SOCKET } from "./directory.ts";
 
@@ -44,11 +46,17 @@ export interface ControlServer {
 }
 
 export function socketPath(directory: string): string {
+  if (!HAS_SOCKET_FILES) {
+    // Every spelling of the directory has to give one name: other case, short names, junctions.
+    const real = existsSync(directory) ? realpathSync.native(directory) : resolve(directory);
+    return filelessSocket(`kvorum-dev-${hashOf(real)}`)!;
+  }
   const path = join(resolve(directory), SOCKET);
   if (Buffer.byteLength(path) <= MAX_SOCKET_PATH) return path;
-  const hash = createHash("sha256").update(resolve(directory)).digest("hex").slice(0, 16);
-  return join(tmpdir(), `kvorum-dev-${process.getuid?.() ?? 0}-${hash}.sock`);
+  return join(tmpdir(), `kvorum-dev-${process.getuid?.() ?? 0}-${hashOf(resolve(directory))}.sock`);
 }
+
+const hashOf = (path: string): string => createHash("sha256").update(path).digest("hex").slice(0, 16);
 
 /** Listens. Null: another process does already. Errors of `handle` become answers. */
 export async function serveControl(
@@ -64,12 +72,12 @@ export async function serveControl(
     clients.set(socket, new Client(socket, handle));
   });
   if (!(await listen(server, path))) {
-    if (await somebodyListens(path)) return null;
+    if (!HAS_SOCKET_FILES || (await somebodyListens(path))) return null;
     // Left behind by a process that was killed.
     rmSync(path, { force: true });
     if (!(await listen(server, path))) return null;
   }
-  chmodSync(path, 0o600);
+  if (HAS_SOCKET_FILES) chmodSync(path, 0o600);
   return {
     async close() {
       server.close();

@@ -8,12 +8,12 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
-  renameSync,
   rmSync,
   statSync,
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
+import { renameSync } from "../../world/platform/rename.ts";
 import { CliError, messageOf, usage } from "../failure.ts";
 
 /** The control socket's name in the directory. */

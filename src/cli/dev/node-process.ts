@@ -3,6 +3,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
 import type { FromDevNode, ToDevNode } from "../../server/dev-link.ts";
 import { RESTART_EXIT_CODE, SUPERVISED_VARIABLE } from "../../server/restart.ts";
+import { askToStop, PAUSE_STDIO, pauseChild, resumeChild } from "../../world/platform/children.ts";
 import { rotateLog } from "./directory.ts";
 import { nodeEnvironment } from "./environment.ts";
 import { serveArguments, type DevNode, type Entry } from "./layout.ts";
@@ -87,7 +88,7 @@ export class NodeProcess {
         // A group of its own: Ctrl-C is for `kvorum dev`, which then stops its nodes in order. The channel tells the
         // node when `kvorum dev` is gone.
         detached: true,
-        stdio: ["ignore", "ignore", log, "ipc"],
+        stdio: ["ignore", "ignore", log, "ipc", ...PAUSE_STDIO],
         env: { ...nodeEnvironment(this.#settings.env), [SUPERVISED_VARIABLE]: "true" },
       });
       this.#follow(child, entry);
@@ -101,12 +102,12 @@ export class NodeProcess {
     if (!this.alive) return true;
     this.#expected = true;
     const graceful = { value: true };
-    this.#signal("SIGTERM");
-    // A stopped process sees no signal until it continues.
-    if (this.#state === "paused") this.#signal("SIGCONT");
+    askToStop(this.#child!);
+    // A paused process sees no request until it continues.
+    this.resume();
     const timer = setTimeout(() => {
       graceful.value = false;
-      this.#signal("SIGKILL");
+      this.#child?.kill("SIGKILL");
     }, patience);
     await this.#exited;
     clearTimeout(timer);
@@ -117,17 +118,19 @@ export class NodeProcess {
   async kill(): Promise<void> {
     if (!this.alive) return;
     this.#expected = true;
-    this.#signal("SIGKILL");
+    this.#child?.kill("SIGKILL");
     await this.#exited;
   }
 
   pause(): void {
-    this.#signal("SIGSTOP");
+    if (this.#state !== "running") return;
+    pauseChild(this.#child!);
     this.#become("paused");
   }
 
   resume(): void {
-    this.#signal("SIGCONT");
+    if (this.#state !== "paused") return;
+    resumeChild(this.#child!);
     this.#become("running");
   }
 
@@ -140,10 +143,6 @@ export class NodeProcess {
   tell(message: ToDevNode): void {
     // It fails only when the process has ended, which `onExit` reports.
     this.#child?.send(message, () => undefined);
-  }
-
-  #signal(signal: NodeJS.Signals): void {
-    this.#child?.kill(signal);
   }
 
   #become(state: ProcessState): void {

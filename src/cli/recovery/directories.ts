@@ -1,7 +1,7 @@
 /** Data directories of stopped nodes. LevelDB and the log mend what they open, so only copies of them are ever opened. */
 import { constants, existsSync, readdirSync, realpathSync, rmSync, type Stats, statSync } from "node:fs";
 import { chmod, copyFile, mkdir, mkdtemp, statfs } from "node:fs/promises";
-import { basename, dirname, join, resolve } from "node:path";
+import { basename, dirname, join, resolve, sep } from "node:path";
 import { DiskError } from "../../core/world.ts";
 import { closeOffline, openSurvivor, type Place, type Survivor } from "../../recovery/survivor.ts";
 import { keptIn } from "../../server/process-box.ts";
@@ -14,6 +14,7 @@ import { PRIVATE_FILE } from "../../storage/private.ts";
 import { openLevelStore } from "../../storage/state/level-store.ts";
 import { NodeClock } from "../../world/node-clock.ts";
 import { createNodeRandom } from "../../world/node-random.ts";
+import { endBy } from "../../world/platform/signals.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, codeOf, messageOf, usage } from "../failure.ts";
 import { typedPath } from "../text-file.ts";
@@ -108,8 +109,13 @@ export async function withCopies<T>(
     rmSync(root, { recursive: true, force: true, maxRetries: 3 });
   };
   const stopListening = context.onSignal((signal) => {
-    cleanUp();
-    process.kill(process.pid, signal);
+    try {
+      cleanUp();
+    } catch (error) {
+      // Windows does not delete the files of a store that is open.
+      context.stderr.write(`warning: the working copies in ${root} are left: ${messageOf(error)}\n`);
+    }
+    endBy(signal);
   });
   try {
     return await work(async (directory) => {
@@ -120,7 +126,7 @@ export async function withCopies<T>(
       const copy = await copyOf(directory, root);
       const box = { kept: (instance: string) => keptIn(directory, instance) };
       const survivor = await openSurvivor(placeAt(copy), box).catch((error: unknown) => {
-        if (error instanceof DiskError) error.message = error.message.replaceAll(`${copy}/`, "");
+        if (error instanceof DiskError) error.message = error.message.replaceAll(copy + sep, "");
         throw error;
       });
       if (survivor !== null) undo.push(() => closeOffline(survivor.storage));

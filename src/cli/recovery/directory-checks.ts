@@ -7,6 +7,7 @@ import { listOf } from "../../node/report/phrases.ts";
 import { examine, newestCatalog, type ShardReport } from "../../recovery/examine.ts";
 import type { Survivor } from "../../recovery/survivor.ts";
 import { FencedError } from "../../storage/fence.ts";
+import { HAS_FILE_MODES } from "../../world/platform/files.ts";
 import { CliError, codeOf, messageOf } from "../failure.ts";
 import { diskProblems } from "./cluster-checks.ts";
 import { contentsOf, freeBytes, type OpenCopy, sizeOf } from "./directories.ts";
@@ -112,6 +113,7 @@ export function whyUnusable(error: unknown): Problem {
 }
 
 function* permissions(directory: string): Iterable<Problem> {
+  if (!HAS_FILE_MODES) return;
   const contents = contentsOf(directory);
   const owner = contents[0]?.[1].uid;
   // Volumes that are shared by a group, as in Kubernetes, work whoever owns the files.

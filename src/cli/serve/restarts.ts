@@ -7,6 +7,7 @@ import { execFile, spawn } from "node:child_process";
 import type { ServerOptions } from "../../server/options.ts";
 import type { FromProcess } from "../../server/processes/channel.ts";
 import { RESTART_EXIT_CODE, SUPERVISED_VARIABLE } from "../../server/restart.ts";
+import { askToStop } from "../../world/platform/children.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, messageOf } from "../failure.ts";
 
@@ -19,10 +20,16 @@ const ownArguments = (): string[] => [...process.execArgv, ...process.argv.slice
 
 function outputOf(args: readonly string[]): Promise<string> {
   return new Promise((done, failed) => {
-    execFile(process.execPath, args, { timeout: CHECK_TIMEOUT_MS }, (error, stdout, stderr) => {
-      if (error === null) done(stdout.trim());
-      else failed(new Error(stderr.trim() || error.message));
-    });
+    // A detached node has no console on Windows, so its child would open a window.
+    execFile(
+      process.execPath,
+      args,
+      { timeout: CHECK_TIMEOUT_MS, windowsHide: true },
+      (error, stdout, stderr) => {
+        if (error === null) done(stdout.trim());
+        else failed(new Error(stderr.trim() || error.message));
+      },
+    );
   });
 }
 
@@ -97,7 +104,7 @@ function runSuccessor({ env, onSignal }: CliContext): Promise<Outcome | FailedSt
     stdio: ["ignore", "inherit", "inherit", "ipc"],
     env: { ...env, [SUPERVISED_VARIABLE]: "true" },
   });
-  const release = onSignal((signal) => child.kill(signal));
+  const release = onSignal((signal) => askToStop(child, signal));
   let hasOpened = false;
   child.on("message", ({ type }: FromProcess) => (hasOpened ||= type === "open"));
   return new Promise<Outcome | FailedStart>((done, failed) => {

@@ -1,11 +1,12 @@
 /** Files as sources and targets. */
 import { createReadStream, createWriteStream, statSync } from "node:fs";
-import { rename, rm } from "node:fs/promises";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { addAbortSignal, type Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
+import { rename } from "../../world/platform/rename.ts";
 import type { Output } from "../context.ts";
 import { CliError, codeOf, messageOf, usage } from "../failure.ts";
 import { typedPath } from "../text-file.ts";

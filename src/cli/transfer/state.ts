@@ -11,13 +11,13 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
-  renameSync,
   rmdirSync,
   rmSync,
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { renameSync } from "../../world/platform/rename.ts";
 import { CliError, codeOf, messageOf, usage } from "../failure.ts";
 import { BATCH_KEYS } from "./items.ts";
 import { linesOf } from "./json-file.ts";

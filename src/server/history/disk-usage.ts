@@ -2,6 +2,7 @@
 import { lstat, readdir, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import type { Logger } from "../../core/world.ts";
+import { isHeldByOthers } from "../../world/platform/files.ts";
 
 const LEAST_PAUSE_MS = 20_000;
 /** So that walking takes the same small share of a core in a directory of any size. */
@@ -35,7 +36,7 @@ export function watchDiskUsage(directory: string, log: Logger): DiskUsage {
         const stats = await lstat(join(folder, name));
         sum += stats.isDirectory() ? await sizeWithin(join(folder, name)) : stats.blocks * BLOCK_BYTES;
       } catch (error) {
-        if (!EXPECTED.has((error as NodeJS.ErrnoException).code)) throw error;
+        if (!EXPECTED.has((error as NodeJS.ErrnoException).code) && !isHeldByOthers(error)) throw error;
       }
     }
     return sum;

@@ -9,6 +9,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import type { Socket } from "node:net";
 import type { Logger } from "../../core/world.ts";
 import type { Millis } from "../../core/machine.ts";
+import { askToStop, detachedStderr } from "../../world/platform/children.ts";
 import type { ServerOptions } from "../options.ts";
 import { RESTART_EXIT_CODE } from "../restart.ts";
 import type { RunningServer } from "../start-server.ts";
@@ -74,9 +75,10 @@ export class SupervisedProcess implements Taker {
       // A group of its own: Ctrl-C is for the supervisor, which then stops its processes in order. The channel tells the process
       // when the supervisor is gone.
       detached: true,
-      stdio: ["ignore", "ignore", "inherit", "ipc"],
+      stdio: ["ignore", "ignore", detachedStderr(), "ipc"],
       env: { ...env },
     });
+    child.stderr?.on("data", (text: Buffer) => process.stderr.write(text));
     this.#child = child;
     this.#state = "starting";
     this.#startedAt = performance.now();
@@ -114,7 +116,7 @@ export class SupervisedProcess implements Taker {
     if (child === null) return true;
     // A process that has not come as far as to listen to signals just ends, and has nothing to put in order.
     const young = this.#state === "starting";
-    child.kill("SIGTERM");
+    askToStop(child);
     const impatient = setTimeout(() => {
       this.#settings.log.error(
         { process: this.name, patience },

@@ -6,6 +6,7 @@ import * as fs from "node:fs";
 import { dirname, join, sep } from "node:path";
 import { DiskError } from "../../core/world.ts";
 import type { Disk, DiskFile, Done, NewFile, Store } from "../../core/world.ts";
+import { renameThen } from "../../world/platform/rename.ts";
 import { PRIVATE_FOLDER } from "../private.ts";
 import { diskError } from "./disk-errors.ts";
 import { closeAndRemove, createZeros, syncFolder, syncFolders, writeFiles, writeWhole } from "./new-files.ts";
@@ -155,7 +156,7 @@ export class NodeDisk implements Disk {
         done(folderError);
         return;
       }
-      fs.rename(source, target, (cause) => {
+      renameThen(source, target, (cause) => {
         if (cause?.code === "ENOENT") done(null);
         else if (cause !== null) done(diskError(source, cause));
         else {
@@ -218,7 +219,7 @@ export class NodeDisk implements Disk {
           fs.unlink(temporary, () => done(writeError));
           return;
         }
-        fs.rename(temporary, full, (cause) => {
+        renameThen(temporary, full, (cause) => {
           if (cause !== null) done(diskError(full, cause));
           else syncFolder(dirname(full), done);
         });

@@ -5,6 +5,7 @@ import { nextTick } from "node:process";
 import { lengthOf } from "../../core/pieces.ts";
 import { DiskError } from "../../core/world.ts";
 import type { Done } from "../../core/world.ts";
+import { HAS_DIRECT_WRITES } from "../../world/platform/files.ts";
 import { diskError, syncError, syncOrFullError } from "./disk-errors.ts";
 import type { DurableFile } from "./durable-file.ts";
 import { OperationQueue } from "./operation-queue.ts";
@@ -15,7 +16,7 @@ import { WritePace } from "./write-pace.ts";
  * With O_DSYNC the kernel syncs within the write: one trip through libuv's thread pool and the event loop instead of two
  * (measured by bench/micro/log.mjs). Only on Linux: on macOS the flag does not flush the drive's cache, fdatasync does.
  */
-const SYNCS_WITHIN_WRITE = process.platform === "linux";
+const SYNCS_WITHIN_WRITE = HAS_DIRECT_WRITES;
 
 /** Past the page cache as well, which spares the kernel a tenth to a fifth of its work. */
 const DIRECT = fs.constants.O_DSYNC | fs.constants.O_DIRECT;

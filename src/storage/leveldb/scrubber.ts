@@ -4,6 +4,7 @@
  */
 import { stat } from "node:fs/promises";
 import { untilNextPeriod } from "../../core/periods.ts";
+import { isHeldByOthers } from "../../world/platform/files.ts";
 import { lacksDescriptors } from "../descriptors.ts";
 import { closeFolder } from "../private.ts";
 import { damageOfTableFile, tablesInUse } from "./verify.ts";
@@ -50,7 +51,7 @@ export class Scrubber {
       if (damage === null) this.#rest();
       else this.#report(damage);
     } catch (error) {
-      if (lacksDescriptors(error)) this.#rest();
+      if (lacksDescriptors(error) || isHeldByOthers(error)) this.#rest();
       else if (!this.#stopped) this.#problem(error as Error);
     }
   }

@@ -15,6 +15,7 @@ import {
   watch,
 } from "node:fs";
 import { join } from "node:path";
+import { isHeldByOthers } from "../../world/platform/files.ts";
 import { lacksDescriptors } from "../descriptors.ts";
 import { fileNumber } from "./manifest.ts";
 import { damageOfTable, endsAsTable, MAGIC_BYTES } from "./table.ts";
@@ -94,7 +95,7 @@ export class TableWatch {
       if (damage === null) return;
       ({ offset, why } = damage);
     } catch (error) {
-      if (lacksDescriptors(error)) {
+      if (lacksDescriptors(error) || isHeldByOthers(error)) {
         // That is no damage. The table is looked at with the next event, and by the scrubber.
         this.#growing = name;
         return;

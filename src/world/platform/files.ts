@@ -9,6 +9,21 @@ export const SYNCS_FOLDERS = !IS_WINDOWS;
 /** Whether `O_DIRECT` exists and `O_DSYNC` reaches the drive. On macOS it leaves the data in the drive's cache. */
 export const HAS_DIRECT_WRITES = IS_LINUX;
 
+/** Windows has access control lists instead, which new files inherit from their folder. Node makes up the modes. */
+export const HAS_FILE_MODES = !IS_WINDOWS;
+
+/** Windows has no limit that a process reaches. */
+export const LIMITS_DESCRIPTORS = !IS_WINDOWS;
+
+const IN_USE: ReadonlySet<unknown> = new Set(["EPERM", "EACCES", "EBUSY"]);
+
+/**
+ * Whether Windows refused a file because somebody has it open, or is deleting it. That passes, and says nothing about
+ * the file's content. A lack of rights has the same codes.
+ */
+export const isHeldByOthers = (error: unknown): boolean =>
+  IS_WINDOWS && IN_USE.has((error as NodeJS.ErrnoException | null)?.code);
+
 /** Makes the entries of a folder durable. */
 export async function syncFolder(path: string): Promise<void> {
   if (!SYNCS_FOLDERS) return;
