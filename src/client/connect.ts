@@ -2,7 +2,7 @@
 import { KvorumError } from "../core/errors.ts";
 import type { Millis } from "../core/machine.ts";
 import { Caller } from "./calls/caller.ts";
-import type { CallDefaults, OfAck } from "./calls/options.ts";
+import { BOUNDS, type CallDefaults, type OfAck, READ_OPTIONS } from "./calls/options.ts";
 import type { directories, Directory } from "./directory/directory.ts";
 import { ClientDriver, type ClientRuntime } from "./driver.ts";
 import { CounterKeyspace } from "./keyspaces/counter.ts";
@@ -19,7 +19,7 @@ import type { PerKeyCounterKeyspace, PerKeyRegisterKeyspace } from "./keyspaces/
 import type { RegisterKeyspace } from "./keyspaces/register.ts";
 import { SiblingRegisterKeyspace } from "./keyspaces/sibling-register.ts";
 import { SetKeyspace } from "./keyspaces/set.ts";
-import type { ClientStatus, MachineOptions } from "./machine/machine.ts";
+import { type ClientStatus, DEFAULT_MACHINE_OPTIONS, type MachineOptions } from "./machine/machine.ts";
 import { type ReachOptions, reachProblem } from "./machine/reach.ts";
 import { opened } from "./opening.ts";
 import type { QueueOf } from "./queues/declare.ts";
@@ -45,13 +45,18 @@ import type {
 import type { ClientTransport } from "./transport.ts";
 import type { Transactional } from "./transactions/scope.ts";
 import type { TransactionOptions } from "./transactions/transact.ts";
+import { checkOptions, type AnyOptionNames, type OptionNames } from "./calls/check-options.ts";
+import { keyspaceNameOf } from "../core/keyspace-name.ts";
 
 /** What a database has besides its keyspaces; `then` would make a promise of it. */
 const RESERVED = ["close", "status", "then"] as const;
 
 type Reserved = { readonly [Name in (typeof RESERVED)[number]]?: never };
 
-/** Keyspaces by name: lower-case letters, digits, dots, dashes and underscores, with a letter first. */
+/**
+ * Keyspaces by name: letters, digits, dots, dashes and underscores, with a letter first. In the cluster a name has no
+ * capitals: `userProfiles` is the keyspace `user-profiles`.
+ */
 export type Keyspaces = Readonly<Record<string, Descriptor>>;
 
 /** What a declared keyspace is to its users. `Tx`: the transactions of its database. */
@@ -111,6 +116,26 @@ export type ClientOptions<K extends Keyspaces> = CallDefaults &
     readonly machine?: Partial<Omit<MachineOptions, keyof ReachOptions>>;
   };
 
+const CLIENT_OPTIONS: OptionNames<ClientOptions<Keyspaces>> = {
+  keyspaces: "schema",
+  ensure: "create createIfMissing",
+  openTimeout: "",
+  directories: "",
+  machine: "",
+  timeout: BOUNDS.timeout,
+  delivery: "",
+  consistency: READ_OPTIONS.consistency,
+  maxStaleness: READ_OPTIONS.maxStaleness,
+  hedgeAfter: READ_OPTIONS.hedgeAfter,
+  traceparent: "",
+  mesh: "",
+  subsetSize: "",
+  clientIndex: "",
+  zone: "",
+};
+
+const MACHINE_OPTIONS = Object.fromEntries(Object.keys(DEFAULT_MACHINE_OPTIONS).map((name) => [name, ""]));
+
 interface Controls {
   /** Settles every open call with what is known, gives up its locks and ephemeral keys, and lets go of the transport. */
   close(): void;
@@ -150,11 +175,13 @@ const DEFAULT_OPEN_TIMEOUT_MS = 10_000;
 /**
  * Opens a client over a transport, which it owns from then on. Compares the cluster's catalog with what `keyspaces` declares:
  * every difference is named in a definite `contradiction`, and a cluster that cannot be reached is `unreachable`.
+ * `transportOptions` names what `options` holds for the transport.
  */
 export async function openClient<const K extends Keyspaces = Record<never, never>>(
   transport: ClientTransport,
   runtime: ClientRuntime,
   options: ClientOptions<K>,
+  transportOptions?: AnyOptionNames,
 ): Promise<Database<K>> {
   const { keyspaces = {}, ensure = false, openTimeout: timeout = DEFAULT_OPEN_TIMEOUT_MS } = options;
   const problem = reachProblem(options);
@@ -171,8 +198,10 @@ export async function openClient<const K extends Keyspaces = Record<never, never
     zone,
   });
   try {
+    checkOptions(options, CLIENT_OPTIONS, transportOptions);
+    checkOptions(options.machine, MACHINE_OPTIONS);
     refuseNames(Object.keys(keyspaces));
-    await opened(transport, driver, { declared: keyspaces, ensure, timeout });
+    await opened(transport, driver, { declared: byClusterName(keyspaces), ensure, timeout });
     if (mesh === "proxy" && driver.nodes.length === 0)
       throw new KvorumError("contradiction", "The cluster has no proxies: start nodes with --mesh proxy.");
   } catch (error) {
@@ -185,7 +214,7 @@ export async function openClient<const K extends Keyspaces = Record<never, never
     transaction: (body, how) => caller.transact((tx: Transaction<K>) => body(tx), how),
   };
   for (const [name, descriptor] of Object.entries<Descriptor>(keyspaces))
-    caller.handles.set(name, handleOf(caller, new Names(name), descriptor));
+    caller.handles.set(name, handleOf(caller, new Names(keyspaceNameOf(name)), descriptor));
   return Object.freeze({
     ...transactions,
     directory: options.directories?.(caller, driver.status().zone) ?? refuseDirectory,
@@ -205,6 +234,21 @@ function refuseNames(names: readonly string[]): void {
   const reserved = names.filter((name) => (RESERVED as readonly string[]).includes(name));
   if (reserved.length === 0) return;
   throw new KvorumError("bad-request", `A keyspace of this client cannot be named ${reserved.join(" or ")}.`);
+}
+
+/** Refuses two declarations of one keyspace, which would read each other's values. */
+function byClusterName(keyspaces: Keyspaces): Keyspaces {
+  const declaredAs = new Map<string, string>();
+  for (const declared of Object.keys(keyspaces)) {
+    const name = keyspaceNameOf(declared);
+    if (declaredAs.has(name))
+      throw new KvorumError(
+        "bad-request",
+        `${declaredAs.get(name)} and ${declared} are both the keyspace "${name}".`,
+      );
+    declaredAs.set(name, declared);
+  }
+  return Object.fromEntries([...declaredAs].map(([name, declared]) => [name, keyspaces[declared]!]));
 }
 
 function handleOf(caller: Caller, names: Names, descriptor: Descriptor): KeyspaceOf<Descriptor> {

@@ -14,7 +14,14 @@ import { abortReason } from "./abort-signal.ts";
 import type { Bounds, CallDefaults, OfAck, OfQuorum, ReadOptions, WriteOptions } from "./options.ts";
 import { arrayOf } from "./replies.ts";
 import { type Fence, fenceCheck } from "../transactions/fence.ts";
-import { transact, type TransactionBody, type TransactionOptions } from "../transactions/transact.ts";
+import {
+  transact,
+  TRANSACTION_OPTIONS,
+  type TransactionBody,
+  type TransactionOptions,
+} from "../transactions/transact.ts";
+import { nameText } from "./name-text.ts";
+import { checkOptions } from "./check-options.ts";
 
 const DEFAULT_TIMEOUT_MS = 5_000;
 /** Nodes do not wait longer either. */
@@ -114,7 +121,7 @@ export class Caller {
     }
     let idempotency: IdempotencyEnvelope | null = null;
     if (idempotencyKey !== undefined) {
-      const key = encodeText(idempotencyKey);
+      const key = encodeText(nameText(idempotencyKey, "An idempotency key"));
       idempotency = { kind: "idempotency", key, lifetime: idempotencyLifetime ?? DEFAULT_LIFETIME_MS };
       const problem = envelopeProblem(idempotency);
       if (problem !== null) return refusal("bad-request", problem);
@@ -168,7 +175,8 @@ export class Caller {
   }
 
   /** A transaction over the keyspaces of the database; `Tx` is its `Transaction`. */
-  transact<Tx, R>(body: TransactionBody<Tx, R>, options: TransactionOptions = {}): Promise<R> {
+  async transact<Tx, R>(body: TransactionBody<Tx, R>, options: TransactionOptions = {}): Promise<R> {
+    checkOptions(options, TRANSACTION_OPTIONS);
     return transact(this, body, options);
   }
 

@@ -4,6 +4,9 @@ import { KvorumError } from "../../core/errors.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { CommandName, ReadName, WriteName } from "../../data/command-ids.ts";
 import type { ClientCommand } from "../transport.ts";
+import type { AnyOptionNames, OptionNames } from "./check-options.ts";
+
+const NO_OPTIONS = {};
 
 /** `R` is what it results in. Made by a keyspace's operations, and only good in that keyspace. */
 export class Operation<R> {
@@ -14,6 +17,9 @@ export class Operation<R> {
   /** After the key. A promise while a schema is thinking about a value. */
   readonly rest: Rest;
   readonly decode: (reply: Reply) => R;
+  /** The options that it was made with, and those that it knows: see `taking`. */
+  options: unknown = undefined;
+  known: AnyOptionNames = NO_OPTIONS;
 
   constructor(access: "read", name: ReadName, key: Uint8Array, rest: Rest, decode: (reply: Reply) => R);
   constructor(access: "write", name: WriteName, key: Uint8Array, rest: Rest, decode: (reply: Reply) => R);
@@ -29,6 +35,13 @@ export class Operation<R> {
     this.key = key;
     this.rest = rest;
     this.decode = decode;
+  }
+
+  /** Notes its options for whoever runs it to check: a single call knows more of them than a batch or a transaction. */
+  taking<T extends object>(options: T, known: OptionNames<NoInfer<T>>): this {
+    this.options = options;
+    this.known = known;
+    return this;
   }
 }
 

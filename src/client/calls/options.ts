@@ -4,6 +4,7 @@ import type { Ack, Millis } from "../../core/machine.ts";
 import type { AbortSignalLike } from "./abort-signal.ts";
 import type { Delivery } from "../machine/outcome.ts";
 import type { Fence } from "../transactions/fence.ts";
+import type { OptionNames } from "./check-options.ts";
 
 export interface Bounds {
   /** Milliseconds until the call is over, whatever is known by then; at most ten minutes. */
@@ -98,3 +99,30 @@ interface Defaults {
 
 /** What holds for calls that do not say otherwise. */
 export type CallDefaults = Defaults & Freshness;
+
+export const BOUNDS: OptionNames<Bounds> = {
+  timeout: "deadline commandTimeout requestTimeout",
+  signal: "abort abortSignal",
+};
+
+export const READ_OPTIONS: OptionNames<ReadOptions & OfQuorum> = {
+  ...BOUNDS,
+  consistency: "consistent consistentRead stale",
+  maxStaleness: "staleness maxStale",
+  hedgeAfter: "hedge",
+  quorum: "r",
+};
+
+export const WRITE_OPTIONS: OptionNames<WriteOptions & OfQuorum & OfAck> = {
+  ...BOUNDS,
+  fence: "lock fencingToken",
+  delivery: "",
+  idempotencyKey: "idempotency idempotent",
+  idempotencyLifetime: "idempotencyTtl",
+  quorum: "w",
+  ack: "",
+};
+
+/** What other libraries call the time after which something is gone. */
+export const LIFETIME_WORDS =
+  "ttl ex px exAt pxAt expire expires expiry expiration expirationTtl expireAt expiresAt expireAfter maxAge lifetime";

@@ -11,14 +11,16 @@ import type {
   ServerInfo,
 } from "../../data/directory/replies.ts";
 import type { Caller } from "../calls/caller.ts";
-import type { Bounds } from "../calls/options.ts";
+import { type Bounds, BOUNDS } from "../calls/options.ts";
 import { isPassing, waitFor } from "../watch/waiting.ts";
 import { OwnerCache } from "./cache.ts";
 import { isUnreachable, NotMineError } from "./errors.ts";
 import { checkKey } from "./lookups.ts";
 import { Remote, RETRY_MS } from "./remote.ts";
-import { type ServeHandlers, type ServeOptions, uniqueName } from "./service.ts";
+import { SERVE_OPTIONS, type ServeHandlers, type ServeOptions, uniqueName } from "./service.ts";
 import { Serving } from "./serving.ts";
+import { checkOptions, type OptionNames } from "../calls/check-options.ts";
+import { nameText } from "../calls/name-text.ts";
 
 /** A name, or anything that has one: an owner, a `Serving`. */
 type ServerName = string | { readonly name: string };
@@ -41,13 +43,24 @@ export interface RouteOptions {
   readonly unreachable?: (error: unknown) => boolean;
 }
 
+const REPORT_OPTIONS: OptionNames<ReportOptions> = { zone: "", reporter: "", reached: "" };
+const ROUTE_OPTIONS: OptionNames<RouteOptions> = { timeout: BOUNDS.timeout, via: "proxy", unreachable: "" };
+const SETTINGS: OptionNames<DirectorySettings> = {
+  rebalanceEvery: "",
+  churn: "",
+  tolerance: "",
+  shunAt: "",
+  shunFor: "",
+};
+
 const ROUTE_TIMEOUT_MS = 15_000;
 /** Of moves, drains and rebalancings. */
 const WAIT_TIMEOUT_MS = 60_000;
 /** `route` reports a server no more often. */
 const REPORT_PERIOD_MS = 1000;
 
-const nameOf = (server: ServerName): string => (typeof server === "string" ? server : server.name);
+const nameOf = (server: ServerName): string =>
+  nameText(typeof server === "object" ? server?.name : server, "A server's name");
 
 export class Directory {
   readonly name: string;
@@ -68,10 +81,11 @@ export class Directory {
   }
 
   /** Joins as a server. Its lease is renewed in the background; if that fails, it releases every key and joins again. */
-  serve<State = unknown>(
+  async serve<State = unknown>(
     options: ServeOptions<State>,
     handlers: ServeHandlers<State> = {},
   ): Promise<Serving> {
+    checkOptions(options, SERVE_OPTIONS);
     return Serving.start(this.#remote, { zone: this.#zone ?? "", ...options }, handlers);
   }
 
@@ -80,6 +94,7 @@ export class Directory {
    * Rejects with `no-server` if none is up.
    */
   async lookup(key: string, options?: { readonly fresh?: boolean }): Promise<Owner> {
+    checkOptions(options, { fresh: "" } satisfies OptionNames<NonNullable<typeof options>>);
     return (
       (options?.fresh === true ? undefined : this.cached(key)) ?? this.#anyOf(await this.#cache.fetch(key))
     );
@@ -111,6 +126,7 @@ export class Directory {
     send: (owner: Owner) => R | Promise<R>,
     options: RouteOptions = {},
   ): Promise<R> {
+    checkOptions(options, ROUTE_OPTIONS);
     const { timeout = ROUTE_TIMEOUT_MS, via, unreachable = isUnreachable } = options;
     const { driver } = this.#remote;
     const deadline = driver.clock.now() + timeout;
@@ -150,12 +166,14 @@ export class Directory {
 
   /** Says that this client cannot reach the server. Answers how it stands then; null if it has left. */
   async report(server: ServerName, options: ReportOptions = {}): Promise<ServerInfo | null> {
+    checkOptions(options, REPORT_OPTIONS);
     const { reporter = this.#reporter, zone = this.#zone, reached } = options;
     return this.#remote.ask(directoryCalls.report(nameOf(server), reporter, { zone, reached }));
   }
 
   /** Moves a key with its state, by default to any other server. Answers its owner afterwards: another one if `to` went away meanwhile. */
   async move(key: string, to?: ServerName, bounds: Bounds = {}): Promise<Owner> {
+    checkOptions(bounds, BOUNDS);
     checkKey(key);
     const call = directoryCalls.move(key, to === undefined ? undefined : nameOf(to));
     return (await this.#reassign(call, bounds))[0]!;
@@ -163,12 +181,14 @@ export class Directory {
 
   /** Gives a key that is only read up to so many owners, each with its state; 1 makes it exclusive again. */
   async share(key: string, owners: number, bounds: Bounds = {}): Promise<readonly Owner[]> {
+    checkOptions(bounds, BOUNDS);
     checkKey(key);
     return this.#reassign(directoryCalls.share(key, owners), bounds);
   }
 
   /** Resolves when the server has no keys left. It gets none until it is resumed or restarted. */
   async drain(server: ServerName, bounds: Bounds = {}): Promise<void> {
+    checkOptions(bounds, BOUNDS);
     const { lease } = await this.#remote.ask(directoryCalls.drain(nameOf(server)));
     const isDone = ({ servers }: DirectoryInfo): boolean => {
       const drained = servers.find((one) => one.lease === lease);
@@ -186,6 +206,7 @@ export class Directory {
 
   /** Evens out load by weight, moving at most `budget` keys (default: by the setting `churn`). Answers how many it planned, when they have moved. */
   async rebalance({ budget, ...bounds }: Bounds & { readonly budget?: number } = {}): Promise<number> {
+    checkOptions(bounds, BOUNDS, { budget: "" });
     const atRest = (): Promise<void> =>
       this.#until(directoryCalls.info(), ({ moving }) => moving === 0, bounds);
     await atRest();
@@ -197,6 +218,7 @@ export class Directory {
 
   /** Changes those that are given, and answers all. */
   async configure(settings: Partial<DirectorySettings>): Promise<DirectorySettings> {
+    checkOptions(settings, SETTINGS);
     return this.#remote.ask(directoryCalls.configure(settings));
   }
 

@@ -7,6 +7,8 @@ import { type Codec, json } from "../schema/codec.ts";
 import type { Fence } from "../transactions/fence.ts";
 import type { ReleaseReason } from "./holdings.ts";
 import type { HotKeys, MemberTerms, ServingStatus } from "./member.ts";
+import type { OptionNames } from "../calls/check-options.ts";
+import { optionalNameText } from "../calls/name-text.ts";
 
 export interface ServeOptions<State = unknown> {
   /** Where clients reach this server. Kvorum only passes it on. */
@@ -31,6 +33,20 @@ export interface ServeOptions<State = unknown> {
   /** Of states. Default: a `Uint8Array` as bytes, anything else as JSON. */
   readonly codec?: Codec<State>;
 }
+
+export const SERVE_OPTIONS: OptionNames<ServeOptions> = {
+  url: "address",
+  name: "",
+  weight: "",
+  zone: "",
+  load: "",
+  ttl: "lease expiresIn",
+  margin: "",
+  handover: "",
+  idle: "idleTimeout",
+  share: "",
+  codec: "",
+};
 
 /** This server's ownership of one key. */
 export interface Ownership {
@@ -103,7 +119,7 @@ export function termsOf<State>(
   if (typeof load !== "function") checkedLoad(load);
   return {
     url,
-    name,
+    name: optionalNameText(name, "A server's name"),
     zone,
     weight,
     ttl,

@@ -12,27 +12,25 @@ const VERBS = { union: "union", intersection: "inter", difference: "diff" } as c
 interface Combining {
   readonly how: Combination;
   readonly sources: readonly string[];
+  /** Left out, not undefined, where nothing is written. */
   readonly destination?: string;
   /** Behind the keys. */
   readonly words?: readonly string[];
 }
 
-export function combining(
-  type: "s" | "z",
-  names: Names,
-  { how, sources, destination, words = [] }: Combining,
-): SpanningCommand {
+export function combining(type: "s" | "z", names: Names, given: Combining): SpanningCommand {
+  const { how, sources, words = [] } = given;
   if (!Object.hasOwn(VERBS, how) || sources.length === 0)
     throw new KvorumError(
       "bad-request",
       'Give "union", "intersection" or "difference", and at least one key.',
     );
   const read = sources.map((key) => names.inside(key));
-  const written = destination === undefined ? [] : [names.inside(destination)];
+  const written = "destination" in given ? [names.inside(given.destination)] : [];
   return {
     keyspace: names.keyspace,
     keys: [...written, ...read],
-    name: `${type}${VERBS[how]}${destination === undefined ? "" : "store"}`,
+    name: `${type}${VERBS[how]}${written.length === 0 ? "" : "store"}`,
     args: [...written, ...(type === "z" ? [word(read.length)] : []), ...read, ...words.map(word)],
   };
 }

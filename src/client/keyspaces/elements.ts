@@ -1,13 +1,18 @@
 /** Walking through the elements of one set or map. */
 import type { Caller } from "../calls/caller.ts";
-import type { ReadOptions } from "../calls/options.ts";
+import { READ_OPTIONS, type ReadOptions } from "../calls/options.ts";
 import { arrayOf, bytesOf, bytesOrNull } from "../calls/replies.ts";
 import type { Names } from "./names.ts";
-import { pageSizeArg } from "./scan.ts";
+import { PAGE_OPTIONS, pageSizeArg } from "./scan.ts";
+import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 
 export type ElementOptions = ReadOptions & {
   /** About as many are fetched at a time. Default 500, at most 10 000. */
   readonly pageSize?: number;
+};
+
+const ELEMENT_OPTIONS: OptionNames<Omit<ElementOptions, keyof ReadOptions>> = {
+  pageSize: PAGE_OPTIONS.pageSize,
 };
 
 const NOTHING = new Uint8Array(0);
@@ -20,6 +25,7 @@ export async function* elements(
   key: string,
   { pageSize, ...options }: ElementOptions,
 ): AsyncGenerator<readonly Uint8Array[], void, undefined> {
+  checkOptions(options, ELEMENT_OPTIONS, READ_OPTIONS);
   const inside = names.inside(key);
   const target = { kind: "keys", keyspace: names.keyspace, keys: [inside] } as const;
   const size = pageSizeArg(pageSize);

@@ -8,23 +8,32 @@ import type { WatchedKey } from "../../data/contract.ts";
 import { type KeyspaceInfo, type ShardInfo } from "../../node/api.ts";
 import { InvalidValueError } from "../errors.ts";
 import { type Args, commandsOf, Operation, word } from "../calls/operation.ts";
-import type { ConditionalWriteOptions, ReadOptions, WriteOptions } from "../calls/options.ts";
+import {
+  type ConditionalWriteOptions,
+  LIFETIME_WORDS,
+  READ_OPTIONS,
+  type ReadOptions,
+  WRITE_OPTIONS,
+  type WriteOptions,
+} from "../calls/options.ts";
 import type { Caller, WriteKind } from "../calls/caller.ts";
 import { noWatching } from "../calls/merging.ts";
 import { arrayOf, isOne, numberOf } from "../calls/replies.ts";
 import { type BatchOptions, type BatchResults, batchResults, watchedBy } from "./batch.ts";
-import { Watch, type WatchOptions } from "../watch/watch.ts";
+import { Watch, WATCH_OPTIONS, type WatchOptions } from "../watch/watch.ts";
 import type { Names } from "./names.ts";
 import {
   asksForOrder,
   type EntryPage,
-  readOrderedPage,
   type KeyPage,
+  PAGE_OPTIONS,
   type PageOptions,
+  readOrderedPage,
   readPage,
-  type ScanOptions,
   scanned,
+  type ScanOptions,
 } from "./scan.ts";
+import { type AnyOptionNames, checkOptions, type OptionNames } from "../calls/check-options.ts";
 
 /** Operations that every type of data has. */
 export class KeyOperations {
@@ -80,6 +89,11 @@ export class KeyOperations {
 /** Those of them that transactions have. */
 export const KEY_READS = ["exists", "expiresIn"] as const;
 export const KEY_WRITES = ["expire", "persist"] as const;
+
+/** Of a write that takes no lifetime. */
+export const KEY_WRITE_OPTIONS = { ...WRITE_OPTIONS, "expire()": LIFETIME_WORDS };
+
+const BATCH_OPTIONS: OptionNames<BatchOptions> = { ifVersions: "versions watch" };
 
 /** Milliseconds for Kvorum. Throws a definite `bad-request` for what is no duration. */
 export function wholeMillis(duration: Millis): number {
@@ -146,6 +160,7 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
 
   /** The same by hand: some keys, and the cursor to go on with, which stays good across clients and failovers. */
   async keyPage(options: PageOptions = {}): Promise<KeyPage> {
+    checkOptions(options, PAGE_OPTIONS, READ_OPTIONS);
     if (this.info?.layout === undefined && !asksForOrder(options))
       return readPage(this.#caller, this.#operations.names, this.#type, this.shards, options);
     const { entries, cursor } = await this.orderedPage(options);
@@ -156,6 +171,7 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
     options: PageOptions,
     decode?: (value: Uint8Array) => T,
   ): Promise<EntryPage<T>> {
+    checkOptions(options, PAGE_OPTIONS, READ_OPTIONS);
     if (this.info?.layout === undefined)
       throw new KvorumError(
         "contradiction",
@@ -166,6 +182,7 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
 
   /** How many keys there are: each shard's own count, taken one after another. Keys that expired lately may still count. */
   async count(options?: ReadOptions): Promise<number> {
+    checkOptions(options, READ_OPTIONS);
     const counts = await Promise.all(
       this.shards.map(({ group }) =>
         this.#caller.read({ kind: "group", group }, { kind: "command", name: ".dbsize", args: [] }, options),
@@ -196,7 +213,9 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
     build: (at: Ops) => Batch,
     { ifVersions, ...options }: WriteOptions & Partial<BatchOptions> = {},
   ): Promise<BatchResults<Batch> | null> {
+    checkOptions(options, BATCH_OPTIONS, KEY_WRITE_OPTIONS);
     const operations = build(this.#operations);
+    for (const operation of operations) checkOptions(operation.options, operation.known);
     if (operations.length === 0) return batchResults(operations, []);
     const watched = await watchedBy(this.#caller, this.#operations.names, ifVersions, options);
     if (watched === null) return null;
@@ -206,6 +225,7 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
   }
 
   protected watching<T>(decode: (value: Uint8Array) => T, options: WatchOptions = {}): Watch<T> {
+    checkOptions(options, WATCH_OPTIONS);
     const { info } = this;
     if (info !== undefined && !hasRevisions(info.replication))
       throw new KvorumError("contradiction", noWatching(info));
@@ -228,7 +248,9 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
   }
 
   protected reading<R>(make: (at: Ops) => Operation<R>, options?: ReadOptions): Promise<R> {
-    return this.#single(make, (target, command) => this.#caller.read(target, command, options));
+    return this.#single(make, options, READ_OPTIONS, (target, command) =>
+      this.#caller.read(target, command, options),
+    );
   }
 
   protected writing<R>(
@@ -236,16 +258,21 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
     options?: WriteOptions,
     kind: WriteKind = "plain",
   ): Promise<R> {
-    return this.#single(make, (target, command) => this.#caller.write(target, command, kind, options));
+    return this.#single(make, options, KEY_WRITE_OPTIONS, (target, command) =>
+      this.#caller.write(target, command, kind, options),
+    );
   }
 
   /** What is not waiting for a schema is sent before this returns: calls leave in the order in which they are made. */
   #single<R>(
     make: (at: Ops) => Operation<R>,
+    options: object | undefined,
+    known: AnyOptionNames,
     send: (target: KeyTarget, command: Command) => Promise<Reply>,
   ): Promise<R> {
     try {
       const operation = make(this.#operations);
+      checkOptions(options, operation.known, known);
       const { key, name, rest, decode } = operation;
       const target: KeyTarget = { kind: "keys", keyspace: this.name, keys: [key] };
       const sent =

@@ -15,6 +15,7 @@ import { KEY_READS, KEY_WRITES, Keyspace, KeyOperations, notAString } from "./ke
 import type { Watch, WatchOptions } from "../watch/watch.ts";
 import type { Names } from "./names.ts";
 import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
+import { nameText } from "../calls/name-text.ts";
 
 /** What transactions have of it. */
 const READS = [...KEY_READS, "get", "getMany", "getAll", "has", "size"] as const;
@@ -29,11 +30,11 @@ export class MapOperations<In, Out> extends KeyOperations {
   }
 
   get(key: string, field: string): Operation<Out | undefined> {
-    return this.read("hget", key, [encodeText(field)], (reply) => this.#decodedOrNot(reply));
+    return this.read("hget", key, [encodeField(field)], (reply) => this.#decodedOrNot(reply));
   }
 
   getMany(key: string, fields: readonly string[]): Operation<(Out | undefined)[]> {
-    const args = encodedAll(fields, encodeText);
+    const args = encodedAll(fields, encodeField);
     return this.read("hmget", key, args, (reply) => arrayOf(reply).map((value) => this.#decodedOrNot(value)));
   }
 
@@ -57,15 +58,15 @@ export class MapOperations<In, Out> extends KeyOperations {
   }
 
   delete(key: string, field: string): Operation<boolean> {
-    return this.write("hdel", key, [encodeText(field)], isOne);
+    return this.write("hdel", key, [encodeField(field)], isOne);
   }
 
   deleteMany(key: string, fields: readonly string[]): Operation<number> {
-    return this.write("hdel", key, encodedAll(fields, encodeText), numberOf);
+    return this.write("hdel", key, encodedAll(fields, encodeField), numberOf);
   }
 
   has(key: string, field: string): Operation<boolean> {
-    return this.read("hexists", key, [encodeText(field)], isOne);
+    return this.read("hexists", key, [encodeField(field)], isOne);
   }
 
   size(key: string): Operation<number> {
@@ -90,7 +91,7 @@ export class MapOperations<In, Out> extends KeyOperations {
     if (codecName !== "json" && codecName !== "bigint")
       throw new KvorumError("contradiction", `Values in ${codecName} cannot be incremented.`);
     const type = codecName === "json" ? asNumber : asBigint;
-    const args = [encodeText(field), word(integer(by))];
+    const args = [encodeField(field), word(integer(by))];
     return this.write("hincrby", key, args, (reply) => answered<number | bigint>(reply, type));
   }
 
@@ -104,7 +105,7 @@ export class MapOperations<In, Out> extends KeyOperations {
   }
 
   #fields(fields: readonly (readonly [string, In])[]): Args | Promise<Args> {
-    const names = fields.map(([name]) => encodeText(name));
+    const names = fields.map(([name]) => encodeField(name));
     const interleaved = (values: Args): Args => values.flatMap((value, i) => [names[i]!, value]);
     const values = encodedAll(
       fields.map(([, value]) => value),
@@ -113,6 +114,8 @@ export class MapOperations<In, Out> extends KeyOperations {
     return values instanceof Promise ? values.then(interleaved) : interleaved(values);
   }
 }
+
+const encodeField = (field: string): Uint8Array => encodeText(nameText(field, "A field"));
 
 function fieldName(field: Uint8Array): string {
   try {

@@ -4,6 +4,7 @@ import type { MergingOptions, Opened, TypedOptions } from "../schema/keyspaces.t
 import { valuesOf } from "../schema/values.ts";
 import type { MergingRegisterKeyspace } from "./merging.ts";
 import { RegisterKeyspace } from "./register.ts";
+import { checkDeclared, VALUE_OPTIONS } from "../schema/declared-options.ts";
 
 export interface MonotonicKeyspace<N extends number | bigint = number> extends Pick<
   MergingRegisterKeyspace<N>,
@@ -20,6 +21,7 @@ function monotonic<N extends number | bigint>(
   conflicts: "max" | "min",
   { codec, ...options }: MonotonicOptions<N>,
 ): Opened<MonotonicKeyspace<N>> {
+  checkDeclared(options, { codec: VALUE_OPTIONS.codec });
   return {
     kind: "opened",
     options: { replication: "gossip", ...options, conflicts } as MergingOptions,

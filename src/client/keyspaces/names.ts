@@ -1,6 +1,7 @@
 /** Keys as the application has them, and as they are inside: those of a keyspace other than the default one carry its name. */
 import { encodeText, decodeText } from "../schema/codec.ts";
 import { InvalidValueError } from "../errors.ts";
+import { nameText } from "../calls/name-text.ts";
 
 /** Keys without a prefix live there. */
 const DEFAULT_KEYSPACE = "default";
@@ -14,9 +15,9 @@ export class Names {
     this.#prefix = encodeText(keyspace === DEFAULT_KEYSPACE ? "" : `${keyspace}:`);
   }
 
-  /** Also of a prefix of keys. Throws `InvalidValueError` for what UTF-8 cannot hold. */
-  inside(key: string): Uint8Array {
-    const own = encodeText(key);
+  /** Also of a prefix of keys. Throws `bad-request` for what is no key, `InvalidValueError` for what UTF-8 cannot hold. */
+  inside(key: string, what?: string): Uint8Array {
+    const own = encodeText(nameText(key, what));
     const bytes = new Uint8Array(this.#prefix.length + own.length);
     bytes.set(this.#prefix);
     bytes.set(own, this.#prefix.length);

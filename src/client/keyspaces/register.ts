@@ -5,7 +5,14 @@ import type { Reply } from "../../core/reply.ts";
 import { shardOfKey } from "../../placement/layout.ts";
 import type { Caller } from "../calls/caller.ts";
 import { type Args, type Operation, word } from "../calls/operation.ts";
-import type { ConditionalWriteOptions, ReadOptions, WriteOptions } from "../calls/options.ts";
+import {
+  type ConditionalWriteOptions,
+  LIFETIME_WORDS,
+  READ_OPTIONS,
+  type ReadOptions,
+  WRITE_OPTIONS,
+  type WriteOptions,
+} from "../calls/options.ts";
 import { accepted, arrayOf, bytesOf, bytesOrNull, isOne, numberOf, textOf } from "../calls/replies.ts";
 import type { Values } from "../schema/values.ts";
 import { checkedVersion } from "./batch.ts";
@@ -14,6 +21,7 @@ import type { Watch, WatchOptions } from "../watch/watch.ts";
 import type { Names } from "./names.ts";
 import { type EntryPage, type PageOptions, type ScanOptions, scanned } from "./scan.ts";
 import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
+import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 
 /** What transactions have of it. */
 const READS = [...KEY_READS, "get"] as const;
@@ -31,6 +39,13 @@ export type Expiry =
       readonly keepExpiry: true;
       readonly expiresIn?: never;
     };
+
+const EXPIRY: OptionNames<Expiry> = { expiresIn: LIFETIME_WORDS, keepExpiry: "keepTtl" };
+const SET_OPTIONS: OptionNames<Expiry> = {
+  ...EXPIRY,
+  "add()": "nx ifNotExists ifAbsent",
+  "compareAndSet()": "xx ifVersion ifMatch cas",
+};
 
 export interface Entry<T> {
   readonly value: T;
@@ -57,13 +72,16 @@ export class RegisterOperations<In, Out> extends KeyOperations {
   }
 
   set(key: string, value: In, expiry: Expiry = {}): Operation<void> {
-    return this.write("set", key, this.#args(value, expiryWords(expiry)), () => undefined);
+    return this.write("set", key, this.#args(value, expiryWords(expiry)), () => undefined).taking(
+      expiry,
+      SET_OPTIONS,
+    );
   }
 
   /** Only where the key is absent. */
   add(key: string, value: In, expiry: Expiry = {}): Operation<boolean> {
     const words = [word("nx"), ...expiryWords(expiry)];
-    return this.write("set", key, this.#args(value, words), (reply) => reply !== null);
+    return this.write("set", key, this.#args(value, words), (reply) => reply !== null).taking(expiry, EXPIRY);
   }
 
   delete(key: string): Operation<boolean> {
@@ -139,6 +157,11 @@ export class RegisterKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
 
   /** In the order of the keys; undefined for those that are not there. The values of one shard are of one moment. */
   async getMany(keys: readonly string[], options?: ReadOptions): Promise<(Out | undefined)[]> {
+    checkOptions(options, READ_OPTIONS);
+    return this.#getMany(keys, options);
+  }
+
+  async #getMany(keys: readonly string[], options?: ReadOptions): Promise<(Out | undefined)[]> {
     const placed = { ...this.info, shards: this.shards.length };
     const byShard = new Map<number, { readonly key: Uint8Array; readonly place: number }[]>();
     for (const [place, key] of keys.entries()) {
@@ -183,6 +206,7 @@ export class RegisterKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     value: In,
     options?: ConditionalWriteOptions & Choices & Expiry,
   ): Promise<Swap> {
+    checkOptions(options, EXPIRY, WRITE_OPTIONS);
     const at = this.operations;
     const write = version === null ? at.add(key, value, options) : at.set(key, value, options);
     const watched = version === null ? [] : [{ key: write.key, version: checkedVersion(version) }];
@@ -197,6 +221,7 @@ export class RegisterKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     version: number,
     options?: ConditionalWriteOptions & Choices,
   ): Promise<boolean> {
+    checkOptions(options, WRITE_OPTIONS);
     const operation = this.operations.delete(key);
     const watched = [{ key: operation.key, version: checkedVersion(version) }];
     const replies = await this.transact([operation], watched, "conditional", options);
@@ -218,7 +243,7 @@ export class RegisterKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     if (this.info?.layout !== undefined)
       return this.orderedPage(options, (value) => this.operations.value(value));
     const { keys, cursor } = await this.keyPage(options);
-    const values = await this.getMany(keys, options);
+    const values = await this.#getMany(keys, options);
     // Some may have been deleted meanwhile.
     return {
       entries: values.flatMap((value, i) => (value === undefined ? [] : [[keys[i]!, value] as const])),

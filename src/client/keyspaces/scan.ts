@@ -10,6 +10,7 @@ import type { StoredType } from "./keyspace.ts";
 import type { Names } from "./names.ts";
 import { scanArgs, type ScanPage } from "../../data/ranges/scan-call.ts";
 import { intersection, restOf, spanOfPrefix } from "../../placement/spans.ts";
+import type { OptionNames } from "../calls/check-options.ts";
 
 export type ScanOptions = ReadOptions & {
   /** Only keys that begin with it. */
@@ -29,6 +30,16 @@ export type ScanOptions = ReadOptions & {
 export type PageOptions = ScanOptions & {
   /** Where the page before ended. Only good with the same keyspace, bounds and direction. */
   readonly cursor?: string | undefined;
+};
+
+export const PAGE_OPTIONS: OptionNames<Omit<PageOptions, keyof ReadOptions>> = {
+  prefix: "match pattern startsWith",
+  from: "start gte",
+  to: "end lt",
+  reverse: "rev desc descending",
+  limit: "max take",
+  pageSize: "count batchSize",
+  cursor: "",
 };
 
 export interface KeyPage {
@@ -55,7 +66,7 @@ export async function readPage(
   shards: readonly ShardInfo[],
   { prefix = "", pageSize = PAGE_SIZE, limit = Infinity, cursor, ...options }: PageOptions,
 ): Promise<KeyPage> {
-  const start = names.inside(prefix);
+  const start = names.inside(prefix, "A prefix");
   const { index, from } = cursor === undefined ? { index: 0, from: start } : parseCursor(cursor);
   const shard = shards[index];
   if (shard === undefined) throw badCursor();

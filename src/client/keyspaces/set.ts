@@ -1,17 +1,18 @@
 /** A keyspace with a set of values for each key. */
 import type { Caller } from "../calls/caller.ts";
 import type { Args, Operation } from "../calls/operation.ts";
-import type { ReadOptions, WriteOptions } from "../calls/options.ts";
+import { READ_OPTIONS, type ReadOptions, type WriteOptions } from "../calls/options.ts";
 import { arrayOf, bytesOf, isOne, numberOf } from "../calls/replies.ts";
 import type { Values } from "../schema/values.ts";
 import { type ElementOptions, elements } from "./elements.ts";
 import { encodedAll } from "./encoded.ts";
-import { KEY_READS, KEY_WRITES, Keyspace, KeyOperations, notAString } from "./keyspace.ts";
+import { KEY_READS, KEY_WRITE_OPTIONS, KEY_WRITES, KeyOperations, Keyspace, notAString } from "./keyspace.ts";
 import type { Watch, WatchOptions } from "../watch/watch.ts";
 import type { Names } from "./names.ts";
 import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
 import { readAcross, writeAcross } from "../calls/across-shards.ts";
 import { type Combination, combining } from "./algebra.ts";
+import { checkOptions } from "../calls/check-options.ts";
 
 /** What transactions have of it. */
 const READS = [...KEY_READS, "has", "hasEach", "size", "all"] as const;
@@ -127,6 +128,7 @@ export class SetKeyspace<In, Out = In, Choices = unknown> extends Keyspace<SetOp
 
   /** Of the sets as they are at one moment, in any shards. */
   async combine(how: Combination, sources: readonly string[], options?: ReadOptions): Promise<Out[]> {
+    checkOptions(options, READ_OPTIONS);
     const reply = await readAcross(
       this.caller,
       combining("s", this.operations.names, { how, sources }),
@@ -142,6 +144,7 @@ export class SetKeyspace<In, Out = In, Choices = unknown> extends Keyspace<SetOp
     sources: readonly string[],
     options?: WriteOptions & Choices,
   ): Promise<number> {
+    checkOptions(options, KEY_WRITE_OPTIONS);
     const command = combining("s", this.operations.names, { how, sources, destination });
     return numberOf(await writeAcross(this.caller, command, options));
   }

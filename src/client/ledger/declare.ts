@@ -11,6 +11,8 @@ import type { InputOf, OutputOf, StandardSchema } from "../schema/standard-schem
 import { type ValueOptions, valuesOf } from "../schema/values.ts";
 import { LedgerKeyspace } from "./keyspace.ts";
 import { type HeadStore, TrustedHeads } from "./trusted-heads.ts";
+import { checkDeclared, VALUE_OPTIONS } from "../schema/declared-options.ts";
+import type { OptionNames } from "../calls/check-options.ts";
 
 export type LedgerOf<In, Out = In, Choices = unknown> = Opened<LedgerKeyspace<In, Out, Choices>>;
 
@@ -18,6 +20,8 @@ export interface LedgerOptions {
   /** Where trusted heads outlive the client, such as `localStorage`. Default: in its memory. */
   readonly heads?: HeadStore;
 }
+
+const LEDGER_OPTIONS: OptionNames<LedgerOptions> = { heads: "" };
 
 /** For each key an append-only history, which the client verifies without trusting the server. */
 export function ledger<S extends StandardSchema>(
@@ -34,6 +38,7 @@ export function ledger<T>(options?: TypedOptions<T> & LedgerOptions): LedgerOf<N
 export function ledger<In, Out>(
   given: OrderedOptions & ValueOptions<In, Out> & LedgerOptions = {},
 ): Opened<object> {
+  checkDeclared(given, { ...VALUE_OPTIONS, ...LEDGER_OPTIONS });
   const { schema: _schema, codec: _codec, heads, ...options } = given;
   return {
     kind: "opened",

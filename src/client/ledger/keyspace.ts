@@ -19,7 +19,7 @@ import {
 } from "../../data/ledger/verify.ts";
 import type { Caller } from "../calls/caller.ts";
 import { type Args, checkedCount, type Operation } from "../calls/operation.ts";
-import type { Bounds, ConditionalWriteOptions } from "../calls/options.ts";
+import { type Bounds, BOUNDS, type ConditionalWriteOptions } from "../calls/options.ts";
 import { encodedAll } from "../keyspaces/encoded.ts";
 import { Keyspace, notAString } from "../keyspaces/keyspace.ts";
 import type { Names } from "../keyspaces/names.ts";
@@ -31,6 +31,7 @@ import { type LedgerCondition, LedgerOperations } from "./operations.ts";
 import { jsonEntry, type Receipt } from "./receipts.ts";
 import { TamperedError } from "./tampered-error.ts";
 import type { TrustedHeads } from "./trusted-heads.ts";
+import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 
 export interface LedgerEntry<T> extends EntryFacts {
   /** Throws `InvalidValueError` if another client wrote what cannot be decoded: such an entry does not hold up the others. */
@@ -47,6 +48,8 @@ export interface ConsistencyProof {
   readonly head: LedgerHead;
   readonly proof: readonly string[];
 }
+
+const RANGE: OptionNames<LedgerRange> = { ...BOUNDS, from: "start offset", limit: "count" };
 
 const EMPTY: LedgerHead = {
   size: 0,
@@ -105,7 +108,8 @@ export class LedgerKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
       const from = index + 1 - length;
       if (!(from >= earliest) || from !== (options?.ifSize ?? from))
         throw misfit(key, from, "the append cannot have this index");
-      return await this.#confirm(key, from, await data, options);
+      const { timeout = this.caller.defaultTimeout, signal } = options ?? {};
+      return await this.#confirm(key, from, await data, { timeout, ...(signal && { signal }) });
     } catch (error) {
       if (error instanceof TamperedError) throw new TamperedError(error.message, error.index, true);
       throw new KvorumError(
@@ -136,6 +140,7 @@ export class LedgerKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     key: string,
     { from = 0, limit = Infinity, ...bounds }: LedgerRange = {},
   ): AsyncGenerator<LedgerEntry<Out>, void, undefined> {
+    checkOptions(bounds, RANGE);
     const to = checkedCount(from) + (limit === Infinity ? limit : checkedCount(limit));
     const head = await this.#advance(key, to, bounds);
     const { decode } = this.operations.values;

@@ -15,11 +15,14 @@ import { encodedAll } from "../keyspaces/encoded.ts";
 import { KeyOperations } from "../keyspaces/keyspace.ts";
 import type { Names } from "../keyspaces/names.ts";
 import type { Values } from "../schema/values.ts";
+import type { OptionNames } from "../calls/check-options.ts";
 
 export interface LedgerCondition {
   /** Only while the ledger has so many entries; otherwise a definite `conflict`. */
   readonly ifSize?: number;
 }
+
+const CONDITION: OptionNames<LedgerCondition> = { ifSize: "size expectedSize ifLength" };
 
 const option = (name: string, count: number | undefined): Args =>
   count === undefined ? [] : [word(name), word(checkedCount(count))];
@@ -39,11 +42,11 @@ export class LedgerOperations<In, Out = In> extends KeyOperations {
   appendEncoded(
     key: string,
     data: Args | Promise<Args>,
-    { ifSize }: LedgerCondition = {},
+    condition: LedgerCondition = {},
   ): Operation<Appended> {
     const args = ([first, ...more]: Args): Args => [
       first!,
-      ...option("ifsize", ifSize),
+      ...option("ifsize", condition.ifSize),
       ...(more.length > 0 ? [word("more"), ...more] : []),
     ];
     return this.write(
@@ -51,7 +54,7 @@ export class LedgerOperations<In, Out = In> extends KeyOperations {
       key,
       data instanceof Promise ? data.then(args) : args(data),
       appendedOf,
-    );
+    ).taking(condition, CONDITION);
   }
 
   size(key: string): Operation<number> {

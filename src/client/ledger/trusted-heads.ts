@@ -1,6 +1,7 @@
 /** The last head of each ledger that a client has verified. */
 import { KvorumError } from "../../core/errors.ts";
 import { headText, type LedgerHead, parseHead } from "../../data/ledger/verify.ts";
+import { nameText } from "../calls/name-text.ts";
 
 /** As `localStorage`. It is synchronous, so that a head is compared and replaced in one step. */
 export interface HeadStore {
@@ -28,7 +29,7 @@ export class TrustedHeads {
   }
 
   get(key: string): LedgerHead | undefined {
-    const text = this.#store.getItem(this.#prefix + key) ?? null;
+    const text = this.#store.getItem(this.#prefix + nameText(key)) ?? null;
     if (text === null) return undefined;
     const head = parseHead(String(text));
     if (head !== null) return head;
@@ -37,10 +38,10 @@ export class TrustedHeads {
   }
 
   set(key: string, head: LedgerHead): void {
-    this.#store.setItem(this.#prefix + key, headText(head));
+    this.#store.setItem(this.#prefix + nameText(key), headText(head));
   }
 
   delete(key: string): void {
-    this.#store.removeItem(this.#prefix + key);
+    this.#store.removeItem(this.#prefix + nameText(key));
   }
 }

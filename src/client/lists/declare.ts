@@ -10,6 +10,7 @@ import type {
 import type { InputOf, OutputOf, StandardSchema } from "../schema/standard-schema.ts";
 import { type ValueOptions, valuesOf } from "../schema/values.ts";
 import { ListKeyspace } from "./keyspace.ts";
+import { checkDeclared } from "../schema/declared-options.ts";
 
 export type ListOf<In, Out = In, Choices = unknown> = Opened<ListKeyspace<In, Out, Choices>>;
 
@@ -22,6 +23,7 @@ export function list<S extends StandardSchema>(options: CheckedOptions<S>): List
 export function list<T>(options: EncodedOptions<T>): ListOf<T>;
 export function list<T>(options?: TypedOptions<T>): ListOf<NoInfer<T>>;
 export function list<In, Out>(given: OrderedOptions & ValueOptions<In, Out> = {}): Opened<object> {
+  checkDeclared(given);
   const { schema: _schema, codec: _codec, ...options } = given;
   return {
     kind: "opened",

@@ -1,17 +1,18 @@
 /** A keyspace with a list for each key. */
 import type { Millis } from "../../core/machine.ts";
 import type { Caller } from "../calls/caller.ts";
-import type { ReadOptions, WriteOptions } from "../calls/options.ts";
+import { type ReadOptions, WRITE_OPTIONS, type WriteOptions } from "../calls/options.ts";
 import { KEY_READS, KEY_WRITES, Keyspace, notAString } from "../keyspaces/keyspace.ts";
 import type { Names } from "../keyspaces/names.ts";
 import type { Values } from "../schema/values.ts";
 import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
 import type { Watch, WatchOptions } from "../watch/watch.ts";
 import { Turns } from "./in-turn.ts";
-import { isHead, type ListEnd, ListOperations, type ListRange } from "./operations.ts";
+import { END_OPTIONS, isHead, type ListEnd, ListOperations, type ListRange } from "./operations.ts";
 import { writeAcross } from "../calls/across-shards.ts";
 import { word } from "../calls/operation.ts";
 import { arrayOf } from "../calls/replies.ts";
+import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 
 /** What transactions have of it. Their writes answer nothing: `get` a value, then `pop` it. */
 const READS = [...KEY_READS, "get", "indexOf", "range", "size"] as const;
@@ -27,6 +28,9 @@ export interface MoveOptions extends Pick<PopOptions, "wait"> {
   readonly from?: "head" | "tail";
   readonly to?: "head" | "tail";
 }
+
+const POP_OPTIONS: OptionNames<PopOptions> = { ...END_OPTIONS, wait: "block blocking" };
+const MOVE_OPTIONS: OptionNames<MoveOptions> = { from: "", to: "", wait: POP_OPTIONS.wait };
 
 export class ListKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
   ListOperations<In, Out>,
@@ -58,7 +62,11 @@ export class ListKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
   /** Undefined: there is no value, and none came in time. A wait that is aborted just as it gets a value still returns it. */
   async pop(key: string, options?: PopOptions & WriteOptions & Choices): Promise<Out | undefined> {
     if (options?.wait === undefined || options.wait === 0)
-      return this.writing((at) => at.pop(key, options), options);
+      return this.writing(
+        (at) => at.pop(key, options).taking<PopOptions>(options ?? {}, POP_OPTIONS),
+        options,
+      );
+    checkOptions(options, POP_OPTIONS, WRITE_OPTIONS);
     const { names, decoded } = this.operations;
     const name = isHead(options.at) ? "blpop" : "brpop";
     const keys = [names.inside(key)];
@@ -76,6 +84,7 @@ export class ListKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     destination: string,
     options?: MoveOptions & WriteOptions & Choices,
   ): Promise<Out | undefined> {
+    checkOptions(options, MOVE_OPTIONS, WRITE_OPTIONS);
     const { names, decoded } = this.operations;
     const keys = [names.inside(source), names.inside(destination)];
     const ends = [options?.from, options?.to ?? "tail"].map((end) => word(isHead(end) ? "left" : "right"));

@@ -7,6 +7,7 @@ import { encodedAll } from "../keyspaces/encoded.ts";
 import { KeyOperations } from "../keyspaces/keyspace.ts";
 import type { Names } from "../keyspaces/names.ts";
 import type { Values } from "../schema/values.ts";
+import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 
 export interface ListEnd {
   /** Default: values are pushed at the `tail` and popped from the `head`, first in, first out. */
@@ -18,6 +19,14 @@ export interface ListRange {
   readonly start?: number;
   readonly end?: number;
 }
+
+interface Removal {
+  readonly count?: number;
+}
+
+export const END_OPTIONS: OptionNames<ListEnd> = { at: "side end from to" };
+const RANGE_OPTIONS: OptionNames<ListRange> = { start: "from offset", end: "to stop" };
+const REMOVAL_OPTIONS: OptionNames<Removal> = { count: "limit" };
 
 export class ListOperations<In, Out> extends KeyOperations {
   readonly #values: Values<In, Out>;
@@ -31,31 +40,38 @@ export class ListOperations<In, Out> extends KeyOperations {
     return this.pushAll(key, [value], end);
   }
 
-  pushAll(key: string, values: readonly In[], { at = "tail" }: ListEnd = {}): Operation<number> {
-    return isHead(at)
+  pushAll(key: string, values: readonly In[], end: ListEnd = {}): Operation<number> {
+    const { at = "tail" } = end;
+    const push = isHead(at)
       ? this.write("lpush", key, this.#after([], values.toReversed()), numberOf)
       : this.write("rpush", key, this.#after([], values), numberOf);
+    return push.taking(end, END_OPTIONS);
   }
 
-  pop(key: string, { at }: ListEnd = {}): Operation<Out | undefined> {
-    return this.write(isHead(at) ? "lpop" : "rpop", key, [], this.decoded);
+  pop(key: string, end: ListEnd = {}): Operation<Out | undefined> {
+    return this.write(isHead(end.at) ? "lpop" : "rpop", key, [], this.decoded).taking(end, END_OPTIONS);
   }
 
-  popMany(key: string, count: number, { at }: ListEnd = {}): Operation<Out[]> {
-    return this.write(isHead(at) ? "lpop" : "rpop", key, [word(checkedCount(count))], this.#all);
+  popMany(key: string, count: number, end: ListEnd = {}): Operation<Out[]> {
+    return this.write(isHead(end.at) ? "lpop" : "rpop", key, [word(checkedCount(count))], this.#all).taking(
+      end,
+      END_OPTIONS,
+    );
   }
 
   set(key: string, index: number, value: In): Operation<void> {
     return this.write("lset", key, this.#after([word(index)], [value]), (reply) => void accepted(reply));
   }
 
-  remove(key: string, value: In, { count = Infinity }: { readonly count?: number } = {}): Operation<number> {
+  remove(key: string, value: In, removal: Removal = {}): Operation<number> {
+    const { count = Infinity } = removal;
     if (count === 0) throw new KvorumError("bad-request", "Give a count from 1 on, or none to remove all.");
     const most = word(count === Infinity ? 0 : checkedCount(count));
-    return this.write("lrem", key, this.#after([most], [value]), numberOf);
+    return this.write("lrem", key, this.#after([most], [value]), numberOf).taking(removal, REMOVAL_OPTIONS);
   }
 
   trim(key: string, range: ListRange): Operation<void> {
+    checkOptions(range, RANGE_OPTIONS);
     return this.write("ltrim", key, boundsOf(range), (reply) => void accepted(reply));
   }
 
@@ -70,7 +86,7 @@ export class ListOperations<In, Out> extends KeyOperations {
   }
 
   range(key: string, range: ListRange = {}): Operation<Out[]> {
-    return this.read("lrange", key, boundsOf(range), this.#all);
+    return this.read("lrange", key, boundsOf(range), this.#all).taking(range, RANGE_OPTIONS);
   }
 
   size(key: string): Operation<number> {

@@ -13,12 +13,14 @@ import type { InputOf, OutputOf, StandardSchema } from "../schema/standard-schem
 import { type ValueOptions, valuesOf } from "../schema/values.ts";
 import { ElectionKeyspace } from "./election-keyspace.ts";
 import { EphemeralKeyspace } from "./ephemeral-keyspace.ts";
-import { type LeaseOptions, Leases } from "./leases.ts";
+import { LEASE_OPTIONS, type LeaseOptions, Leases } from "./leases.ts";
 import { LockKeyspace } from "./lock-keyspace.ts";
+import { checkDeclared, VALUE_OPTIONS } from "../schema/declared-options.ts";
 
 type Options = (OrderedOptions | EtcdOptions) & LeaseOptions;
 
 function leased<Handle>(options: Options, handleOf: (leases: Leases) => Handle): Opened<Handle> {
+  checkDeclared(options, { ...LEASE_OPTIONS, ...VALUE_OPTIONS });
   const { replication = "raft" } = options;
   if (!hasRevisions(replication))
     throw new KvorumError(

@@ -2,9 +2,17 @@
 import type { LockFields } from "../../data/locks/replies.ts";
 import type { ReadOptions } from "../calls/options.ts";
 import type { Values } from "../schema/values.ts";
-import type { LeaseOptions, Leases, Observing, Waiting } from "./leases.ts";
+import {
+  LEASE_OPTIONS,
+  type LeaseOptions,
+  type Leases,
+  type Observing,
+  type Waiting,
+  WAITING_OPTIONS,
+} from "./leases.ts";
 import { type Lock, obtain } from "./lock.ts";
 import { readable } from "./locked-error.ts";
+import { checkOptions } from "../calls/check-options.ts";
 
 export interface Leader<T> {
   readonly value: T;
@@ -30,6 +38,7 @@ export class ElectionKeyspace<In, Out = In> {
 
   /** Resolves when this candidate leads; candidates lead in the order in which they asked. The value has at most 8 KiB. */
   async campaign(key: string, value: In, options: LeaseOptions & Waiting = {}): Promise<Leadership<In>> {
+    checkOptions(options, LEASE_OPTIONS, WAITING_OPTIONS);
     const { encode } = this.#values;
     const terms = { ...this.#leases.terms(key, options, true), value: await encode(value) };
     const grant = await obtain(this.#leases.driver, terms, options.signal);

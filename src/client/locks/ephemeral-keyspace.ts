@@ -5,14 +5,22 @@ import { KvorumError } from "../../core/errors.ts";
 import { SOON } from "../../core/key-waits.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { LockFields } from "../../data/locks/replies.ts";
-import type { ReadOptions } from "../calls/options.ts";
+import { BOUNDS, type ReadOptions } from "../calls/options.ts";
 import { CompactedError } from "../errors.ts";
-import type { ScanOptions } from "../keyspaces/scan.ts";
+import { PAGE_OPTIONS, type ScanOptions } from "../keyspaces/scan.ts";
 import type { Values } from "../schema/values.ts";
 import { isPassing } from "../watch/waiting.ts";
-import type { LeaseOptions, Leases, Observing } from "./leases.ts";
+import {
+  LEASE_OPTIONS,
+  type LeaseOptions,
+  type Leases,
+  type Observing,
+  OBSERVING_OPTIONS,
+} from "./leases.ts";
 import { obtain } from "./lock.ts";
 import { Registration } from "./registration.ts";
+import { checkOptions, type OptionNames } from "../calls/check-options.ts";
+import { nameText } from "../calls/name-text.ts";
 
 /** They count when the key is created, not when its value is replaced. */
 export interface EphemeralOptions extends LeaseOptions, Pick<Observing, "signal"> {
@@ -21,6 +29,13 @@ export interface EphemeralOptions extends LeaseOptions, Pick<Observing, "signal"
   /** With `fenced`: the key may be gone, and comes back as soon as it can. With any other error it stays away. */
   readonly onLost?: (error: KvorumError) => void;
 }
+
+const EPHEMERAL_OPTIONS: OptionNames<EphemeralOptions> = {
+  ...LEASE_OPTIONS,
+  signal: BOUNDS.signal,
+  wait: "",
+  onLost: "",
+};
 
 export type EphemeralChange<T> =
   | { readonly kind: "set"; readonly key: string; readonly value: T }
@@ -45,24 +60,25 @@ export class EphemeralKeyspace<In, Out = In> {
    * `ttl` after it was last heard of. Rejects with a `LockedError` if another client has it.
    */
   set(key: string, value: In, options: EphemeralOptions = {}): Promise<void> {
-    return this.#inTurn(key, async () => {
+    return this.#inTurn(key, async (name) => {
+      checkOptions(options, EPHEMERAL_OPTIONS, BOUNDS);
       const encoded = await this.#values.encode(value);
-      const own = this.#own.get(key);
+      const own = this.#own.get(name);
       if (own !== undefined && !own.isOver) return own.set(encoded);
       const { wait, signal, onLost = () => undefined } = options;
       const { driver } = this.#leases;
       const waiting = wait === undefined ? options : { ...options, timeout: wait };
       const terms = { ...this.#leases.terms(key, waiting, wait !== undefined), value: encoded };
-      this.#own.set(key, new Registration(driver, terms, await obtain(driver, terms, signal), onLost));
+      this.#own.set(name, new Registration(driver, terms, await obtain(driver, terms, signal), onLost));
       return undefined;
     });
   }
 
   /** False: this client does not have the key, or the cluster did not answer and it ends with its lease. */
   delete(key: string): Promise<boolean> {
-    return this.#inTurn(key, async () => {
-      const own = this.#own.get(key);
-      this.#own.delete(key);
+    return this.#inTurn(key, async (name) => {
+      const own = this.#own.get(name);
+      this.#own.delete(name);
       return own?.end() ?? false;
     });
   }
@@ -87,6 +103,7 @@ export class EphemeralKeyspace<In, Out = In> {
   async *watch(
     options: Observing & { readonly prefix?: string } = {},
   ): AsyncGenerator<EphemeralChange<Out>, void, undefined> {
+    checkOptions(options, OBSERVING_OPTIONS, { prefix: PAGE_OPTIONS.prefix });
     /** The state of each key that was told. */
     const told = new Map<string, string>();
     for await (const [key, lock] of this.#look(options, told)) {
@@ -100,13 +117,17 @@ export class EphemeralKeyspace<In, Out = In> {
   }
 
   /** Every key, then each one that changes; from the start again whenever a change may have been missed. */
-  async *#look(options: Observing, told: ReadonlyMap<string, unknown>): AsyncGenerator<Found, never> {
-    const reading = { ...options, consistency: "linearizable" } as const;
+  async *#look(
+    options: Observing & { readonly prefix?: string },
+    told: ReadonlyMap<string, unknown>,
+  ): AsyncGenerator<Found, never> {
+    const { signal, prefix = "" } = options;
+    const reading = { ...(signal && { signal }), consistency: "linearizable" } as const;
     for (;;) {
       const changes = this.#leases.changes(options);
       try {
         await changes.started();
-        const all = await this.#all(reading);
+        const all = await this.#all({ ...reading, prefix });
         for (const key of told.keys()) if (!all.has(key)) yield [key, undefined];
         yield* all;
         for await (const change of changes) {
@@ -126,7 +147,8 @@ export class EphemeralKeyspace<In, Out = In> {
 
   async #all(options: ScanOptions): Promise<Map<string, LockFields>> {
     const found: (readonly [string, LockFields])[] = [];
-    const read = async (key: string) => [key, await this.#leases.inspect(key, options)] as const;
+    const reading = Object.fromEntries(Object.entries(options).filter(([name]) => !(name in PAGE_OPTIONS)));
+    const read = async (key: string) => [key, await this.#leases.inspect(key, reading)] as const;
     let cursor: string | undefined;
     do {
       const page = await this.#leases.keyPage({ ...options, cursor });
@@ -137,7 +159,9 @@ export class EphemeralKeyspace<In, Out = In> {
   }
 
   /** Calls for one key take effect in the order in which they were made. */
-  async #inTurn<R>(key: string, call: () => Promise<R>): Promise<R> {
+  async #inTurn<R>(given: string, run: (name: string) => Promise<R>): Promise<R> {
+    const key = nameText(given);
+    const call = (): Promise<R> => run(key);
     const turn = this.#turns.get(key)?.then(call, call) ?? call();
     this.#turns.set(key, turn);
     try {

@@ -6,7 +6,7 @@ import { infoOf, type LockFields, observeAgain } from "../../data/locks/replies.
 import type { AbortSignalLike } from "../calls/abort-signal.ts";
 import type { Caller } from "../calls/caller.ts";
 import { Operation } from "../calls/operation.ts";
-import type { ReadOptions, WriteOptions } from "../calls/options.ts";
+import { BOUNDS, LIFETIME_WORDS, type ReadOptions, type WriteOptions } from "../calls/options.ts";
 import type { ClientDriver } from "../driver.ts";
 import { KeyOperations, Keyspace, notAString, wholeMillis } from "../keyspaces/keyspace.ts";
 import type { Names } from "../keyspaces/names.ts";
@@ -14,6 +14,8 @@ import { encodeText } from "../schema/codec.ts";
 import { waitFor } from "../watch/waiting.ts";
 import type { Watch, WatchOptions } from "../watch/watch.ts";
 import type { LeaseTerms } from "./lease-keeper.ts";
+import { checkOptions, type OptionNames } from "../calls/check-options.ts";
+import { nameText } from "../calls/name-text.ts";
 
 /** Given with the keyspace, or with one call. */
 export interface LeaseOptions {
@@ -42,6 +44,17 @@ export interface Observing {
   readonly requireLeader?: boolean;
 }
 
+export const LEASE_OPTIONS: OptionNames<LeaseOptions> = {
+  ttl: `${LIFETIME_WORDS} expiresIn lease leaseTime duration`,
+  margin: "",
+  owner: "holder",
+};
+export const WAITING_OPTIONS: OptionNames<Waiting> = {
+  ...BOUNDS,
+  timeout: "wait maxWait acquireTimeout deadline",
+};
+export const OBSERVING_OPTIONS: OptionNames<Observing> = { signal: BOUNDS.signal, requireLeader: "" };
+
 const DEFAULT_TTL_MS = 10_000;
 
 export class Leases extends Keyspace<KeyOperations> {
@@ -69,7 +82,9 @@ export class Leases extends Keyspace<KeyOperations> {
     return {
       keyspace: this.name,
       key: this.operations.names.inside(key),
-      owner: encodeText(`${options.owner ?? defaults.owner ?? processName()}#${unique}`),
+      owner: encodeText(
+        `${nameText(options.owner ?? defaults.owner ?? processName(), "An owner")}#${unique}`,
+      ),
       ttl,
       margin,
       permits: 1,
@@ -95,10 +110,9 @@ export class Leases extends Keyspace<KeyOperations> {
   }
 
   /** The present holders, then the latest ones whenever they differ. It goes on as long as a watch would. */
-  async *observe(
-    key: string,
-    { signal, requireLeader }: Observing,
-  ): AsyncGenerator<LockFields, never, undefined> {
+  async *observe(key: string, options: Observing): AsyncGenerator<LockFields, never, undefined> {
+    checkOptions(options, OBSERVING_OPTIONS);
+    const { signal, requireLeader } = options;
     const whole = this.operations.names.inside(key);
     const reading = { consistency: "linearizable", ...(signal === undefined ? {} : { signal }) } as const;
     for (let known = ""; ;) {

@@ -4,9 +4,10 @@ import type { Millis } from "../../core/machine.ts";
 import { MOST_HOLDERS } from "../../data/locks/limits.ts";
 import type { ReadOptions, WriteOptions } from "../calls/options.ts";
 import type { ScanOptions } from "../keyspaces/scan.ts";
-import type { LeaseOptions, Leases, Waiting } from "./leases.ts";
+import { LEASE_OPTIONS, type LeaseOptions, type Leases, type Waiting, WAITING_OPTIONS } from "./leases.ts";
 import { type Lock, obtain } from "./lock.ts";
 import { LockedError, readable } from "./locked-error.ts";
+import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 
 /** Default: exclusive. Only those who ask for the same hold a lock together. */
 type Mode =
@@ -22,6 +23,13 @@ type Mode =
     };
 
 export type AcquireOptions = LeaseOptions & Waiting & Mode;
+
+const ACQUIRE_OPTIONS: OptionNames<AcquireOptions> = {
+  ...LEASE_OPTIONS,
+  ...WAITING_OPTIONS,
+  shared: "read readOnly",
+  permits: "limit concurrency",
+};
 
 export interface LockState {
   /** The oldest first. */
@@ -80,6 +88,7 @@ export class LockKeyspace {
   }
 
   async #obtain(key: string, options: AcquireOptions, waits: boolean): Promise<Lock> {
+    checkOptions(options, ACQUIRE_OPTIONS);
     const { shared = false, permits = shared ? MOST_HOLDERS : 1, signal } = options;
     if (shared && permits !== MOST_HOLDERS)
       throw new KvorumError("contradiction", "A lock is either shared or has permits.");

@@ -11,6 +11,8 @@ import { deferred, type Gathered } from "./gathered.ts";
 import { type Job, type JobHandler, type JobOutcome, PROGRESS } from "./job.ts";
 import type { Leased, Leases } from "./leases.ts";
 import type { Declared, Remote } from "./remote.ts";
+import { checkOptions } from "../calls/check-options.ts";
+import { FAIL_OPTIONS, RELEASE_OPTIONS } from "./option-names.ts";
 
 /** A larger result travels alone, so that a full batch of acknowledgements fits into a request. */
 const GATHERED_RESULT_BYTES = 4096;
@@ -176,14 +178,17 @@ export class Attempt<Data, Result, Tx> implements Job<Data, Result, Tx>, Leased 
     return committed;
   }
 
-  fail(reason: unknown, options?: FailOptions): Promise<void> {
+  async fail(reason: unknown, options?: FailOptions): Promise<void> {
+    checkOptions(options, FAIL_OPTIONS);
     const failed = this.#worker.write(
       queueCalls.fail(this.receipt, inWords(reason).slice(0, MOST_NOTE_BYTES), options),
     );
     return this.#settle(failed.then((state) => (state === "dead" ? "dead" : "failed")));
   }
 
-  release({ delay }: { readonly delay?: Millis } = {}): Promise<void> {
+  async release(options: { readonly delay?: Millis } = {}): Promise<void> {
+    checkOptions(options, RELEASE_OPTIONS);
+    const { delay } = options;
     return this.#settle(this.#worker.write(queueCalls.release(this.receipt, delay)).then(() => "released"));
   }
 

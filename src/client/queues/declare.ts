@@ -12,12 +12,20 @@ import type { InputOf, OutputOf, StandardSchema } from "../schema/standard-schem
 import { type ValueOptions, type Values, valuesOf } from "../schema/values.ts";
 import { QueueKeyspace } from "./keyspace.ts";
 import { Remote } from "./remote.ts";
+import { checkOptions, type OptionNames } from "../calls/check-options.ts";
+import { checkDeclared, VALUE_OPTIONS } from "../schema/declared-options.ts";
+import { JOB_SETTINGS } from "./option-names.ts";
 
 export type QueueOptions<Result = unknown> = OrderedOptions & {
   /** For the jobs and schedules that this client adds, where they do not say otherwise. */
   readonly defaults?: JobSettings;
   /** How results become bytes. Default: JSON. */
   readonly results?: Codec<Result>;
+};
+
+const QUEUE_OPTIONS: OptionNames<Omit<QueueOptions, keyof OrderedOptions>> = {
+  defaults: "defaultJobOptions",
+  results: "",
 };
 
 export interface QueueOf<In, Out = In, Result = unknown> extends Opened<object> {
@@ -36,6 +44,8 @@ export function queue<T, Result = unknown>(
   options?: TypedOptions<T, QueueOptions<Result>>,
 ): QueueOf<NoInfer<T>, NoInfer<T>, NoInfer<Result>>;
 export function queue(options: QueueOptions & ValueOptions<unknown, unknown> = {}): QueueOf<unknown> {
+  checkDeclared(options, { ...VALUE_OPTIONS, ...QUEUE_OPTIONS });
+  checkOptions(options.defaults, JOB_SETTINGS);
   const values = valuesOf(options);
   const results = valuesOf(options.results === undefined ? {} : { codec: options.results });
   const declared = { values, results, defaults: options.defaults };

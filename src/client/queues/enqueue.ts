@@ -6,6 +6,9 @@ import type { Enqueued } from "../../data/queues/replies.ts";
 import type { WriteOptions } from "../calls/options.ts";
 import type { TransactionScope } from "../transactions/scope.ts";
 import { type Declared, Remote } from "./remote.ts";
+import { optionalNameText } from "../calls/name-text.ts";
+import { checkJobOptions, JOB_OPTIONS } from "./option-names.ts";
+import { checkOptions } from "../calls/check-options.ts";
 
 type Encoding<In> = Pick<Declared<In, unknown, never>, "values" | "defaults">;
 
@@ -32,14 +35,14 @@ function encoded<In>(
     const made = {
       data: data as Uint8Array,
       children: job.children?.map(encode),
-      id: job.id,
+      id: optionalNameText(job.id, "A job's id"),
       replace: job.replace,
       delay: job.delay,
       at: job.at,
-      parent: job.parent,
+      parent: optionalNameText(job.parent, "A job's parent"),
       optional: job.optional,
       priority: job.priority ?? defaults?.priority,
-      group: job.group ?? defaults?.group,
+      group: optionalNameText(job.group ?? defaults?.group, "A group"),
       attempts: job.attempts ?? defaults?.attempts,
       backoff: job.backoff ?? defaults?.backoff,
       maxBackoff: job.maxBackoff ?? defaults?.maxBackoff,
@@ -118,6 +121,7 @@ export function within<In>(
   encoding: Encoding<In>,
 ): QueueInTransaction<In> {
   const enqueueMany = (jobs: readonly NewJob<In>[]): void => {
+    checkJobOptions(jobs);
     for (const part of partsOf(jobs, () => 0)) {
       const all = encoded(encoding, part);
       scope.write(
@@ -129,7 +133,10 @@ export function within<In>(
     }
   };
   return {
-    enqueue: (data, options) => enqueueMany([{ ...options, data }]),
+    enqueue(data, options) {
+      checkOptions(options, JOB_OPTIONS);
+      enqueueMany([{ ...options, data }]);
+    },
     enqueueMany,
     named: (name) => within(scope, new Remote(remote.caller, remote.names, name), encoding),
   };

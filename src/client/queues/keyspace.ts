@@ -19,7 +19,14 @@ import type {
   ScheduleInfo,
 } from "../../data/queues/replies.ts";
 import type { AbortSignalLike } from "../calls/abort-signal.ts";
-import type { Bounds, ReadOptions, WriteOptions } from "../calls/options.ts";
+import {
+  BOUNDS,
+  type Bounds,
+  READ_OPTIONS,
+  type ReadOptions,
+  WRITE_OPTIONS,
+  type WriteOptions,
+} from "../calls/options.ts";
 import { type Transactional, type TransactionScope, WITHIN } from "../transactions/scope.ts";
 import { waitFor } from "../watch/waiting.ts";
 import { Consumer, type ConsumeOptions } from "./consumer.ts";
@@ -27,6 +34,15 @@ import { enqueue, type QueueInTransaction, within } from "./enqueue.ts";
 import { Gathered } from "./gathered.ts";
 import { PROGRESS } from "./job.ts";
 import { type Declared, INLET, type Inlet, Remote } from "./remote.ts";
+import { checkOptions, type OptionNames } from "../calls/check-options.ts";
+import { nameText, optionalNameText } from "../calls/name-text.ts";
+import {
+  checkJobOptions,
+  CONSUME_OPTIONS,
+  JOB_OPTIONS,
+  QUEUE_LIMITS,
+  SCHEDULE_OPTIONS,
+} from "./option-names.ts";
 
 export interface ResultOptions {
   /** Milliseconds. Default: for ever. */
@@ -39,6 +55,14 @@ export type ListOptions = ReadOptions & {
   /** At most 1000. Default 100. */
   readonly count?: number;
 };
+
+const LIST_OPTIONS: OptionNames<Omit<ListOptions, keyof ReadOptions>> = {
+  cursor: "",
+  count: "limit pageSize",
+};
+
+const jobId = (id: string): string => nameText(id, "A job's id");
+const scheduleName = (name: string): string => nameText(name, "A schedule's name");
 
 const NEWEST = { consistency: "linearizable" } as const;
 
@@ -79,30 +103,39 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
   }
 
   async enqueue(data: In, options?: JobOptions<In> & WriteOptions): Promise<Enqueued> {
-    return (await this.enqueueMany([{ ...options, data }], options))[0]!;
+    checkOptions(options, JOB_OPTIONS, WRITE_OPTIONS);
+    checkJobOptions(options?.children ?? []);
+    return (await enqueue(this.#remote, this.#declared, [{ ...options, data }], options))[0]!;
   }
 
   /**
    * Any number of jobs, in their order, in writes of up to 1000. If a later write fails, the error is `unknown` and says how many were enqueued;
    * in a transaction it is all or none.
    */
-  enqueueMany(jobs: readonly NewJob<In>[], options?: WriteOptions): Promise<Enqueued[]> {
+  async enqueueMany(jobs: readonly NewJob<In>[], options?: WriteOptions): Promise<Enqueued[]> {
+    checkOptions(options, WRITE_OPTIONS);
+    checkJobOptions(jobs);
     return enqueue(this.#remote, this.#declared, jobs, options);
   }
 
   /** Jobs for `for await`, each leased until it is settled. Throws a `bad-request` for options out of range. */
   consume(options: ConsumeOptions<Out, Result, Tx> = {}): Consumer<Out, Result, Tx> {
+    checkOptions(options, CONSUME_OPTIONS);
     return new Consumer(this.#remote, this.#declared, options);
   }
 
   /** Undefined for a job that the queue does not know, or no longer. */
   async get(id: string, options?: ReadOptions): Promise<JobInfo<Out, Result, unknown> | undefined> {
-    const job = await this.#remote.read(queueCalls.job(id), options);
+    checkOptions(options, READ_OPTIONS);
+    const job = await this.#remote.read(queueCalls.job(jobId(id)), options);
     return job === null ? undefined : this.#decoded(job);
   }
 
   /** Waits until the job is completed. Throws `job-dead` with its last error, `unknown-job`, `timeout` or `aborted`. */
-  async result(id: string, { timeout, signal }: ResultOptions = {}): Promise<Result> {
+  async result(id: string, options: ResultOptions = {}): Promise<Result> {
+    checkOptions(options, BOUNDS);
+    const { timeout, signal } = options;
+    id = jobId(id);
     const remote = this.#remote;
     const isOpen = (state: JobState | null): boolean => state !== null && !isFinished(state);
     // An id that is refused must not spoil the look of the others.
@@ -129,17 +162,20 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
 
   /** A page of the jobs in a state; waiting ones in the order in which they will start. */
   async list(state: JobState, options?: ListOptions): Promise<JobPage<JobInfo<Out, Result, unknown>>> {
+    checkOptions(options, LIST_OPTIONS, READ_OPTIONS);
     const { jobs, cursor } = await this.#remote.read(queueCalls.list(state, options), options);
     return { jobs: jobs.map((job) => this.#decoded(job)), cursor };
   }
 
-  stats(options?: ReadOptions): Promise<QueueStats> {
+  async stats(options?: ReadOptions): Promise<QueueStats> {
+    checkOptions(options, READ_OPTIONS);
     return this.#remote.read(queueCalls.stats(), options);
   }
 
   /** Starts a dead letter over, with all its attempts. False: it is not one. */
   async retry(id: string, options?: WriteOptions): Promise<boolean> {
-    return (await this.#remote.write(queueCalls.retry([id]), options)).done === 1;
+    checkOptions(options, WRITE_OPTIONS);
+    return (await this.#remote.write(queueCalls.retry([jobId(id)]), options)).done === 1;
   }
 
   /** Starts all dead letters over, a thousand at a time, and counts them. */
@@ -149,7 +185,8 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
 
   /** Whether it was there. A worker that runs it loses its lease. */
   async remove(id: string, options?: WriteOptions): Promise<boolean> {
-    return (await this.#remote.write(queueCalls.remove([id]), options)) === 1;
+    checkOptions(options, WRITE_OPTIONS);
+    return (await this.#remote.write(queueCalls.remove([jobId(id)]), options)) === 1;
   }
 
   /** Removes the jobs in these states, a thousand at a time, and counts them. Default: waiting, delayed and blocked. */
@@ -158,39 +195,49 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
   }
 
   /** No job starts, at any worker; active ones go on. False: it was paused already. */
-  pause(options?: WriteOptions): Promise<boolean> {
+  async pause(options?: WriteOptions): Promise<boolean> {
+    checkOptions(options, WRITE_OPTIONS);
     return this.#remote.write(queueCalls.pause(), options);
   }
 
-  resume(options?: WriteOptions): Promise<boolean> {
+  async resume(options?: WriteOptions): Promise<boolean> {
+    checkOptions(options, WRITE_OPTIONS);
     return this.#remote.write(queueCalls.resume(), options);
   }
 
   /** Stored with the queue, and kept by all workers together. */
   async limit(limits: QueueLimits, options?: WriteOptions): Promise<void> {
+    checkOptions(limits, QUEUE_LIMITS);
+    checkOptions(options, WRITE_OPTIONS);
     return this.#remote.write(queueCalls.limit(limits), options);
   }
 
   /** Creates or replaces the schedule of this name, and answers its next time. Declaring the same times again changes no run. */
   async schedule(name: string, data: In, options: ScheduleOptions & WriteOptions): Promise<number> {
+    checkOptions(options, SCHEDULE_OPTIONS, WRITE_OPTIONS);
     const { values, defaults } = this.#declared;
+    const settings = { ...defaults, ...options };
+    const group = optionalNameText(settings.group, "A group");
     return this.#remote.write(
-      queueCalls.schedule(name, await values.encode(data), { ...defaults, ...options }, Date.now()),
+      queueCalls.schedule(scheduleName(name), await values.encode(data), { ...settings, group }, Date.now()),
       options,
     );
   }
 
   /** Whether it was there. Jobs that it has added stay. */
   async unschedule(name: string, options?: WriteOptions): Promise<boolean> {
-    return this.#remote.write(queueCalls.unschedule(name), options);
+    checkOptions(options, WRITE_OPTIONS);
+    return this.#remote.write(queueCalls.unschedule(scheduleName(name)), options);
   }
 
-  schedules(options?: ReadOptions): Promise<ScheduleInfo[]> {
+  async schedules(options?: ReadOptions): Promise<ScheduleInfo[]> {
+    checkOptions(options, READ_OPTIONS);
     return this.#remote.read(queueCalls.schedules(), options);
   }
 
   /** Ends after as many as there were at first, even if others keep coming. */
   async #inRounds(call: QueueCall<Round>, options: Bounds | undefined): Promise<number> {
+    checkOptions(options, WRITE_OPTIONS);
     let done = 0;
     for (let goal = Infinity; done < goal;) {
       const round = await this.#remote.write(call, options);

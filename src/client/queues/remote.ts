@@ -34,7 +34,7 @@ export class Remote {
   constructor(caller: Caller, names: Names, name: string) {
     this.caller = caller;
     this.names = names;
-    this.key = names.inside(name);
+    this.key = names.inside(name, "A queue's name");
     this.#target = { kind: "keys", keyspace: names.keyspace, keys: [this.key] };
   }
 

@@ -17,6 +17,8 @@ import type { Names } from "../keyspaces/names.ts";
 import type { Codec } from "./codec.ts";
 import type { InputOf, OutputOf, StandardSchema } from "./standard-schema.ts";
 import { type Values, valuesOf } from "./values.ts";
+import { checkDeclared, VALUE_OPTIONS } from "./declared-options.ts";
+import type { OptionNames } from "../calls/check-options.ts";
 
 interface CommonOptions {
   /** Copies of each shard. */
@@ -255,6 +257,7 @@ export function register<T>(options: EncodedOptions<T, PerKeyOptions>): PerKeyRe
 export function register<T>(options: TypedOptions<T, PerKeyOptions>): PerKeyRegister<NoInfer<T>>;
 export function register<T>(options?: TypedOptions<T, OrderedOptions | EtcdOptions>): Register<NoInfer<T>>;
 export function register(options: AnyValueOptions = {}): Descriptor {
+  checkDeclared(options);
   return described("register", options);
 }
 
@@ -273,6 +276,7 @@ export function counter(options: PerKeyOptions & AsBigint): PerKeyBigintCounter;
 export function counter(options: PerKeyOptions): PerKeyCounter;
 export function counter(options?: OrderedOptions | EtcdOptions): Counter;
 export function counter({ bigint, ...options }: KeyspaceOptions & Partial<AsBigint> = {}): Descriptor {
+  checkDeclared(options, { bigint: "" } satisfies OptionNames<AsBigint>);
   return { kind: "counter", options, ...(bigint === true ? { bigint } : {}) } as Descriptor;
 }
 
@@ -302,6 +306,7 @@ export function set({
   conflict,
   ...options
 }: Partial<AnyValueOptions> & { readonly conflict?: "latest" } = {}): Descriptor {
+  checkDeclared(options, { ...VALUE_OPTIONS, conflict: "" });
   const chosen =
     conflict === "latest" ? { replication: "gossip", ...options, conflicts: "timestamps" } : options;
   return described("set", chosen as AnyValueOptions);
@@ -322,5 +327,6 @@ export function map<T>(options: EncodedOptions<T, MergingOptions>): MergingMapOf
 export function map<T>(options: TypedOptions<T, MergingOptions>): MergingMapOf<NoInfer<T>>;
 export function map<T>(options?: TypedOptions<T>): MapOf<NoInfer<T>>;
 export function map(options: AnyValueOptions = {}): Descriptor {
+  checkDeclared(options);
   return described("map", options);
 }

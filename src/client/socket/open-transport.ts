@@ -4,6 +4,7 @@ import { NodeClock } from "../../world/node-clock.ts";
 import { type ClientOptions, type Database, type Keyspaces, openClient } from "../connect.ts";
 import type { Target } from "./address.ts";
 import { type SocketOptions, SocketTransport } from "./socket-transport.ts";
+import type { OptionNames } from "../calls/check-options.ts";
 
 export interface Common {
   /** Of a user of the cluster, where it has users. They go before those in the address. */
@@ -12,6 +13,15 @@ export interface Common {
   /** Milliseconds until an attempt to connect to a node is given up. Default 3 000. */
   readonly connectTimeout?: number;
 }
+
+/** With those that only `connect` in Node.js reads. */
+const SOCKET_OPTIONS: OptionNames<Common & Record<"tls" | "route", unknown>> = {
+  user: "username",
+  password: "pass auth",
+  connectTimeout: "connectionTimeout",
+  tls: "ssl",
+  route: "natMap",
+};
 
 const CONNECT_TIMEOUT_MS = 3_000;
 const SILENCE_MS = 5_000;
@@ -38,7 +48,7 @@ export async function openTransport<const K extends Keyspaces>(
   try {
     // Chance is for jitter only.
     const random = { next: () => Math.random() };
-    return await openClient(transport, { clock: new NodeClock(), random }, options);
+    return await openClient(transport, { clock: new NodeClock(), random }, options, SOCKET_OPTIONS);
   } catch (error) {
     throw explained(error, transport);
   }

@@ -12,6 +12,7 @@ import type { InputOf, OutputOf, StandardSchema } from "../schema/standard-schem
 import { type ValueOptions, valuesOf } from "../schema/values.ts";
 import { SortedSetKeyspace } from "./keyspace.ts";
 import type { MergingSortedSetKeyspace } from "./merging.ts";
+import { checkDeclared } from "../schema/declared-options.ts";
 
 export type SortedSetOf<In, Out = In, Choices = unknown> = Opened<SortedSetKeyspace<In, Out, Choices>>;
 
@@ -35,6 +36,7 @@ export function sortedSet<T>(
 export function sortedSet<T>(options: EncodedOptions<T>): SortedSetOf<T>;
 export function sortedSet<T>(options?: TypedOptions<T>): SortedSetOf<NoInfer<T>>;
 export function sortedSet<In, Out>(given: KeyspaceOptions & ValueOptions<In, Out> = {}): Opened<object> {
+  checkDeclared(given);
   const { schema: _schema, codec: _codec, ...options } = given;
   return {
     kind: "opened",

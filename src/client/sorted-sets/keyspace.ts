@@ -1,9 +1,9 @@
 /** A keyspace with a sorted set for each key. */
 import type { Caller } from "../calls/caller.ts";
-import type { ReadOptions, WriteOptions } from "../calls/options.ts";
+import { READ_OPTIONS, type ReadOptions, type WriteOptions } from "../calls/options.ts";
 import { numberOf, textOf } from "../calls/replies.ts";
 import { type ElementOptions, elements } from "../keyspaces/elements.ts";
-import { KEY_READS, KEY_WRITES, Keyspace, notAString } from "../keyspaces/keyspace.ts";
+import { KEY_READS, KEY_WRITE_OPTIONS, KEY_WRITES, Keyspace, notAString } from "../keyspaces/keyspace.ts";
 import type { Names } from "../keyspaces/names.ts";
 import type { Values } from "../schema/values.ts";
 import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
@@ -18,11 +18,13 @@ import {
   type TextQuery,
   type TextRange,
   type Weighting,
+  WEIGHTING,
   weightingOf,
 } from "./operations.ts";
 import { readAcross, writeAcross } from "../calls/across-shards.ts";
 import { type Combination, combining } from "../keyspaces/algebra.ts";
 import type { Area, Nearby, Place } from "./places.ts";
+import { checkOptions } from "../calls/check-options.ts";
 
 /** What transactions have of it. */
 const READS = [
@@ -187,6 +189,7 @@ export class SortedSetKeyspace<In, Out = In, Choices = unknown> extends Keyspace
     sources: readonly string[],
     options?: Weighting & ReadOptions,
   ): Promise<Scored<Out>[]> {
+    checkOptions(options, WEIGHTING, READ_OPTIONS);
     const words = [...weightingOf(how, sources.length, options), "withscores"];
     const command = combining("z", this.operations.names, { how, sources, words });
     return this.operations.entries(await readAcross(this.caller, command, options));
@@ -199,6 +202,7 @@ export class SortedSetKeyspace<In, Out = In, Choices = unknown> extends Keyspace
     sources: readonly string[],
     options?: Weighting & WriteOptions & Choices,
   ): Promise<number> {
+    checkOptions(options, WEIGHTING, KEY_WRITE_OPTIONS);
     const words = weightingOf(how, sources.length, options);
     const command = combining("z", this.operations.names, { how, sources, destination, words });
     return numberOf(await writeAcross(this.caller, command, options));

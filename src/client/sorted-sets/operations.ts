@@ -11,6 +11,8 @@ import { lexBounds } from "../../core/lex-bounds.ts";
 import { encodeText } from "../schema/codec.ts";
 import { type Area, type Nearby, type Place, placeOf, searchOf } from "./places.ts";
 import type { Combination } from "../keyspaces/algebra.ts";
+import { checkOptions, type OptionNames } from "../calls/check-options.ts";
+import { nameText } from "../calls/name-text.ts";
 
 export interface Scored<T> {
   readonly member: T;
@@ -61,6 +63,28 @@ export interface Weighting {
   readonly aggregate?: "sum" | "min" | "max";
 }
 
+const CONDITION: OptionNames<ScoreCondition> = { only: "nx xx gt lt condition" };
+const ORDER: OptionNames<ScoreOrder> = { reverse: "rev desc descending" };
+const PAGING: OptionNames<Paging> = { ...ORDER, offset: "skip", limit: "count take" };
+const SCORE_RANGE: OptionNames<ScoreRange> = {
+  min: "from start gte minScore",
+  max: "to end stop lte maxScore",
+  above: "gt",
+  below: "lt",
+};
+const TEXT_RANGE: OptionNames<TextRange> = { ...SCORE_RANGE, prefix: "match startsWith" };
+const SCORE_QUERY: OptionNames<ScoreQuery> = { ...SCORE_RANGE, ...PAGING };
+const TEXT_QUERY: OptionNames<TextQuery> = { ...TEXT_RANGE, ...PAGING };
+const AREA: OptionNames<Area> = {
+  longitude: "lon lng",
+  latitude: "lat",
+  radius: "",
+  width: "",
+  height: "",
+  limit: "count",
+};
+export const WEIGHTING: OptionNames<Weighting> = { weights: "", aggregate: "aggregation" };
+
 const FLAGS = { new: "nx", existing: "xx", higher: "gt", lower: "lt" } as const;
 
 export class SortedSetOperations<In, Out> extends KeyOperations {
@@ -71,12 +95,15 @@ export class SortedSetOperations<In, Out> extends KeyOperations {
     this.#values = values;
   }
 
-  add(key: string, member: In, score: number, condition?: ScoreCondition): Operation<boolean> {
-    return this.write("zadd", key, this.#scored([{ member, score }], condition), isOne);
+  add(key: string, member: In, score: number, condition: ScoreCondition = {}): Operation<boolean> {
+    return this.write("zadd", key, this.#scored([{ member, score }], condition), isOne).taking(
+      condition,
+      CONDITION,
+    );
   }
 
-  addAll(key: string, entries: readonly Scored<In>[], condition?: ScoreCondition): Operation<number> {
-    return this.write("zadd", key, this.#scored(entries, condition), numberOf);
+  addAll(key: string, entries: readonly Scored<In>[], condition: ScoreCondition = {}): Operation<number> {
+    return this.write("zadd", key, this.#scored(entries, condition), numberOf).taking(condition, CONDITION);
   }
 
   increment(key: string, member: In, by = 1): Operation<number> {
@@ -92,12 +119,18 @@ export class SortedSetOperations<In, Out> extends KeyOperations {
   }
 
   removeRange(key: string, range: ScoreRange): Operation<number> {
+    checkOptions(range, SCORE_RANGE);
     return this.write("zremrangebyscore", key, boundsOf(range).map(word), numberOf);
   }
 
-  trim(key: string, keep: number, { reverse }: ScoreOrder = {}): Operation<number> {
+  trim(key: string, keep: number, order: ScoreOrder = {}): Operation<number> {
     const kept = checkedCount(keep);
-    return this.write("zremrangebyrank", key, (reverse ? [0, -kept - 1] : [kept, -1]).map(word), numberOf);
+    return this.write(
+      "zremrangebyrank",
+      key,
+      (order.reverse ? [0, -kept - 1] : [kept, -1]).map(word),
+      numberOf,
+    ).taking(order, ORDER);
   }
 
   popMin(key: string, count = 1): Operation<Scored<Out>[]> {
@@ -116,24 +149,27 @@ export class SortedSetOperations<In, Out> extends KeyOperations {
     return this.read("zmscore", key, this.#encoded(members), (reply) => arrayOf(reply).map(scoreOf));
   }
 
-  rank(key: string, member: In, { reverse }: ScoreOrder = {}): Operation<number | undefined> {
-    return this.read(reverse ? "zrevrank" : "zrank", key, this.#encoded([member]), (reply) =>
+  rank(key: string, member: In, order: ScoreOrder = {}): Operation<number | undefined> {
+    return this.read(order.reverse ? "zrevrank" : "zrank", key, this.#encoded([member]), (reply) =>
       reply === null ? undefined : numberOf(reply),
-    );
+    ).taking(order, ORDER);
   }
 
   size(key: string, range: ScoreRange = {}): Operation<number> {
     // Where replicas merge, ZCOUNT loads all members.
     if ((range.min ?? range.max ?? range.above ?? range.below) === undefined)
-      return this.read("zcard", key, [], numberOf);
-    return this.read("zcount", key, boundsOf(range).map(word), numberOf);
+      return this.read("zcard", key, [], numberOf).taking(range, SCORE_RANGE);
+    return this.read("zcount", key, boundsOf(range).map(word), numberOf).taking(range, SCORE_RANGE);
   }
 
   range(key: string, query: ScoreQuery = {}): Operation<Scored<Out>[]> {
     const { reverse } = query;
     const bounds = reverse ? boundsOf(query).reverse() : boundsOf(query);
     const args = [...bounds.map(word), word("withscores"), ...pageOf(query)];
-    return this.read(reverse ? "zrevrangebyscore" : "zrangebyscore", key, args, this.entries);
+    return this.read(reverse ? "zrevrangebyscore" : "zrangebyscore", key, args, this.entries).taking(
+      query,
+      SCORE_QUERY,
+    );
   }
 
   rangeByText(key: string, query: TextQuery = {}): Operation<Out[]> {
@@ -141,14 +177,15 @@ export class SortedSetOperations<In, Out> extends KeyOperations {
     const args = [...(query.reverse ? bounds.toReversed() : bounds), ...pageOf(query)];
     return this.read(query.reverse ? "zrevrangebylex" : "zrangebylex", key, args, (reply) =>
       arrayOf(reply).map((member) => this.decoded(bytesOf(member))),
-    );
+    ).taking(query, TEXT_QUERY);
   }
 
   sizeByText(key: string, range: TextRange): Operation<number> {
-    return this.read("zlexcount", key, this.#textBounds(range), numberOf);
+    return this.read("zlexcount", key, this.#textBounds(range), numberOf).taking(range, TEXT_RANGE);
   }
 
   removeByText(key: string, range: TextRange): Operation<number> {
+    checkOptions(range, TEXT_RANGE);
     return this.write("zremrangebylex", key, this.#textBounds(range), numberOf);
   }
 
@@ -177,6 +214,7 @@ export class SortedSetOperations<In, Out> extends KeyOperations {
   }
 
   nearby(key: string, area: Area): Operation<Nearby<Out>[]> {
+    checkOptions(area, AREA);
     return this.read("geosearch", key, searchOf(area), (reply) =>
       arrayOf(reply)
         .map(arrayOf)
@@ -189,7 +227,8 @@ export class SortedSetOperations<In, Out> extends KeyOperations {
   }
 
   #textBounds(range: TextRange): Args {
-    if (this.#values.codecName !== "json") return lexBounds(range, encodeText);
+    if (this.#values.codecName !== "json")
+      return lexBounds(range, (bound) => encodeText(nameText(bound, "A bound")));
     throw new KvorumError(
       "contradiction",
       "Members stored as JSON do not sort as their text: declare sortedSet({ codec: text() }).",

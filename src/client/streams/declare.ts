@@ -10,6 +10,7 @@ import type {
 import type { InputOf, OutputOf, StandardSchema } from "../schema/standard-schema.ts";
 import { type ValueOptions, valuesOf } from "../schema/values.ts";
 import { StreamKeyspace } from "./keyspace.ts";
+import { checkDeclared } from "../schema/declared-options.ts";
 
 export type StreamOf<In, Out = In, Choices = unknown> = Opened<StreamKeyspace<In, Out, Choices>>;
 
@@ -24,6 +25,7 @@ export function stream<S extends StandardSchema>(
 export function stream<T>(options: EncodedOptions<T>): StreamOf<T>;
 export function stream<T>(options?: TypedOptions<T>): StreamOf<NoInfer<T>>;
 export function stream<In, Out>(given: OrderedOptions & ValueOptions<In, Out> = {}): Opened<object> {
+  checkDeclared(given);
   const { schema: _schema, codec: _codec, ...options } = given;
   return {
     kind: "opened",

@@ -4,7 +4,14 @@ import type { Millis } from "../../core/machine.ts";
 import { groupsOf, onlyStream, type PendingEntry, type StreamGroup } from "../../data/streams/replies.ts";
 import type { Caller } from "../calls/caller.ts";
 import { word } from "../calls/operation.ts";
-import type { Bounds, ReadOptions, WriteOptions } from "../calls/options.ts";
+import {
+  BOUNDS,
+  type Bounds,
+  READ_OPTIONS,
+  type ReadOptions,
+  WRITE_OPTIONS,
+  type WriteOptions,
+} from "../calls/options.ts";
 import { KEY_READS, KEY_WRITES, Keyspace, notAString, wholeMillis } from "../keyspaces/keyspace.ts";
 import type { Names } from "../keyspaces/names.ts";
 import { decodeText } from "../schema/codec.ts";
@@ -17,6 +24,8 @@ import {
   type Claimed,
   DEFAULT_LIMIT,
   type GroupMember,
+  MEMBER,
+  memberNames,
   type Retention,
   type StreamClaim,
   type StreamEntry,
@@ -25,6 +34,7 @@ import {
   type StreamRange,
   words,
 } from "./operations.ts";
+import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 
 /** What transactions have of it. */
 const READS = [...KEY_READS, "size", "range", "pending"] as const;
@@ -44,6 +54,10 @@ export interface StreamTake extends GroupMember, Bounds {
   /** How long to wait for an entry; may be `Infinity`. `timeout` bounds each attempt. Default 0. */
   readonly wait?: Millis;
 }
+
+const START: OptionNames<StreamStart> = { after: "from start since id" };
+const FOLLOW: OptionNames<FollowOptions> = { ...START, ...BOUNDS, pageSize: "count batchSize" };
+const TAKE: OptionNames<StreamTake> = { ...MEMBER, ...BOUNDS, wait: "block blocking" };
 
 const found = <T>(entries: T[]) => (entries.length > 0 ? { value: entries } : { retryAfter: null });
 
@@ -103,6 +117,7 @@ export class StreamKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     key: string,
     { after = "0", pageSize, ...bounds }: FollowOptions = {},
   ): AsyncGenerator<StreamEntry<Out>, void, undefined> {
+    checkOptions(bounds, FOLLOW);
     const options = { ...bounds, consistency: "linearizable", limit: atATime(pageSize) } as const;
     const waiting = { key: this.operations.names.inside(key), signal: bounds.signal };
     let last = after;
@@ -122,7 +137,10 @@ export class StreamKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
 
   /** Creates the stream too, if need be. False: the group exists, and stays as it is. */
   createGroup(key: string, group: string, options?: StreamStart & WriteOptions & Choices): Promise<boolean> {
-    return this.writing((at) => at.createGroup(key, group, options?.after), options);
+    return this.writing(
+      (at) => at.createGroup(key, group, options?.after).taking<StreamStart>(options ?? {}, START),
+      options,
+    );
   }
 
   /** Whether it was there. The stream must exist. */
@@ -137,9 +155,14 @@ export class StreamKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
 
   /** Entries that nobody in the group has had. They are pending until `ack`, and may be so after an error that is not definite. */
   async take(key: string, options: StreamTake & Choices): Promise<StreamEntry<Out>[]> {
-    const { group, consumer, limit, signal, wait = 0 } = options;
+    checkOptions(options, TAKE, WRITE_OPTIONS);
+    const { group, limit, signal, wait = 0 } = options;
     const inside = this.operations.names.inside(key);
-    const args = [...words("group", group, consumer, "count", atATime(limit), "streams"), inside, word(">")];
+    const args = [
+      ...words("group", memberNames(options), "count", atATime(limit), "streams"),
+      inside,
+      word(">"),
+    ];
     const once = (): Promise<StreamEntry<Out>[]> =>
       this.caller
         .write(this.#target(inside), { kind: "command", name: "xreadgroup", args }, "conditional", options)
@@ -183,6 +206,7 @@ export class StreamKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
 
   /** The stream must exist. */
   async groups(key: string, options?: ReadOptions): Promise<StreamGroup[]> {
+    checkOptions(options, READ_OPTIONS);
     const inside = this.operations.names.inside(key);
     const command = { kind: "command", name: "xinfo", args: [word("groups"), inside] } as const;
     return groupsOf(await this.caller.read(this.#target(inside), command, options), decodeText);

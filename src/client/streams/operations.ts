@@ -16,6 +16,8 @@ import { KeyOperations } from "../keyspaces/keyspace.ts";
 import type { Names } from "../keyspaces/names.ts";
 import { decodeText, encodeText } from "../schema/codec.ts";
 import type { Values } from "../schema/values.ts";
+import { checkOptions, type OptionNames } from "../calls/check-options.ts";
+import { nameText } from "../calls/name-text.ts";
 
 const FIELD = "value";
 export const DEFAULT_LIMIT = 100;
@@ -69,6 +71,20 @@ export type Retention =
   | { readonly keep: number; readonly before?: never }
   | { readonly before: string; readonly keep?: never };
 
+const APPEND: OptionNames<AppendOptions> = { id: "", keep: "maxLen maxLength" };
+const RETENTION: OptionNames<Retention> = { keep: APPEND.keep, before: "minId" };
+const RANGE: OptionNames<StreamRange> = { after: "from start since", before: "to end until", limit: "count" };
+const QUERY: OptionNames<StreamQuery> = { ...RANGE, reverse: "rev desc descending" };
+export const MEMBER: OptionNames<GroupMember> = { group: "", consumer: "", limit: "count" };
+const CLAIM: OptionNames<StreamClaim> = { ...MEMBER, idle: "minIdle minIdleTime", cursor: "" };
+
+const groupName = (group: string): string => nameText(group, "A group");
+
+export const memberNames = ({ group, consumer }: GroupMember): string[] => [
+  groupName(group),
+  nameText(consumer, "A consumer"),
+];
+
 export const words = (...all: readonly (string | number | readonly string[])[]): Args =>
   all.flat().map((each) => encodeText(String(each)));
 
@@ -87,11 +103,17 @@ export class StreamOperations<In, Out = In> extends KeyOperations {
     this.#values = values;
   }
 
-  append(key: string, value: In, { id = "*", keep }: AppendOptions = {}): Operation<string> {
+  append(key: string, value: In, options: AppendOptions = {}): Operation<string> {
+    const { id = "*", keep } = options;
     const trimming = keep === undefined ? [] : words("maxlen", checkedCount(keep));
     const args = (bytes: Uint8Array): Args => [...trimming, encodeText(id), word(FIELD), bytes];
     const encoded = this.#values.encode(value);
-    return this.write("xadd", key, encoded instanceof Promise ? encoded.then(args) : args(encoded), textOf);
+    return this.write(
+      "xadd",
+      key,
+      encoded instanceof Promise ? encoded.then(args) : args(encoded),
+      textOf,
+    ).taking(options, APPEND);
   }
 
   remove(key: string, ids: string | readonly string[]): Operation<number> {
@@ -99,13 +121,16 @@ export class StreamOperations<In, Out = In> extends KeyOperations {
     return this.write("xdel", key, words(ids, 0), numberOf);
   }
 
-  trim(key: string, { keep, before }: Retention): Operation<number> {
+  trim(key: string, retention: Retention): Operation<number> {
+    const { keep, before } = retention;
+    // A near miss is the likeliest reason why both are missing.
+    if ((keep ?? before) === undefined) checkOptions(retention, RETENTION);
     return this.write(
       "xtrim",
       key,
       before === undefined ? words("maxlen", checkedCount(keep)) : words("minid", before),
       numberOf,
-    );
+    ).taking(retention, RETENTION);
   }
 
   size(key: string): Operation<number> {
@@ -120,37 +145,38 @@ export class StreamOperations<In, Out = In> extends KeyOperations {
       key,
       args,
       query.limit === 0 ? () => [] : this.decoded,
-    );
+    ).taking(query, QUERY);
   }
 
   createGroup(key: string, group: string, after = "0"): Operation<boolean> {
-    return this.write(".xgroup-ensure", key, words(group, after === "now" ? "$" : after), isOne);
+    return this.write(".xgroup-ensure", key, words(groupName(group), after === "now" ? "$" : after), isOne);
   }
 
   removeGroup(key: string, group: string): Operation<boolean> {
-    return this.write(".xgroup-destroy", key, words(group), isOne);
+    return this.write(".xgroup-destroy", key, words(groupName(group)), isOne);
   }
 
-  removeConsumer(key: string, { group, consumer }: GroupMember): Operation<number> {
-    return this.write(".xgroup-delconsumer", key, words(group, consumer), numberOf);
+  removeConsumer(key: string, member: GroupMember): Operation<number> {
+    return this.write(".xgroup-delconsumer", key, words(memberNames(member)), numberOf).taking(
+      member,
+      MEMBER,
+    );
   }
 
   ack(key: string, group: string, ids: string | readonly string[]): Operation<number> {
-    return this.write("xack", key, words(group, ids, 0), numberOf);
+    return this.write("xack", key, words(groupName(group), ids, 0), numberOf);
   }
 
-  claim(
-    key: string,
-    { group, consumer, idle, cursor, limit = DEFAULT_LIMIT }: StreamClaim,
-  ): Operation<Claimed<Out>> {
-    const args = words(group, consumer, Math.ceil(idle), cursor ?? "-", "count", limit);
-    return this.write("xautoclaim", key, args, (reply) => claimsOf(reply, this.decoded));
+  claim(key: string, claim: StreamClaim): Operation<Claimed<Out>> {
+    const { idle, cursor, limit = DEFAULT_LIMIT } = claim;
+    const args = words(memberNames(claim), Math.ceil(idle), cursor ?? "-", "count", limit);
+    return this.write("xautoclaim", key, args, (reply) => claimsOf(reply, this.decoded)).taking(claim, CLAIM);
   }
 
   pending(key: string, group: string, range: StreamRange = {}): Operation<PendingEntry[]> {
-    return this.read("xpending", key, words(group, boundsOf(range), limitOf(range)), (reply) =>
+    return this.read("xpending", key, words(groupName(group), boundsOf(range), limitOf(range)), (reply) =>
       pendingOf(reply, decodeText),
-    );
+    ).taking(range, RANGE);
   }
 
   readonly decoded = (reply: Reply): StreamEntry<Out>[] =>

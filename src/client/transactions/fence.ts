@@ -2,6 +2,7 @@
 import { word } from "../calls/operation.ts";
 import { encodeText } from "../schema/codec.ts";
 import type { ClientCommand } from "../transport.ts";
+import { nameText } from "../calls/name-text.ts";
 
 /** Proof of holding a lock. Plain data, so that it can be passed on to other processes. */
 export interface Fence {
@@ -12,5 +13,5 @@ export interface Fence {
 
 export const fenceCheck = ({ key, token }: Fence): ClientCommand => ({
   name: "lock.check",
-  args: [encodeText(key), word(token)],
+  args: [encodeText(nameText(key, "The key of a fence")), word(token)],
 });

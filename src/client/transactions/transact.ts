@@ -6,12 +6,14 @@ import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { AbortSignalLike } from "../calls/abort-signal.ts";
 import type { Caller } from "../calls/caller.ts";
-import type { Bounds } from "../calls/options.ts";
+import { type Bounds, BOUNDS, WRITE_OPTIONS } from "../calls/options.ts";
 import { type Backoff, pauseAfter } from "../machine/backoff.ts";
 import { Attempt, type Snapshot } from "./attempt.ts";
 import type { Fence } from "./fence.ts";
 import { type Transactional, type TransactionScope, WITHIN } from "./scope.ts";
 import { Turns } from "./turns.ts";
+import type { OptionNames } from "../calls/check-options.ts";
+import { keyspaceNameOf } from "../../core/keyspace-name.ts";
 
 export interface TransactionOptions {
   /** Milliseconds for all attempts together; at most ten minutes. Default 30 000. */
@@ -22,6 +24,12 @@ export interface TransactionOptions {
   /** Commits only while this lock is held; otherwise a definite `fenced`. */
   readonly fence?: Fence;
 }
+
+export const TRANSACTION_OPTIONS: OptionNames<TransactionOptions> = {
+  ...BOUNDS,
+  attempts: "retries maxRetries maxAttempts tries",
+  fence: WRITE_OPTIONS.fence,
+};
 
 /** `scope` takes operations of any keyspace. */
 export type TransactionBody<Tx, R> = (tx: Tx, scope: TransactionScope) => R | Promise<R>;
@@ -115,7 +123,7 @@ function viewOf({ handles }: Caller, attempt: Attempt): unknown {
   return new Proxy(Object.create(null) as Record<string, unknown>, {
     get(views, name: string) {
       const handle = handles.get(name) as Partial<Transactional<unknown>> | undefined;
-      return (views[name] ??= handle?.[WITHIN]?.(attempt.scope(name)));
+      return (views[name] ??= handle?.[WITHIN]?.(attempt.scope(keyspaceNameOf(name))));
     },
   });
 }

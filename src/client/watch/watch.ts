@@ -8,6 +8,8 @@ import type { Names } from "../keyspaces/names.ts";
 import { clusterTagFor, decodeRevision, encodeRevision, isOfAnotherCluster } from "./revision.ts";
 import { ShardWatch } from "./shard-watch.ts";
 import { isPassing } from "./waiting.ts";
+import type { OptionNames } from "../calls/check-options.ts";
+import { BOUNDS } from "../calls/options.ts";
 
 export interface WatchOptions {
   /** Only keys that begin with it. A flush concerns them all. */
@@ -27,6 +29,14 @@ export interface WatchOptions {
    */
   readonly bufferBytes?: number;
 }
+
+export const WATCH_OPTIONS: OptionNames<WatchOptions> = {
+  prefix: "match pattern startsWith key",
+  from: "revision since after startRevision",
+  requireLeader: "",
+  signal: BOUNDS.signal,
+  bufferBytes: "bufferSize",
+};
 
 export type Change<T> =
   | {
@@ -118,7 +128,7 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
     this.#notStarted = shards.length;
     this.#taken = shards.map((_, i) => from?.[i] ?? null);
     this.#waiting = shards.map(() => 0);
-    const prefix = names.inside(options.prefix ?? "");
+    const prefix = names.inside(options.prefix ?? "", "A prefix");
     this.#watches = shards.map(
       (shard, i) =>
         new ShardWatch(

@@ -23,6 +23,7 @@ import { type KeyspaceDeclaration, type KeyspaceLimits, type KeyspaceSpec, PLACE
 import { MAX_VALUE_BYTES } from "../../core/sizes.ts";
 import { DEFAULT_KEYSPACE, DEFAULT_LIMITS, DEFAULT_REPLICAS, DEFAULT_SHARDS } from "./state.ts";
 import { DEFAULT_RANGE_LIMITS, firstLayout } from "./ranges.ts";
+import { keyspaceNameOf } from "../../core/keyspace-name.ts";
 
 interface Refusal {
   readonly code: ErrorCode;
@@ -43,8 +44,12 @@ export function keyspaceSpec(
 ): KeyspaceSpec | Refusal {
   const { name, replication = "raft", placement = "spread" } = wanted;
   if (!KEYSPACE_NAME.test(name)) {
+    const mapped = keyspaceNameOf(String(name));
+    const advice = KEYSPACE_NAME.test(mapped)
+      ? ` Use "${mapped}", which typed clients can declare as ${name}.`
+      : "";
     return bad(
-      `"${name}" is not a keyspace name: use lower-case letters, digits, dots, dashes and underscores, start with a letter, at most 63.`,
+      `"${name}" is not a keyspace name: use lower-case letters, digits, dots, dashes and underscores, start with a letter, at most 63.${advice}`,
     );
   }
   if (!isReplication(replication)) {

@@ -1,0 +1,74 @@
+/** Options that a call does not know. Ignored in silence, `{ ttl: 1000 }` would store a value for ever. */
+import { editDistance } from "../../core/edit-distance.ts";
+import { KvorumError } from "../../core/errors.ts";
+
+/**
+ * Every option of `T`, each with the words that other libraries have for it, separated by spaces. A list does not
+ * compile while it differs from its type. An entry such as `"add()"` points to a method instead of an option.
+ */
+export type OptionNames<T> = { readonly [Name in NamesOf<T>]: string } & {
+  readonly [method: `${string}()`]: string;
+};
+
+type NamesOf<T> = T extends unknown ? keyof T : never;
+
+export type AnyOptionNames = Readonly<Record<string, string>>;
+
+/** Bounds what is remembered, should a program pass its data as options. */
+const MAX_REMEMBERED_NAMES = 100;
+const warned = new Set<string>();
+const meanings = new WeakMap<AnyOptionNames, Map<string, string | null>>();
+
+/**
+ * Throws a definite `bad-request` for an option that is a near miss of one in `known` or `alsoKnown`. Other unknown
+ * options may be the program's own, in an object that it uses elsewhere too: each gets one warning.
+ */
+export function checkOptions(options: unknown, known: AnyOptionNames, alsoKnown = known): void {
+  if (options === undefined) return;
+  if (typeof options !== "object")
+    throw new KvorumError("bad-request", `Options are an object, not a ${typeof options}.`);
+  const given = options as Record<string, unknown>;
+  for (const name in given) {
+    if (typeof known[name] === "string" || typeof alsoKnown[name] === "string") continue;
+    if (given[name] === undefined) continue;
+    const meant = meaningOf(name, known) ?? meaningOf(name, alsoKnown);
+    if (meant !== null && given[meant] === undefined) {
+      const unit = /(sec|second|minute)s?$|^ex$/i.test(name) ? " Durations are milliseconds." : "";
+      throw new KvorumError(
+        "bad-request",
+        `There is no option "${name}" here: did you mean ${meant}?${unit}`,
+      );
+    }
+    if (warned.has(name) || warned.size >= MAX_REMEMBERED_NAMES) continue;
+    warned.add(name);
+    // With a stack, which shows the call.
+    console.warn(
+      new Error(`kvorum: this call has no option "${name}", and ignores it.`).stack?.replace(/^Error: /, ""),
+    );
+  }
+}
+
+/** Remembered, since a program that was only warned goes on passing the option with every call. */
+function meaningOf(name: string, known: AnyOptionNames): string | null {
+  const found = meanings.get(known) ?? new Map<string, string | null>();
+  let meant = found.get(name);
+  if (meant === undefined) {
+    meant = nearMiss(stemOf(name), known);
+    if (found.size < MAX_REMEMBERED_NAMES) meanings.set(known, found.set(name, meant));
+  }
+  return meant;
+}
+
+function nearMiss(stem: string, known: AnyOptionNames): string | null {
+  const names = Object.keys(known);
+  const isSpelling = (name: string): boolean =>
+    `${name} ${known[name]}`.split(" ").some((word) => word !== "" && stemOf(word) === stem);
+  const isTypo = (name: string): boolean =>
+    Math.min(stem.length, name.length) >= 3 &&
+    editDistance(stem, stemOf(name)) <= (Math.max(stem.length, name.length) >= 9 ? 2 : 1);
+  return names.find(isSpelling) ?? names.find(isTypo) ?? null;
+}
+
+/** Without letter case, separators and unit. */
+const stemOf = (name: string): string =>
+  name.toLowerCase().replace(/[_-]|(ms|millis|(milli)?sec(ond)?s?|minutes|bytes)$/g, "");

@@ -1,0 +1,28 @@
+/** What may stand for a key, a field, an id or any other name. Types do not protect JavaScript, or data from outside. */
+import { KvorumError } from "../../core/errors.ts";
+
+/**
+ * The text of a name: of a string, a finite number, a bigint, or an object that says what it is, such as a URL or an
+ * ObjectId. Anything else is a definite `bad-request`, because unrelated callers would meet under its text.
+ */
+export function nameText(name: unknown, what = "A key"): string {
+  if (typeof name === "string") return name;
+  if (Number.isFinite(name) || typeof name === "bigint" || hasOwnText(name)) return String(name);
+  throw new KvorumError("bad-request", `${what} must be a string or a number, not ${described(name)}.`);
+}
+
+/** The same of a name that may be left out. */
+export const optionalNameText = (name: unknown, what: string): string | undefined =>
+  name === undefined || name === null ? undefined : nameText(name, what);
+
+function hasOwnText(name: unknown): boolean {
+  if (typeof name !== "object" || typeof name?.toString !== "function") return false;
+  // Different arrays, dates and errors have the same text, as have Buffers that are not UTF-8.
+  if (name.toString === Array.prototype.toString || /^(Array|Date|Error)$/.test(tagOf(name))) return false;
+  return !/^\[object |\uFFFD/.test(String(name));
+}
+
+const tagOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1);
+
+const described = (value: unknown): string =>
+  Object(value) === value ? `an object (${tagOf(value)})` : String(value);
