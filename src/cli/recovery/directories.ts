@@ -1,6 +1,6 @@
 /** Data directories of stopped nodes. LevelDB and the log mend what they open, so only copies of them are ever opened. */
 import { constants, existsSync, readdirSync, realpathSync, rmSync, type Stats, statSync } from "node:fs";
-import { chmod, copyFile, mkdir, mkdtemp, statfs } from "node:fs/promises";
+import { chmod, copyFile, mkdir, mkdtemp } from "node:fs/promises";
 import { basename, dirname, join, resolve, sep } from "node:path";
 import { DiskError } from "../../core/world.ts";
 import { closeOffline, openSurvivor, type Place, type Survivor } from "../../recovery/survivor.ts";
@@ -15,6 +15,7 @@ import { openLevelStore } from "../../storage/state/level-store.ts";
 import { NodeClock } from "../../world/node-clock.ts";
 import { createNodeRandom } from "../../world/node-random.ts";
 import { endBy } from "../../world/platform/signals.ts";
+import { volumeOf } from "../../world/platform/volume.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, codeOf, messageOf, usage } from "../failure.ts";
 import { typedPath } from "../text-file.ts";
@@ -83,10 +84,7 @@ export function contentsOf(directory: string): readonly (readonly [path: string,
 export const sizeOf = (directory: string): number =>
   contentsOf(directory).reduce((sum, [, { size }]) => sum + size, 0);
 
-export async function freeBytes(path: string): Promise<number> {
-  const { bavail, bsize } = await statfs(path);
-  return bavail * bsize;
-}
+export const freeBytes = async (path: string): Promise<number> => (await volumeOf(path)).freeBytes;
 
 /** Rejects with `DiskError`, `FencedError` or the system's error. Null: it has never belonged to a cluster. */
 export type OpenCopy = (directory: string) => Promise<Survivor | null>;

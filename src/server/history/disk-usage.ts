@@ -1,8 +1,9 @@
 /** How much of the disk a data directory takes. */
-import { lstat, readdir, statfs } from "node:fs/promises";
+import { lstat, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { Logger } from "../../core/world.ts";
 import { isHeldByOthers } from "../../world/platform/files.ts";
+import { volumeOf } from "../../world/platform/volume.ts";
 
 const LEAST_PAUSE_MS = 20_000;
 /** So that walking takes the same small share of a core in a directory of any size. */
@@ -45,8 +46,7 @@ export function watchDiskUsage(directory: string, log: Logger): DiskUsage {
   async function look(): Promise<void> {
     files = 0;
     try {
-      const { blocks, bsize } = await statfs(directory);
-      volumeBytes = blocks * bsize;
+      volumeBytes = (await volumeOf(directory)).totalBytes;
       bytes = await sizeWithin(directory);
     } catch (error) {
       if (bytes !== null) log.warn({ problem: String(error) }, "the data directory cannot be measured");

@@ -4,9 +4,11 @@
  */
 import * as fs from "node:fs";
 import { dirname, join, sep } from "node:path";
+import { callbackify } from "node:util";
 import { DiskError } from "../../core/world.ts";
 import type { Disk, DiskFile, Done, NewFile, Store } from "../../core/world.ts";
 import { renameThen } from "../../world/platform/rename.ts";
+import { type Volume, volumeOf } from "../../world/platform/volume.ts";
 import { PRIVATE_FOLDER } from "../private.ts";
 import { diskError } from "./disk-errors.ts";
 import { closeAndRemove, createZeros, syncFolder, syncFolders, writeFiles, writeWhole } from "./new-files.ts";
@@ -21,6 +23,8 @@ export interface NodeDiskOptions {
 
 /** `replace` writes beside the file first. Left over by a crash, it is overwritten by the next `replace`. */
 const TEMPORARY = ".tmp";
+
+const measureVolume = callbackify(volumeOf);
 
 export class NodeDisk implements Disk {
   readonly #root: string;
@@ -180,17 +184,11 @@ export class NodeDisk implements Disk {
   }
 
   free(done: Done<number>): void {
-    fs.statfs(this.#root, (cause, stats) => {
-      if (cause !== null) done(diskError(this.#root, cause));
-      else done(null, stats.bavail * stats.bsize);
-    });
+    this.#measure("freeBytes", done);
   }
 
   capacity(done: Done<number>): void {
-    fs.statfs(this.#root, (cause, stats) => {
-      if (cause !== null) done(diskError(this.#root, cause));
-      else done(null, stats.blocks * stats.bsize);
-    });
+    this.#measure("totalBytes", done);
   }
 
   openStore(folder: string, done: Done<Store>): void {
@@ -198,6 +196,13 @@ export class NodeDisk implements Disk {
     this.#ensureFolder(full, (error) => {
       if (error !== null) done(error);
       else this.#openStore(full, done);
+    });
+  }
+
+  #measure(figure: keyof Volume, done: Done<number>): void {
+    measureVolume(this.#root, (cause, volume) => {
+      if (cause !== null) done(diskError(this.#root, cause));
+      else done(null, volume[figure]);
     });
   }
 

@@ -9,7 +9,7 @@
  * of merges while nothing is looked up, and 52 us with as many look-ups, which takes a core at full load. Write buffers of 32 and 64 MiB and
  * tables of 32 MiB did not make that less, a buffer of 4 MiB and a lower priority of its thread brought nothing for latencies.
  */
-import { statfs } from "node:fs/promises";
+import { type FileHandle, open } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { ClassicLevel } from "classic-level";
 import type { Snapshot } from "classic-level";
@@ -23,6 +23,8 @@ import { findDamage, findTornList, noteDamage, tablesInUse } from "../leveldb/ve
 import type { FileDamage } from "../leveldb/verify.ts";
 import { Pacer } from "../pacer.ts";
 import { NodeClock } from "../../world/node-clock.ts";
+import { LEVELDB_FLUSHES_DRIVE } from "../../world/platform/files.ts";
+import { volumeOf } from "../../world/platform/volume.ts";
 import { closeFolder } from "../private.ts";
 import { EMPTY } from "./group-state.ts";
 import { successor } from "./keys.ts";
@@ -33,6 +35,8 @@ export interface LevelOptions {
   /** LevelDB's write buffer; up to two of them are in memory. Larger ones make fewer, larger tables. */
   readonly writeBufferBytes: number;
   readonly maxFileBytes: number;
+  /** False: LevelDB's sync leaves data in the drive's cache, so the store flushes the drive after each write. */
+  readonly flushesDrive: boolean;
   /** The system does not report changes of the tables: only reading them again and again finds damage while the store is open. */
   readonly onUnwatched: (error: Error) => void;
 }
@@ -49,6 +53,7 @@ export const LEVEL_DEFAULTS: LevelOptions = {
   cacheBytes: 32 * 1024 * 1024,
   writeBufferBytes: 16 * 1024 * 1024,
   maxFileBytes: 2 * 1024 * 1024,
+  flushesDrive: LEVELDB_FLUSHES_DRIVE,
   onUnwatched: () => undefined,
 };
 
@@ -87,10 +92,18 @@ export function openLevelStore(path: string, done: Done<Store>, options: Partial
 
 async function openWatched(path: string, options: LevelOptions): Promise<Store> {
   const tables = new TableWatch(path, options.onUnwatched);
+  let db: Level | null = null;
+  let folder: FileHandle | null = null;
   try {
-    return new LevelStore(await openVerified(path, options, tables), path, tables);
+    db = await openVerified(path, options, tables);
+    if (!options.flushesDrive) folder = await open(path, "r");
+    // What was recovered counts as durable from now on, also a write whose process died before it flushed the drive.
+    await folder?.sync();
+    return new LevelStore(db, path, tables, folder);
   } catch (error) {
     tables.close();
+    // The first error is the one that tells why.
+    await Promise.allSettled([db?.close(), folder?.close()]);
     throw error;
   }
 }
@@ -98,7 +111,7 @@ async function openWatched(path: string, options: LevelOptions): Promise<Store> 
 async function openVerified(path: string, options: LevelOptions, tables: TableWatch): Promise<Level> {
   const damage = await findDamage(path);
   if (damage === null) tables.forgetAllBut((await tablesInUse(path)) ?? []);
-  const { blocks, bsize } = await statfs(dirname(path));
+  const { totalBytes } = await volumeOf(dirname(path));
   // LevelDB skips a log that it cannot open, and then deletes it.
   await demandDescriptors(dirname(path), OPENING_DESCRIPTORS);
   // Made only now, as it opens by itself.
@@ -106,7 +119,7 @@ async function openVerified(path: string, options: LevelOptions, tables: TableWa
     keyEncoding: "view",
     valueEncoding: "view",
     cacheSize: options.cacheBytes,
-    writeBufferSize: Math.min(options.writeBufferBytes, Math.ceil((blocks * bsize) / BUFFER_SHARE)),
+    writeBufferSize: Math.min(options.writeBufferBytes, Math.ceil(totalBytes / BUFFER_SHARE)),
     maxFileSize: options.maxFileBytes,
     maxOpenFiles: openTablesUnder(descriptorLimit()),
     // What looked like damage may be another process at work. LevelDB takes its lock before it refuses a store that exists, and changes nothing.
@@ -168,8 +181,14 @@ class LevelStore implements Store {
   #onDamaged: ((error: DiskError) => void) | null = null;
   readonly #tables: TableWatch;
   readonly #scrubber: Scrubber;
+  /**
+   * Synced to flush the drive; null where LevelDB does that. Kept open, so that no write fails for lack of a
+   * descriptor.
+   */
+  readonly #folder: FileHandle | null;
 
-  constructor(db: Level, path: string, tables: TableWatch) {
+  constructor(db: Level, path: string, tables: TableWatch, folder: FileHandle | null) {
+    this.#folder = folder;
     this.#db = db;
     this.#path = path;
     this.#tables = tables;
@@ -255,7 +274,8 @@ class LevelStore implements Store {
     this.#tables.close();
     this.#closing = null;
     this.#failed ??= new DiskError("io", this.#path, "the store is closed");
-    void settle(this.#db.close(), this.#path, done);
+    const closed = this.#db.close().finally(() => this.#folder?.close());
+    void settle(closed, this.#path, done);
   }
 
   #startWrite(): void {
@@ -299,6 +319,8 @@ class LevelStore implements Store {
       finish();
     }
     await batch.write({ sync: true });
+    // Once the write is reported, the node frees the part of its log from which it could be repeated.
+    if (this.#folder !== null) await this.#folder.sync();
   }
 
   #nextPiece(): Promise<{ readonly finish: () => void; readonly records: number }> {

@@ -1,7 +1,7 @@
 /** What file systems do differently from one operating system to another. */
 import { closeSync, fsyncSync, openSync } from "node:fs";
 import { open } from "node:fs/promises";
-import { IS_LINUX, IS_WINDOWS } from "./system.ts";
+import { IS_LINUX, IS_MACOS, IS_WINDOWS } from "./system.ts";
 
 /** Windows flushes only what is open for writing, which a folder cannot be. NTFS journals names by itself. */
 export const SYNCS_FOLDERS = !IS_WINDOWS;
@@ -23,6 +23,13 @@ const IN_USE: ReadonlySet<unknown> = new Set(["EPERM", "EACCES", "EBUSY"]);
  */
 export const isHeldByOthers = (error: unknown): boolean =>
   IS_WINDOWS && IN_USE.has((error as NodeJS.ErrnoException | null)?.code);
+
+/**
+ * Whether LevelDB's own sync reaches the medium. On macOS it calls fsync(2), which leaves the data in the drive's
+ * cache. Node's sync uses `F_FULLFSYNC` there, which persists all that was synced on that drive before, of whatever
+ * file.
+ */
+export const LEVELDB_FLUSHES_DRIVE = !IS_MACOS;
 
 /** Makes the entries of a folder durable. */
 export async function syncFolder(path: string): Promise<void> {

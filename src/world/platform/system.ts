@@ -5,3 +5,6 @@
  */
 export const IS_WINDOWS = process.platform === "win32";
 export const IS_LINUX = process.platform === "linux";
+export const IS_MACOS = process.platform === "darwin";
+/** Bun has most of Node's API, on another engine than V8. */
+export const IS_BUN = process.versions["bun"] !== undefined;
