@@ -1,10 +1,13 @@
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
+import { once } from "node:events";
 import {
   chmodSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
+  readFileSync,
   rmSync,
   statSync,
   symlinkSync,
@@ -12,8 +15,8 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
-import { lockDirectory } from "./directory.ts";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { holdDirectory, lockDirectory } from "./directory.ts";
 
 let root: string;
 let children: ChildProcess[];
@@ -64,6 +67,42 @@ test("given a process that has the directory, then another is refused and told w
   await gone;
   expect(existsSync(join(directory, "lock"))).toBe(true);
   const lock = await lockDirectory(directory);
+  await lock.release();
+});
+
+/** Runs until the test ends. Resolves once it has printed something. */
+async function running(program: string, ...args: string[]): Promise<void> {
+  const child = spawn(program, args, { stdio: ["pipe", "pipe", "inherit"] });
+  children.push(child);
+  await once(child.stdout, "data");
+}
+
+test("the lock is seen without its socket, as from another container", async () => {
+  const lock = await lockDirectory(root);
+  expect(spawnSync("flock", ["-n", root, "true"]).status).toBe(1);
+  await lock.release();
+  await running("flock", "-n", root, "sh", "-c", "echo locked; read line");
+  await expect(lockDirectory(root)).rejects.toMatchObject({ kind: "locked" });
+});
+
+test("a node of an earlier version is found by its open store, which stays as it is", async () => {
+  const state = join(root, "state");
+  const script = `new (require("classic-level").ClassicLevel)(process.argv[1]).open().then(() => console.log())`;
+  await running(process.execPath, "-e", `${script}; process.stdin.resume()`, state);
+  const files = readdirSync(root, { recursive: true });
+  await expect(holdDirectory(root)).rejects.toMatchObject({ kind: "locked" });
+  children[0]!.kill("SIGKILL");
+  await once(children[0]!, "exit");
+  await (await holdDirectory(root)).release();
+  expect(readdirSync(root, { recursive: true })).toEqual(files);
+});
+
+test("without the program flock it holds by its socket, under the address that Node.js 20 uses", async () => {
+  vi.stubEnv("PATH", "/nowhere");
+  const lock = await lockDirectory(root).finally(() => vi.unstubAllEnvs());
+  await expect(lockDirectory(root)).rejects.toMatchObject({ kind: "locked" });
+  const { dev, ino } = statSync(root, { bigint: true });
+  expect(readFileSync("/proc/net/unix", "latin1")).toContain(`@kvorum-${dev}-${ino}`.padEnd(108, "@"));
   await lock.release();
 });
 

@@ -1,26 +1,14 @@
 /**
- * Keeps a data directory to one process.
- *
- * The lock must be taken atomically and must go when its holder dies, however it dies; a file with a process id can do
- * neither (kill -9 leaves it, ids come back, two processes can find it stale at once), and Node has no flock. So the lock
- * is a listening socket, which the operating system gives to one process at a time and takes back at its death:
- *
- *  - Linux: an abstract socket, which has no file. Its name is the directory's device and inode, so it does not matter by
- *    which path the directory is reached. It is seen within one network namespace: of two containers that share a
- *    directory, LevelDB's own lock on the state folder stops the second one.
- *  - Windows: a named pipe.
- *  - Elsewhere: a socket file in the temporary folder. One that nobody answers on is left over, and is taken over.
- *
- * The file `lock` in the directory is only a note that says who holds it, for the error message.
+ * Keeps a data directory to one process, by the lock of `folder-lock.ts`. The file `lock` in the directory is only a
+ * note that says who holds it, for the error message.
  */
-import { readFile, mkdir, rm, stat, writeFile } from "node:fs/promises";
-import { connect, createServer } from "node:net";
-import type { Server } from "node:net";
-import { hostname, tmpdir } from "node:os";
+import { readFile, mkdir, rm, writeFile } from "node:fs/promises";
+import { hostname } from "node:os";
 import { join } from "node:path";
 import { DiskError } from "../core/world.ts";
-import { filelessSocket } from "../world/platform/sockets.ts";
+import { tryLockFolder } from "../world/platform/folder-lock.ts";
 import { diskError } from "./disk/disk-errors.ts";
+import { isOpenElsewhere } from "./leveldb/in-use.ts";
 import { closeToOthers, PRIVATE_FILE, PRIVATE_FOLDER } from "./private.ts";
 
 export interface DirectoryLock {
@@ -33,8 +21,13 @@ export async function lockDirectory(path: string): Promise<DirectoryLock> {
   try {
     await mkdir(path, { recursive: true, mode: PRIVATE_FOLDER });
     const held = await holdDirectory(path);
-    await writeNote(note);
-    await closeToOthers(path);
+    try {
+      await writeNote(note);
+      await closeToOthers(path);
+    } catch (error) {
+      await held.release();
+      throw error;
+    }
     return { release: () => release(held, note) };
   } catch (error) {
     throw error instanceof DiskError ? error : diskError(path, error as NodeJS.ErrnoException);
@@ -52,15 +45,14 @@ async function writeNote(note: string): Promise<void> {
 
 /** The lock alone: nothing in the directory changes. */
 export async function holdDirectory(path: string): Promise<DirectoryLock> {
-  const { dev, ino } = await stat(path, { bigint: true });
-  const server = await listen(`kvorum-${dev}-${ino}`);
-  if (server === null) throw new DiskError("locked", path, await describeHolder(join(path, "lock")));
-  // The lock alone keeps no process alive.
-  server.unref();
-  return { release: () => new Promise((done) => void server.close(() => done())) };
+  const lock = await tryLockFolder(path);
+  // A node of an earlier version may be out of the lock's sight: in another container, or on another Node.js.
+  if (lock !== null && !(await isOpenElsewhere(join(path, "state")))) return lock;
+  await lock?.release();
+  throw new DiskError("locked", path, await describeHolder(join(path, "lock")));
 }
 
-/** The note goes first: once the socket is closed, it may be another process's. */
+/** The note goes first: once the lock is released, it may be another process's. */
 async function release(held: DirectoryLock, note: string): Promise<void> {
   await rm(note, { force: true });
   await held.release();
@@ -76,39 +68,4 @@ async function describeHolder(note: string): Promise<string> {
     holder = "another process";
   }
   return `the data directory is in use by ${holder}. Stop it first, or choose another directory.`;
-}
-
-/** Null: somebody else has the name. */
-async function listen(name: string): Promise<Server | null> {
-  const address = filelessSocket(name);
-  if (address !== null) return listenOn(address);
-  const file = join(tmpdir(), `${name}.sock`);
-  const server = await listenOn(file);
-  if (server !== null || (await isAnswered(file))) return server;
-  await rm(file, { force: true });
-  return listenOn(file);
-}
-
-function listenOn(address: string): Promise<Server | null> {
-  return new Promise((done, failed) => {
-    // Nothing is said on this socket. Whoever connects only wants to know whether somebody is there.
-    const server = createServer((socket) => socket.destroy());
-    server.once("error", (error: NodeJS.ErrnoException) => {
-      if (error.code === "EADDRINUSE") done(null);
-      else failed(error);
-    });
-    server.listen(address, () => done(server));
-  });
-}
-
-function isAnswered(file: string): Promise<boolean> {
-  return new Promise((done) => {
-    const socket = connect(file);
-    const answer = (answered: boolean): void => {
-      socket.destroy();
-      done(answered);
-    };
-    socket.once("connect", () => answer(true));
-    socket.once("error", () => answer(false));
-  });
 }
