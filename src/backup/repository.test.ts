@@ -1,6 +1,7 @@
-import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import files from "node:fs/promises";
 import { syncBuiltinESMExports } from "node:module";
+import { hostname } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
 import { ChangeLog } from "./change-log.ts";
@@ -35,6 +36,60 @@ test("a second writer is refused; one that lost its lock neither commits, prunes
       await repository.verify(manifest.code, signal);
     });
     expect(readFileSync(lock, "utf8")).toBe("1 on elsewhere");
+  }));
+
+test("the lock of a dead process is taken over at once, whoever has its id now; that of another machine is not", () =>
+  Repository.temporary(async (repository) => {
+    const lock = join(repository.directory, "lock");
+    const after = (content: string): Promise<string> => {
+      writeFileSync(lock, content);
+      return repository.exclusively(async () => "taken").catch(String);
+    };
+    const ours = await repository.exclusively(async () => readFileSync(lock, "utf8"));
+    const machine = ours.slice(ours.indexOf(" ["));
+    expect(await after(ours)).toBe("taken");
+    expect(await after(`${process.ppid} on ${hostname()}${machine}`)).toBe("taken");
+    expect(await after(`1 on another-container${machine}`)).toBe("taken");
+    expect(await after("1 on elsewhere [another machine]")).toContain("process 1 on elsewhere holds");
+    // As earlier versions write it.
+    expect(await after(`${process.pid} on ${hostname()}`)).toBe("taken");
+    expect(await after(`${process.ppid} on ${hostname()}`)).toContain("holds");
+  }));
+
+test("a pinned backup is not pruned until the pin is removed, or a day old", () =>
+  Repository.temporary(async (repository) => {
+    const all: Manifest[] = [];
+    for (const time of [1, 2, 3]) all.push(await stored(repository, time));
+    for (const manifest of all) await repository.commit(manifest);
+    const [read, interrupted] = all.map(({ id }) => id);
+    const pin = await repository.pin(read!);
+    await (await repository.pin(interrupted!))!.leave();
+    const pins = new Map<string, string>();
+    expect(await repository.prune(1, Infinity, (id, file) => pins.set(id, file))).toEqual([]);
+    await repository.verify(
+      all.flatMap(({ code }) => code),
+      signal,
+    );
+    await pin!.remove();
+    expect(await repository.prune(1)).toEqual([read]);
+    expect(await repository.pin(read!)).toBeNull();
+    const yesterday = new Date(Date.now() - 86_400_001);
+    utimesSync(pins.get(interrupted!)!, yesterday, yesterday);
+    expect(await repository.prune(1)).toEqual([interrupted]);
+    expect(readdirSync(repository.directory).sort()).toEqual(["chunks", "manifests"]);
+  }));
+
+test("a backup that is pinned just before its manifest is removed is put back", () =>
+  Repository.temporary(async (repository) => {
+    const old = await stored(repository, 1);
+    for (const manifest of [old, await stored(repository, 2)]) await repository.commit(manifest);
+    vi.spyOn(files, "rm").mockImplementationOnce(async (path) => {
+      await (await repository.pin(old.id))!.leave();
+      rmSync(path);
+    });
+    syncBuiltinESMExports();
+    expect(await repository.prune(1)).toEqual([]);
+    await repository.verify((await repository.manifest(old.id)).code, signal);
   }));
 
 test("a full disk leaves no half file, and can be pruned", () =>

@@ -11,6 +11,7 @@ import { compress, decompress } from "./compression.ts";
 import { BackupError, damaged, unlessMissing } from "./errors.ts";
 import { withLock } from "./lock.ts";
 import { chunksOf, decodeManifest, encodeManifest, type Manifest, sha256, timeOfId } from "./manifest.ts";
+import { type Pin, pinBackup, pinnedBackups } from "./pins.ts";
 
 /** Where a backup is written. */
 export interface Sink {
@@ -110,6 +111,19 @@ export class Repository implements Sink {
     return decodeManifest(await readFile(this.#manifestPath(id)), this.#manifestPath(id));
   }
 
+  async has(id: string): Promise<boolean> {
+    return (await unlessMissing(access(this.#manifestPath(id)))) !== null;
+  }
+
+  /** Keeps `prune` from removing the backup. Null: it is gone already. */
+  async pin(id: string, name: string = randomUUID()): Promise<Pin | null> {
+    const pin = await pinBackup(this.directory, id, name);
+    // Only now: `#remove` takes the two steps in the other order, so one of them notices the other.
+    if (await this.has(id)) return pin;
+    await pin.remove();
+    return null;
+  }
+
   /** Null: the backup was not followed. */
   changes({ id, time, keyspaces }: Manifest): ChangeLog | null {
     return keyspaces.some(({ origins }) => origins !== undefined)
@@ -183,12 +197,21 @@ export class Repository implements Sink {
   /**
    * Keeps the newest of each series, which is one cluster and choice of keyspaces: the backups of an empty replacement must not push
    * out those of the cluster that was lost. Removes nothing if a manifest cannot be read. Answers the ids that are gone.
-   * Whatever is needed to restore a time from `since` on stays too.
+   * Whatever is needed to restore a time from `since` on stays too, and so does what is pinned, of which `onPinned`
+   * hears.
    */
-  async prune(keep: number, since = Infinity): Promise<string[]> {
+  async prune(
+    keep: number,
+    since = Infinity,
+    onPinned?: (id: string, pinFile: string) => void,
+  ): Promise<string[]> {
     const counts = new Map<string, number>();
     const reach = new Map<string, number>();
     const needed = new Set<string>();
+    const need = (manifest: Manifest): void => {
+      needed.add(`${manifest.id}.log`);
+      for (const hash of chunksOf(manifest)) needed.add(`${hash}.gz`);
+    };
     const old: string[] = [];
     for (const id of (await this.idsInSureOrder()).reverse()) {
       const manifest = await this.manifest(id);
@@ -196,14 +219,20 @@ export class Repository implements Sink {
       const series = [manifest.cluster, ...names].join(" ");
       counts.set(series, (counts.get(series) ?? 0) + 1);
       if (counts.get(series)! > keep && reach.get(series)! <= since) old.push(id);
-      else {
-        needed.add(`${id}.log`);
-        for (const hash of chunksOf(manifest)) needed.add(`${hash}.gz`);
-      }
+      else need(manifest);
       reach.set(series, manifest.time);
     }
     await this.confirmLock();
-    for (const id of old) await rm(this.#manifestPath(id));
+    const pinned = await pinnedBackups(this.directory);
+    const removed: string[] = [];
+    for (const id of old) {
+      const pinFile = pinned.get(id) ?? (await this.#remove(id));
+      if (pinFile === null) removed.push(id);
+      else {
+        need(await this.manifest(id));
+        onPinned?.(id, pinFile);
+      }
+    }
     if (old.length > 0) await this.#sync([join(this.directory, "manifests")]);
     for (const [folder, pattern] of [
       ["changes", LOG_FILE],
@@ -214,7 +243,17 @@ export class Repository implements Sink {
         await this.confirmLock();
         await rm(join(this.directory, folder, name));
       }
-    return old;
+    return removed;
+  }
+
+  /** Removes a manifest. If a reader has pinned it in the meantime, puts it back, and answers the pin's file. */
+  async #remove(id: string): Promise<string | null> {
+    const path = this.#manifestPath(id);
+    const content = await readFile(path);
+    await rm(path);
+    const pinFile = (await pinnedBackups(this.directory)).get(id) ?? null;
+    if (pinFile !== null) await this.#write(path, content);
+    return pinFile;
   }
 
   async #sync(directories: readonly string[]): Promise<void> {

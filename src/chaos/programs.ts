@@ -1,5 +1,6 @@
 /** The system's programs and processes, as `kvorum chaos` needs them for networks and volumes. */
 import { spawnSync } from "node:child_process";
+import { isAnotherProcess } from "../world/platform/process-ids.ts";
 
 export function run(program: string, ...args: readonly string[]): void {
   const failure = tryToRun(program, ...args);
@@ -16,14 +17,5 @@ export function tryToRun(program: string, ...args: readonly string[]): string | 
 /** Whether the name is that of a run that has ended. The first group of `pattern` is the run's process id. */
 export function isLeftover(pattern: RegExp, name: string): boolean {
   const pid = pattern.exec(name)?.[1];
-  return pid !== undefined && Number(pid) !== process.pid && !isRunning(Number(pid));
-}
-
-function isRunning(pid: number): boolean {
-  try {
-    process.kill(pid, 0);
-    return true;
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code !== "ESRCH";
-  }
+  return pid !== undefined && Number(pid) !== process.pid && !isAnotherProcess(Number(pid));
 }

@@ -224,7 +224,7 @@ test("damage is found before anything is written, and the next backup does not i
   await expect(source.cli("backup prune backups-d --keep 1")).rejects.toThrow("checksum");
   writeFileSync(manifest!, '{"format":2}');
   await expect(source.cli("backup list backups-d")).rejects.toThrow("has format 2");
-  writeFileSync(join(root, "backups-d/lock"), `${process.pid} on ${hostname()}`);
+  writeFileSync(join(root, "backups-d/lock"), `${process.ppid} on ${hostname()}`);
   await expect(source.cli("backup backups-d")).rejects.toThrow("holds");
 });
 
@@ -249,10 +249,23 @@ test("the same command continues with the same backup, and only until it has suc
   loseOneChunk(() => Promise.reject(new BackupError("the disk is full", "")));
   await expect(source.cli(line)).rejects.toThrow("incomplete");
   await source.redis.set("continued:other", 1);
-  await backUp("backups-c --keyspace events");
+  await source.cli("backup backups-c --keyspace events --keep 1");
   await expect(source.cli(`${line} --at ${id}`)).rejects.toThrow("already has keys");
   expect(await source.cli(line)).toMatch(new RegExp(`${id}[^]*1 key restored`));
   await expect(source.cli(line)).rejects.toThrow("already has keys");
+  expect(await source.cli("backup prune backups-c --keep 1")).toContain("removed 1 backup");
+});
+
+test("a restore whose backup is removed in spite of its pin says so, and its advice works", async () => {
+  const line = "restore backups-p --as unpinned";
+  const { id } = await backUp("backups-p --keyspace events");
+  loseOneChunk(async () => {
+    await backUp("backups-p --keyspace events");
+    rmSync(join(root, `backups-p/manifests/${id}.json`));
+    throw new BackupError("a chunk is missing", "");
+  });
+  await expect(source.cli(line)).rejects.toThrow(/was removed[^]*with --merge and without --at/);
+  expect(await source.cli(`${line} --merge`)).toContain("unpinned: 1 key restored");
 });
 
 test("a damaged manifest does not hide the backups before it", async () => {

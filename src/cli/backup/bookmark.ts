@@ -7,20 +7,24 @@ import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import { hasCode } from "../../backup/errors.ts";
 import { sha256 } from "../../backup/manifest.ts";
+import { PIN_LIFETIME_MS } from "../../backup/pins.ts";
 import type { Repository } from "../../backup/repository.ts";
 import type { CliContext } from "../context.ts";
 import type { Point } from "./choose.ts";
 
-/** Later, the same command is more likely to mean another restore. */
-const VALID_MS = 86_400_000;
+/** Later, the same command is more likely to mean another restore, and the backup may have been pruned. */
+const VALID_MS = PIN_LIFETIME_MS;
 
 export class Bookmark {
+  /** Equal for repetitions of a command. */
+  readonly name: string;
   readonly #file: string;
 
   /** `command`: all that tells one restore from another. */
   constructor(env: CliContext["env"], command: readonly unknown[]) {
     const home = env["XDG_STATE_HOME"] || join(homedir(), ".local/state");
-    this.#file = join(home, "kvorum/restores", sha256(JSON.stringify(command)));
+    this.name = sha256(JSON.stringify(command));
+    this.#file = join(home, "kvorum/restores", this.name);
   }
 
   async read(repository: Repository): Promise<Point | null> {

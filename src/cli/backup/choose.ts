@@ -1,11 +1,14 @@
 /** Which backup of a directory is meant, and which moment after it. */
 import type { Supervision } from "../../backup/attempts.ts";
+import { unlessMissing } from "../../backup/errors.ts";
 import { type Manifest, stampOf } from "../../backup/manifest.ts";
+import type { Pin } from "../../backup/pins.ts";
 import { Repository } from "../../backup/repository.ts";
 import { CliError } from "../failure.ts";
 import { timeOf, timeText } from "./times.ts";
 
 const LIST = "`kvorum backup list` shows the backups.";
+const MAX_CHOICES = 3;
 
 export interface Point {
   readonly manifest: Manifest;
@@ -66,6 +69,20 @@ export async function choosePoint(
       "Leave out --at to use that moment. `kvorum backup --follow` keeps the changes between backups.",
     );
   return { manifest, time, shortfall };
+}
+
+/** Chooses anew if the backup is pruned before it is pinned. */
+export async function choosePinned(
+  repository: Repository,
+  choose: () => Promise<Point>,
+  pinName?: string,
+): Promise<{ readonly point: Point; readonly pin: Pin }> {
+  for (let attempt = 1; attempt <= MAX_CHOICES; attempt++) {
+    const point = await unlessMissing(choose());
+    const pin = point === null ? null : await repository.pin(point.manifest.id, pinName);
+    if (point !== null && pin !== null) return { point, pin };
+  }
+  throw new CliError("the backup was removed while it was being chosen", LIST);
 }
 
 /** Lends the point as a backup of its own. */

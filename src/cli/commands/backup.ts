@@ -7,7 +7,7 @@ import { Repository, type Sink } from "../../backup/repository.ts";
 import { streamSink } from "../../backup/stream.ts";
 import { takeBackup } from "../../backup/take.ts";
 import { parseNumber } from "../../server/notation.ts";
-import { choosePoint, withPoint } from "../backup/choose.ts";
+import { choosePinned, choosePoint, withPoint } from "../backup/choose.ts";
 import { follow, repeat } from "../backup/schedule.ts";
 import {
   type ClusterFlags,
@@ -180,7 +180,8 @@ async function toDirectory(
     if (keep === null) return;
     // Dropping a keyspace brings about a backup, which must not displace those that have it.
     const since = flags.follow === true ? manifest.time - keep * period : Infinity;
-    for (const id of await repository.prune(keep, since)) session.say(`removed ${id}`, aside);
+    for (const id of await repository.prune(keep, since, notePinned(session)))
+      session.say(`removed ${id}`, aside);
   };
   const run = (): Promise<void> =>
     repository.exclusively(() =>
@@ -195,20 +196,26 @@ async function toDirectory(
   return every === undefined || flags.follow === true ? run() : repeat(every, session, run);
 }
 
+const notePinned = (session: Session) => (id: string, pinFile: string) =>
+  session.warn(`note: ${id} is kept, as it is being read or its restore is unfinished (${pinFile})`);
+
 async function testRestore(repository: Repository, manifest: Manifest, session: Session): Promise<string> {
   const { rehearse } = await import("../backup/rehearsal.ts");
   return `test restore of ${manifest.id}: ${plural(await rehearse(repository, manifest, session), "key")}, all equal`;
 }
 
-/** Goes on after a damaged backup. Answers the failure to end with, if there was one. */
+/** Goes on after a damaged backup, and after one that is pruned. Answers the failure to end with, if there was one. */
 async function visitEach(
+  repository: Repository,
   ids: readonly string[],
   session: Session,
   visit: (id: string) => Promise<unknown>,
 ): Promise<CliError | null> {
   let unusable = 0;
   for (const id of ids)
-    await visit(id).catch((error: unknown) => {
+    await visit(id).catch(async (error: unknown) => {
+      if (!session.signal.aborted && !(await repository.has(id)))
+        return session.warn(`${id}: removed meanwhile`);
       if (!(error instanceof BackupError)) throw error;
       unusable++;
       session.warn(`${id}: ${error.message}`);
@@ -223,7 +230,7 @@ async function visitEach(
 const list = (source: string, flags: Flags, context: CliContext, session: Session): Promise<void> =>
   withSource(source, context, session, async (repository) => {
     const all: (ReturnType<typeof summaryOf> & { until: string })[] = [];
-    const failure = await visitEach(await repository.ids(), session, async (id) => {
+    const failure = await visitEach(repository, await repository.ids(), session, async (id) => {
       const manifest = await repository.manifest(id);
       all.push({ ...summaryOf(manifest), until: timeText(await repository.momentUpTo(manifest, Infinity)) });
     });
@@ -247,21 +254,27 @@ const verify = (source: string, { at, test }: Flags, context: CliContext, sessio
     const ids =
       at === undefined ? await repository.ids() : [(await choosePoint(repository, [], at)).manifest.id];
     const sound = new Set<string>();
-    const failure = await visitEach(ids, session, async (id) => {
-      const manifest = await repository.manifest(id);
-      await repository.verify(chunksOf(manifest), session.signal, sound);
-      await repository.changes(manifest)?.verify(session.signal);
-      session.say(`${id}: sound`);
+    const failure = await visitEach(repository, ids, session, async (id) => {
+      const pin = await repository.pin(id);
+      try {
+        const manifest = await repository.manifest(id);
+        await repository.verify(chunksOf(manifest), session.signal, sound);
+        await repository.changes(manifest)?.verify(session.signal);
+        session.say(`${id}: sound`);
+      } finally {
+        await pin?.remove();
+      }
     });
     if (failure !== null) throw failure;
     if (test !== true) return;
-    const point = await choosePoint(repository, [], at);
-    session.say(await withPoint(repository, point, session, (...backup) => testRestore(...backup, session)));
+    const { point, pin } = await choosePinned(repository, () => choosePoint(repository, [], at));
+    const tested = withPoint(repository, point, session, (...backup) => testRestore(...backup, session));
+    session.say(await tested.finally(() => pin.remove()));
   });
 
 async function prune(directory: string, flags: Flags, _context: CliContext, session: Session): Promise<void> {
   const keep = keepOf(flags.keep!);
   const repository = await existingRepository(directory);
-  const removed = await repository.exclusively(() => repository.prune(keep));
+  const removed = await repository.exclusively(() => repository.prune(keep, Infinity, notePinned(session)));
   session.say(`removed ${plural(removed.length, "backup")}`);
 }

@@ -4,11 +4,12 @@ import type { Command } from "commander";
 import { persist } from "../../backup/attempts.ts";
 import { floorAbove, floorOf } from "../../backup/fencing.ts";
 import type { Manifest } from "../../backup/manifest.ts";
+import type { Repository } from "../../backup/repository.ts";
 import { keyPrefixOf, Restore, type Restored, type Transfer } from "../../backup/restore.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
 import { parseNumber } from "../../server/notation.ts";
 import { Bookmark } from "../backup/bookmark.ts";
-import { choosePoint, type Point, withPoint } from "../backup/choose.ts";
+import { choosePinned, choosePoint, type Point, withPoint } from "../backup/choose.ts";
 import {
   type ClusterFlags,
   failureOf,
@@ -19,7 +20,7 @@ import {
 } from "../backup/session.ts";
 import { timeText } from "../backup/times.ts";
 import type { CliContext } from "../context.ts";
-import { CliError, usage } from "../failure.ts";
+import { CliError, EXIT, usage } from "../failure.ts";
 import { addHelp } from "../help.ts";
 import { duration, plural } from "../text/units.ts";
 
@@ -98,55 +99,91 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
       const target = await persist(session, () => cluster.id());
       const bookmark = new Bookmark(context.env, [target, resolve(source), keyspace, prefix, as, at]);
       const unfinished = await bookmark.read(repository);
-      const point = unfinished ?? (await choosePoint(repository, keyspace ?? [], at));
-      const backup = { id: point.manifest.id, time: timeText(point.time) };
-      const report = (facts: object, text: string): void =>
-        session.say(flags.json === true ? JSON.stringify({ ...backup, ...facts }) : text);
-      if (unfinished !== null) session.warn("continuing an interrupted restore");
-      if (flags.json !== true)
-        session.say(
-          `backup ${backup.id} ${point.time === point.manifest.time ? "of" : "with changes up to"} ${backup.time}`,
-        );
-      if (point.shortfall > NEAR_MS)
-        session.warn(`note: the last moment kept is ${duration(point.shortfall)} before the time asked for`);
-
-      const keyspaces = transfersOf(point.manifest, flags).map(({ saved }) => saved);
-      const needed = { ...point, manifest: { ...point.manifest, keyspaces } };
-      await withPoint(repository, needed, session, async (chunks, manifest) => {
-        const isWhole = (keyspace ?? prefix ?? as) === undefined;
-        const plan = {
-          manifest,
-          transfers: transfersOf(manifest, flags),
-          code: isWhole,
-          users: isWhole && flags.users,
-          merges: flags.merge === true || unfinished !== null,
-          floor: Math.max(...floors, ...[point.manifest, manifest].map((each) => floorOf(each, Date.now()))),
-        };
-        const restore = new Restore(cluster, chunks, plan, session);
-        await restore.check();
-        const names = plan.transfers.map(({ into }) => into.name);
-        if (flags.dryRun === true)
-          return report({ wouldRestore: names }, `would restore ${names.join(", ")}; nothing was written`);
-        const result = await runResumably(restore, bookmark, point);
-        if (result.keyspaces.every(({ restored, kept, expired }) => restored + kept + expired === 0)) {
-          if (prefix !== undefined)
-            throw new CliError(
-              `no key of this backup begins with "${prefix}"`,
-              `Choose an earlier one with --at. ${PREFIX_ADVICE}`,
-            );
-          result.notes.push(
-            "there were no keys at that moment; `kvorum backup list` shows earlier ones for --at",
+      const choose = async (): Promise<Point> => unfinished ?? choosePoint(repository, keyspace ?? [], at);
+      // A dry run has a pin of its own, so as not to remove that of a restore which is running.
+      const { point, pin } = await choosePinned(repository, choose, flags.dryRun ? undefined : bookmark.name);
+      let isUnfinished = unfinished !== null && flags.dryRun !== true;
+      try {
+        const backup = { id: point.manifest.id, time: timeText(point.time) };
+        const report = (facts: object, text: string): void =>
+          session.say(flags.json === true ? JSON.stringify({ ...backup, ...facts }) : text);
+        if (unfinished !== null) session.warn("continuing an interrupted restore");
+        if (flags.json !== true)
+          session.say(
+            `backup ${backup.id} ${point.time === point.manifest.time ? "of" : "with changes up to"} ${backup.time}`,
           );
-        }
-        report(result, textOf(result));
-      });
+        if (point.shortfall > NEAR_MS)
+          session.warn(
+            `note: the last moment kept is ${duration(point.shortfall)} before the time asked for`,
+          );
+
+        const keyspaces = transfersOf(point.manifest, flags).map(({ saved }) => saved);
+        const needed = { ...point, manifest: { ...point.manifest, keyspaces } };
+        await withPoint(repository, needed, session, async (chunks, manifest) => {
+          const isWhole = (keyspace ?? prefix ?? as) === undefined;
+          const plan = {
+            manifest,
+            transfers: transfersOf(manifest, flags),
+            code: isWhole,
+            users: isWhole && flags.users,
+            merges: flags.merge === true || unfinished !== null,
+            floor: Math.max(
+              ...floors,
+              ...[point.manifest, manifest].map((each) => floorOf(each, Date.now())),
+            ),
+          };
+          const restore = new Restore(cluster, chunks, plan, session);
+          await restore.check();
+          const names = plan.transfers.map(({ into }) => into.name);
+          if (flags.dryRun === true)
+            return report({ wouldRestore: names }, `would restore ${names.join(", ")}; nothing was written`);
+          isUnfinished = true;
+          const result = await runResumably(restore, repository, bookmark, point);
+          isUnfinished = false;
+          if (result.keyspaces.every(({ restored, kept, expired }) => restored + kept + expired === 0)) {
+            if (prefix !== undefined)
+              throw new CliError(
+                `no key of this backup begins with "${prefix}"`,
+                `Choose an earlier one with --at. ${PREFIX_ADVICE}`,
+              );
+            result.notes.push(
+              "there were no keys at that moment; `kvorum backup list` shows earlier ones for --at",
+            );
+          }
+          report(result, textOf(result));
+        });
+      } catch (error) {
+        if (error instanceof CliError || (await repository.has(point.manifest.id))) throw error;
+        throw new CliError(
+          `the backup ${point.manifest.id} was removed while it was being checked`,
+          "Repeat the command, or choose another backup with --at.",
+          EXIT.failed,
+          error,
+        );
+      } finally {
+        // The command that continues the restore needs the same backup.
+        await (isUnfinished ? pin.leave() : pin.remove());
+      }
     }),
   );
 
-async function runResumably(restore: Restore, bookmark: Bookmark, point: Point): Promise<Restored> {
+async function runResumably(
+  restore: Restore,
+  repository: Repository,
+  bookmark: Bookmark,
+  point: Point,
+): Promise<Restored> {
   const isMarked = await bookmark.write(point);
-  const result = await restore.run().catch((error: unknown) => {
+  const result = await restore.run().catch(async (error: unknown) => {
     const { message, advice, exitCode } = failureOf(error);
+    if (!(await repository.has(point.manifest.id)))
+      throw new CliError(
+        `the restore is incomplete: the backup ${point.manifest.id} was removed while it was being read`,
+        "To add the missing keys from the newest backup, repeat the command with --merge and without --at. " +
+          "For the keys of one moment, restore into an empty cluster or keyspace.",
+        exitCode,
+        error,
+      );
     const how = isMarked ? "; on another machine or after a day," : "";
     throw new CliError(
       `the restore is incomplete: ${message}`,

@@ -121,7 +121,7 @@ async function copyLive(
   // Subscribes, which Redis may forbid.
   await changes.barrier();
   if (flags.dryRun === true) return copyOnce(source, cluster, flags, report);
-  state.open(
+  await state.open(
     `${redis.identity} to ${cluster.identity}, --match ${quoted(match)} --prefix ${quoted(choices.prefix)}`,
   );
   try {
@@ -143,7 +143,7 @@ async function copyLive(
     if (state.begun) report.say(`not switched; the same command resumes from ${state.folder}`);
     throw error;
   } finally {
-    state.close();
+    await state.close();
   }
 }
 

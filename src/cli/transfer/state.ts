@@ -4,6 +4,7 @@
  *   about    source, target and selection        keys     the keys that the import has written, or was about to
  *   pid      the process that runs it            switch   there while a switch is wanted; `outcome` is the answer
  *   life     the run id of Redis and about how many keys it had
+ *   locked   the same as `pid`, if that process holds the system's lock on the folder; earlier versions take none
  */
 import {
   appendFileSync,
@@ -18,20 +19,26 @@ import {
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { renameSync } from "../../world/platform/rename.ts";
+import { type FolderLock, tryLockFolder } from "../../world/platform/folder-lock.ts";
+import { isAnotherProcess } from "../../world/platform/process-ids.ts";
 import { CliError, codeOf, messageOf, usage } from "../failure.ts";
 import { BATCH_KEYS } from "./items.ts";
 import { linesOf } from "./json-file.ts";
 import type { Life } from "./life.ts";
 import type { Report } from "./report.ts";
 
-type File = "about" | "keys" | "life" | "pid" | "switch" | "outcome";
+type File = "about" | "keys" | "life" | "locked" | "pid" | "switch" | "outcome";
 const VERSION = "version 1";
+const POLL_MS = 50;
+/** Trying the lock starts a process, so it is done only at every so many polls. */
+const POLLS_PER_PROBE = 10;
 
 type Outcome = { readonly summary: string } | { readonly message: string; readonly advice: string };
 
 export class State {
   readonly folder: string;
   #remembered: Life | null = null;
+  #lock: FolderLock | null = null;
 
   constructor(folder: string) {
     this.folder = folder;
@@ -58,28 +65,40 @@ export class State {
     this.#remembered = { id, keys };
   }
 
-  open(about: string): void {
+  async open(about: string): Promise<void> {
     const elsewhere = "Name another folder with --state.";
     try {
       mkdirSync(this.folder, { recursive: true, mode: 0o700 });
     } catch (error) {
       throw usage(`cannot keep the import's state: ${messageOf(error)}`, elsewhere);
     }
+    this.#lock = await tryLockFolder(this.folder);
+    try {
+      this.#claim(about, elsewhere);
+    } catch (error) {
+      await this.#lock?.release();
+      throw error;
+    }
+  }
+
+  #claim(about: string, elsewhere: string): void {
     const earlier = this.#read("about");
     if (earlier === null && readdirSync(this.folder).some((name) => name !== "outcome"))
       throw usage(`${this.folder} holds other files`, elsewhere);
-    const runner = this.#runner();
-    // In a container, the earlier run had the same id.
-    if (runner !== null && runner !== process.pid)
+    if (this.#lock === null || this.#runsWithoutLock()) {
+      const pid = this.#read("pid");
       throw usage(
-        `process ${runner} runs the import of ${this.folder}`,
-        `If it does not, remove ${this.#path("pid")}.`,
+        `${pid === null ? "another process" : `process ${pid}`} runs the import of ${this.folder}`,
+        this.#lock === null
+          ? "Stop it first, or name another folder with --state."
+          : `If it does not, remove ${this.#path("pid")}.`,
       );
+    }
     if (this.begun && earlier !== `${about}, ${VERSION}`)
       throw usage(`${this.folder} belongs to another import: ${earlier}`, elsewhere);
     this.#remove("switch", "outcome");
     if (!this.begun) writeFileSync(this.#path("about"), `${about}, ${VERSION}`, { flush: true });
-    writeFileSync(this.#path("pid"), String(process.pid));
+    for (const file of ["locked", "pid"] as const) writeFileSync(this.#path(file), String(process.pid));
   }
 
   /** Before the keys are written. The full stop tells a whole line from one that a crash has torn. */
@@ -104,9 +123,13 @@ export class State {
     this.#remove("keys");
   }
 
-  close(): void {
-    this.#remove("pid");
-    if (!this.begun) this.#remove("life", "about", "switch");
+  async close(): Promise<void> {
+    try {
+      this.#remove("pid", "locked");
+      if (!this.begun) this.#remove("life", "about", "switch");
+    } finally {
+      await this.#lock?.release();
+    }
     this.#tidy();
   }
 
@@ -125,12 +148,13 @@ export class State {
       `no import is running with its state in ${this.folder}`,
       "Start it with --live, or name its folder with --state.",
     );
-    if (this.#runner() === null) throw gone;
+    if (!(await this.#isRunning())) throw gone;
     this.#remove("outcome");
     writeFileSync(this.#path("switch"), "");
-    while (this.#runner() !== null && this.switchWanted) {
+    for (let poll = 1; this.switchWanted; poll++) {
+      if (poll % POLLS_PER_PROBE === 0 && !(await this.#isRunning())) break;
       report.progress("waiting for the switch");
-      await sleep(50);
+      await sleep(POLL_MS);
     }
     const outcome = JSON.parse(this.#read("outcome") ?? "null") as Outcome | null;
     this.#remove("outcome");
@@ -140,13 +164,21 @@ export class State {
     throw new CliError(outcome.message, outcome.advice);
   }
 
-  #runner(): number | null {
-    const pid = Number(this.#read("pid"));
-    try {
-      return pid > 0 && process.kill(pid, 0) ? pid : null;
-    } catch (error) {
-      return codeOf(error) === "EPERM" ? pid : null;
-    }
+  async #isRunning(): Promise<boolean> {
+    if (this.#read("pid") === null) return false;
+    const lock = await tryLockFolder(this.folder).catch((error: unknown) => {
+      // The import has just ended, and removed its folder.
+      if (codeOf(error) === "ENOENT") return undefined;
+      throw error;
+    });
+    await lock?.release();
+    return lock === null || this.#runsWithoutLock();
+  }
+
+  /** An import of an earlier version: only its process id tells. */
+  #runsWithoutLock(): boolean {
+    const pid = this.#read("pid");
+    return pid !== this.#read("locked") && isAnotherProcess(Number(pid));
   }
 
   #path(file: File): string {

@@ -1,0 +1,26 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import type { Report } from "./report.ts";
+import { State } from "./state.ts";
+
+test("an import runs while it holds its folder, whoever has its process id", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "kvorum-import-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const [first, second] = [new State(folder), new State(folder)];
+  await first.open("a to b");
+  first.record(["key"]);
+  await expect(second.open("a to b")).rejects.toThrow(`process ${process.pid} runs the import`);
+  await first.close();
+
+  // An earlier version leaves only its id.
+  writeFileSync(join(folder, "pid"), String(process.ppid));
+  await expect(second.open("a to b")).rejects.toThrow(`process ${process.ppid} runs the import`);
+
+  // This version was killed, and another process has its id now.
+  writeFileSync(join(folder, "locked"), String(process.ppid));
+  await expect(second.requestSwitch({} as Report)).rejects.toThrow("no import is running");
+  await second.open("a to b");
+  await second.close();
+});

@@ -1,0 +1,22 @@
+/** What can be told of another process by its id. Locks do not rely on this: see `folder-lock.ts`. */
+import { readFile } from "node:fs/promises";
+import { hostname } from "node:os";
+
+/**
+ * Whether a process other than this one has the id. It need not be the one that had it earlier. Whoever finds its own
+ * id in a file that it has not written has a predecessor in a container, where every run gets the same id.
+ */
+export function isAnotherProcess(pid: number): boolean {
+  if (!(pid > 0) || pid === process.pid) return false;
+  try {
+    return process.kill(pid, 0);
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === "EPERM";
+  }
+}
+
+/**
+ * Equal for processes that see each other's locks. On Linux it is the running kernel's, whatever containers are named.
+ */
+export const machineId = (): Promise<string> =>
+  readFile("/proc/sys/kernel/random/boot_id", "utf8").then((id) => id.trim(), hostname);
