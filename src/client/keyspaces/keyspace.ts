@@ -20,7 +20,7 @@ import type { Caller, WriteKind } from "../calls/caller.ts";
 import { noWatching } from "../calls/merging.ts";
 import { arrayOf, isOne, numberOf } from "../calls/replies.ts";
 import { type BatchOptions, type BatchResults, batchResults, watchedBy } from "./batch.ts";
-import { Watch, WATCH_OPTIONS, type WatchOptions } from "../watch/watch.ts";
+import { type Placement, Watch, WATCH_OPTIONS, type WatchOptions } from "../watch/watch.ts";
 import type { Names } from "./names.ts";
 import {
   asksForOrder,
@@ -161,6 +161,10 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
   /** The same by hand: some keys, and the cursor to go on with, which stays good across clients and failovers. */
   async keyPage(options: PageOptions = {}): Promise<KeyPage> {
     checkOptions(options, PAGE_OPTIONS, READ_OPTIONS);
+    return this.overShards(options, () => this.#keyPage(options));
+  }
+
+  async #keyPage(options: PageOptions): Promise<KeyPage> {
     if (this.info?.layout === undefined && !asksForOrder(options))
       return readPage(this.#caller, this.#operations.names, this.#type, this.shards, options);
     const { entries, cursor } = await this.orderedPage(options);
@@ -183,9 +187,15 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
   /** How many keys there are: each shard's own count, taken one after another. Keys that expired lately may still count. */
   async count(options?: ReadOptions): Promise<number> {
     checkOptions(options, READ_OPTIONS);
-    const counts = await Promise.all(
-      this.shards.map(({ group }) =>
-        this.#caller.read({ kind: "group", group }, { kind: "command", name: ".dbsize", args: [] }, options),
+    const counts = await this.overShards(options, () =>
+      Promise.all(
+        this.shards.map(({ group }) =>
+          this.#caller.read(
+            { kind: "group", group },
+            { kind: "command", name: ".dbsize", args: [] },
+            options,
+          ),
+        ),
       ),
     );
     return counts.reduce((sum: number, count) => sum + numberOf(count), 0);
@@ -226,6 +236,14 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
 
   protected watching<T>(decode: (value: Uint8Array) => T, options: WatchOptions = {}): Watch<T> {
     checkOptions(options, WATCH_OPTIONS);
+    const placement = this.info === undefined ? null : this.#placement();
+    return new Watch(this.#caller.driver, this.#operations.names, placement, decode, options, async () => {
+      await this.#updateTopology();
+      return this.#placement();
+    });
+  }
+
+  #placement(): Placement {
     const { info } = this;
     if (info !== undefined && !hasRevisions(info.replication))
       throw new KvorumError("contradiction", noWatching(info));
@@ -237,13 +255,27 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
           { kind: "command", name: ".range-revisions", args: [] },
         ),
       ).map(numberOf);
-    return new Watch(
-      this.#caller.driver,
-      this.#operations.names,
-      shards,
-      decode,
-      options,
-      info?.layout && present,
+    return { shards, present: info?.layout && present };
+  }
+
+  /** For reads that go by the list of shards, which is outdated once the keyspace has been created anew or restored. */
+  protected async overShards<R>(options: ReadOptions | undefined, read: () => Promise<R>): Promise<R> {
+    try {
+      if (this.info !== undefined) return await read();
+    } catch (error) {
+      if (!(error instanceof KvorumError) || error.code !== "wrong-shard") throw error;
+    }
+    await this.#updateTopology(options);
+    return read();
+  }
+
+  /** A call by key is repeated until the topology fits the cluster. Rejects with `unknown-keyspace`. */
+  async #updateTopology({ timeout, signal }: ReadOptions = {}): Promise<void> {
+    const keys = [this.#operations.names.inside("-")];
+    await this.#caller.read(
+      { kind: "keys", keyspace: this.name, keys },
+      { kind: "command", name: "exists", args: keys },
+      { ...(timeout !== undefined && { timeout }), ...(signal !== undefined && { signal }) },
     );
   }
 

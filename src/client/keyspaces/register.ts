@@ -162,6 +162,7 @@ export class RegisterKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
   }
 
   async #getMany(keys: readonly string[], options?: ReadOptions): Promise<(Out | undefined)[]> {
+    if (this.info === undefined) return this.overShards(options, () => this.#getMany(keys, options));
     const placed = { ...this.info, shards: this.shards.length };
     const byShard = new Map<number, { readonly key: Uint8Array; readonly place: number }[]>();
     for (const [place, key] of keys.entries()) {
@@ -240,8 +241,11 @@ export class RegisterKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
 
   /** Like `keyPage`, with the values. */
   async entryPage(options: PageOptions = {}): Promise<EntryPage<Out>> {
-    if (this.info?.layout !== undefined)
-      return this.orderedPage(options, (value) => this.operations.value(value));
+    if (this.info === undefined) return this.overShards(options, () => this.entryPage(options));
+    if (this.info.layout !== undefined)
+      return this.overShards(options, () =>
+        this.orderedPage(options, (value) => this.operations.value(value)),
+      );
     const { keys, cursor } = await this.keyPage(options);
     const values = await this.#getMany(keys, options);
     // Some may have been deleted meanwhile.

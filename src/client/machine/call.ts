@@ -85,6 +85,8 @@ export class Call implements Sleeper, Queued<Call> {
   /** Hints to another leader that were followed without a pause. */
   redirects = 0;
   lastError: KvorumError | null = null;
+  /** Since when the topology lacks its keyspace or shard. */
+  missingSince: Millis | null = null;
   session: Session | null = null;
   sequence = 0;
 

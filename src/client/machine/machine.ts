@@ -98,6 +98,7 @@ export class ClientMachine {
   #now: Millis = 0;
   #wakeAt: Millis | null = null;
   #refreshFrom: Millis = 0;
+  #topologyAt: Millis = 0;
   #lastAttempt = 0;
   #lastOrder = 0;
   #cluster: number | undefined;
@@ -215,7 +216,13 @@ export class ClientMachine {
       return;
     }
     const group = this.#routes.groupOf(call.spec.target);
+    const isShardGone =
+      call.lastError?.code === "wrong-shard" &&
+      call.spec.target.kind === "group" &&
+      this.#routes.shard(call.spec.target.group) === undefined;
+    if (isShardGone) return this.#doubtTopology(call, call.lastError!);
     if (group instanceof KvorumError) {
+      if (group.code === "unknown-keyspace") return this.#doubtTopology(call, group);
       if (group.code !== "bad-request") this.#refresh();
       this.#settle(call, { ok: false, error: group });
       return;
@@ -224,6 +231,21 @@ export class ClientMachine {
     call.lane = lane;
     lane.enqueue(call);
     this.#pump(lane);
+  }
+
+  /**
+   * Nodes do not announce new keyspaces, so the topology may be of a time before the call's was created or restored.
+   * The call fails only by a topology that has come well after it: the very next one may have been on its way, or be a
+   * lagging node's.
+   */
+  #doubtTopology(call: Call, error: KvorumError): void {
+    call.missingSince ??= this.#now;
+    if (this.#topologyAt >= call.missingSince + this.#options.refreshInterval) {
+      this.#settle(call, { ok: false, error });
+      return;
+    }
+    this.#refresh();
+    this.#again(call, error);
   }
 
   #lane(group: GroupId): Lane {
@@ -531,6 +553,7 @@ export class ClientMachine {
     this.#cluster = topology.cluster ?? known;
     if (this.#cluster !== known) for (const lane of this.#lanes.values()) lane.forgetSeen();
     this.#routes = new Routes(topology);
+    this.#topologyAt = this.#now;
     this.#reach.follow(topology);
     for (const lane of this.#lanes.values()) this.#place(lane);
     const unrouted = [...this.#unrouted];

@@ -68,6 +68,11 @@ interface Waiter<Value> {
 /** Where keys move, shards cannot begin each at its own present: this answers revisions that fit together. */
 type Present = () => Promise<readonly number[]>;
 
+export interface Placement {
+  readonly shards: readonly ShardInfo[];
+  readonly present: Present | undefined;
+}
+
 type Step<T> = IteratorResult<Change<T>, undefined>;
 
 const DEFAULT_BUFFER_BYTES = 1024 * 1024;
@@ -85,21 +90,23 @@ const DONE = { done: true, value: undefined } as const;
 export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, undefined> {
   readonly #driver: ClientDriver;
   readonly #names: Names;
-  readonly #shards: readonly ShardInfo[];
+  #shards: readonly ShardInfo[] = [];
   readonly #options: WatchOptions;
-  readonly #present: Present | undefined;
+  #present: Present | undefined;
+  /** Null: it has been used. */
+  #relocate: (() => Promise<Placement>) | null;
   readonly #decode: (value: Uint8Array) => T;
-  readonly #watches: readonly ShardWatch[];
+  #watches: readonly ShardWatch[] = [];
   /** Of each shard: how many changes wait, and what has been taken by then. */
-  readonly #waiting: number[];
-  readonly #taken: (number | null)[];
+  #waiting: number[] = [];
+  #taken: (number | null)[] = [];
   readonly #buffer: Waiting<T>[] = [];
   /** Whose positions these are; undefined while only older nodes have answered. */
   #cluster: number | undefined;
   /** `from` is of another cluster: the watch only finds out the present revision, for its error. */
-  readonly #isForeign: boolean;
+  #isForeign = false;
   #bytes = 0;
-  #notStarted: number;
+  #notStarted = 0;
   #state: "new" | "open" | "over" = "new";
   /** Told once, after what waits. */
   #error: KvorumError | null = null;
@@ -107,24 +114,34 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
   #starters: Waiter<string>[] = [];
   #release: () => void = () => undefined;
 
-  /** Throws a definite `bad-request` for a `from` of another keyspace. */
+  /**
+   * `placement`: by the client's topology, null if that lacks the keyspace. `relocate`: by the cluster's, for a
+   * keyspace that has been created or restored since. Throws a definite `bad-request` for a `from` of another
+   * keyspace.
+   */
   constructor(
     driver: ClientDriver,
     names: Names,
-    shards: readonly ShardInfo[],
+    placement: Placement | null,
     decode: (value: Uint8Array) => T,
     options: WatchOptions,
-    present?: Present,
+    relocate: () => Promise<Placement>,
   ) {
+    this.#driver = driver;
+    this.#names = names;
+    this.#decode = decode;
+    this.#options = options;
+    this.#relocate = relocate;
+    if (placement !== null) this.#place(placement);
+  }
+
+  #place({ shards, present }: Placement): void {
+    const [driver, names, options] = [this.#driver, this.#names, this.#options];
     this.#cluster = clusterTagFor(driver.topology, shards);
     this.#isForeign = options.from !== undefined && isOfAnotherCluster(options.from, this.#cluster);
     const from = options.from === undefined || this.#isForeign ? null : decodeRevision(shards, options.from);
     this.#present = from === null ? present : undefined;
-    this.#driver = driver;
-    this.#names = names;
     this.#shards = shards;
-    this.#decode = decode;
-    this.#options = options;
     this.#notStarted = shards.length;
     this.#taken = shards.map((_, i) => from?.[i] ?? null);
     this.#waiting = shards.map(() => 0);
@@ -152,7 +169,7 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
    * atomic batch share a revision: it moves on with the last of them.
    */
   get revision(): string | undefined {
-    if (this.#isForeign) return this.#options.from;
+    if (this.#isForeign || this.#shards.length === 0) return this.#options.from;
     return this.#encode(
       this.#watches.map(({ position }, i) => (this.#waiting[i] === 0 ? position : this.#taken[i]!)),
     );
@@ -172,7 +189,7 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
     return new Promise((resolve, reject) => {
       const { revision } = this;
       if (this.#state === "over") reject(this.#error ?? new KvorumError("aborted", "The watch is over."));
-      else if (this.#notStarted === 0 && revision !== undefined) resolve(revision);
+      else if (this.#shards.length > 0 && this.#notStarted === 0 && revision !== undefined) resolve(revision);
       else this.#starters.push({ resolve, reject });
     });
   }
@@ -212,14 +229,46 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
         stopFollowing();
         signal?.removeEventListener("abort", onAbort);
       };
-      this.#onCluster(clusterTagFor(this.#driver.topology, this.#shards));
-      if (this.#state === "open") void this.#startShards();
+      if (this.#shards.length > 0) this.#onCluster(clusterTagFor(this.#driver.topology, this.#shards));
+      else void this.#startAnew();
+      if (this.#state === "open" && this.#shards.length > 0) void this.#startShards();
     }
   }
 
+  /**
+   * It has no position yet, so it can as well watch the keyspace that has taken the place of the one it was made for.
+   */
+  get #mayStartAnew(): boolean {
+    const isUntouched = this.#notStarted === this.#shards.length && this.#options.from === undefined;
+    return isUntouched && this.#relocate !== null;
+  }
+
+  async #startAnew(): Promise<void> {
+    const relocate = this.#relocate!;
+    this.#relocate = null;
+    for (const watch of this.#watches) watch.close();
+    this.#shards = [];
+    this.#watches = [];
+    while (this.#state === "open") {
+      try {
+        const placement = await relocate();
+        if (this.#state !== "open") return;
+        this.#place(placement);
+        break;
+      } catch (error) {
+        if (!(error instanceof KvorumError)) throw error;
+        if (!isPassing(error)) return this.#end(error);
+        await new Promise<void>((resolve) => this.#driver.clock.setTimer(RETRY_MS, resolve));
+      }
+    }
+    if (this.#state === "open") await this.#startShards();
+  }
+
   #onCluster(cluster: number | undefined): void {
+    if (this.#shards.length === 0) return;
     this.#cluster ??= cluster;
     if (cluster === undefined || cluster === this.#cluster) return;
+    if (this.#mayStartAnew) return void this.#startAnew();
     this.#stop(
       new CompactedError("Another cluster has taken the place of the one that was watched.", undefined),
     );
@@ -227,13 +276,17 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
   }
 
   async #startShards(): Promise<void> {
+    const watches = this.#watches;
+    const isCurrent = (): boolean => this.#state === "open" && watches === this.#watches;
     try {
       const from = this.#present && (await this.#present());
-      if (this.#state === "open") for (const [i, watch] of this.#watches.entries()) watch.start(from?.[i]);
+      for (const [i, watch] of watches.entries()) if (isCurrent()) watch.start(from?.[i]);
     } catch (error) {
       if (!(error instanceof KvorumError)) throw error;
-      if (this.#state === "open" && isPassing(error))
-        this.#driver.clock.setTimer(RETRY_MS, () => void this.#startShards());
+      if (!isCurrent()) return;
+      if (error.code === "wrong-shard" && this.#mayStartAnew) await this.#startAnew();
+      else if (isPassing(error))
+        this.#driver.clock.setTimer(RETRY_MS, () => void (isCurrent() && this.#startShards()));
       else this.#end(error);
     }
   }
@@ -267,6 +320,7 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
   }
 
   #onFailed(shard: number, error: KvorumError, resumeFrom: number | null): void {
+    if (error.code === "unknown-keyspace" && this.#mayStartAnew) return void this.#startAnew();
     let told = error;
     if (error.code === "compacted") {
       const positions = this.#watches.map(({ position }, i) => (i === shard ? resumeFrom : position));
