@@ -3,6 +3,7 @@ import { readFile } from "node:fs/promises";
 import { buffer as readStream } from "node:stream/consumers";
 import { Command } from "commander";
 import { decodeText, TextError } from "../core/text.ts";
+import type { CliContext } from "./context.ts";
 import { choice } from "./help.ts";
 import { printable } from "./text/printable.ts";
 import { HistoryError, type Operation } from "../sim/history/event.ts";
@@ -28,7 +29,7 @@ export interface CheckReport {
 }
 
 /** The command; its action sets the exit code of the process: 0 ok, 1 violated, 2 bad input or usage, 3 undecided. */
-export function checkCommand(): Command {
+export function checkCommand({ stdout, stderr }: Pick<CliContext, "stdout" | "stderr"> = process): Command {
   return new Command("check")
     .description("Check a recorded history of operations against a model.")
     .argument("<file>", "the history, as JSON lines; - reads standard input")
@@ -46,10 +47,8 @@ export function checkCommand(): Command {
     })
     .action(async (file: string, options: CheckOptions) => {
       const { output, exitCode } = await runCheck(file, options);
-      (exitCode === CHECK_EXIT_CODES.badInput && options.json !== true
-        ? process.stderr
-        : process.stdout
-      ).write(`${options.json === true ? output : printable(output)}\n`);
+      const stream = exitCode === CHECK_EXIT_CODES.badInput && options.json !== true ? stderr : stdout;
+      stream.write(`${options.json === true ? output : printable(output)}\n`);
       process.exitCode = exitCode;
     });
 }

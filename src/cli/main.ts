@@ -1,33 +1,13 @@
 #!/usr/bin/env node
 /** The entry point: the real process behind the command line. */
 import { fileURLToPath } from "node:url";
-import type { CliContext, Output } from "./context.ts";
+import type { CliContext } from "./context.ts";
+import { standardError, standardOutput } from "./process-output.ts";
 import { runCli } from "./program.ts";
 import { packageVersion } from "../version.ts";
 import { obeyParent } from "../world/platform/children.ts";
 import { onStopSignal } from "../world/platform/signals.ts";
 import { createStyle, wantsColour } from "./text/style.ts";
-
-function output(stream: NodeJS.WriteStream): Output {
-  // `kvorum status | head`: whoever reads has enough, which is no error.
-  let mustBeRead = false;
-  stream.on("error", (error: NodeJS.ErrnoException) => {
-    if (mustBeRead) process.stderr.write(`error: the output is incomplete (${error.message})\n`);
-    process.exit(error.code === "EPIPE" && !mustBeRead ? 0 : 1);
-  });
-  return {
-    mustBeRead: () => void (mustBeRead = true),
-    write: (text) => void stream.write(text),
-    drained: () => new Promise((resolve) => stream.write("", () => resolve())),
-    isTTY: stream.isTTY === true,
-    get columns() {
-      return stream.columns ?? 80;
-    },
-    get rows() {
-      return stream.rows ?? 24;
-    },
-  };
-}
 
 function onSignal(handle: (signal: NodeJS.Signals) => void): () => void {
   const stopListening = onStopSignal(handle);
@@ -42,19 +22,18 @@ function onSignal(handle: (signal: NodeJS.Signals) => void): () => void {
   };
 }
 
+const stderr = standardError(process.stderr);
 const context: CliContext = {
-  stdout: output(process.stdout),
-  stderr: output(process.stderr),
+  stdout: standardOutput(process.stdout, stderr),
+  stderr,
   stdin: process.stdin,
   env: process.env,
   style: createStyle(wantsColour(process.stdout.isTTY, process.env)),
   version: packageVersion(),
   // Only a node needs these; `kvorum get` should not have to wait for them.
   startServer: async (...args) => {
-    // Also for what libraries write into the data directory.
-    process.umask(0o077);
     const { startServer } = await import("../server/start-server.ts");
-    (await import("../world/early-optimising.ts")).optimiseEarly();
+    (await import("./own-process.ts")).dedicateProcess(args[0]);
     return startServer(...args);
   },
   createLogger: async (level, node) => (await import("../server/logger.ts")).createLogger({ level, node }),

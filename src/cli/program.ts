@@ -183,11 +183,15 @@ const COMMANDS: readonly (readonly [usage: string, description: string, load: ()
 ];
 
 /** Commands that come complete, with their own exit codes. */
-const COMPLETE: readonly (readonly [name: string, description: string, load: () => Promise<Command>])[] = [
+const COMPLETE: readonly (readonly [
+  name: string,
+  description: string,
+  load: (context: CliContext) => Promise<Command>,
+])[] = [
   [
     "check",
     "Check a recorded history of operations against a model.",
-    async () => (await import("./check.ts")).checkCommand(),
+    async (context) => (await import("./check.ts")).checkCommand(context),
   ],
 ];
 
@@ -242,7 +246,7 @@ async function createProgram(args: readonly string[], context: CliContext): Prom
     if (sub.name() === wanted) (await load())(sub, context);
   }
   for (const [name, description, load] of COMPLETE) {
-    if (name === wanted) program.addCommand(await load());
+    if (name === wanted) program.addCommand(await load(context));
     else program.command(name).description(description);
   }
   addRemoteOptions(program);

@@ -49,7 +49,8 @@ export class ProcessBox implements BlackBox {
   readonly #directory: string;
   readonly #notePath: string;
   readonly #log: Logger;
-  readonly #watches: boolean;
+  #watches: boolean;
+  readonly #leaveWatchdog: () => void;
   #noteFile: number | "unopened" | "closed" = "unopened";
   #lastNote: string | null = null;
 
@@ -58,10 +59,12 @@ export class ProcessBox implements BlackBox {
     this.#notePath = join(directory, "running");
     this.#log = log;
     this.#watches = watches;
-    watchdog.onProblem = (problem) => log.warn({ problem }, "the watchdog cannot notice requests that stall");
     // Notes are not synced: after a reboot, one may be there that had been withdrawn.
     const written = statSync(this.#notePath, { throwIfNoEntry: false })?.mtimeMs ?? -Infinity;
     if (written > Date.now() - uptime() * 1000) this.#lastNote = unseal(readFileSync(this.#notePath, "utf8"));
+    this.#leaveWatchdog = watchdog.use((problem) =>
+      log.warn({ problem }, "the watchdog cannot notice requests that stall"),
+    );
   }
 
   enter(_operation: unknown, interrupts: Interrupts): void {
@@ -82,7 +85,7 @@ export class ProcessBox implements BlackBox {
         { problem: String(error) },
         "suspected requests are not noted on disk until the next start",
       );
-      this.close();
+      this.#closeNote();
     }
   }
 
@@ -120,6 +123,12 @@ export class ProcessBox implements BlackBox {
 
   /** Leaves no note. */
   close(): void {
+    this.#watches = false;
+    this.#leaveWatchdog();
+    this.#closeNote();
+  }
+
+  #closeNote(): void {
     const file = this.#noteFile;
     this.#noteFile = "closed";
     if (typeof file !== "number") return;

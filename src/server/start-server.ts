@@ -15,7 +15,6 @@ import { LEVEL_DEFAULTS, openLevelStore } from "../storage/state/level-store.ts"
 import { createTcpNetwork } from "../transport/tcp-network.ts";
 import { plainTcp, type SocketFactory } from "../transport/sockets.ts";
 import { type TlsIdentity, tlsSockets } from "../transport/tls-sockets.ts";
-import { keepGarbageRoom } from "../world/garbage-room.ts";
 import { type LoopDelays, measureLoopLag } from "../world/loop-lag.ts";
 import { Holder } from "./backup/holder.ts";
 import { MachineClock } from "../world/machine-clock.ts";
@@ -129,8 +128,6 @@ export async function startServer(
     const fatal = new Fatal();
     const lag = measureLoopLag();
     undo.push(async () => lag.stop());
-    const room = keepGarbageRoom(undefined, undefined, memoryShare(options, 8));
-    undo.push(async () => room.stop());
     const box = new ProcessBox(directory, log, options.quarantine.enabled);
     undo.push(async () => box.close());
     const tracing = options.tracing.enabled

@@ -5,6 +5,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { isMainThread, Worker } from "node:worker_threads";
 import type { Millis } from "../core/machine.ts";
+import { IS_BUN } from "./platform/system.ts";
 
 interface Watched {
   /** Processor time that it has used, counted from the first interrupt. */
@@ -21,6 +22,14 @@ const IDLE_TICKS = 20;
 /** Cells of the shared memory. `RUN`: the number of what runs, negative once it has ended. */
 const RUN = 0;
 const ASLEEP = 1;
+/** 1: the thread is to end. */
+const STOPPED = 2;
+
+function newCells(): Int32Array {
+  const cells = new Int32Array(new SharedArrayBuffer(3 * Int32Array.BYTES_PER_ELEMENT));
+  cells[ASLEEP] = 1;
+  return cells;
+}
 
 /** As text, since a thread's file would have to be JavaScript also where the rest runs as TypeScript. */
 const THREAD = `
@@ -34,6 +43,7 @@ function watch() {
       if (Atomics.load(cells, ${RUN}) === seen) Atomics.wait(cells, ${ASLEEP}, 1, 10_000);
       Atomics.store(cells, ${ASLEEP}, 0);
     }
+    if (Atomics.load(cells, ${STOPPED}) === 1) return;
     const run = Atomics.load(cells, ${RUN});
     if (run === seen && run > 0) break;
     idle = run === seen ? idle + 1 : 0;
@@ -63,16 +73,23 @@ function userTime(): Millis {
 }
 
 class Watchdog {
-  readonly #cells = new Int32Array(new SharedArrayBuffer(8));
+  #cells = newCells();
   #isStarted = false;
+  /** The global function by which the thread calls back. A process may have loaded several copies of Kvorum. */
+  readonly #hook = `kvorum.watchdog.${process.hrtime.bigint()}`;
+  readonly #onExit = (): void => this.#watched?.onExit();
+  /** Of each node that uses it: hears why stalls are not noticed. */
+  readonly #users = new Set<(problem: string) => void>();
   #run = 0;
   #watched: Watched | null = null;
   #busy = { run: 0, userTime: 0, total: 0 };
-  /** Hears why stalls are not noticed. */
-  onProblem: (problem: string) => void = () => undefined;
 
-  constructor() {
-    this.#cells[ASLEEP] = 1;
+  /** Until the function that it returns is called. After its last user, nothing of it is left in the process. */
+  use(onProblem: (problem: string) => void): () => void {
+    this.#users.add(onProblem);
+    return () => {
+      if (this.#users.delete(onProblem) && this.#users.size === 0) this.#stop();
+    };
   }
 
   enter(watched: Watched): void {
@@ -92,23 +109,38 @@ class Watchdog {
     Atomics.notify(this.#cells, ASLEEP);
     if (this.#isStarted) return;
     this.#isStarted = true;
-    process.prependListener("exit", () => this.#watched?.onExit());
+    process.prependListener("exit", this.#onExit);
     try {
       this.#startThread();
     } catch (error) {
-      this.onProblem(String(error));
+      this.#report(error);
     }
   }
 
   #startThread(): void {
-    if (!isMainThread || !process.features.inspector)
+    if (IS_BUN || !isMainThread || !process.features.inspector)
       throw new Error("it needs the main thread of a Node with the inspector");
-    // A process may have loaded several copies of Kvorum.
-    const hook = `kvorum.watchdog.${process.hrtime.bigint()}`;
-    Object.defineProperty(globalThis, Symbol.for(hook), { value: (run: number) => this.#interrupt(run) });
+    const hook = this.#hook;
+    const value = (run: number): void => this.#interrupt(run);
+    Object.defineProperty(globalThis, Symbol.for(hook), { value, configurable: true });
     new Worker(THREAD, { eval: true, execArgv: [], env: {}, workerData: { cells: this.#cells, hook } })
-      .on("error", (error) => this.onProblem(String(error)))
+      .on("error", (error) => this.#report(error))
       .unref();
+  }
+
+  #stop(): void {
+    Atomics.store(this.#cells, STOPPED, 1);
+    Atomics.store(this.#cells, ASLEEP, 0);
+    Atomics.notify(this.#cells, ASLEEP);
+    // The thread writes to the old ones until it has ended.
+    this.#cells = newCells();
+    this.#isStarted = false;
+    process.off("exit", this.#onExit);
+    Reflect.deleteProperty(globalThis, Symbol.for(this.#hook));
+  }
+
+  #report(error: unknown): void {
+    for (const onProblem of this.#users) onProblem(String(error));
   }
 
   #interrupt(run: number): void {
@@ -121,7 +153,7 @@ class Watchdog {
       this.#busy = { run, total, userTime: userTime() };
     } catch (error) {
       // The inspector would swallow it.
-      this.onProblem(String(error));
+      this.#report(error);
     }
   }
 }

@@ -1,6 +1,15 @@
 /** `kvorum certs`: certificates for clusters that have no certificate authority of their own. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
 import { NODE_NAME } from "../../transport/tls-sockets.ts";
@@ -12,7 +21,7 @@ import {
   type Validity,
 } from "../certs/certificate.ts";
 import type { CliContext } from "../context.ts";
-import { CliError } from "../failure.ts";
+import { CliError, EXIT, messageOf } from "../failure.ts";
 import { addHelp, command } from "../help.ts";
 import { typedPath } from "../text-file.ts";
 
@@ -99,7 +108,7 @@ function issueAll(directory: string, texts: readonly string[], context: CliConte
   const { style, stdout } = context;
   const authority = openAuthority(directory);
   for (const { own, name, hosts } of nodes) {
-    mkdirSync(own, { mode: 0o700 });
+    mkdirSync(own, { recursive: true, mode: 0o700 });
     write(own, "node", issueCertificate(name, [NODE_NAME, ...LOCAL, ...hosts], authority, valid(NODE_DAYS)));
     copyFileSync(join(directory, "ca.crt"), join(own, "ca.crt"));
     stdout.write(`${style.green("ok")}  ${own} for ${[...LOCAL, ...hosts].join(", ")}\n`);
@@ -160,7 +169,21 @@ function openAuthority(directory: string): Authority {
   return { name: subject.replace(/^CN=/, ""), key: createPrivateKey(readFileSync(keyFile)) };
 }
 
+/** Leaves no half of a pair: the next run would take it for a certificate that exists. */
 function write(directory: string, name: string, { cert, key }: Issued): void {
-  writeFileSync(join(directory, `${name}.key`), key, { mode: 0o600, flag: "wx" });
-  writeFileSync(join(directory, `${name}.crt`), cert, { flag: "wx" });
+  const made: string[] = [];
+  try {
+    for (const [file, content, mode] of [
+      [join(directory, `${name}.key`), key, 0o600],
+      [join(directory, `${name}.crt`), cert, 0o666],
+    ] as const) {
+      closeSync(openSync(file, "wx", mode));
+      made.push(file);
+      writeFileSync(file, content);
+    }
+  } catch (error) {
+    for (const file of made) rmSync(file);
+    const message = `cannot write to ${directory}: ${messageOf(error)}`;
+    throw new CliError(message, "Check the folder and its free space.", EXIT.failed, error);
+  }
 }

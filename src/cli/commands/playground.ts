@@ -1,7 +1,7 @@
 /** `kvorum playground`: serves the playground's page, or writes it for a static host. */
 import { once } from "node:events";
 import { existsSync } from "node:fs";
-import { mkdir, readFile, writeFile } from "node:fs/promises";
+import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { resolve } from "node:path";
@@ -11,7 +11,7 @@ import { type Command, Option } from "commander";
 import { PLAYGROUND_HEADERS, readPlayground } from "../../server/http/console/files.ts";
 import { parseNumber } from "../../server/notation.ts";
 import type { CliContext } from "../context.ts";
-import { CliError, EXIT, messageOf, usage } from "../failure.ts";
+import { CliError, codeOf, EXIT, messageOf, usage } from "../failure.ts";
 import { addHelp } from "../help.ts";
 
 /** Only a page with this title is overwritten. */
@@ -67,7 +67,11 @@ async function write(directory: string, context: CliContext): Promise<void> {
     await mkdir(resolve(directory), { recursive: true });
     if (existsSync(file) && !(await readFile(file)).includes(SIGNATURE))
       throw new Error(`${file} exists and is not a playground`);
-    await writeFile(file, body);
+    await writeFile(file, body).catch(async (error: unknown) => {
+      // The next run would not recognise a part of the page as a playground.
+      if (codeOf(error) === "ENOSPC" || codeOf(error) === "EDQUOT") await rm(file, { force: true });
+      throw error;
+    });
   } catch (error) {
     throw new CliError(messageOf(error), "Choose another directory with --out.", EXIT.failed, error);
   }

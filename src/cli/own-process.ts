@@ -1,0 +1,14 @@
+/** Settings of the whole process, for one that is a node and nothing else. `createNode` leaves them to its host. */
+import type { ServerOptions } from "../server/options.ts";
+import { memoryShare } from "../server/options/memory.ts";
+import { optimiseEarly } from "../world/early-optimising.ts";
+import { keepGarbageRoom } from "../world/garbage-room.ts";
+import { IS_BUN } from "../world/platform/system.ts";
+
+export function dedicateProcess(options: ServerOptions): void {
+  // Also for what libraries write into the data directory.
+  process.umask(0o077);
+  if (IS_BUN) return;
+  optimiseEarly();
+  keepGarbageRoom(undefined, undefined, memoryShare(options, 8));
+}

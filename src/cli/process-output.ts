@@ -1,0 +1,47 @@
+/** Standard output and standard error of the real process, and what happens when they cannot be written. */
+import { fstatSync, writeFileSync } from "node:fs";
+import type { Output } from "./context.ts";
+import { EXIT } from "./failure.ts";
+
+type Stream = NodeJS.WriteStream & { readonly fd: number };
+
+export function standardOutput(stream: Stream, stderr: Output): Output {
+  let mustBeRead = false;
+  const output = outputOf(stream, (error) => {
+    // `kvorum status | head`: whoever reads has enough, which is no error.
+    if (error.code === "EPIPE" && !mustBeRead) process.exit();
+    stderr.write(`error: the output is incomplete (${error.message})\n`);
+    process.exit(EXIT.failed);
+  });
+  return Object.assign(output, { mustBeRead: () => void (mustBeRead = true) });
+}
+
+/** When nobody reads the messages any more, the command goes on, so that its exit code still tells how it ended. */
+export const standardError = (stream: Stream): Output =>
+  outputOf(stream, (error) => {
+    if (error.code !== "EPIPE") process.exit(EXIT.failed);
+  });
+
+function outputOf(stream: Stream, onError: (error: NodeJS.ErrnoException) => void): Output {
+  stream.on("error", onError);
+  const isTTY = stream.isTTY === true;
+  // Node's stream writes to a file once, and does not notice when a disk that is filling up takes only a part.
+  const writeToFile = (data: string | Uint8Array): void => {
+    try {
+      writeFileSync(stream.fd, data);
+    } catch (error) {
+      onError(error as NodeJS.ErrnoException);
+    }
+  };
+  return {
+    write: !isTTY && fstatSync(stream.fd).isFile() ? writeToFile : (data) => void stream.write(data),
+    drained: () => new Promise((resolve) => stream.write("", () => resolve())),
+    isTTY,
+    get columns() {
+      return stream.columns ?? 80;
+    },
+    get rows() {
+      return stream.rows ?? 24;
+    },
+  };
+}
