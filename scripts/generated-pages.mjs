@@ -17,6 +17,7 @@ for (const [file, source, make] of [
   ["docs/COMMANDS.md", "data/command-pages.ts", "commandPage"],
   ["docs/ERRORS.md", "core/error-page.ts", "errorPage"],
   ["docs/CONFIGURATION.md", "cli/options/page.ts", "configurationPage"],
+  ["src/embedded/settings.ts", "embedded/settings-source.ts", "settingsSource"],
 ]) {
   writeFileSync(join(ROOT, file), (await load(source))[make]());
   console.log(`written: ${file}`);

@@ -8,8 +8,9 @@ import { startServer } from "../server/start-server.ts";
 import { packageVersion } from "../version.ts";
 import { NodeClock } from "../world/node-clock.ts";
 import { createNodeRandom } from "../world/node-random.ts";
-import { type NodeSettings, readSettings } from "./node-settings.ts";
+import { readSettings } from "./node-settings.ts";
 import { NodeTransport } from "./node-transport.ts";
+import type { NodeSettings } from "./settings.ts";
 
 export interface CreateNodeOptions extends NodeSettings {
   /** Default: nothing is logged. A pino logger fits. */

@@ -8,23 +8,7 @@ import {
   type ServerOptions,
 } from "../server/options.ts";
 import { containerMemory, fitToMemory } from "../server/options/memory.ts";
-
-/** Addresses are texts here too: `host:port`, founding members `name=host:port`. */
-type Given<T> = T extends readonly unknown[] ? readonly string[] : T extends object ? Partial<T> : T;
-
-/** As for `kvorum serve` (`kvorum serve --explain-config` prints them all with their defaults), but for the ports and `quarantine.endAfter`. */
-export type NodeSettings = {
-  readonly [Name in keyof ServerOptions]?: Given<ServerOptions[Name]>;
-} & {
-  /** Where the node keeps its log and its state. One running node per directory. */
-  readonly dataDir: string;
-  /** Default: no door for Redis clients and typed clients of other processes. 0: any free port. */
-  readonly respPort?: number;
-  /** Default: no HTTP. 0: any free port. */
-  readonly httpPort?: number;
-  /** Where other nodes connect. Default: any free port, which is enough for a cluster of one node. */
-  readonly peerPort?: number;
-};
+import type { NodeSettings } from "./settings.ts";
 
 /** Throws a definite `bad-request` that lists every problem. */
 export function readSettings(given: NodeSettings): ServerOptions {
@@ -44,7 +28,7 @@ export function readSettings(given: NodeSettings): ServerOptions {
     if (result.ok) values.set(leaf, result.value);
     else problems.push(`${name}: ${result.problem}`);
   }
-  for (const name of rest.keys()) problems.push(`${name}: there is no such option`);
+  for (const name of rest.keys()) problems.push(`${name}: ${whyUnknown(name)}`);
   if (typeof given.dataDir !== "string") problems.push("dataDir: it is needed, and is a path");
   if (problems.length === 0) {
     // The other half of the container is the application's.
@@ -64,6 +48,12 @@ const DEFAULTS: ReadonlyMap<string, unknown> = new Map([
   // The process is the application's: only its owner may decide that a node can end it.
   ["quarantine.endAfter", 0],
 ]);
+
+/** A section such as `tls` is no option by itself. */
+function whyUnknown(name: string): string {
+  const inner = OPTION_LEAVES.filter(({ path }) => path[0] === name).map(({ path }) => path[1]);
+  return inner.length === 0 ? "there is no such option" : `expected an object with ${inner.join(", ")}`;
+}
 
 function flatten(given: object): Map<string, unknown> {
   const found = new Map<string, unknown>();

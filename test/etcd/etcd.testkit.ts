@@ -12,7 +12,7 @@ import { vi } from "vitest";
 import { freePorts } from "../../src/chaos/free-ports.ts";
 import { counter, lock, register } from "../../src/client/index.ts";
 import { createNode } from "../../src/embedded/create-node.ts";
-import type { NodeSettings } from "../../src/embedded/node-settings.ts";
+import type { NodeSettings } from "../../src/embedded/settings.ts";
 import type { TxnResponse } from "../../src/etcd/messages.ts";
 import { WAIT_LIMIT_MS } from "../timeout.ts";
 
