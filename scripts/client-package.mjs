@@ -1,18 +1,32 @@
 /**
- * `npm run client-package`: the typed client as a package of its own, `kvorum-client`, for programs that only talk to a cluster. It is what
- * `kvorum/client` is, in two files for Node.js and for web pages, and needs no other package. Prints the name of the file, which it
- * leaves in the present folder or in the one that is given.
+ * `npm run client-package`: the typed client as a package of its own, `kvorum-client`, for programs that only talk to a
+ * cluster. It is what `kvorum/client` is, for Node.js and for web pages, and needs no other package. Prints the name of
+ * the file, which it leaves in the present folder or in the one that is given.
  */
 import { spawnSync } from "node:child_process";
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { rolldown } from "rolldown";
-import { copyDeclarations } from "./commonjs-types.mjs";
 import { ensure, ROOT } from "./ensure.mjs";
 import { npmCommand } from "./programs.mjs";
 
 ensure({ say: (line) => console.error(line) });
+// Only now: a fresh clone has no packages.
+const { rolldown } = await import("rolldown");
+const { CLIENT_ENTRIES, writeCommonJs } = await import("./commonjs.mjs");
+
+/** As in the package `kvorum`: whatever can require an ES module gets the one that `import` gets. */
+function conditions(entry, commonJs) {
+  const [types, esm] = [`./require/client/${entry}`, `./${entry}.js`];
+  return {
+    types: { require: `${types}.d.ts`, default: `${types}.d.mts` },
+    "module-sync": esm,
+    module: esm,
+    bun: esm,
+    require: `./require/${commonJs}.js`,
+    default: esm,
+  };
+}
 
 const { version, license, engines } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
 const dist = join(ROOT, "dist");
@@ -27,13 +41,7 @@ try {
     await bundle.write({ file: join(folder, `${entry}.js`), format: "esm" });
     await bundle.close();
   }
-  for (const [target, type] of [
-    ["import", "module"],
-    ["require", "commonjs"],
-  ]) {
-    copyDeclarations(dist, ["client/index.d.ts"], { target: join(folder, "types", target), type });
-  }
-  const types = "./types/import/client/index.d.ts";
+  await writeCommonJs(CLIENT_ENTRIES, join(folder, "require"));
   const manifest = {
     name: "kvorum-client",
     version,
@@ -41,13 +49,8 @@ try {
     license,
     type: "module",
     sideEffects: false,
-    types,
-    exports: {
-      browser: { types, default: "./browser.js" },
-      require: { types: "./types/require/client/index.d.ts", default: "./index.js" },
-      types,
-      default: "./index.js",
-    },
+    types: "./require/client/index.d.ts",
+    exports: { browser: conditions("browser", "browser"), ...conditions("index", "client") },
     engines,
   };
   writeFileSync(join(folder, "package.json"), `${JSON.stringify(manifest, null, 2)}\n`);

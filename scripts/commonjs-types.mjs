@@ -1,22 +1,16 @@
 /**
- * Copies of the public declarations. `dist/require` has them a second time, for programs that `require` Kvorum: TypeScript takes a declaration for that of an ES module or of
- * a CommonJS one by the package.json above it. What is required at runtime is the ES module, as Node.js 20.19 and later can.
+ * The declarations that a package ships: those of its entries, and all that these import. They are CommonJS, and each
+ * entry has a `.d.mts` that re-exports it, so that `import` and `require` see the same classes. TypeScript would take
+ * two copies of a class with private members for different types.
  */
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join, relative } from "node:path";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { basename, dirname, join, relative } from "node:path";
 
-const ENTRIES = ["index.d.ts", "client/index.d.ts", "postgres/index.d.ts"];
-const IMPORT = /(?:from |import\()"(\.{1,2}\/[^"]+)\.(?:js|ts)"/g;
+const IMPORT = /(?:from |import |import\()"(\.{1,2}\/[^"]+)\.(?:js|ts)"/g;
 
-/** `dist`: built. Writes `dist/require`. */
-export function writeCommonJsTypes(dist) {
-  copyDeclarations(dist, ENTRIES, { target: join(dist, "require"), type: "commonjs" });
-}
-
-/** Those of `entries` and all that these mention. `type`: of which kind of module they are to be. */
-export function copyDeclarations(dist, entries, { target, type }) {
-  rmSync(target, { recursive: true, force: true });
-  const found = new Set(entries.map((entry) => join(dist, entry)).filter(existsSync));
+/** Copies from `dist` to `target`. `entries` are paths in `dist`, without their extension. */
+export function copyDeclarations(dist, entries, target) {
+  const found = new Set(entries.map((entry) => join(dist, `${entry}.d.ts`)));
   for (const path of found) {
     const text = readFileSync(path, "utf8");
     for (const [, file] of text.matchAll(IMPORT)) found.add(join(dirname(path), `${file}.d.ts`));
@@ -24,6 +18,6 @@ export function copyDeclarations(dist, entries, { target, type }) {
     mkdirSync(dirname(copy), { recursive: true });
     writeFileSync(copy, text);
   }
-  mkdirSync(target, { recursive: true });
-  writeFileSync(join(target, "package.json"), `${JSON.stringify({ type })}\n`);
+  for (const entry of entries)
+    writeFileSync(join(target, `${entry}.d.mts`), `export * from "./${basename(entry)}.js";\n`);
 }

@@ -7,12 +7,10 @@ import { createHash } from "node:crypto";
 import { chmodSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
-import { writeCommonJsTypes } from "./commonjs-types.mjs";
 import { npmCommand, toolCommand } from "./programs.mjs";
 
 export const ROOT = join(dirname(fileURLToPath(import.meta.url)), "..");
 
-const MIN_NODE = [20, 19];
 const STAMP = "dist/.build-stamp.json";
 
 /** For people: one line what, one line what to do. Ends the process. */
@@ -24,8 +22,8 @@ export function fail(message, advice) {
 /** Null, or why this Node.js is too old. */
 export function nodeProblem(version = process.versions.node) {
   const [major, minor] = version.split(".").map(Number);
-  if (major > MIN_NODE[0] || (major === MIN_NODE[0] && minor >= MIN_NODE[1])) return null;
-  return `Node.js ${version} is too old: Kvorum needs ${MIN_NODE.join(".")} or newer`;
+  if (major > 22 || (major === 22 && minor >= 12) || (major === 20 && minor >= 19)) return null;
+  return `Node.js ${version} is too old: Kvorum needs 20.19 or a later 20, or 22.12 or newer`;
 }
 
 /**
@@ -80,7 +78,7 @@ function sources(root) {
   return [
     ...filesIn(join(root, "src")).filter((path) => path.endsWith(".ts")),
     ...filesIn(join(root, "console")).filter((path) => !relative(root, path).includes("node_modules")),
-    join(root, "scripts/api-types.mjs"),
+    ...filesIn(join(root, "scripts")).filter((path) => /(api-types|commonjs[\w-]*)\.mjs$/.test(path)),
   ].filter((path) => !/\.(test|testkit)\.ts$/.test(path));
 }
 
@@ -124,7 +122,7 @@ export function build(root) {
   if (!run(toolCommand(root, "tsc", ["-p", "tsconfig.build.json", "--noCheck", "--checkers", "1"])))
     return false;
   if (!run([process.execPath, ["console/build.mjs"]])) return false;
-  writeCommonJsTypes(join(root, "dist"));
+  if (!run([process.execPath, ["scripts/commonjs.mjs"]])) return false;
   // npx does this only when it first links a folder, so not for a `dist` that is made anew.
   chmodSync(join(root, "dist/cli/main.js"), 0o755);
   writeFileSync(join(root, STAMP), `${JSON.stringify({ inputs }, null, 2)}\n`);

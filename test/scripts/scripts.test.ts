@@ -51,7 +51,9 @@ it.each([
   ["18.20.0", false],
   ["20.18.3", false],
   ["20.19.0", true],
-  ["22.0.0", true],
+  ["21.7.3", false],
+  ["22.11.0", false],
+  ["22.12.0", true],
   ["24.1.0", true],
 ])("Node.js %s is new enough: %s", (version, fits) => expect(nodeProblem(version) === null).toBe(fits));
 
