@@ -4,6 +4,7 @@
  *   test.skipIf(lacks("redis-server"))("replies as Redis does", …);
  */
 import { existsSync } from "node:fs";
+import { homedir } from "node:os";
 import { delimiter, join } from "node:path";
 import { TestRunner } from "vitest";
 
@@ -20,7 +21,13 @@ function onPath(...names: readonly string[]): string | undefined {
   return names.flatMap((name) => folders.map((folder) => join(folder, name))).find(existsSync);
 }
 
-/** `scripts/debian-packages.sh` installs all of them. */
+/** Where `scripts/install-runtimes.sh` puts it. */
+function runtime(name: string, program: string): string | undefined {
+  const folder = process.env["KVORUM_RUNTIMES"] ?? join(homedir(), ".cache/kvorum/runtimes");
+  return [join(folder, name, "bin", program)].find(existsSync);
+}
+
+/** `scripts/debian-packages.sh` installs all but the runtimes. */
 const PROGRAMS = {
   "redis-server": () => process.env["REDIS_SERVER"] ?? onPath("redis-server"),
   "redis-cli": () => onPath("redis-cli"),
@@ -34,6 +41,9 @@ const PROGRAMS = {
   wrk: () => onPath("wrk"),
   spin: () => onPath("spin"),
   gcc: () => onPath("gcc"),
+  node22: () => runtime("node22", "node"),
+  node24: () => runtime("node24", "node"),
+  bun: () => runtime("bun", "bun"),
 } as const;
 
 export type Requirement = keyof typeof PROGRAMS;

@@ -2,53 +2,30 @@
  * What those who install Kvorum get, tried in an empty folder: what they import, require and compile, and the command. The gate unpacks
  * the package beside the dependencies that are here; the soak has npm install it, from a file and from a git URL.
  */
-import { execFile, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { freePorts } from "../../src/chaos/free-ports.ts";
 import { defaultOptions } from "../../src/server/options.ts";
 import { memoryLog } from "../../src/server/resp/client.testkit.ts";
 import { startServer } from "../../src/server/start-server.ts";
 import { extent } from "../extent.ts";
+import { ROOT } from "../runner/imports.ts";
+import { EMBEDDED_TYPES, type Output, Project, type Settings } from "./project.testkit.ts";
 
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-const RUN = promisify(execFile);
-
+let project: Project;
 let folder: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "kvorum-package-"));
-  write("package.json", "{}");
+  project = new Project();
+  folder = project.folder;
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => project.remove());
 
-function write(path: string, text: string): void {
-  writeFileSync(join(folder, path), text);
-}
-
-/** Fails with what the program said. */
-async function run(program: string, ...args: string[]): Promise<{ stdout: string; stderr: string }> {
-  const { npm_command: _, ...env } = process.env;
-  return RUN(program, args, { cwd: folder, env, maxBuffer: 2 ** 26 });
-}
-
-async function pack(): Promise<string> {
-  const { stdout } = await RUN("npm", ["pack", "--silent", "--pack-destination", folder], { cwd: ROOT });
-  return join(folder, stdout.trim().split("\n").at(-1)!);
-}
+const write = (path: string, text: string): void => project.write(path, text);
+const run = (program: string, ...args: string[]): Promise<Output> => project.run(program, args);
+const pack = (): Promise<string> => project.pack();
 
 const USE = `
   const node = await createNode({ dataDir: "data" });
@@ -70,14 +47,13 @@ async function runs(): Promise<void> {
   expect(await run("node", "use.cjs")).toEqual({ stdout: "2 function\n", stderr: "" });
 }
 
-type Settings = readonly [module: string, resolution: string, type: string];
 const MODERN: readonly Settings[] = [
   ["node16", "node16", "module"],
   ["node16", "node16", "commonjs"],
   ["nodenext", "nodenext", "commonjs"],
   ["esnext", "bundler", "module"],
 ];
-/** The first two read the two sets of declarations, for `import` and for `require`. */
+/** The first two read the entries' declarations for `import` and for `require`. */
 const SETTINGS = extent({ gate: MODERN.slice(0, 2), soak: MODERN });
 
 /** The client's types need neither those of Node.js nor those of browsers. */
@@ -90,7 +66,7 @@ async function compiles(tsc: string, all: readonly Settings[], client = "kvorum/
     // @ts-expect-error: a counter counts
     export const wrong = async (): Promise<string> => count();`,
   );
-  await typeChecks(tsc, all);
+  expect(await project.typeErrors(tsc, all)).toBe("");
 }
 
 /** Adds `pg`, without which everything before has had to work. */
@@ -116,24 +92,7 @@ async function worksWithPostgres(tsc: string, all: readonly Settings[]): Promise
       await new Outbox(pool).enqueue(await pool.connect(), db.jobs, "one");
     }`,
   );
-  await typeChecks(tsc, all);
-}
-
-async function typeChecks(tsc: string, all: readonly Settings[]): Promise<void> {
-  for (const [module, moduleResolution, type] of all) {
-    write("package.json", JSON.stringify({ type }));
-    const compilerOptions = { module, moduleResolution, target: "es2022", lib: ["es2022"], types: [] };
-    const strict = { strict: true, noEmit: true, skipLibCheck: false };
-    write(
-      "tsconfig.json",
-      JSON.stringify({ compilerOptions: { ...compilerOptions, ...strict }, files: ["use.ts"] }),
-    );
-    const problems = await run(tsc, "-p", ".").then(
-      () => "",
-      (error: unknown) => (error as { readonly stdout: string }).stdout,
-    );
-    expect(`${module} ${type}: ${problems}`).toBe(`${module} ${type}: `);
-  }
+  expect(await project.typeErrors(tsc, all)).toBe("");
 }
 
 test("the package can be imported, required and compiled against, and has what users need", async () => {
@@ -146,6 +105,8 @@ test("the package can be imported, required and compiled against, and has what u
   }
   await runs();
   await compiles(join(ROOT, "node_modules/.bin/tsc"), SETTINGS);
+  write("use.ts", EMBEDDED_TYPES);
+  expect(await project.typeErrors(join(ROOT, "node_modules/.bin/tsc"), MODERN)).toBe("");
   const { version } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as { version: string };
   const kvorum = "node_modules/kvorum/dist/cli/main.js";
   expect((await run("node", kvorum, "--version")).stdout).toContain(version);
@@ -162,7 +123,7 @@ test("the package can be imported, required and compiled against, and has what u
 });
 
 test("the client is also a package of its own, which needs no other", async () => {
-  const { stdout } = await RUN("npm", ["run", "--silent", "client-package", folder], { cwd: ROOT });
+  const { stdout } = await run("npm", "run", "--silent", "--prefix", ROOT, "client-package", folder);
   const client = join(folder, "node_modules/kvorum-client");
   mkdirSync(client, { recursive: true });
   await run("tar", "xzf", stdout.trim(), "-C", client, "--strip-components=1");
@@ -175,6 +136,8 @@ test("the client is also a package of its own, which needs no other", async () =
   const address = `kvorum://${server.addresses.resp}`;
   expect((await run("node", "client.mjs", address)).stdout).toBe("1\n");
   expect((await run("node", "client.cjs", address)).stdout).toBe("2\n");
+  const commonJs = await run("node", "--no-experimental-require-module", "client.cjs", address);
+  expect(commonJs.stdout).toBe("3\n");
   await server.close();
   await compiles(join(ROOT, "node_modules/.bin/tsc"), SETTINGS, "kvorum-client");
   expect(readFileSync(join(client, "browser.js"), "utf8")).not.toMatch(/from "node:/);
@@ -218,6 +181,8 @@ test.each(extent<(keyof typeof SOURCES)[]>({ gate: [], soak: ["a file", "a git U
     await run("npm", "install", "--no-audit", "--no-fund", "--prefix", "typescript5", "typescript@5.9");
     const tsc = join(folder, "typescript5/node_modules/.bin/tsc");
     await compiles(tsc, [...MODERN, ["commonjs", "node", "commonjs"]]);
+    write("use.ts", EMBEDDED_TYPES);
+    expect(await project.typeErrors(tsc, MODERN)).toBe("");
     await worksWithPostgres(tsc, [...MODERN, ["commonjs", "node", "commonjs"]]);
   },
 );
