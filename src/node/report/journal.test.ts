@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { Story } from "../../sim/stories.testkit.ts";
 import { Journal, MAX_EVENTS, type Observation } from "./journal.ts";
-import { timelineOf } from "./timeline.ts";
+import { type ClusterEvent, timelineOf } from "./timeline.ts";
 
 class Observed extends Story {
   readonly #journals = this.cluster.hosts.map((host) => ({ host, journal: new Journal() }));
@@ -16,9 +16,13 @@ class Observed extends Story {
       for (const { host, journal } of this.#journals)
         if (host.node !== null) journal.look(this.#now, host.node.status());
     }
-    return timelineOf(this.#journals.flatMap(({ journal }) => journal.since(since)))
+    return this.timeline(since)
       .map(({ text }) => text)
       .reverse();
+  }
+
+  timeline(since = 0): ClusterEvent[] {
+    return timelineOf(this.#journals.flatMap(({ journal }) => journal.since(since)));
   }
 }
 
@@ -35,6 +39,10 @@ describe("what happened", () => {
       `${others} lost contact with ${old.name}.`,
       `Shard 0 of default: the leader changed from ${old.name} to ${story.leaderOf("k").name}.`,
     ]);
+    const failover = story
+      .timeline()
+      .find(({ kind, keyspace }) => kind === "leader" && keyspace === "default");
+    expect(failover).toMatchObject({ shards: 1, cause: { text: `${old.name} went down.`, tone: "bad" } });
     old.start();
     expect(story.news()).toContain(`${others} made contact with ${old.name}.`);
   });

@@ -5,8 +5,21 @@ import type { KeyspaceInfo, NodeStatus, ReplicaStatus } from "../api.ts";
 import { alike, sentence } from "./phrases.ts";
 
 export const MAX_EVENTS = 200;
+const MAX_LEADER_EVENTS = 150;
 export const EVENT_KINDS = ["node", "contact", "leader", "member", "keyspace", "disk", "quarantine"] as const;
 export const EVENT_TONES = ["good", "neutral", "bad"] as const;
+
+export type NodeChange =
+  | "started"
+  | "joined"
+  | "reached"
+  | "lost"
+  | "dead"
+  | "stopped"
+  | "removed"
+  | "disk"
+  | "waiting"
+  | "ready";
 
 interface Change {
   readonly kind: (typeof EVENT_KINDS)[number];
@@ -15,6 +28,9 @@ interface Change {
   readonly text: string;
   readonly keyspace?: string;
   readonly shards?: readonly (readonly [shard: number, group: number, term: number])[];
+  /** This and `handover` are for `causes.ts`. Nodes of older versions leave them out. */
+  readonly about?: { readonly node: string; readonly change: NodeChange };
+  readonly handover?: { readonly from: string; readonly to: string };
 }
 
 export interface Observation extends Change {
@@ -22,6 +38,16 @@ export interface Observation extends Change {
   readonly at: Millis;
   readonly by: string;
 }
+
+/** The latest of `events`. Changes of leader leave room, so that a large failover does not push out its own cause. */
+export function latestEvents<T extends Pick<Change, "kind">>(events: readonly T[]): T[] {
+  const leaders = events.filter(({ kind }) => kind === "leader");
+  const excess = Math.min(events.length - MAX_EVENTS, leaders.length - MAX_LEADER_EVENTS);
+  const dropped = new Set(leaders.slice(0, Math.max(excess, 0)));
+  return events.filter((event) => !dropped.has(event)).slice(-MAX_EVENTS);
+}
+
+const about = (node: string, change: NodeChange): Pick<Change, "about"> => ({ about: { node, change } });
 
 export class Journal {
   #entries: readonly Observation[] = [];
@@ -40,7 +66,14 @@ export class Journal {
     if (before === null && !now.ready) return false;
     const changes: Change[] =
       before === null
-        ? [{ kind: "node", tone: "good", text: `${now.name} started, with version ${now.version}` }]
+        ? [
+            {
+              kind: "node",
+              tone: "good",
+              text: `${now.name} started, with version ${now.version}`,
+              ...about(now.name, "started"),
+            },
+          ]
         : [
             ...nodeChanges(before, now),
             ...keyspaceChanges(before, now),
@@ -55,7 +88,7 @@ export class Journal {
     if (changes.length === 0) return false;
     const at = Math.max(Math.round(wall), (this.#entries.at(-1)?.at ?? 0) + 1);
     const seen = changes.map((change) => ({ ...change, text: sentence(change.text), at, by: now.name }));
-    this.#entries = [...this.#entries, ...seen].slice(-MAX_EVENTS);
+    this.#entries = latestEvents([...this.#entries, ...seen]);
     return true;
   }
 
@@ -66,13 +99,19 @@ export class Journal {
     const changeOf = ({ group, leader, failed }: ReplicaStatus): Change | null => {
       const old = earlier.get(group);
       if (failed !== null && failed !== old?.failed)
-        return { kind: "disk", tone: "bad", text: `the replica at ${now.name} stopped: ${failed}` };
+        return {
+          kind: "disk",
+          tone: "bad",
+          text: `the replica at ${now.name} stopped: ${failed}`,
+          ...about(now.name, "disk"),
+        };
       const last = this.#leaders.get(group) ?? null;
       if (last === null || leader === null || leader === last) return null;
       return {
         kind: "leader",
         tone: "neutral",
         text: `the leader changed from ${nameOf(last)} to ${nameOf(leader)}`,
+        handover: { from: nameOf(last), to: nameOf(leader) },
       };
     };
     const changed = now.replicas.flatMap((replica) => {
@@ -95,20 +134,27 @@ function without<T>(items: readonly T[], others: readonly T[], keyOf: (item: T) 
 
 function* nodeChanges(before: NodeStatus, now: NodeStatus): Iterable<Change> {
   for (const { name } of without(before.nodes, now.nodes, ({ id }) => id))
-    yield { kind: "member", tone: "neutral", text: `${name} was removed from the cluster` };
+    yield {
+      kind: "member",
+      tone: "neutral",
+      text: `${name} was removed from the cluster`,
+      ...about(name, "removed"),
+    };
   const earlier = new Map(before.nodes.map((node) => [node.id, node]));
   for (const { id, name, up, membership } of now.nodes) {
     const old = earlier.get(id);
     if (old === undefined) {
-      yield { kind: "member", tone: "good", text: `${name} joined the cluster` };
+      yield { kind: "member", tone: "good", text: `${name} joined the cluster`, ...about(name, "joined") };
       continue;
     }
     if (membership === "left" && old.membership !== "left")
-      yield { kind: "node", tone: "neutral", text: `${name} was shut down` };
-    if (up && !old.up) yield { kind: "contact", tone: "good", text: `made contact with ${name}` };
-    if (!up && old.up) yield { kind: "contact", tone: "bad", text: `lost contact with ${name}` };
+      yield { kind: "node", tone: "neutral", text: `${name} was shut down`, ...about(name, "stopped") };
+    if (up && !old.up)
+      yield { kind: "contact", tone: "good", text: `made contact with ${name}`, ...about(name, "reached") };
+    if (!up && old.up)
+      yield { kind: "contact", tone: "bad", text: `lost contact with ${name}`, ...about(name, "lost") };
     if (membership === "dead" && old.membership !== "dead")
-      yield { kind: "contact", tone: "bad", text: `declared ${name} dead` };
+      yield { kind: "contact", tone: "bad", text: `declared ${name} dead`, ...about(name, "dead") };
   }
 }
 
@@ -143,14 +189,30 @@ function* ownChanges(before: NodeStatus, { name, storage, waiting, ready }: Node
   if (storage.problem !== before.storage.problem)
     yield storage.problem === null
       ? { kind: "disk", tone: "good", text: `The storage of ${name} recovered` }
-      : { kind: "disk", tone: "bad", text: `The storage of ${name} reported a problem: ${storage.problem}` };
+      : {
+          kind: "disk",
+          tone: "bad",
+          text: `The storage of ${name} reported a problem: ${storage.problem}`,
+          ...about(name, "disk"),
+        };
   if (storage.healing !== before.storage.healing)
     yield storage.healing === undefined
       ? { kind: "disk", tone: "good", text: `${name} restored its data` }
-      : { kind: "disk", tone: "bad", text: `${name} began to restore damaged data: ${storage.healing}` };
+      : {
+          kind: "disk",
+          tone: "bad",
+          text: `${name} began to restore damaged data: ${storage.healing}`,
+          ...about(name, "disk"),
+        };
   if (waiting !== null && before.waiting === null)
-    yield { kind: "node", tone: "bad", text: `${name} began to wait for ${waiting.reason}` };
-  if (ready && !before.ready) yield { kind: "node", tone: "good", text: `${name} became ready again` };
+    yield {
+      kind: "node",
+      tone: "bad",
+      text: `${name} began to wait for ${waiting.reason}`,
+      ...about(name, "waiting"),
+    };
+  if (ready && !before.ready)
+    yield { kind: "node", tone: "good", text: `${name} became ready again`, ...about(name, "ready") };
 }
 
 function* quarantineChanges(before: NodeStatus, now: NodeStatus): Iterable<Change> {

@@ -1,9 +1,14 @@
 /** The journals of several nodes as one story: what more than one of them saw is told once. */
-import { MAX_EVENTS, type Observation } from "./journal.ts";
+import { type Cause, causesOf, type Sighting } from "./causes.ts";
+import { latestEvents, type Observation } from "./journal.ts";
 import { listOf, shardsOf } from "./phrases.ts";
 
 export interface ClusterEvent extends Pick<Observation, "at" | "kind" | "tone" | "text"> {
   readonly keyspace: string | null;
+  /** How many it concerns. */
+  readonly shards: number;
+  /** Null: it stands alone. */
+  readonly cause: Cause | null;
 }
 
 /** Nodes notice the same thing within this time. */
@@ -12,7 +17,7 @@ const WINDOW_MS = 5000;
 const REPLICATED: ReadonlySet<Observation["kind"]> = new Set(["member", "keyspace", "quarantine"]);
 
 interface Merged {
-  readonly first: Observation;
+  first: Observation;
   readonly observers: Set<string>;
   readonly shards: Set<number>;
 }
@@ -38,10 +43,19 @@ export function timelineOf(observations: readonly Observation[]): ClusterEvent[]
       latest.set(key, event);
       events.push(event);
     }
+    // In a rolling upgrade, the first observer may be too old to say which nodes it concerns.
+    event.first = { ...seen, ...event.first };
     event.observers.add(seen.by);
     for (const shard of shards ?? []) event.shards.add(shard);
   }
-  return events.slice(-MAX_EVENTS).reverse().map(told);
+  const sightings = events.map((event) => ({ ...told(event), shards: event.shards.size }));
+  const causes = causesOf(sightings);
+  return latestEvents(sightings)
+    .reverse()
+    .map((sighting) => {
+      const { at, kind, tone, text, keyspace = null, shards } = sighting;
+      return { at, kind, tone, text, keyspace, shards, cause: causes.get(sighting) ?? null };
+    });
 }
 
 function belongsTo(event: Merged, seen: Observation, shards: readonly number[] | undefined): boolean {
@@ -49,8 +63,9 @@ function belongsTo(event: Merged, seen: Observation, shards: readonly number[] |
   return !happensAgain && (REPLICATED.has(seen.kind) || seen.at - event.first.at <= WINDOW_MS);
 }
 
-function told({ first: { at, kind, tone, text, keyspace }, observers, shards }: Merged): ClusterEvent {
-  const event = { at, kind, tone, text, keyspace: keyspace ?? null };
+function told({ first, observers, shards }: Merged): Sighting {
+  const { kind, text, keyspace } = first;
+  const event = { ...first, observers };
   if (kind === "contact") return { ...event, text: `${listOf([...observers].sort())} ${text}` };
   return shards.size === 0 ? event : { ...event, text: `${shardsOf(keyspace!, [...shards])}: ${text}` };
 }

@@ -3,7 +3,7 @@ import type { NodeId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/machine.ts";
 import type { KvorumNode, NodeStatus } from "../../../node/api.ts";
 import { unjoined } from "../../../node/report/cluster-view.ts";
-import { Journal, MAX_EVENTS, type Observation } from "../../../node/report/journal.ts";
+import { Journal, latestEvents, type Observation } from "../../../node/report/journal.ts";
 import { type ClusterEvent, timelineOf } from "../../../node/report/timeline.ts";
 import type { Reports } from "./overview.ts";
 
@@ -73,7 +73,7 @@ export class ClusterObserver {
     const journals = this.#node.nodes().map(async ({ id, name }) => {
       const known = this.#journals.get(name) ?? [];
       const news = await this.#ask<readonly Observation[]>(id, "journal", known.at(-1)?.at ?? 0);
-      return [name, [...known, ...(news ?? [])].slice(-MAX_EVENTS)] as const;
+      return [name, latestEvents([...known, ...(news ?? [])])] as const;
     });
     this.#journals = new Map(await Promise.all(journals));
     return timelineOf([...this.#journals.values()].flat());

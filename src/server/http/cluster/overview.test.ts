@@ -21,7 +21,15 @@ test("neither shards nor problems name a keyspace that the user may not see", ()
 });
 
 test("nor do events, and quarantined requests are for those who may read everywhere", () => {
-  const open = { at: 1, kind: "node", tone: "bad", text: "", keyspace: null } as const;
+  const open = {
+    at: 1,
+    kind: "node",
+    tone: "bad",
+    text: "",
+    keyspace: null,
+    shards: 0,
+    cause: null,
+  } as const;
   const events = [
     open,
     { ...open, keyspace: "carts" },

@@ -53,10 +53,11 @@ export function overviewOf({ own, nodes }: Reports, access: Access): Overview {
         commitIndex,
         equal,
         // A new leader counts its whole log against a replica that it has never heard from.
-        replicas: replicas.map(({ node, role, lag }) => ({
-          node,
-          role,
-          lag: role === "unreachable" ? null : lag,
+        replicas: replicas.map((replica) => ({
+          node: replica.node,
+          role: replica.role,
+          lag: replica.role === "unreachable" ? null : replica.lag,
+          current: !isImpaired(replica),
         })),
       })),
     })),

@@ -26,6 +26,13 @@ export const eventsSchema = z.array(
     tone: z.enum(EVENT_TONES),
     text: z.string(),
     keyspace: z.string().nullable(),
+    shards: z.int().meta({ description: "How many shards it concerns." }),
+    cause: z
+      .object({ id: z.string(), at: z.int(), tone: z.enum(EVENT_TONES), text: z.string() })
+      .nullable()
+      .meta({
+        description: "Its likely cause, which all events with this `id` share. Null: it stands alone.",
+      }),
   }) satisfies z.ZodType<ClusterEvent>,
 );
 
@@ -63,6 +70,7 @@ const shard = z.object({
       node: z.string(),
       role: z.string(),
       lag: z.int().nullable().meta({ description: "Log entries behind the leader." }),
+      current: z.boolean().meta({ description: "It answers, has not stopped, and is not far behind." }),
     }),
   ),
 });
