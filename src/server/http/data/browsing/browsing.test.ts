@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, test, vi } from "vitest";
 import { as, served } from "../../../../../test/queues/served.testkit.ts";
-import type { Reply } from "../../../../core/reply.ts";
+import { Failure, type Reply } from "../../../../core/reply.ts";
 import { commandCall } from "../calls.ts";
 import { type JsonBytes, jsonOf } from "../inputs.ts";
 import { SHOWN_BYTES } from "./shown.ts";
@@ -35,6 +35,18 @@ async function pages<T>(path: string): Promise<T[]> {
 
 const found = async (path: string): Promise<JsonBytes[]> =>
   (await pages<{ keys: { key: JsonBytes }[] }>(path)).flatMap(({ keys }) => keys.map(({ key }) => key));
+async function level(path: string): Promise<{ folders: JsonBytes[]; keys: JsonBytes[] }> {
+  const all = await pages<{ folders: JsonBytes[]; keys: { key: JsonBytes }[] }>(path);
+  return {
+    folders: all.flatMap(({ folders }) => folders),
+    keys: all.flatMap(({ keys }) => keys.map(({ key }) => key)),
+  };
+}
+
+const deleteMatching = async (keyspace: string, body: object): Promise<{ cursor: string | null }> =>
+  JSON.parse((await ask(`POST /v1/keyspaces/${keyspace}/delete-matching`, body)).text) as {
+    cursor: string | null;
+  };
 const contents = (key: string, keyspace = "default") => get<Contents>(`${keyspace}/keys/${key}/contents`);
 const edit = async (key: string, change: object, create?: object, keyspace = "default"): Promise<number> =>
   (await ask(`POST /v1/keyspaces/${keyspace}/keys/${key}/edit`, { change, create })).status;
@@ -68,6 +80,24 @@ describe.each(["jobs", "likes", "sorted", "agreed", "carts"])("in %s", (keyspace
       keys: [{ key: "", type: "string", size: 1, ttl: null }],
     });
     expect(await get(`${keyspace}/size`)).toEqual({ keys: 95 });
+    expect(await level(`${keyspace}/tree?limit=2`)).toEqual({
+      folders: ["user:"],
+      keys: ["", "a*b", "axb", "user", "user;"],
+    });
+  });
+
+  test("a deletion takes what matches, binary keys too, and nothing beside it", async () => {
+    const binary = Buffer.concat([Buffer.from(`${keyspace}:tmp:`), Buffer.from([0xff, 0])]);
+    const names = [`${keyspace}:tmp`, `${keyspace}:tmp;`, "tmp:1", `${keyspace}:tmp:1`, binary];
+    await Promise.all(names.map((key) => run("set", key, "x")));
+    expect(await deleteMatching(keyspace, { match: "tmp:*", type: "hash" })).toMatchObject({ deleted: 0 });
+    expect(await deleteMatching(keyspace, { match: "tmp:*" })).toEqual({
+      deleted: 2,
+      kept: [],
+      error: null,
+      cursor: null,
+    });
+    expect(await Promise.all(names.map((key) => run("del", key)))).toEqual([1, 1, 1, 0, 0]);
   });
 
   test("saving keeps the expiry, and does not overwrite what the editor has not seen", async () => {
@@ -210,4 +240,58 @@ test("roles hold", async () => {
     403,
   );
   expect(await edit("any", { op: "rename", to: "jobs:taken" })).toBe(400);
+});
+
+describe("many keys", () => {
+  const fill = (count: number, name: (i: number) => string): Promise<Reply> =>
+    run(
+      "mset",
+      numbered(count, name).flatMap((key) => [key, "x"]),
+    );
+
+  test("a tree names each folder once, and does not read what is in it", async () => {
+    await fill(3000, (i) => `tree:${"abc"[i % 3]}:${i}`);
+    await fill(2, (i) => `tree:${["", "b"][i]}`);
+    const reads = vi.spyOn(node(), "executeOn");
+    const expected = { folders: ["tree:a:", "tree:b:", "tree:c:"], keys: ["tree:", "tree:b"] };
+    expect(await level("default/tree?match=tree:*&limit=8")).toEqual(expected);
+    const looked = reads.mock.calls.map(([, { args }]) => Number(Buffer.from(args[1]!).toString()));
+    reads.mockRestore();
+    expect(looked.reduce((sum, count) => sum + count)).toBeLessThan(1000);
+    expect(await level("default/tree?match=tree:*&limit=1")).toEqual(expected);
+  });
+
+  test("a deletion goes in steps, past protected keys, and resumes at a key that failed", async () => {
+    await fill(1200, (i) => `old:${1000 + i}`);
+    await run("ledger.append", "old:1000-audit", "first");
+    const first = await deleteMatching("default", { match: "old:*" });
+    expect(first).toMatchObject({
+      deleted: 999,
+      kept: [{ key: "old:1000-audit", reason: expect.stringContaining("append-only") }],
+    });
+    const refusing = vi
+      .spyOn(node(), "execute")
+      .mockImplementationOnce((_call, _options, done) => done(new Failure("ERR no leader", "no-leader")));
+    const second = await deleteMatching("default", { match: "old:*", cursor: first.cursor });
+    refusing.mockRestore();
+    expect(second).toMatchObject({ deleted: 200, kept: [], error: { code: "no-leader" } });
+    expect(await deleteMatching("default", { match: "old:*", cursor: second.cursor })).toMatchObject({
+      deleted: 1,
+      cursor: null,
+    });
+    expect(await found("default/search?match=old:*")).toEqual(["old:1000-audit"]);
+  });
+
+  test("a deletion needs a pattern, the role write and an unlocked console", async () => {
+    await run("set", "jobs:stays", "x");
+    const route = "POST /v1/keyspaces/jobs/delete-matching";
+    const answers = [
+      await ask(route, {}),
+      await ask(`${route}?keyEncoding=base64url`, { match: "=" }),
+      await ask(route, { match: "*" }, as("reader")),
+      await ask(route, { match: "*" }, { ...as("root"), "kvorum-console": "none" }),
+    ];
+    expect(answers.map(({ status }) => status)).toEqual([400, 400, 403, 403]);
+    expect(await run("exists", "jobs:stays")).toBe(1);
+  });
 });

@@ -1,15 +1,17 @@
-/** Finding keys, and counting them by prefix. */
+/** Finding keys, as a list or a tree, and counting them by prefix. */
 import { z } from "zod";
 import { binaryBytes } from "../../../../core/bytes.ts";
 import { readShard } from "../calls.ts";
 import { bytesOut, cursorOut, jsonOf, PAGING, READING } from "../inputs.ts";
-import { type DataRoute, route } from "../route.ts";
+import { type Checked, type DataRoute, route } from "../route.ts";
 import { asking, summary, summaryOf } from "./shown.ts";
-import { cursorAt, literalPrefix, patternOf, SEARCH, walk } from "./walk.ts";
+import { cursorAt, folderOf, literalPrefix, patternOf, type Search, SEARCH, walk } from "./walk.ts";
 
 const LARGEST_GROUPS = 100;
 /** Sizing a string may load it. */
 const KEYS_AT_ONCE = 25;
+
+const foundKeys = z.array(summary.extend({ key: bytesOut }));
 
 const search = route(
   {
@@ -26,25 +28,73 @@ const search = route(
     answers: {
       200: {
         description: "A page of keys.",
-        schema: z.strictObject({ keys: z.array(summary.extend({ key: bytesOut })), cursor: cursorOut }),
+        schema: z.strictObject({ keys: foundKeys, cursor: cursorOut }),
       },
     },
   },
   async (request) => {
-    const { limit } = request.query;
-    const stretch = await walk(request, limit);
-    const sorted = stretch.keys.toSorted();
-    const names = sorted.slice(0, limit).map(binaryBytes);
-    const describe = async (key: Uint8Array): Promise<object[]> => {
-      const found = await summaryOf(asking(request, request.keyOf(key)));
-      return found === null ? [] : [{ key: jsonOf(key), ...found }];
-    };
-    const keys: object[] = [];
-    while (names.length > 0)
-      keys.push(...(await Promise.all(names.splice(0, KEYS_AT_ONCE).map(describe))).flat());
-    return { body: { keys, cursor: sorted.length > limit ? cursorAt(sorted[limit]!) : stretch.cursor } };
+    const { names, cursor } = await firstNames(request, { folds: false });
+    return { body: { keys: await described(request, names), cursor } };
   },
 );
+
+const tree = route(
+  {
+    method: "GET",
+    path: "/tree",
+    id: "listKeyTree",
+    group: "Browsing",
+    summary: "One level of the tree of keys: folders up to the next colon, and the keys beside them",
+    description:
+      "As the search, but matches with a colon after the pattern's plain beginning are given as their folder. " +
+      "A folder is skipped at its first match, so its size adds nothing to the cost.",
+    query: { ...SEARCH, limit: PAGING.limit },
+    body: "none",
+    answers: {
+      200: {
+        description: "A page of folders and keys, each in byte order.",
+        schema: z.strictObject({ folders: z.array(bytesOut), keys: foundKeys, cursor: cursorOut }),
+      },
+    },
+  },
+  async (request) => {
+    const { names, cursor } = await firstNames(request, { folds: true });
+    const common = literalPrefix(patternOf(request.query)).length;
+    const isFolder = (name: string): boolean => folderOf(name, common) !== "";
+    const folders = names.filter(isFolder).map((name) => jsonOf(binaryBytes(name)));
+    const keys = await described(
+      request,
+      names.filter((name) => !isFolder(name)),
+    );
+    return { body: { folders, keys, cursor } };
+  },
+);
+
+type PageRequest = Checked<Search & { readonly limit: number }, unknown>;
+
+async function firstNames(
+  request: PageRequest,
+  manner: { readonly folds: boolean },
+): Promise<{ readonly names: readonly string[]; readonly cursor: string | null }> {
+  const { limit } = request.query;
+  const stretch = await walk(request, limit, manner);
+  const sorted = stretch.keys.toSorted();
+  const cursor = sorted.length > limit ? cursorAt(sorted[limit]!) : stretch.cursor;
+  return { names: sorted.slice(0, limit), cursor };
+}
+
+/** Leaves out keys that are gone by now. */
+async function described(request: PageRequest, names: readonly string[]): Promise<object[]> {
+  const describe = async (key: Uint8Array): Promise<object[]> => {
+    const found = await summaryOf(asking(request, request.keyOf(key)));
+    return found === null ? [] : [{ key: jsonOf(key), ...found }];
+  };
+  const left = names.map(binaryBytes);
+  const keys: object[] = [];
+  while (left.length > 0)
+    keys.push(...(await Promise.all(left.splice(0, KEYS_AT_ONCE).map(describe))).flat());
+  return keys;
+}
 
 const prefixes = route(
   {
@@ -84,7 +134,7 @@ function groupsOf(keys: readonly string[], common: number): readonly (readonly [
   let first: string | undefined;
   let last = "";
   for (const key of keys) {
-    const prefix = key.slice(0, key.indexOf(":", common) + 1);
+    const prefix = folderOf(key, common);
     if (prefix === "") continue;
     counts.set(prefix, (counts.get(prefix) ?? 0) + 1);
     if (first === undefined || prefix < first) first = prefix;
@@ -113,4 +163,4 @@ const size = route(
   },
 );
 
-export const searchRoutes: readonly DataRoute[] = [search, prefixes, size];
+export const searchRoutes: readonly DataRoute[] = [search, tree, prefixes, size];

@@ -19,6 +19,8 @@ const MOST_BYTES = 8 * 1024 * 1024;
 const STEP_KEYS = 1000;
 const LEAST_STEP_KEYS = 16;
 const SHARDS_AT_ONCE = 8;
+/** What skipping a folder counts as, since each shard needs another read for it. */
+const SKIP_KEYS = 100;
 
 export const match = z.string().max(1024).default("").meta({
   description: "A pattern as in SCAN, such as `user:*`; encoded as `keyEncoding` says. Default: everything.",
@@ -31,7 +33,7 @@ export const SEARCH = {
   type: keyType.optional().meta({ description: "Only keys of this type, as TYPE names it." }),
 };
 
-type Search = z.infer<z.ZodObject<typeof SEARCH>>;
+export type Search = z.infer<z.ZodObject<typeof SEARCH>>;
 
 export const patternOf = (query: Pick<Search, "match" | "keyEncoding">): Uint8Array =>
   query.match === "" ? binaryBytes("*") : decodeName(query.match, "match", query.keyEncoding);
@@ -56,8 +58,18 @@ interface Stretch {
 
 export const cursorAt = (key: string): string => cursorOf(binaryBytes(key))!;
 
-/** Ends early once it has the first `wanted` matches. */
-export async function walk(request: Checked<Search, unknown>, wanted = Infinity): Promise<Stretch> {
+/** `key` up to its first colon after `common` bytes; empty if there is none. */
+export const folderOf = (key: string, common: number): string => key.slice(0, key.indexOf(":", common) + 1);
+
+/**
+ * Ends early once it has the first `wanted` matches. With `folds`, a folder (`folderOf`, after the pattern's literal
+ * prefix) stands for all matches in it, and the rest of it is not read.
+ */
+export async function walk(
+  request: Checked<Search, unknown>,
+  wanted = Infinity,
+  { folds = false } = {},
+): Promise<Stretch> {
   const { query, incoming } = request;
   const { addressing, keyspace } = incoming;
   const pattern = addressing.insidePrefix(patternOf(query));
@@ -69,6 +81,7 @@ export async function walk(request: Checked<Search, unknown>, wanted = Infinity)
   const from = resumed < prefix ? prefix : resumed;
   const lanes = new Set<Lane>(keyspace.shardList.map(({ group }) => ({ group, from, step })));
   const found: string[] = [];
+  const folders = new Set<string>();
   const spent = { keys: 0, bytes: 0, isGone: false };
   incoming.whenGone(() => (spent.isGone = true));
 
@@ -82,14 +95,25 @@ export async function walk(request: Checked<Search, unknown>, wanted = Infinity)
     const { next, elements } = pageOf(await readShard(request, lane.group, ".scan", args));
     for (const element of elements) {
       const key = binaryString(element);
-      if (addressing.ownerOfText(key) === null) found.push(key);
       spent.bytes += element.length;
+      const folder = folds ? folderOf(key, prefix.length) : "";
+      if (addressing.ownerOfText(key) !== null || folders.has(folder)) continue;
+      found.push(folder || key);
+      if (folder !== "") folders.add(folder);
     }
     spent.keys += lane.step;
     lane.step = Math.min(2 * lane.step, STEP_KEYS);
     if (next !== null) lane.from = binaryString(next);
     if (next === null || !lane.from.startsWith(prefix)) lanes.delete(lane);
     await nextTurn();
+  };
+  const skipFolder = (lane: Lane): void => {
+    const folder = folderOf(lane.from, prefix.length);
+    if (!folders.has(folder)) return;
+    // The semicolon follows the colon.
+    lane.from = `${folder.slice(0, -1)};`;
+    lane.step = step;
+    spent.keys += SKIP_KEYS;
   };
   const before = (end: string | null): string[] => (end === null ? found : found.filter((key) => key < end));
   const stretch = (end: string | null): Stretch => ({
@@ -100,6 +124,7 @@ export async function walk(request: Checked<Search, unknown>, wanted = Infinity)
   const unread = [...lanes];
   while (unread.length > 0 && !spent.isGone) await Promise.all(unread.splice(0, SHARDS_AT_ONCE).map(advance));
   while (lanes.size > 0) {
+    if (folds) lanes.forEach(skipFolder);
     const last = [...lanes].reduce((a, b) => (b.from < a.from ? b : a));
     const isEnough = found.length >= wanted && before(last.from).length >= wanted;
     if (isEnough || spent.isGone || spent.keys >= MOST_KEYS || spent.bytes >= MOST_BYTES)
