@@ -2,7 +2,7 @@
 import type { ComponentType } from "react";
 import { BreakPage, useCanBreak } from "./cluster/break-page.tsx";
 import { ClusterPage } from "./cluster/cluster-page.tsx";
-import { TimePage } from "./time/time-page.tsx";
+import { MetricsPage } from "./metrics/metrics-page.tsx";
 import { CommandPage } from "./data/command/command-page.tsx";
 import { DataPage } from "./data/data-page.tsx";
 import { KeyspacesPage } from "./data/keyspaces-page.tsx";
@@ -18,6 +18,8 @@ import { UsersPage } from "./users/page.tsx";
 export interface PageEntry {
   /** The first part of its addresses: `#/id/…`. */
   readonly id: string;
+  /** Under which older links reach it. */
+  readonly formerId?: string;
   readonly title: string;
   readonly group: "Observe" | "Data" | "Coordination" | "Manage";
   readonly component: ComponentType;
@@ -28,7 +30,7 @@ export interface PageEntry {
 export const PAGES: readonly PageEntry[] = [
   { id: "cluster", title: "Cluster", group: "Observe", component: ClusterPage },
   { id: "break", title: "Break it", group: "Observe", component: BreakPage, useOffered: useCanBreak },
-  { id: "time", title: "Time", group: "Observe", component: TimePage },
+  { id: "metrics", formerId: "time", title: "Metrics", group: "Observe", component: MetricsPage },
   { id: "data", title: "Keys", group: "Data", component: DataPage },
   { id: "keyspaces", title: "Keyspaces", group: "Data", component: KeyspacesPage },
   { id: "command", title: "Command line", group: "Data", component: CommandPage },

@@ -82,7 +82,20 @@ test("the node that served the page is cut off, paused, killed and brought back 
   await page.reload();
   await writesSee("n2", /^(ok|slow)$/);
   await expect.poll(() => text(`${gateway}/v1/cluster/events`), PATIENTLY).toContain("lost contact with n1");
+  const cause = page.locator("details", { has: page.getByText(/^n1 (went down|was cut off)\.$/) }).first();
+  await cause.locator("summary").click();
+  await cause
+    .getByText(/lost contact with n1/)
+    .first()
+    .waitFor();
   expect(await accessibilityProblems(page)).toEqual([]);
+  await page.getByRole("link", { name: "Cluster", exact: true }).click();
+  await page
+    .getByRole("table", { name: "Under-replicated shards" })
+    .getByText("n1 unreachable")
+    .first()
+    .waitFor();
+  await page.goBack();
   await press("Start n1");
   await page.getByLabel("State of n1").getByText("running").waitFor();
   await writesSee("n1", /^(ok|slow)$/);

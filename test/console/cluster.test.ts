@@ -11,6 +11,11 @@ test("the start page leads to a shard, and says why its leader leads", async () 
   const page = await open(node.url, { phone: true, dark: true });
   await page.getByText("solo leads 30").waitFor();
   await page.getByText("solo started").waitFor();
+  await page
+    .getByRole("region", { name: "Disk used" })
+    .getByText(/^[\d.]+ (B|.iB)$/)
+    .waitFor();
+  await page.getByRole("region", { name: "Replication" }).getByText("None").waitFor();
   expect(await accessibilityProblems(page)).toEqual([]);
   await page.getByRole("link", { name: "default", exact: true }).click();
   await page.getByLabel("Shard or leader").fill("29");

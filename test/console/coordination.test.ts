@@ -92,6 +92,7 @@ test("a queue is paused and resumed, and its jobs are retried, added and removed
   for (const { receipt } of jobs) await http(`${queue}/fail`, { receipt, error: "mailbox full" });
   await visit("queues?prefix=ma");
   await follow("mail");
+  await page.getByRole("heading", { name: "shop:mail" }).waitFor();
   await page.getByRole("tab", { name: "dead 3" }).click();
   await see("mailbox full");
   await expectAccessible();
@@ -106,6 +107,9 @@ test("a queue is paused and resumed, and its jobs are retried, added and removed
   await expect.poll(() => http(queue)).toMatchObject({ waiting: 2, dead: 0, delayed: 1, paused: true });
   await press("Resume");
   await expect.poll(() => http(queue)).toMatchObject({ paused: false });
+  await http("keyspaces/shop/queues/default/jobs", { data: "{}" });
+  await page.evaluate(() => (location.hash = "#/queues?keyspace=shop&key=default"));
+  await page.getByRole("heading", { name: "shop", exact: true }).waitFor();
 });
 
 test("a ledger is appended to and verified, and the browser notices a forged entry or head", async () => {

@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import type { Locator, Page } from "playwright-core";
+import type { Locator, Page, Route } from "playwright-core";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Reply } from "../../src/core/reply.ts";
 import { feignSibling } from "../../src/server/http/data/browsing/sibling.testkit.ts";
@@ -51,12 +51,16 @@ async function submit(
 
 test("a key is found and changed, and neither its expiry nor another's change is lost unnoticed", async () => {
   await run("set", "user:210", '{"id":12345678901234567890,"name":"Ada"}', "EX", 86_400);
-  const page = await open(`${node.url}/#/data`);
+  const page = await open(`${node.url}/#/data?view=list`);
   await page.getByRole("link", { name: "user: 120" }).waitFor();
   await search(page, "user:*");
   await sees(page, "All keys");
   await press(page, "Next");
   await choose(page, "user:210");
+  await page.getByLabel("Value as JSON").getByText("12345678901234567890").waitFor();
+  await press(page, "Contents of line 1");
+  await sees(page, "2 fields");
+  await press(page, "Edit");
   const formatted = await field(page, "Value").inputValue();
   expect(formatted).toBe('{\n  "id": 12345678901234567890,\n  "name": "Ada"\n}');
   const group = node.server.node.groupOfKey(Buffer.from("user:210"));
@@ -81,7 +85,7 @@ test("a key is found and changed, and neither its expiry nor another's change is
 });
 
 test("any bytes are a key or a value, and markup stays text", async () => {
-  const page = await open(`${node.url}/#/data`, { dark: true });
+  const page = await open(`${node.url}/#/data?view=list`, { dark: true });
   await unlock(page);
   await press(page, "Follow");
   await sees(page, "live");
@@ -109,6 +113,8 @@ test("any bytes are a key or a value, and markup stays text", async () => {
     await page.getByRole("table", { name }).getByText(MARKUP).first().waitFor();
   expect(await page.locator("main img").count()).toBe(0);
   await choose(page, "A\\xff");
+  expect(await page.getByLabel("Value in hex").textContent()).toMatch(/^000000 +41 ff +A\.$/);
+  await press(page, "Edit");
   expect(await field(page, "Value").inputValue()).toBe("41 ff");
   await field(page, "Value").fill("00 FE");
   await press(page, "Save");
@@ -120,11 +126,50 @@ test("any bytes are a key or a value, and markup stays text", async () => {
     .locator("input[type=file]")
     .setInputFiles({ name: "a.bin", mimeType: "application/octet-stream", buffer: binary });
   await submit(page, "Replace");
-  await expect.poll(() => field(page, "Value").inputValue()).toBe("41 ff");
+  await page.getByLabel("Value in hex").getByText("41 ff").waitFor();
   await choose(page, "..");
   await press(page, "Delete");
   await submit(page, "Delete");
   await expect.poll(() => run("exists", "..")).toBe(0);
+});
+
+test("a tree leads to a stream with its times, and what matches is deleted after a look at it", async () => {
+  await run("mset", Array.from({ length: 1100 }, (_, i) => [`app:tmp:${i}`, "x"]).flat());
+  await run("ledger.append", `app:tmp:${MARKUP}`, "first");
+  await run("xadd", "app:log", "1700000000123-0", "f", "v");
+  const page = await open(`${node.url}/#/data`);
+  await page.getByRole("button", { name: "app: 1,102 keys" }).press("ArrowRight");
+  await page.getByRole("button", { name: "tmp: 1,101 keys" }).waitFor();
+  await found(page, "log").click();
+  await page.locator('time[datetime="2023-11-14T22:13:20.123Z"]').waitFor();
+  expect(await accessibilityProblems(page)).toEqual([]);
+
+  await page.getByRole("link", { name: "Filter by app:", exact: true }).click();
+  await sees(page, "1,102 keys");
+  // Not searched for: what is typed counts all the same.
+  await page.getByLabel("Prefix or pattern").fill("app:tmp:");
+  await press(page, "Delete matching…");
+  const dialog = page.getByRole("dialog");
+  await sees(page, "1,101 keys match");
+  await dialog.getByText("app:tmp:0", { exact: true }).waitFor();
+  expect(await dialog.getByRole("button", { name: "Delete 1,101 keys" }).isDisabled()).toBe(true);
+  await field(dialog, 'Type "default" to confirm').fill("default");
+  // The first step is held back until Stop has been pressed.
+  const held = new Promise<Route>((resolve) => void page.route(/delete-matching/, resolve, { times: 1 }));
+  await press(page, "Delete 1,101 keys");
+  await press(page, "Allow writes");
+  const step = await held;
+  await press(dialog, "Stop");
+  await step.continue();
+  await sees(page, "Deletion stopped");
+  await sees(page, "1,000 of 1,101 keys deleted");
+  await press(page, "Continue deleting");
+  await sees(page, "1,100 keys deleted");
+  await sees(page, "1 protected key kept");
+  expect(await page.locator("[role=dialog] img").count()).toBe(0);
+  await press(page, "Close");
+  await sees(page, "2 keys");
+  expect(await run("exists", "app:log")).toBe(1);
 });
 
 soakTest("every collection is created, edited and emptied, on a phone", async () => {
@@ -179,7 +224,7 @@ soakTest("a keyspace is created, its siblings are resolved, and it is dropped", 
 
 soakTest("a count is stopped and goes on where it was; a ledger leads to its page", async () => {
   await run("ledger.append", "audit", "first");
-  const page = await open(`${node.url}/#/data?key=audit&q=audit`);
+  const page = await open(`${node.url}/#/data?key=audit&q=audit&view=list`);
   expect(await page.getByRole("link", { name: "Open the ledger" }).getAttribute("href")).toBe(
     "#/ledgers?keyspace=default&key=audit",
   );

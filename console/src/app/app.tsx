@@ -39,7 +39,8 @@ export function App(): ReactNode {
 function Pages(): ReactNode {
   const { name } = useSession();
   const { path, query } = usePlace();
-  const page = path.length === 0 ? PAGES[0] : PAGES.find(({ id }) => id === path[0]);
+  const page =
+    path.length === 0 ? PAGES[0] : PAGES.find(({ id, formerId }) => id === path[0] || formerId === path[0]);
   const main = useRef<HTMLElement>(null);
   const place = `${path.join("/")}?${query}`;
   const before = useRef({ page, place });

@@ -1,14 +1,19 @@
 /** The start page; with `?node=`, `?keyspace=` or `?group=`, one part of the cluster. */
 import type { ReactNode } from "react";
 import { useLive } from "../live/use-live.ts";
-import { Empty, href, Page, plural, usePlace } from "../ui/index.ts";
+import { useHistory } from "../metrics/use-history.ts";
+import { Empty, ErrorNotice, href, Page, plural, usePlace } from "../ui/index.ts";
 import { WhatHappened } from "./events.tsx";
 import { Health } from "./health.tsx";
 import { KeyspaceDetail, Keyspaces } from "./keyspaces.tsx";
 import { NodeDetail, Nodes } from "./nodes.tsx";
 import { Freshness, isSystem, type Overview } from "./overview.tsx";
 import { ShardDetail } from "./shards.tsx";
+import { UnderReplicated } from "./under-replicated.tsx";
+import { Vitals } from "./vitals.tsx";
 import "./cluster.css";
+
+const TREND_MS = 5 * 60_000;
 
 /** As after loading a page: the link that was followed is gone. */
 function startAtTop(view: HTMLElement | null): void {
@@ -37,16 +42,28 @@ export function ClusterPage(): ReactNode {
       description={data && `${plural(data.nodes.length, "node")}, as seen from ${data.seenFrom}`}
     >
       <Health live={live} />
-      {data && (
-        <>
-          <Nodes overview={data} />
-          <div className="grid">
-            <WhatHappened />
-            <Keyspaces overview={data} />
-          </div>
-        </>
-      )}
+      {data && <Dashboard overview={data} />}
     </Page>
+  );
+}
+
+function Dashboard({ overview }: { readonly overview: Overview }): ReactNode {
+  const [{ data: history, error, refetch }] = useHistory({
+    range: TREND_MS,
+    until: undefined,
+    node: undefined,
+  });
+  return (
+    <>
+      {history === undefined && error !== null && <ErrorNotice error={error} retry={refetch} />}
+      <Vitals overview={overview} history={history} />
+      <UnderReplicated overview={overview} />
+      <Nodes overview={overview} history={history} />
+      <div className="grid cluster-outcome">
+        <WhatHappened />
+        <Keyspaces overview={overview} />
+      </div>
+    </>
   );
 }
 

@@ -1,8 +1,7 @@
 /** What is wrong right now, and what to do. */
 import type { ReactNode } from "react";
-import { Badge } from "../ui/index.ts";
+import { Badge, useFirst } from "../ui/index.ts";
 import { Freshness, HEALTH_TONES, type LiveOverview } from "./overview.tsx";
-import { useFirst } from "./use-first.tsx";
 
 const withCommands = (advice: string): ReactNode =>
   advice.split("`").map((part, index) => (index % 2 === 0 ? part : <code key={index}>{part}</code>));

@@ -1,13 +1,19 @@
 import type { ReactNode } from "react";
 import { useApi } from "../api/index.ts";
-import { Badge, Card, Empty, Facts, formatCount, href, Loaded, plural } from "../ui/index.ts";
-import { HEALTH_TONES, isSystem, type Keyspace, type Overview, shardHref } from "./overview.tsx";
+import { Badge, Card, Empty, Facts, formatCount, Loaded, plural, useFirst } from "../ui/index.ts";
+import {
+  colorsOf,
+  HEALTH_TONES,
+  isSystem,
+  type Keyspace,
+  keyspaceHref,
+  type Overview,
+  shardHref,
+} from "./overview.tsx";
 import { ShardTable } from "./shards.tsx";
-import { useFirst } from "./use-first.tsx";
 
 /** More shards than this are drawn as small squares without names. */
 const MOST_TILES = 24;
-const SERIES = 6;
 
 interface Props {
   readonly overview: Overview;
@@ -26,15 +32,7 @@ export function Keyspaces({ overview }: Pick<Props, "overview">): ReactNode {
         <div key={keyspace.name} className="cluster-keyspace">
           <div className="row">
             <h3>
-              <a
-                href={
-                  isSystem(keyspace)
-                    ? shardHref(keyspace.shards[0]!)
-                    : href(["cluster"], { keyspace: keyspace.name })
-                }
-              >
-                {isSystem(keyspace) ? "System group" : keyspace.name}
-              </a>
+              <a href={keyspaceHref(keyspace)}>{isSystem(keyspace) ? "System group" : keyspace.name}</a>
             </h3>
             <Summary keyspace={keyspace} />
           </div>
@@ -67,9 +65,9 @@ function Summary({ keyspace: { replication, shards, hasLeaders } }: Pick<Props, 
   );
 }
 
-/** Coloured by leader. The squares of a dense map are for the mouse; the table of shards has the same links. */
-function ShardMap({ overview: { nodes }, keyspace: { name, shards, hasLeaders } }: Props): ReactNode {
-  const series = new Map(nodes.map((node, index) => [node.name, (index % SERIES) + 1]));
+/** In the leaders' colours. The squares of a dense map are for the mouse; the table of shards has the same links. */
+function ShardMap({ overview, keyspace: { name, shards, hasLeaders } }: Props): ReactNode {
+  const colors = colorsOf(overview);
   const isDense = shards.length > MOST_TILES;
   return (
     <>
@@ -79,13 +77,14 @@ function ShardMap({ overview: { nodes }, keyspace: { name, shards, hasLeaders } 
             key={shard.group}
             href={shardHref(shard)}
             tabIndex={isDense ? -1 : undefined}
-            data-leader={series.get(shard.leader ?? "")}
+            data-node={colors.get(shard.leader ?? "")}
             data-health={shard.health}
             title={`Shard ${shard.shard} of ${name}: ${shard.health}${shard.leader === null ? "" : `, led by ${shard.leader}`}`}
           >
             {!isDense && (
               <>
-                {shard.shard} {hasLeaders && <strong>{shard.leader ?? "none"}</strong>}
+                {shard.shard}{" "}
+                {hasLeaders && <strong className="cluster-node">{shard.leader ?? "none"}</strong>}
               </>
             )}
           </a>
@@ -93,8 +92,8 @@ function ShardMap({ overview: { nodes }, keyspace: { name, shards, hasLeaders } 
       </div>
       {isDense && hasLeaders && (
         <p className="cluster-legend">
-          {[...series].map(([node, color]) => (
-            <span key={node} data-leader={color}>
+          {[...colors].map(([node, color]) => (
+            <span key={node} className="cluster-node" data-node={color}>
               {node} leads {formatCount(shards.filter(({ leader }) => leader === node).length)}
             </span>
           ))}

@@ -1,4 +1,5 @@
 import type { ReactNode } from "react";
+import type { MetricsHistory, Series } from "../../../src/server/history/series.ts";
 import { useSession } from "../api/index.ts";
 import {
   Badge,
@@ -11,8 +12,9 @@ import {
   href,
   Table,
 } from "../ui/index.ts";
-import { ledBy, NodeLink, type Overview } from "./overview.tsx";
+import { colorsOf, ledBy, NodeLink, type Overview } from "./overview.tsx";
 import { ShardTable } from "./shards.tsx";
+import { formatRate, peakOf, rateOf } from "./vitals.tsx";
 
 type Node = Overview["nodes"][number];
 
@@ -28,7 +30,7 @@ const columnsOf = (overview: Overview): Column<Node>[] => [
   { header: "State", cell: ({ state }) => <Badge tone={TONES[state]}>{state}</Badge> },
   { header: "Membership", cell: ({ membership }) => membership },
   { header: "Leads", cell: ({ name }) => ledBy(overview, name) },
-  { header: "Redis address", cell: ({ resp }) => <code>{resp}</code> },
+  { header: "Redis address", cell: ({ resp }) => <code className="cluster-address">{resp}</code> },
   {
     header: "Replicas",
     end: true,
@@ -37,23 +39,60 @@ const columnsOf = (overview: Overview): Column<Node>[] => [
   {
     header: "Uptime",
     end: true,
-    cell: ({ report }) => report && formatDuration(Math.ceil(report.uptimeMilliseconds / 1000) * 1000),
+    cell: ({ report }) =>
+      report && (
+        <span className="cluster-whole">
+          {formatDuration(Math.ceil(report.uptimeMilliseconds / 1000) * 1000)}
+        </span>
+      ),
   },
   {
     header: "Loop lag",
     end: true,
-    cell: ({ report }) => report && `${report.loopLagMilliseconds.toFixed(1)} ms`,
+    cell: ({ report }) =>
+      report && <span className="cluster-whole">{report.loopLagMilliseconds.toFixed(1)} ms</span>,
   },
 ];
 
-export function Nodes({ overview }: { readonly overview: Overview }): ReactNode {
+function loadColumns(history: MetricsHistory | undefined): Column<Node>[] {
+  const column = (
+    header: string,
+    read: (series: Series) => number | null,
+    format: (value: number) => string,
+  ): Column<Node> => ({
+    header,
+    end: true,
+    cell({ name }) {
+      const series = history?.nodes.find((node) => node.name === name && node.answered)?.series;
+      const value = series ? read(series) : null;
+      return value !== null && <span className="cluster-whole">{format(value)}</span>;
+    },
+  });
+  return [
+    column("Requests", (series) => rateOf(series, "reads", "writes"), formatRate),
+    column("Disk used", (series) => peakOf(series, "diskUsed"), formatBytes),
+  ];
+}
+
+interface NodesProps {
+  readonly overview: Overview;
+  readonly history: MetricsHistory | undefined;
+}
+
+export function Nodes({ overview, history }: NodesProps): ReactNode {
+  const colors = colorsOf(overview);
+  const link = ({ name }: Node): ReactNode => (
+    <span className="cluster-node" data-node={colors.get(name)}>
+      <NodeLink name={name} />
+    </span>
+  );
   return (
     <Card title="Nodes">
       <Table
         label="Nodes"
         rows={overview.nodes}
         rowKey={({ name }) => name}
-        columns={[{ header: "Node", cell: ({ name }) => <NodeLink name={name} /> }, ...columnsOf(overview)]}
+        columns={[{ header: "Node", cell: link }, ...columnsOf(overview), ...loadColumns(history)]}
       />
     </Card>
   );

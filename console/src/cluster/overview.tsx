@@ -19,6 +19,15 @@ export const isSystem = ({ shards }: Keyspace): boolean => shards[0]?.group === 
 
 export const shardHref = ({ group }: Shard): string => href(["cluster"], { group: String(group) });
 
+export const keyspaceHref = (keyspace: Keyspace): string =>
+  isSystem(keyspace) ? shardHref(keyspace.shards[0]!) : href(["cluster"], { keyspace: keyspace.name });
+
+const NODE_COLORS = 6;
+
+/** By name, for the attribute `data-node`. */
+export const colorsOf = ({ nodes }: Overview): ReadonlyMap<string, number> =>
+  new Map(nodes.map(({ name }, index) => [name, (index % NODE_COLORS) + 1]));
+
 export function NodeLink({ name }: { readonly name: string }): ReactNode {
   return <a href={href(["cluster"], { node: name })}>{name}</a>;
 }

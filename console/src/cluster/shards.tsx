@@ -14,9 +14,9 @@ import {
   Loaded,
   plural,
   Table,
+  useFirst,
 } from "../ui/index.ts";
 import { HEALTH_TONES, isSystem, type Keyspace, NodeLink, type Shard, shardHref } from "./overview.tsx";
-import { useFirst } from "./use-first.tsx";
 
 interface Props {
   readonly keyspace: Keyspace;

@@ -10,7 +10,7 @@ import { dataHref, useDataPlace } from "./place.ts";
 import "./data.css";
 
 export function DataPage(): ReactNode {
-  const { keyspace, key, q } = useDataPlace();
+  const { keyspace, key, q, view } = useDataPlace();
   const query = useApi("GET /v1/keyspaces");
   const [isCreating, setCreating] = useState(false);
   const names = query.data?.map(({ name }) => name) ?? [];
@@ -25,7 +25,7 @@ export function DataPage(): ReactNode {
       <KeyspacePicker
         names={names}
         value={keyspace}
-        onChange={(chosen) => navigate(dataHref({ keyspace: chosen }))}
+        onChange={(chosen) => navigate(dataHref({ keyspace: chosen, view }))}
       />
       {info && (
         <OpenButton need={{ role: "write", keyspace }} variant="primary" onPress={() => setCreating(true)}>

@@ -18,13 +18,16 @@ export interface DataPlace {
   readonly q?: string;
   readonly type?: KeyType | undefined;
   readonly key?: Bytes | undefined;
+  /** Default: a tree, where the search is a prefix. */
+  readonly view?: "list" | undefined;
 }
 
-export const dataHref = ({ keyspace, q, type, key }: DataPlace, page = "data"): string =>
+export const dataHref = ({ keyspace, q, type, key, view }: DataPlace, page = "data"): string =>
   href([page], {
     keyspace,
     q: q || undefined,
     type,
+    view,
     ...(typeof key === "object" ? { key64: key.base64 } : { key }),
   });
 
@@ -36,6 +39,7 @@ export function useDataPlace(): Required<DataPlace> {
     keyspace: query.get("keyspace") ?? "default",
     q: query.get("q") ?? "",
     type: TYPES.find((type) => type === query.get("type")),
+    view: query.get("view") === "list" ? "list" : undefined,
     key: isBinary ? fromBinary(atob(key64)) : (query.get("key") ?? undefined),
   };
 }

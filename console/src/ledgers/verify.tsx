@@ -35,7 +35,7 @@ async function recompute(at: At, signal: AbortSignal, tell: (progress: Finding) 
         "bad",
         `Entry ${index} is damaged: ${problem}. Compare the replicas with kvorum ledger verify.`,
       ];
-    tell(["info", `Checked ${formatCount(index)} of ${formatCount(size)} entries…`]);
+    tell(["info", `Checked ${formatCount(index)} of ${plural(size, "entry", "entries")}…`]);
     from = index;
   }
 }

@@ -122,6 +122,15 @@ export function asking<const Query extends object>(
 
 interface KeyedPageProps<Row> extends Pick<KeyspaceListProps<Row>, "subject" | "list" | "columns"> {
   readonly detail: ComponentType<Keyed>;
+  /** The key that clients use when they name only a keyspace. People know that one by the keyspace's name. */
+  readonly implied?: string;
+}
+
+function namesOf(keyspace: string, key: JsonBytes, implied?: string): Omit<Keyed["heading"], "subject"> {
+  const whole = `${keyspace === "default" ? "" : `${keyspace}:`}${lineOf(key, 256)}`;
+  return key === implied
+    ? { title: keyspace, description: `In the keyspace ${keyspace}, with the key ${whole}` }
+    : { title: whole, description: `In the keyspace ${keyspace}` };
 }
 
 /** The keys of one type, or with `?keyspace=…&key=…` one of them. */
@@ -130,6 +139,7 @@ export function KeyedPage<Row extends { readonly key: JsonBytes }>({
   list,
   columns,
   detail: Detail,
+  implied,
 }: KeyedPageProps<Row>): ReactNode {
   const { query } = usePlace();
   const [key, keyspace] = [fromQuery(query, "key"), query.get("keyspace") ?? "default"];
@@ -137,7 +147,7 @@ export function KeyedPage<Row extends { readonly key: JsonBytes }>({
   const filter = { prefix: query.get("prefix") ?? "", consistency: "stale" };
   const link = (row: Placed<Row>): ReactNode => (
     <a href={href([subject.id], { keyspace: row.keyspace, ...inQuery("key", row.key) })}>
-      <Line value={row.key} />
+      <Line value={row.key === implied ? row.keyspace : row.key} />
     </a>
   );
   return (
@@ -152,7 +162,7 @@ export function KeyedPage<Row extends { readonly key: JsonBytes }>({
         />
       ) : (
         <Detail
-          heading={{ subject, title: lineOf(key, 256), description: `In the keyspace ${keyspace}` }}
+          heading={{ subject, ...namesOf(keyspace, key, implied) }}
           at={{ params: { keyspace, key: base64url(key) }, query: { keyEncoding: "base64url" } }}
           need={{ role: "write", keyspace }}
         />

@@ -1,6 +1,8 @@
 /** Names and values that users wrote, as the HTTP API has them. */
 import type { ReactNode } from "react";
+import { HexView, JsonView } from "../data/key/viewers.tsx";
 import type { Bytes } from "../data/text/bytes.ts";
+import { isJsonDocument } from "../data/text/json.ts";
 import { formatCount } from "../ui/index.ts";
 
 export { inUrl as base64url } from "../data/text/bytes.ts";
@@ -8,6 +10,7 @@ export type JsonBytes = Bytes;
 
 const LINE_CHARACTERS = 80;
 const BLOCK_CHARACTERS = 20_000;
+const MAX_JSON_CHARACTERS = 256 * 1024;
 
 /** In a link, a name that is not text goes into the parameter with the suffix 64. */
 export const inQuery = (parameter: string, name: JsonBytes): Record<string, string> =>
@@ -41,10 +44,24 @@ export function Block({
   readonly value: JsonBytes | null;
 }): ReactNode {
   if (value === null) return null;
-  const text = lineOf(value, BLOCK_CHARACTERS);
   return (
     <>
       <h3>{title}</h3>
+      {typeof value !== "string" ? (
+        <HexView label={title} bytes={value} />
+      ) : value.length <= MAX_JSON_CHARACTERS && isJsonDocument(value) ? (
+        <JsonView label={title} json={value} />
+      ) : (
+        <Text value={value} />
+      )}
+    </>
+  );
+}
+
+function Text({ value }: { readonly value: string }): ReactNode {
+  const text = lineOf(value, BLOCK_CHARACTERS);
+  return (
+    <>
       <pre>{text}</pre>
       {text.length > BLOCK_CHARACTERS && (
         <p className="muted">Cut after {formatCount(BLOCK_CHARACTERS)} characters.</p>

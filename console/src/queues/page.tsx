@@ -53,6 +53,7 @@ export const QueuesPage = (): ReactNode => (
     subject={QUEUES}
     columns={COLUMNS}
     detail={Queue}
+    implied="default"
     list={async (input, signal) => {
       const { queues, cursor } = await call("GET /v1/keyspaces/{keyspace}/queues", input, signal);
       return { rows: queues, cursor };

@@ -9,3 +9,4 @@ export * from "./overlays.tsx";
 export * from "./pager.tsx";
 export * from "./states.tsx";
 export * from "./theme.ts";
+export * from "./use-first.tsx";

@@ -12,11 +12,13 @@ interface DialogProps {
   readonly onSubmit?: () => void;
   /** Next to Cancel. */
   readonly actions?: ReactNode;
+  /** In place of Cancel, where closing undoes nothing. */
+  readonly closeLabel?: string;
   readonly children?: ReactNode;
 }
 
 /** Open while it is rendered. It covers the top bar, so it names the cluster itself. */
-export function Dialog({ title, onClose, onSubmit, actions, children }: DialogProps): ReactNode {
+export function Dialog({ title, onClose, onSubmit, actions, closeLabel, children }: DialogProps): ReactNode {
   const { name } = useSession();
   return (
     <Aria.ModalOverlay isOpen onOpenChange={onClose} className="overlay">
@@ -34,7 +36,7 @@ export function Dialog({ title, onClose, onSubmit, actions, children }: DialogPr
             <Aria.Heading slot="title">{title}</Aria.Heading>
             {children}
             <div className="row end">
-              <Button onPress={onClose}>{actions ? "Cancel" : "Close"}</Button>
+              <Button onPress={onClose}>{closeLabel ?? (actions ? "Cancel" : "Close")}</Button>
               {actions}
             </div>
           </Aria.Form>

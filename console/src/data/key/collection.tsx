@@ -7,6 +7,7 @@ import {
   type Column,
   Dialog,
   Field,
+  formatTime,
   Notice,
   OpenButton,
   Table,
@@ -14,6 +15,7 @@ import {
 } from "../../ui/index.ts";
 import type { EditedType } from "../place.ts";
 import { labelOf, nameOf, previewOf } from "../text/bytes.ts";
+import { timeOfStreamId } from "../text/stream-id.ts";
 import { type Change, differs, edit, type Element, type Target, writing } from "./calls.ts";
 import { changeOf, ElementFields, EMPTY_FORM, formOf } from "./element-form.tsx";
 import { Siblings } from "./siblings.tsx";
@@ -99,7 +101,15 @@ export function Collection({
     );
   };
   const columns: Column<Element>[] = [
-    { header: headers[0], cell: ({ name }) => <code className="data-name">{previewOf(name.data)}</code> },
+    {
+      header: headers[0],
+      cell: ({ name }) => (
+        <>
+          <code className="data-name">{previewOf(name.data)}</code>
+          {type === "stream" && <EntryTime id={nameOf(name.data)} />}
+        </>
+      ),
+    },
     ...(headers[1] === undefined ? [] : [{ header: headers[1], cell: valueCell }]),
     { header: "Actions", end: true, cell: actions },
   ];
@@ -139,6 +149,17 @@ export function Collection({
   );
 }
 
+function EntryTime({ id }: { readonly id: string }): ReactNode {
+  const at = timeOfStreamId(id);
+  if (at === null) return null;
+  const utc = new Date(at).toISOString();
+  return (
+    <time className="data-time" dateTime={utc} title={utc}>
+      {formatTime(at, 0)}.{utc.slice(-4, -1)}
+    </time>
+  );
+}
+
 /** Entries of streams never change, and saving what was cut would lose the rest. */
 const isFixed = ({ name, value, fields }: Element): boolean =>
   fields !== undefined || name.cut || value?.cut === true;
@@ -168,6 +189,7 @@ function ElementView({
   const { name, value, fields = [], fieldCount = 0 } = element;
   return (
     <Dialog title={previewOf(name.data)} onClose={onClose}>
+      {element.fields && <EntryTime id={nameOf(name.data)} />}
       {name.cut && <ValueView label={headers[0]} value={name} />}
       {value && <ValueView label={headers[1]!} value={value} />}
       {fields.map((each, index) => (

@@ -69,6 +69,7 @@ export function StringValue({ target, value, siblings }: StringProps): ReactNode
       ) : (
         <ValueField
           label="Value"
+          viewsFirst
           draft={editing.draft}
           isReadOnly={refusal !== null || isPending}
           onChange={(draft) => setOwn({ ...editing, draft, isChanged: editing.isChanged || draft.isTouched })}

@@ -4,6 +4,7 @@ import { Button, Field, formatBytes, Notice } from "../../ui/index.ts";
 import { previewOf } from "../text/bytes.ts";
 import { type Draft, draftOf, type Format, reformatted } from "../text/draft.ts";
 import type { Shown } from "./calls.ts";
+import { HexView, JsonView } from "./viewers.tsx";
 
 const FORMATS: Readonly<Record<Format, string>> = { text: "Text", json: "JSON", hex: "Hex" };
 const MOST_ROWS = 16;
@@ -13,13 +14,25 @@ interface ValueFieldProps {
   readonly draft: Draft;
   readonly onChange: (draft: Draft) => void;
   readonly isReadOnly?: boolean;
+  /** JSON and hex begin in their viewer, not in the editor. */
+  readonly viewsFirst?: boolean;
 }
 
-export function ValueField({ label, draft, onChange, isReadOnly = false }: ValueFieldProps): ReactNode {
+export function ValueField({
+  label,
+  draft,
+  onChange,
+  isReadOnly = false,
+  viewsFirst = isReadOnly,
+}: ValueFieldProps): ReactNode {
   const [refused, setRefused] = useState<{ draft: Draft; why: string }>();
-  const choose = (format: Format): void => {
+  const [wantsViewer, setWantsViewer] = useState(viewsFirst);
+  const hasViewer = draft.format !== "text" && draft.text !== "";
+  const views = hasViewer && wantsViewer && !draft.isTouched;
+  const choose = (format: Format, viewer = wantsViewer): void => {
     try {
       onChange(reformatted(draft, format));
+      setWantsViewer(viewer);
     } catch (error) {
       setRefused({ draft, why: (error as Error).message });
     }
@@ -31,29 +44,40 @@ export function ValueField({ label, draft, onChange, isReadOnly = false }: Value
         <span className="label" aria-hidden>
           {label}
         </span>
-        <div className="data-formats" role="group" aria-label="Format">
-          {Object.entries(FORMATS).map(([format, name]) => (
-            <Button
-              key={format}
-              small
-              variant="quiet"
-              aria-pressed={format === draft.format}
-              onPress={() => choose(format as Format)}
-            >
-              {name}
+        <div className="row">
+          {hasViewer && !isReadOnly && (
+            <Button small onPress={() => (views ? setWantsViewer(false) : choose(draft.format, true))}>
+              {views ? "Edit" : "View"}
             </Button>
-          ))}
+          )}
+          <div className="data-formats" role="group" aria-label="Format">
+            {Object.entries(FORMATS).map(([format, name]) => (
+              <Button
+                key={format}
+                small
+                variant="quiet"
+                aria-pressed={format === draft.format}
+                onPress={() => choose(format as Format)}
+              >
+                {name}
+              </Button>
+            ))}
+          </div>
         </div>
       </div>
-      <Field
-        label={label}
-        hideLabel
-        mono
-        rows={Math.min(lines, MOST_ROWS)}
-        isReadOnly={isReadOnly}
-        value={draft.text}
-        onChange={(text) => onChange({ ...draft, text, isTouched: true })}
-      />
+      {views && draft.format === "json" && <JsonView label={label} json={draft.text} />}
+      {views && draft.format === "hex" && <HexView label={label} bytes={draft.source} />}
+      {!views && (
+        <Field
+          label={label}
+          hideLabel
+          mono
+          rows={Math.min(lines, MOST_ROWS)}
+          isReadOnly={isReadOnly}
+          value={draft.text}
+          onChange={(text) => onChange({ ...draft, text, isTouched: true })}
+        />
+      )}
       {refused?.draft === draft && (
         <p className="field-error" role="alert">
           {refused.why}

@@ -46,6 +46,20 @@ export const hexOf = (bytes: Bytes): string =>
     .replace(/./gs, (byte, at: number) => digitsOf(byte) + (at % 16 === 15 ? "\n" : " "))
     .trimEnd();
 
+/** Rows of `width` bytes, as `hexdump -C` has them. */
+export function dumpOf(bytes: Bytes, width: number): { offset: string; hex: string; text: string }[] {
+  const binary = binaryOf(bytes);
+  return Array.from({ length: Math.ceil(binary.length / width) }, (_, index) => {
+    const row = binary.slice(index * width, (index + 1) * width);
+    const hex = row.replace(/./gs, (byte, at: number) => `${at === 8 ? " " : ""}${digitsOf(byte)} `);
+    return {
+      offset: (index * width).toString(16).padStart(6, "0"),
+      hex: hex.trimEnd().padEnd(3 * width - (width > 8 ? 0 : 1)),
+      text: row.replace(/[^ -~]/g, "."),
+    };
+  });
+}
+
 export function parseHex(text: string): Bytes {
   const words = text.split(/[\s,:]+|\\x|\b0x/i);
   const wrong = words.find((word) => /[^\da-f]/i.test(word) || word.length % 2 === 1);

@@ -1,6 +1,6 @@
 /** A value while it is being edited. Text that was not touched stands for exactly the bytes that it came from. */
 import { type Bytes, hexOf, parseHex } from "./bytes.ts";
-import { compact, indented, jsonProblem } from "./json.ts";
+import { compact, indented, isJsonDocument, jsonProblem } from "./json.ts";
 
 export type Format = "text" | "json" | "hex";
 
@@ -26,7 +26,7 @@ const isOneLine = (source: Bytes): boolean => typeof source === "string" && !sou
 function bestFormat(source: Bytes): Format {
   const text = textOf(source);
   if (text === null) return "hex";
-  return /^\s*[[{]/.test(text) && jsonProblem(text) === null ? "json" : "text";
+  return isJsonDocument(text) ? "json" : "text";
 }
 
 function checked(json: string): string {

@@ -17,19 +17,37 @@ export function jsonProblem(text: string): string | null {
 
 export const compact = (json: string): string => json.match(TOKEN)!.join("");
 
-export function indented(json: string): string {
-  let depth = 0;
-  const line = (): string => `\n${"  ".repeat(Math.min(depth, DEEPEST_INDENT))}`;
-  const laidOut = json.match(TOKEN)!.map((token, at, all) => {
-    const follows = all[at - 1];
-    const isFirst = follows === "{" || follows === "[";
-    if (isFirst) depth++;
-    if (token === "}" || token === "]") {
-      depth--;
-      return isFirst ? token : line() + token;
-    }
-    if (isFirst || follows === ",") return line() + token;
-    return follows === ":" ? ` ${token}` : token;
-  });
-  return laidOut.join("");
+export const isJsonDocument = (text: string): boolean => /^\s*[[{]/.test(text) && jsonProblem(text) === null;
+
+export interface JsonLine {
+  readonly depth: number;
+  readonly tokens: string[];
+  /** If it opens an object or array: the index of the line that closes that, and how many members lie between. */
+  block?: { end: number; size: number };
 }
+
+export function linesOf(json: string): JsonLine[] {
+  const lines: JsonLine[] = [];
+  const open: NonNullable<JsonLine["block"]>[] = [];
+  let follows: string | undefined;
+  for (const token of json.match(TOKEN)!) {
+    const isFirst = follows === "{" || follows === "[";
+    const closes = token === "}" || token === "]";
+    if (isFirst && !closes) open.push((lines.at(-1)!.block = { end: 0, size: 1 }));
+    if (closes && !isFirst) open.pop()!.end = lines.length;
+    if (follows === ",") open.at(-1)!.size++;
+    if (follows === undefined || follows === "," || isFirst !== closes)
+      lines.push({ depth: Math.min(open.length, DEEPEST_INDENT), tokens: [] });
+    lines.at(-1)!.tokens.push(token);
+    follows = token;
+  }
+  return lines;
+}
+
+export const indented = (json: string): string =>
+  linesOf(json)
+    .map(
+      ({ depth, tokens }) =>
+        "  ".repeat(depth) + tokens.map((token) => (token === ":" ? ": " : token)).join(""),
+    )
+    .join("\n");

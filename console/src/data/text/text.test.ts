@@ -1,9 +1,10 @@
 import { expect, test } from "vitest";
 import { compileGlob } from "../../../../src/data/glob.ts";
-import { binaryOf, fromBinary, hexOf, nameOf, parseHex, parseName } from "./bytes.ts";
+import { binaryOf, dumpOf, fromBinary, hexOf, nameOf, parseHex, parseName } from "./bytes.ts";
 import { bytesOf, draftOf, reformatted } from "./draft.ts";
-import { compact, indented } from "./json.ts";
+import { compact, indented, linesOf } from "./json.ts";
 import { patternOf, placeOf, searchFor } from "./search.ts";
+import { timeOfStreamId } from "./stream-id.ts";
 import { parseTtl } from "./ttl.ts";
 
 const PIECES = [
@@ -67,4 +68,33 @@ test("times to live", () => {
   ]);
   for (const wrong of ["0", "1 month", "1,5h", "-5", "1h 30"])
     expect(() => parseTtl(wrong)).toThrow("no time to live");
+});
+
+test("lines of JSON know where their blocks end, at any depth", () => {
+  const blocks = linesOf('{"a":[1,{},"],"],"b":2}').map(({ block }) => block);
+  expect(blocks.filter(Boolean)).toEqual([
+    { end: 7, size: 2 },
+    { end: 5, size: 3 },
+  ]);
+  expect(linesOf("[".repeat(20_000) + "]".repeat(20_000))[0]!.block).toEqual({ end: 39_998, size: 1 });
+});
+
+test("a hex dump has offsets, and its last row lines up", () => {
+  expect(dumpOf(fromBinary("0123456789\n\xff"), 8)).toEqual([
+    { offset: "000000", hex: "30 31 32 33 34 35 36 37", text: "01234567" },
+    { offset: "000008", hex: "38 39 0a ff            ", text: "89.." },
+  ]);
+  expect(dumpOf("x".repeat(17), 16).map(({ offset, hex }) => [offset, hex.length])).toEqual([
+    ["000000", 48],
+    ["000010", 48],
+  ]);
+});
+
+test("only ids that a clock could have made tell a time", () => {
+  expect(["1700000000123-4", "0-1", "17-0", "18446744073709551615-0"].map(timeOfStreamId)).toEqual([
+    1_700_000_000_123,
+    null,
+    null,
+    null,
+  ]);
 });

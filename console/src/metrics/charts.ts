@@ -126,12 +126,18 @@ export function nodeLines({ metrics }: Chart, { nodes, total }: MetricsHistory, 
   }));
 }
 
+/** A node has the same colour on every page. */
+export type Palette = "series" | "node";
+
 const COLORS = 6;
 const DASHES = [[], [6, 2], [2, 2], [9, 2, 2, 2], [4, 5]];
 
 /** Lines differ in their dashes too, so that none is told by colour alone. */
-export const penOf = (index: number): { readonly color: string; readonly dash: number[] } => ({
-  color: `--series-${(index % COLORS) + 1}`,
+export const penOf = (
+  index: number,
+  palette: Palette,
+): { readonly color: string; readonly dash: number[] } => ({
+  color: `--${palette}-${(index % COLORS) + 1}`,
   dash: DASHES[index % DASHES.length]!,
 });
 

@@ -3,7 +3,7 @@ import { type ReactNode, useEffect, useEffectEvent, useRef } from "react";
 import UPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
 import { colorOf } from "../ui/index.ts";
-import { type Line, penOf, type Unit } from "./charts.ts";
+import { type Line, type Palette, penOf, type Unit } from "./charts.ts";
 
 export interface Gestures {
   /** The step under the pointer. */
@@ -16,6 +16,7 @@ interface PlotProps extends Gestures {
   readonly unit: Unit;
   readonly times: number[];
   readonly lines: readonly Line[];
+  readonly palette: Palette;
   readonly hidden: readonly string[];
 }
 
@@ -36,7 +37,7 @@ const DECADES: UPlot.Axis = {
 const decadeOf = (value: number): number => Math.floor(Math.log10(value));
 
 /** A canvas keeps its colours: give it the theme as its key. */
-export function Plot({ label, unit, times, lines, hidden, onCursor, onZoom }: PlotProps): ReactNode {
+export function Plot({ label, unit, times, lines, palette, hidden, onCursor, onZoom }: PlotProps): ReactNode {
   const holder = useRef<HTMLDivElement>(null);
   const plot = useRef<UPlot>(null);
   const moved = useEffectEvent(({ cursor }: UPlot) => onCursor(cursor.idx ?? null));
@@ -53,7 +54,11 @@ export function Plot({ label, unit, times, lines, hidden, onCursor, onZoom }: Pl
       height: element.clientHeight,
     });
     const hooks = { setCursor: [moved], setSelect: [selected] };
-    const made = new UPlot({ ...optionsOf(unit, lines.length), ...size(), hooks }, undefined, element);
+    const made = new UPlot(
+      { ...optionsOf(unit, lines.length, palette), ...size(), hooks },
+      undefined,
+      element,
+    );
     const observer = new ResizeObserver(() => made.setSize(size()));
     observer.observe(element);
     plot.current = made;
@@ -61,7 +66,7 @@ export function Plot({ label, unit, times, lines, hidden, onCursor, onZoom }: Pl
       observer.disconnect();
       made.destroy();
     };
-  }, [unit, lines.length]);
+  }, [unit, lines.length, palette]);
 
   useEffect(() => {
     const shown = lines.map((line) =>
@@ -70,12 +75,13 @@ export function Plot({ label, unit, times, lines, hidden, onCursor, onZoom }: Pl
     plot.current!.setData([times, ...shown]);
   }, [times, lines, hidden]);
 
-  return <div ref={holder} className="time-plot" role="img" aria-label={label} />;
+  return <div ref={holder} className="metrics-plot" role="img" aria-label={label} />;
 }
 
 function optionsOf(
   { format, ticks, isLogarithmic }: Unit,
   lines: number,
+  palette: Palette,
 ): Omit<UPlot.Options, "width" | "height"> {
   const axis: UPlot.Axis = {
     stroke: colorOf("--soft"),
@@ -115,7 +121,7 @@ function optionsOf(
     series: [
       {},
       ...Array.from({ length: lines }, (_, i): UPlot.Series => {
-        const { color, dash } = penOf(i);
+        const { color, dash } = penOf(i, palette);
         const stroke = colorOf(color);
         const points = { show: false, filter: isolated, size: 4, fill: stroke };
         return { stroke, width: 1.5, dash: dash.map((length) => length * devicePixelRatio), points };

@@ -2,7 +2,17 @@
 import { type ReactNode, useMemo, useState } from "react";
 import type { MetricsHistory } from "../../../src/server/history/series.ts";
 import { Button, Card, Empty, formatTime, Select, Table, useTheme } from "../ui/index.ts";
-import { type Chart, choicesOf, type Line, nodeLines, penOf, show, timesOf, totalLines } from "./charts.ts";
+import {
+  type Chart,
+  choicesOf,
+  type Line,
+  nodeLines,
+  type Palette,
+  penOf,
+  show,
+  timesOf,
+  totalLines,
+} from "./charts.ts";
 import { type Gestures, Plot } from "./plot.tsx";
 
 interface ChartProps extends Gestures {
@@ -16,6 +26,7 @@ interface ChartProps extends Gestures {
 export function ChartCard({ chart, history, compares, cursor, ...gestures }: ChartProps): ReactNode {
   const { title, about, unit } = chart;
   const theme = useTheme();
+  const palette: Palette = compares ? "node" : "series";
   const choices = choicesOf(chart);
   const [choice, setChoice] = useState(choices[0]!);
   const [hidden, setHidden] = useState<readonly string[]>([]);
@@ -53,15 +64,15 @@ export function ChartCard({ chart, history, compares, cursor, ...gestures }: Cha
       {isTable ? (
         <Values chart={chart} times={times} lines={lines} />
       ) : (
-        <div className="time-figure">
+        <div className="metrics-figure">
           <Plot
             key={theme}
             label={`${title}. ${summary}.`}
-            {...{ unit, times, lines, hidden }}
+            {...{ unit, times, lines, hidden, palette }}
             {...gestures}
           />
-          {known.length === 0 && <p className="time-nothing muted">{summary}</p>}
-          <div className="time-legend" role="group" aria-label={`Legend of ${title}`}>
+          {known.length === 0 && <p className="metrics-nothing muted">{summary}</p>}
+          <div className="metrics-legend" role="group" aria-label={`Legend of ${title}`}>
             {lines.map(({ label, values }, i) => (
               <button
                 key={label}
@@ -72,8 +83,8 @@ export function ChartCard({ chart, history, compares, cursor, ...gestures }: Cha
                 <svg width="18" height="4" aria-hidden>
                   <path
                     d="M0 2H18"
-                    stroke={`var(${penOf(i).color})`}
-                    strokeDasharray={penOf(i).dash.join()}
+                    stroke={`var(${penOf(i, palette).color})`}
+                    strokeDasharray={penOf(i, palette).dash.join()}
                   />
                 </svg>
                 {label} <strong>{show(unit, values[at])}</strong>
@@ -97,7 +108,7 @@ interface ValuesProps {
 function Values({ chart: { title, unit }, times, lines }: ValuesProps): ReactNode {
   return useMemo(
     () => (
-      <div className="time-values" role="region" aria-label={`Values of ${title}`} tabIndex={0}>
+      <div className="metrics-values" role="region" aria-label={`Values of ${title}`} tabIndex={0}>
         <Table
           label={title}
           rows={[...times.keys()].filter((i) => lines.some(({ values }) => values[i] !== null)).reverse()}

@@ -8,6 +8,8 @@ test("a write shows up by itself, and the plots can be read off, zoomed and spli
   const node = await serveNode();
   onTestFinished(node.close);
   const page = await open(`${node.url}/#/time?range=900000`);
+  // That was the address of the page in earlier versions.
+  await page.getByRole("heading", { name: "Metrics" }).waitFor();
   await page.getByLabel("Table of Write latency").press("Enter");
   await node.redis.call("SET", "a", "1");
   await page
@@ -18,7 +20,7 @@ test("a write shows up by itself, and the plots can be read off, zoomed and spli
 
   await page.getByRole("button", { name: "Pause" }).click();
   await page.getByText("Paused").waitFor();
-  await page.locator(".time-charts[aria-busy=false]").waitFor();
+  await page.locator(".metrics-charts[aria-busy=false]").waitFor();
   const memory = page.getByLabel("Legend of Memory");
   const latest = await memory.locator("time").textContent();
   const plot = page.locator(".u-over").first();

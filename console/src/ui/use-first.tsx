@@ -1,5 +1,6 @@
 import { type ReactNode, useState } from "react";
-import { Button, formatCount } from "../ui/index.ts";
+import { Button } from "./controls.tsx";
+import { formatCount } from "./format.ts";
 
 const STEP = 100;
 
@@ -8,7 +9,7 @@ export function useFirst<T>(items: readonly T[], first: number, noun: string): [
   const [count, setCount] = useState(first);
   const more = items.length > count && (
     <div className="row">
-      <Button small onPress={() => setCount(count + STEP)}>
+      <Button small onPress={() => setCount(count + Math.max(first, STEP))}>
         More {noun}
       </Button>
       <span className="muted">

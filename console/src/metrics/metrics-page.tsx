@@ -19,7 +19,7 @@ import {
 import { ChartCard } from "./chart-card.tsx";
 import { CHARTS } from "./charts.ts";
 import { useHistory } from "./use-history.ts";
-import "./time.css";
+import "./metrics.css";
 
 const RANGES = [1, 5, 15, 60, 180, 360, 1440].map((minutes) => minutes * 60_000);
 const DEFAULT_RANGE = RANGES[1]!;
@@ -35,7 +35,7 @@ const STATES = {
 const fitRange = (range: number, step = 1000): number =>
   Math.min(RANGES.at(-1)!, step * Math.max(LEAST_STEPS, Math.round(range / step)));
 
-export function TimePage(): ReactNode {
+export function MetricsPage(): ReactNode {
   const { query } = usePlace();
   const range = fitRange(Number(query.get("range")) || DEFAULT_RANGE);
   const until = Number(query.get("until")) || undefined;
@@ -46,7 +46,7 @@ export function TimePage(): ReactNode {
   const [cursor, setCursor] = useState<number | null>(null);
 
   const go = (changes: Readonly<Record<string, string | undefined>>): void =>
-    navigate(href(["time"], { ...Object.fromEntries(query), ...changes }));
+    navigate(href(["metrics"], { ...Object.fromEntries(query), ...changes }));
   const zoom = (from: number, to: number): void =>
     go({ range: String(fitRange(to - from, history.data?.step)), until: String(Math.round(to)) });
   const end = history.data === undefined ? Date.now() : endOf(history.data);
@@ -97,16 +97,16 @@ export function TimePage(): ReactNode {
   const description = history.data && (
     <>
       <Badge tone={tone}>{status}</Badge> {formatTime(history.data.from)} to {formatTime(end)}, in steps of{" "}
-      {formatDuration(history.data.step)}. <span className="time-hint">Drag to zoom.</span>
+      {formatDuration(history.data.step)}. <span className="metrics-hint">Drag to zoom.</span>
     </>
   );
   return (
-    <Page title="Time" description={description} actions={actions}>
+    <Page title="Metrics" description={description} actions={actions}>
       <Loaded query={history}>
         {(shown) => (
           <>
             <Silent nodes={shown.nodes} />
-            <div className="time-charts" aria-busy={history.isPlaceholderData}>
+            <div className="metrics-charts" aria-busy={history.isPlaceholderData}>
               {CHARTS.map((chart) => (
                 <ChartCard
                   key={chart.title}
