@@ -137,6 +137,12 @@ test("a tree leads to a stream with its times, and what matches is deleted after
   await run("mset", Array.from({ length: 1100 }, (_, i) => [`app:tmp:${i}`, "x"]).flat());
   await run("ledger.append", `app:tmp:${MARKUP}`, "first");
   await run("xadd", "app:log", "1700000000123-0", "f", "v");
+  const locked = await fetch(`${node.url}/v1/keyspaces/default/delete-matching`, {
+    method: "POST",
+    headers: { "content-type": "application/json", "kvorum-console": "none" },
+    body: JSON.stringify({ match: "*" }),
+  });
+  expect(await locked.json()).toMatchObject({ error: { code: "console-read-only" } });
   const page = await open(`${node.url}/#/data`);
   await page.getByRole("button", { name: "app: 1,102 keys" }).press("ArrowRight");
   await page.getByRole("button", { name: "tmp: 1,101 keys" }).waitFor();

@@ -84,7 +84,11 @@ function ShardMap({ overview, keyspace: { name, shards, hasLeaders } }: Props): 
             {!isDense && (
               <>
                 {shard.shard}{" "}
-                {hasLeaders && <strong className="cluster-node">{shard.leader ?? "none"}</strong>}
+                {hasLeaders && (
+                  <strong className={shard.leader === null ? undefined : "cluster-node"}>
+                    {shard.leader ?? "none"}
+                  </strong>
+                )}
               </>
             )}
           </a>

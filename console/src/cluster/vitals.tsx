@@ -111,10 +111,11 @@ function Sparkline({ values }: { readonly values: readonly (number | null)[] }):
     ),
   );
   const top = Math.max(...known.map((value) => value ?? 0)) || 1;
+  // "h0" draws a dot for a value between two gaps.
   const path = known.map((value, i) =>
     value === null
       ? ""
-      : `${(known[i - 1] ?? null) === null ? "M" : "L"}${i} ${(1 - value / top).toFixed(3)}`,
+      : `${(known[i - 1] ?? null) === null ? "M" : "L"}${i} ${(1 - value / top).toFixed(3)}h0`,
   );
   return (
     <svg viewBox={`0 0 ${Math.max(known.length - 1, 1)} 1`} preserveAspectRatio="none" aria-hidden>

@@ -5,7 +5,8 @@ import type { KeyspaceSpec } from "../api.ts";
 export function summaryOfLayout({ ranges, move, arrivals }: Layout): string {
   const used = new Set(ranges.map(({ shard }) => shard)).size;
   const moving = move === null ? "" : `; one is moving from shard ${move.source} to shard ${move.target}`;
-  return `${ranges.length} ${ranges.length === 1 ? "range" : "ranges"} in ${used} of ${arrivals.length} shards${moving}`;
+  const shards = `${arrivals.length} ${arrivals.length === 1 ? "shard" : "shards"}`;
+  return `${ranges.length} ${ranges.length === 1 ? "range" : "ranges"} in ${used} of ${shards}${moving}`;
 }
 
 export const explainRanges = ({ limits }: KeyspaceSpec, layout: Layout): string =>

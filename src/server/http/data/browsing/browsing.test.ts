@@ -271,7 +271,11 @@ describe("many keys", () => {
     });
     const refusing = vi
       .spyOn(node(), "execute")
-      .mockImplementationOnce((_call, _options, done) => done(new Failure("ERR no leader", "no-leader")));
+      .mockImplementationOnce((_call, options, done) =>
+        node().execute(commandCall("exists", "old"), options, (_reply, seen) =>
+          done(new Failure("ERR no leader", "no-leader"), seen),
+        ),
+      );
     const second = await deleteMatching("default", { match: "old:*", cursor: first.cursor });
     refusing.mockRestore();
     expect(second).toMatchObject({ deleted: 200, kept: [], error: { code: "no-leader" } });
@@ -282,16 +286,15 @@ describe("many keys", () => {
     expect(await found("default/search?match=old:*")).toEqual(["old:1000-audit"]);
   });
 
-  test("a deletion needs a pattern, the role write and an unlocked console", async () => {
+  test("a deletion needs a pattern and the role write", async () => {
     await run("set", "jobs:stays", "x");
     const route = "POST /v1/keyspaces/jobs/delete-matching";
     const answers = [
       await ask(route, {}),
       await ask(`${route}?keyEncoding=base64url`, { match: "=" }),
       await ask(route, { match: "*" }, as("reader")),
-      await ask(route, { match: "*" }, { ...as("root"), "kvorum-console": "none" }),
     ];
-    expect(answers.map(({ status }) => status)).toEqual([400, 400, 403, 403]);
+    expect(answers.map(({ status }) => status)).toEqual([400, 400, 403]);
     expect(await run("exists", "jobs:stays")).toBe(1);
   });
 });
