@@ -1,5 +1,6 @@
 /** Work that is repeated after interruptions, and work side by side. */
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Amount } from "../core/amount.ts";
 import { BackupError, Interruption } from "./errors.ts";
 
 export interface Supervision {
@@ -7,7 +8,7 @@ export interface Supervision {
   /** For how many milliseconds after its first failure a step is tried again. */
   readonly patience: number;
   onRetry(reason: string): void;
-  onProgress(text: string): void;
+  onProgress(task: string, amount?: Amount): void;
 }
 
 const RETRY_MS = 250;

@@ -70,6 +70,8 @@ export type Tally = z.infer<typeof tallySchema>;
 export const emptyTally = (): Tally => ({ restored: 0, kept: 0, expired: 0, hidden: 0, broken: 0 });
 
 export interface BackupEndpoint {
+  /** An estimate, for showing progress; undefined where there is none. */
+  countKeys?(keyspaces: readonly string[]): Promise<number | undefined>;
   cut(request: CutRequest): Promise<Cut>;
   /** Each index once, in order. Empty after the last. */
   chunk(cut: string, part: number, index: number): Promise<Uint8Array>;

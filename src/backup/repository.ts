@@ -158,11 +158,18 @@ export class Repository implements Sink {
   }
 
   /** Skips those in `sound`, and adds the others to it. */
-  async verify(hashes: readonly string[], signal: AbortSignal, sound = new Set<string>()): Promise<void> {
+  async verify(
+    hashes: readonly string[],
+    signal: AbortSignal,
+    sound = new Set<string>(),
+    onChecked?: (chunks: number) => void,
+  ): Promise<void> {
+    let checked = 0;
     await inParallel(hashes, FILES_AT_ONCE, async (hash) => {
       signal.throwIfAborted();
       if (!sound.has(hash)) await this.get(hash);
       sound.add(hash);
+      onChecked?.(++checked);
     });
   }
 

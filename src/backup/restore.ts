@@ -10,6 +10,7 @@ import { BackupError, Interruption } from "./errors.ts";
 import { HIGHEST_FLOOR } from "./fencing.ts";
 import { chunksOf, type Manifest, type SavedKeyspace, type Spec } from "./manifest.ts";
 import type { Repository } from "./repository.ts";
+import { plural } from "../core/plural.ts";
 
 export interface Transfer {
   readonly saved: SavedKeyspace;
@@ -55,12 +56,15 @@ export class Restore {
   readonly #repository: Repository;
   readonly #plan: Plan;
   readonly #supervision: Supervision;
+  readonly #bytes: number;
+  #bytesDone = 0;
 
   constructor(endpoint: RestoreEndpoint, repository: Repository, plan: Plan, supervision: Supervision) {
     this.#endpoint = endpoint;
     this.#repository = repository;
     this.#plan = plan;
     this.#supervision = supervision;
+    this.#bytes = plan.transfers.reduce((sum, { saved }) => sum + saved.bytes, 0);
   }
 
   /** Writes nothing. */
@@ -91,7 +95,9 @@ export class Restore {
       keyspaces: transfers.map(({ saved }) => saved),
       code: code ? manifest.code : [],
     });
-    await this.#repository.verify(needed, this.#supervision.signal);
+    await this.#repository.verify(needed, this.#supervision.signal, undefined, (done) =>
+      this.#supervision.onProgress("checking the backup", { done, total: needed.length, unit: "chunk" }),
+    );
   }
 
   async run(): Promise<Restored> {
@@ -115,7 +121,8 @@ export class Restore {
       keyspaces.push({ name, restored, kept, expired });
       if (hidden > 0)
         notes.push(
-          `${hidden} keys of ${name} begin with the name of another keyspace, which hides them` +
+          `${plural(hidden, "key")} of ${name} ${hidden === 1 ? "begins" : "begin"} with the name of ` +
+            `another keyspace, which hides ${hidden === 1 ? "it" : "them"}` +
             " until `kvorum keyspace take-over`",
         );
     }
@@ -159,9 +166,6 @@ export class Restore {
       const chunk = encodeChunk(pieces.map((piece) => ({ ...piece, key: renamed(transfer, piece.key) })));
       const tally = await this.#persist(() => this.#endpoint.keys(destination, chunk));
       for (const fate of Object.keys(total) as (keyof Tally)[]) total[fate] += tally[fate];
-      this.#supervision.onProgress(
-        `restoring ${destination.keyspace}: ${total.restored + total.kept} of ${transfer.saved.keys} keys`,
-      );
       return { pieces, isBroken: tally.broken > 0 };
     };
     /** The chunk in which the latest key began. */
@@ -180,7 +184,18 @@ export class Restore {
         });
       }
       if (pieces.at(-1)?.follows === "") start = at;
+      this.#advance(`restoring ${destination.keyspace}`, transfer.saved);
     }
+  }
+
+  /** A chunk is done. It counts for an even part of its keyspace's size, also if a prefix left all its keys out. */
+  #advance(task: string, { bytes, shards }: Transfer["saved"]): void {
+    this.#bytesDone += bytes / shards.reduce((sum, hashes) => sum + hashes.length, 0);
+    this.#supervision.onProgress(task, {
+      done: Math.floor(this.#bytesDone),
+      total: this.#bytes,
+      unit: "byte",
+    });
   }
 
   #persist<T>(work: () => Promise<T>): Promise<T> {

@@ -66,11 +66,17 @@ export async function takeBackup(
 
   async function copy({ feed: _feed, ...cut }: Cut): Promise<Manifest> {
     const saved: SavedKeyspace[] = [];
+    const total = await endpoint.countKeys?.(cut.keyspaces.map(({ spec }) => spec.name));
     for (const { origins, ...keyspace } of cut.keyspaces) {
       const size = { keys: 0, bytes: 0, commandNumber: keyspace.commandNumber };
+      const before = saved.reduce((sum, { keys }) => sum + keys, 0);
       const count = (chunk: Uint8Array): void => {
         countInto(size, chunk);
-        supervision.onProgress(`copying ${keyspace.spec.name}: ${size.keys} keys`);
+        supervision.onProgress(`copying ${keyspace.spec.name}`, {
+          done: before + size.keys,
+          total,
+          unit: "key",
+        });
       };
       const shards = await inParallel(keyspace.shards, SHARDS_AT_ONCE, (part) => copyPart(cut, part, count));
       const followed = origins && {

@@ -12,6 +12,7 @@ import { checkLinearizability } from "../sim/checkers/linearizability.ts";
 import { MODEL_NAMES, MODELS, type ModelName } from "../sim/checkers/models.ts";
 import { checkSequential } from "../sim/checkers/sequential.ts";
 import { formatVerdict, type Verdict } from "../sim/checkers/verdict.ts";
+import { plural } from "./text/units.ts";
 
 export const CHECK_EXIT_CODES = { ok: 0, violated: 1, badInput: 2, undecided: 3 } as const;
 
@@ -84,7 +85,7 @@ export function checkText(content: string, name: string, options: CheckOptions):
   const exitCode = exitCodeOf(verdict);
   if (options.json === true)
     return { output: JSON.stringify(asJson(verdict, operations, options)), exitCode };
-  const checked = `${operations.length} operations, model ${options.model}, ${options.consistency}`;
+  const checked = `${plural(operations.length, "operation")}, model ${options.model}, ${options.consistency}`;
   return { output: `${formatVerdict(verdict)}${verdict.ok === true ? "" : "\n"} (${checked})`, exitCode };
 }
 

@@ -76,6 +76,11 @@ function speaksTls({ host, port }: Address): Promise<boolean> {
   });
 }
 
+/** A node of Kvorum has answered that it cannot do this yet. Another one may. */
+export class NotReady extends Error {
+  override readonly name = "NotReady";
+}
+
 /** What is at an address instead of what was expected. */
 export interface Finding {
   readonly door: Door;
@@ -83,10 +88,13 @@ export interface Finding {
   readonly why: string;
   /** Nobody is there, as far as can be told. */
   readonly absent: boolean;
+  /** It is a node, and the address is right. */
+  readonly notReady?: true;
 }
 
 export async function whatIsThere(error: unknown, address: Address): Promise<Finding> {
   const why = whyUnreachable(error);
+  if (error instanceof NotReady) return { door: "unknown", why, absent: false, notReady: true };
   const code = codeOf(error);
   if (code === "ECONNREFUSED" || code === "ENOTFOUND" || (error as Error).name === "TimeoutError")
     return { door: "unknown", why, absent: true };
@@ -108,6 +116,12 @@ export function noNodeAnswers(
   flag: string,
 ): CliError {
   const reasons = findings.map(([where, { why }]) => `${where} (${why})`).join(", ");
+  if (findings.some(([, { notReady }]) => notReady))
+    return new CliError(
+      `no node is ready at ${reasons}`,
+      "Try again later; the node's log says what it waits for. Nothing was done.",
+      EXIT.unreachable,
+    );
   const advice = findings.every(([, { absent }]) => absent)
     ? `Start a cluster with \`kvorum dev\`, or name a running node with ${flag} (KVORUM_URL).`
     : `Correct that, or name another node with ${flag} (KVORUM_URL). Nothing was done.`;

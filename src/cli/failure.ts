@@ -13,7 +13,7 @@ export const EXIT = {
   unavailable: 4,
 } as const;
 
-/** An error for people: one line says what is wrong, one says what to do. */
+/** An error for people: one line says what is wrong, one says what to do. Advice that may not be true is left empty. */
 export class CliError extends Error {
   override readonly name = "CliError";
   readonly advice: string;
@@ -25,6 +25,9 @@ export class CliError extends Error {
     this.exitCode = exitCode;
   }
 }
+
+export const LOGIN_ADVICE =
+  "Log in with --user NAME --password-file FILE (KVORUM_USER, KVORUM_PASSWORD_FILE).";
 
 export const usage = (message: string, advice: string): CliError => new CliError(message, advice, EXIT.usage);
 

@@ -8,9 +8,9 @@ import type { ListedLostFile } from "../server/http/lost-writes.ts";
 import type { AdminInput } from "../server/security/administer.ts";
 import type { Address } from "../core/world.ts";
 import { formatAddress } from "../server/notation.ts";
-import { type Finding, noNodeAnswers, whatIsThere, whyUnreachable } from "./door.ts";
+import { type Finding, noNodeAnswers, whatIsThere, whyUnreachable, NotReady } from "./door.ts";
 import type { Environment } from "./environment.ts";
-import { CliError, codeOf, EXIT } from "./failure.ts";
+import { CliError, codeOf, EXIT, LOGIN_ADVICE } from "./failure.ts";
 import { type HttpAnswer, requestJson } from "./http-request.ts";
 import { remote } from "./login.ts";
 import { openConnection, statusOver } from "./resp/connection.ts";
@@ -57,10 +57,16 @@ export async function reachNode(urls: readonly string[]): Promise<Reached> {
       // Without a code of the system it is what an answer over HTTP said.
       const answered =
         codeOf(error) === undefined && !(error instanceof Error && error.name === "TimeoutError");
-      const finding: Finding = answered
-        ? { door: "http", why: whyUnreachable(error), absent: false }
-        : await whatIsThere(error, address);
-      if (finding.door === "resp") return reachBeside(address);
+      let finding: Finding =
+        answered && !(error instanceof NotReady)
+          ? { door: "http", why: whyUnreachable(error), absent: false }
+          : await whatIsThere(error, address);
+      try {
+        if (finding.door === "resp") return await reachBeside(address);
+      } catch (refusal) {
+        if (!(refusal instanceof NotReady)) throw refusal;
+        finding = await whatIsThere(refusal, address);
+      }
       findings.push([url, finding]);
     }
   }
@@ -77,11 +83,12 @@ async function reachBeside(resp: Address): Promise<Reached> {
     );
   const connection = await openConnection(resp);
   const own = await statusOver(connection).finally(() => connection.close());
+  if (own?.nodes.length === 0) throw notJoined(own);
   const http = own?.nodes.find(({ id }) => id === own.id)?.http ?? "";
   if (own === null || http === "") throw elsewhere("no Kvorum with an HTTP port is behind it");
   const url = urlOfHost(http);
   const status = await fetchStatus(url).catch(async (error: unknown) => {
-    if (error instanceof CliError) throw error;
+    if (error instanceof CliError || error instanceof NotReady) throw error;
     throw elsewhere(`its node's HTTP port, ${http}, does not answer (${whyUnreachable(error)})`);
   });
   // Behind forwarded ports, the address that a node gives itself may lead to another cluster.
@@ -89,6 +96,12 @@ async function reachBeside(resp: Address): Promise<Reached> {
     throw elsewhere(`${http}, which its node names, is not of that cluster`);
   return { url, status };
 }
+
+/** A node knows no addresses, not even its own, before it has joined. */
+export const notJoined = ({ name, waiting }: NodeStatus): NotReady =>
+  new NotReady(
+    `${name} has not joined a cluster yet${waiting === null ? "" : `: it waits for ${waiting.reason}`}`,
+  );
 
 function addressOf(url: string): Address {
   const { hostname, port, protocol } = new URL(url);
@@ -152,17 +165,17 @@ export async function settleLost(url: string, file: string): Promise<void> {
 async function answerOf(answer: HttpAnswer): Promise<HttpAnswer> {
   if (answer.ok) return answer;
   const message = errorText(answer.body) ?? `HTTP status ${answer.status}`;
+  if (answer.status === 503 && errorText(answer.body) !== undefined) throw new NotReady(message);
   if (![401, 403, 429].includes(answer.status)) throw new Error(message);
   throw refusedLogin(message, answer.body);
 }
 
+const adviceOf = (error: { code?: string; hint?: string } | undefined): string =>
+  error?.code === "unauthenticated" ? LOGIN_ADVICE : (error?.hint ?? "See the node's log.");
+
 function refusedLogin(message: string, body: unknown): CliError {
   const { error } = body as { error?: { code?: string; hint?: string } };
-  const advice =
-    error?.code === "unauthenticated"
-      ? "Log in with --user NAME --password-file FILE (KVORUM_USER, KVORUM_PASSWORD_FILE)."
-      : (error?.hint ?? "See the node's log.");
-  return new CliError(message, advice);
+  return new CliError(message, adviceOf(error));
 }
 
 /** Carries out a request through this node and returns what it says. */
@@ -183,6 +196,13 @@ type Done = Extract<AdminResult, { readonly ok: true }>;
 async function carryOut(url: string, request: AdminInput, timeoutMs: number): Promise<Done> {
   const answer = await change(url, "/v1/admin", request, "kvorum status", timeoutMs);
   return { ok: true, detail: "done", ...(answer as Partial<Done>) };
+}
+
+/** An estimate for showing progress: undefined if the node is too old to tell, or cannot now, which stops no work. */
+export async function countKeys(url: string, keyspace: string): Promise<number | undefined> {
+  const path = `/v1/keyspaces/${encodeURIComponent(keyspace)}/size`;
+  const answer = await requestJson("GET", url + path, STATUS_TIMEOUT_MS).catch(() => null);
+  return answer?.ok === true ? (answer.body as { keys: number }).keys : undefined;
 }
 
 /** Reads data. */
@@ -223,7 +243,7 @@ function bodyOf(answer: HttpAnswer, doubt: string): unknown {
   const unsure = error?.definite === false ? doubt : "";
   throw new CliError(
     `${error?.message ?? `HTTP status ${answer.status}`}${unsure}`,
-    error?.hint ?? "See the node's log.",
+    adviceOf(error),
     EXIT.failed,
     error,
   );

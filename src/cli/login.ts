@@ -61,6 +61,9 @@ export function forgetRemote(): void {
 export function addRemoteOptions(target: Command): void {
   for (const sub of target.commands) addRemoteOptions(sub);
   if (!needsLogin(target)) return;
+  const kind = kindOf(target);
+  if (kind === "url") target.option("-a, --address <host:port>", "the same as --url");
+  if (kind === "address") target.option("--url <url>", "the same as --address");
   target
     .option("--user <name>", "log in as this user (KVORUM_USER)")
     .option(
@@ -70,8 +73,13 @@ export function addRemoteOptions(target: Command): void {
     .option("--ca <file>", "use TLS, and trust this certificate authority (KVORUM_CA)");
 }
 
-const needsLogin = (target: Command): boolean =>
-  target.name() === "dev" || target.options.some(({ long }) => long === "--url" || long === "--address");
+const needsLogin = (target: Command): boolean => target.name() === "dev" || kindOf(target) !== undefined;
+
+/** Which of the two flags a command has declared, and reads. The other one is added after it. */
+function kindOf({ options }: Command): "url" | "address" | undefined {
+  const own = options.find(({ long }) => long === "--url" || long === "--address");
+  return own?.name() as "url" | "address" | undefined;
+}
 
 /** Reads what the flags and the environment say; may ask for the password. */
 export async function resolveRemote(command: Command, context: CliContext): Promise<void> {
@@ -81,13 +89,16 @@ export async function resolveRemote(command: Command, context: CliContext): Prom
     return;
   const flags: RemoteFlags = command.opts();
   const { env } = context;
-  const kind = ["url", "address"].find((name) => command.options.some(({ long }) => long === `--${name}`));
+  const kind = kindOf(command);
   const named =
     flags.resp !== undefined
       ? { text: flags.resp, source: "--resp" }
       : kind === undefined
         ? null
-        : namedCluster(flags, env, kind as "url" | "address");
+        : namedCluster(flags, env, kind);
+  // The command finds the address under its own flag, whichever was typed.
+  if (kind !== undefined && (named?.source === "--url" || named?.source === "--address"))
+    command.setOptionValue(kind, named.text);
   const inAddress = named === null ? null : loginOf(named);
   // A flag goes before a variable, and the variable for the user before the one for the address.
   const inFlag = named?.source.startsWith("--") === true ? inAddress?.user : undefined;

@@ -1,23 +1,27 @@
 /** `kvorum keyspace alter --replication`: starts a migration and follows it. The cluster goes on without this process. */
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Amount } from "../core/amount.ts";
 import { isUnderWay } from "../core/migration.ts";
+import type { KeyspaceInfo } from "../node/api.ts";
 import type { MigrationTarget } from "../node/catalog/migration.ts";
 import type { CliContext } from "./context.ts";
 import { CliError } from "./failure.ts";
 import { administer, reachNode } from "./http-client.ts";
 import { migrationText } from "./text/migration.ts";
+import { type Progress, withProgress } from "./text/progress.ts";
 
 const POLL_MS = 100;
 /** For the pause, which a node that has crashed never reports. */
 const MOST_POLLS_WHEN_DONE = 30;
 
 export async function migrate(
-  { stdout, style }: CliContext,
+  context: CliContext,
   urls: readonly string[],
   name: string,
   to: MigrationTarget,
   wait: boolean,
 ): Promise<void> {
+  const { stdout, style } = context;
   const { url, status: before } = await reachNode(urls);
   const last = before.keyspaces.find((each) => each.name === name)?.migration;
   // A node may still show the migration before this one.
@@ -27,6 +31,18 @@ export async function migrate(
     stdout.write(`${style.green("ok")}  ${detail}\n`);
     return;
   }
+  const outcome = await withProgress(context, (progress) => follow(context, progress, urls, name, over));
+  stdout.write(`${style.green("ok")}  ${outcome}\n`);
+}
+
+/** `over`: the last step of the migration before. Returns how this one has ended. */
+async function follow(
+  { stdout, style }: CliContext,
+  progress: Progress,
+  urls: readonly string[],
+  name: string,
+  over: number,
+): Promise<string> {
   for (let said = "", pollsWhenDone = 0; ; await sleep(POLL_MS)) {
     const { keyspaces, nodes } = (await reachNode(urls)).status;
     const keyspace = keyspaces.find((each) => each.name === name);
@@ -38,11 +54,24 @@ export async function migrate(
     if (phase === "failed" || phase === "cancelled")
       throw new CliError(text, `It goes on with ${keyspace.replication}, and nothing is lost.`);
     if (phase !== "done") {
-      if (text !== said) stdout.write(`${style.dim(text)}\n`);
+      progress.update(`migrating ${name}`, stepsOf(keyspace));
+      if (text === said) continue;
+      progress.erase();
+      stdout.write(`${style.dim(text)}\n`);
       said = text;
     } else if ((pause?.shards ?? 0) >= keyspace.shards || ++pollsWhenDone > MOST_POLLS_WHEN_DONE) {
-      stdout.write(`${style.green("ok")}  ${text}\n`);
-      return;
+      return text;
     }
   }
+}
+
+/** Each node with a replica reports once when it has caught up, and once when it has sealed. */
+function stepsOf({ migration, shardList }: KeyspaceInfo): Amount {
+  const holders = new Set(shardList.flatMap(({ replicas }) => replicas));
+  const reported = migration!.reported.filter((node) => holders.has(node)).length;
+  return {
+    done: (migration!.phase === "sealing" ? holders.size : 0) + reported,
+    total: 2 * holders.size,
+    unit: "step",
+  };
 }

@@ -28,6 +28,8 @@ describe("help", () => {
     ]) {
       expect(out()).toMatch(new RegExp(`^  ${word}\\b`, "m"));
     }
+    expect(out()).toMatch(/^Key commands:\n {2}get [^]*^Test commands:\n(.+\n)+ {2}check /m);
+    expect(out()).not.toMatch(/^Commands:/m);
     expect(out()).toContain("Examples:");
     expect(out()).toContain("Exit codes:");
   });
@@ -85,6 +87,10 @@ describe("a wrong command line is refused with what is wrong and what to do", ()
     [["node", "transfer-leader", "1"], /required option '--to <node>' not specified/],
     [["get"], /missing required argument 'key'/],
     [["get", "a", "--address", "nowhere"], /--address: "nowhere" is not a node's address/],
+    [["get", "a", "--url", "nowhere"], /--url: "nowhere" is not a node's address/],
+    [["set", "a", "-1", "EX", "5", "--url", "nowhere"], /--url: "nowhere" is not a node's address/],
+    [["user", "list", "-a", "nowhere"], /--address: "nowhere" is not a node's address/],
+    [["status", "--url", "127.0.0.1:2", "-a", "127.0.0.1:3"], /both name the cluster/],
     [["serve", "--resp-port", "x"], /respPort \(--resp-port\): "x" is not valid; expected a port number/],
     [["serve", "--host", "0.0.0.0"], /can be reached from other machines/],
     [["serve", "--resp-prt", "1"], /unknown option '--resp-prt'\n.*Did you mean --resp-port\?/],
@@ -119,6 +125,24 @@ describe("one variable names the cluster", () => {
     fake.state = { ...fake.state, nodes };
     return { redis, web, state: fake.state };
   }
+
+  it("and so does either flag, for commands of both protocols", async () => {
+    const { redis, web } = await node("+OK\r\n");
+    const { run, out } = fakeProcess({ env: { KVORUM_URL: "127.0.0.1:2" } });
+    expect(await run("set", "k", "-v", "--url", redis.address, "NX")).toBe(0);
+    expect(redis.received()).toContain("*4\r\n$3\r\nset\r\n$1\r\nk\r\n$2\r\n-v\r\n$2\r\nNX\r\n");
+    expect(await run("keyspace", "list", "--address", web)).toBe(0);
+    expect(out()).toContain("default");
+  });
+
+  it("a node that has not joined is not taken for a wrong port, and the next one is asked", async () => {
+    const joining = await http(fakeNode({ id: null, cluster: null, ready: false, nodes: [] }));
+    const { run, err } = fakeProcess();
+    expect(await run("get", "a", "--url", joining)).toBe(3);
+    expect(err()).toMatch(/no node is ready at .*has not joined a cluster yet.*\n.*Try again later/);
+    const { redis } = await node("$1\r\n1\r\n");
+    expect(await run("get", "a", "--url", `${joining},${redis.address}`)).toBe(0);
+  });
 
   it("for set and get too, by the HTTP port that status uses", async () => {
     const { redis, web, state } = await node(bulk(fakeStatus()), "+OK\r\n");

@@ -25,162 +25,183 @@ export async function runCli(args: readonly string[], context: CliContext): Prom
 
 type Define = (target: Command, context: CliContext) => void;
 
-/** Loaded when they are called: a server's modules would make `kvorum get` slow. */
-const COMMANDS: readonly (readonly [usage: string, description: string, load: () => Promise<Define>])[] = [
-  [
-    "dev",
-    "Run a cluster on this machine: three processes on loopback, until Ctrl-C. Data stays for the next time.",
-    async () => (await import("./commands/dev.ts")).defineDev,
+type Row = readonly [usage: string, description: string, load: () => Promise<Define>];
+
+const TEST_GROUP = "Test commands:";
+
+/**
+ * By their headings in `kvorum --help`.
+ * Loaded when they are called: a server's modules would make `kvorum get` slow.
+ */
+const COMMANDS: Readonly<Record<string, readonly Row[]>> = {
+  "Run commands:": [
+    [
+      "dev",
+      "Run a cluster on this machine: three processes on loopback, until Ctrl-C. Data stays for the next time.",
+      async () => (await import("./commands/dev.ts")).defineDev,
+    ],
+    [
+      "serve",
+      "Run one node of a cluster until SIGTERM or Ctrl-C, which end it gracefully.",
+      async () => (await import("./commands/serve.ts")).defineServe,
+    ],
+    [
+      "proxy <directory>",
+      "Pass HTTP and WebSocket requests to the servers that own their keys.",
+      async () => (await import("./commands/proxy.ts")).defineProxy,
+    ],
+    [
+      "playground",
+      "Watch and break the real protocols in a browser: lessons and free play, without a cluster.",
+      async () => (await import("./commands/playground.ts")).definePlayground,
+    ],
   ],
-  [
-    "serve",
-    "Run one node of a cluster until SIGTERM or Ctrl-C, which end it gracefully.",
-    async () => (await import("./commands/serve.ts")).defineServe,
+  "Key commands:": [
+    ["get <key>", "Print the value of a key.", async () => (await import("./commands/exec.ts")).defineGet],
+    [
+      "set <key> [value] [options...]",
+      "Set a key.",
+      async () => (await import("./commands/exec.ts")).defineSet,
+    ],
+    ["del <keys...>", "Delete keys.", async () => (await import("./commands/exec.ts")).defineDel],
+    [
+      "scan <keyspace>",
+      "Print the keys of a keyspace that is placed by range, in their order.",
+      async () => (await import("./commands/range.ts")).defineScan,
+    ],
+    [
+      "exec <command> [args...]",
+      "Send any command to a node, and print the reply.",
+      async () => (await import("./commands/exec.ts")).defineExec,
+    ],
+    [
+      "shell",
+      "Send commands interactively, or from a file on standard input.",
+      async () => (await import("./commands/shell.ts")).defineShell,
+    ],
   ],
-  [
-    "status",
-    "Show the nodes of a cluster, its shards, their leaders, and how far replicas are behind.",
-    async () => (await import("./commands/status.ts")).defineStatus,
+  "Keyspace commands:": [
+    [
+      "keyspace",
+      "Create, show, change and drop keyspaces.",
+      async () => (await import("./commands/keyspace.ts")).defineKeyspace,
+    ],
+    [
+      "explain <keyspace>",
+      "Explain what a keyspace guarantees: when a write is acknowledged, what a read sees, which failures it survives.",
+      async () => (await import("./commands/explain.ts")).defineExplain,
+    ],
+    [
+      "range",
+      "List, split, merge and move the ranges of a keyspace that is placed by range.",
+      async () => (await import("./commands/range.ts")).defineRange,
+    ],
+    [
+      "queue",
+      "List queues, look at their jobs, retry dead letters, drain, pause and resume.",
+      async () => (await import("./commands/queue.ts")).defineQueue,
+    ],
+    [
+      "ledger",
+      "List ledgers, append to them, export them, and verify them online or offline.",
+      async () => (await import("./commands/ledger.ts")).defineLedger,
+    ],
+    [
+      "directory",
+      "See which server of a service owns which key; move keys, drain and rebalance.",
+      async () => (await import("./commands/directory.ts")).defineDirectory,
+    ],
   ],
-  [
-    "doctor [directories...]",
-    "Say what is wrong with a cluster, or with the data directory of a stopped node, and what to do.",
-    async () => (await import("./commands/doctor.ts")).defineDoctor,
+  "Cluster commands:": [
+    [
+      "status",
+      "Show the problems, nodes and keyspaces of a cluster on one screen; its shards on request.",
+      async () => (await import("./commands/status.ts")).defineStatus,
+    ],
+    [
+      "members",
+      "List the members of a cluster and which of them are alive, as seen by one node.",
+      async () => (await import("./commands/members.ts")).defineMembers,
+    ],
+    [
+      "node",
+      "List, add and remove nodes, and move leadership between them.",
+      async () => (await import("./commands/node.ts")).defineNode,
+    ],
+    [
+      "user",
+      "Manage users, their passwords, tokens and roles.",
+      async () => (await import("./commands/user.ts")).defineUser,
+    ],
+    ["certs", "Make certificates for TLS.", async () => (await import("./commands/certs.ts")).defineCerts],
   ],
-  [
-    "recover <directories...>",
-    "Make a new cluster of the data directories that are left after a majority was lost.",
-    async () => (await import("./commands/recover.ts")).defineRecover,
+  "Backup and transfer commands:": [
+    [
+      "backup <directory>",
+      "Back up a running cluster to a directory or to standard output (-); list, verify and prune backups.",
+      async () => (await import("./commands/backup.ts")).defineBackup,
+    ],
+    [
+      "restore <source>",
+      "Restore a backup from a directory, a file or standard input (-) into a running cluster.",
+      async () => (await import("./commands/restore.ts")).defineRestore,
+    ],
+    [
+      "import [source]",
+      "Copy keys in: from JSON Lines, an RDB file or a running Redis, whose changes it can follow.",
+      async () => (await import("./commands/import.ts")).defineImport,
+    ],
+    [
+      "export <target>",
+      "Copy keys out: to JSON Lines or a running Redis.",
+      async () => (await import("./commands/import.ts")).defineExport,
+    ],
   ],
-  [
-    "members",
-    "List the members of a cluster and which of them are alive, as seen by one node.",
-    async () => (await import("./commands/members.ts")).defineMembers,
+  "Repair commands:": [
+    [
+      "doctor [directories...]",
+      "Say what is wrong with a cluster, or with the data directory of a stopped node, and what to do.",
+      async () => (await import("./commands/doctor.ts")).defineDoctor,
+    ],
+    [
+      "verify [keyspace]",
+      "Compare the replicas of every shard, record by record. Exit code 0: all are equal.",
+      async () => (await import("./commands/verify.ts")).defineVerify,
+    ],
+    [
+      "quarantine",
+      "Show and release requests that are refused because they ended or stalled a process.",
+      async () => (await import("./commands/quarantine.ts")).defineQuarantine,
+    ],
+    [
+      "lost",
+      "Print writes that were lost with a replica, as commands that can be done again.",
+      async () => (await import("./commands/lost.ts")).defineLost,
+    ],
+    [
+      "recover <directories...>",
+      "Make a new cluster of the data directories that are left after a majority was lost.",
+      async () => (await import("./commands/recover.ts")).defineRecover,
+    ],
   ],
-  [
-    "verify [keyspace]",
-    "Compare the replicas of every shard, record by record. Exit code 0: all are equal.",
-    async () => (await import("./commands/verify.ts")).defineVerify,
+  [TEST_GROUP]: [
+    [
+      "bench",
+      "Measure how fast a running cluster is: throughput, and latencies by percentile.",
+      async () => (await import("./commands/bench.ts")).defineBench,
+    ],
+    [
+      "sim",
+      "Run simulated clusters under faults, seed after seed, and check every history.",
+      async () => (await import("./commands/sim.ts")).defineSim,
+    ],
+    [
+      "chaos",
+      "Inject faults into a real cluster on this machine, and check what its clients saw.",
+      async () => (await import("./commands/chaos.ts")).defineChaos,
+    ],
   ],
-  [
-    "quarantine",
-    "Show and release requests that are refused because they ended or stalled a process.",
-    async () => (await import("./commands/quarantine.ts")).defineQuarantine,
-  ],
-  [
-    "backup <directory>",
-    "Back up a running cluster to a directory or to standard output (-); list, verify and prune backups.",
-    async () => (await import("./commands/backup.ts")).defineBackup,
-  ],
-  [
-    "restore <source>",
-    "Restore a backup from a directory, a file or standard input (-) into a running cluster.",
-    async () => (await import("./commands/restore.ts")).defineRestore,
-  ],
-  [
-    "lost",
-    "Print writes that were lost with a replica, as commands that can be done again.",
-    async () => (await import("./commands/lost.ts")).defineLost,
-  ],
-  [
-    "keyspace",
-    "Create, show, change and drop keyspaces.",
-    async () => (await import("./commands/keyspace.ts")).defineKeyspace,
-  ],
-  [
-    "import [source]",
-    "Copy keys in: from JSON Lines, an RDB file or a running Redis, whose changes it can follow.",
-    async () => (await import("./commands/import.ts")).defineImport,
-  ],
-  [
-    "export <target>",
-    "Copy keys out: to JSON Lines or a running Redis.",
-    async () => (await import("./commands/import.ts")).defineExport,
-  ],
-  [
-    "ledger",
-    "List ledgers, append to them, export them, and verify them online or offline.",
-    async () => (await import("./commands/ledger.ts")).defineLedger,
-  ],
-  [
-    "range",
-    "List, split, merge and move the ranges of a keyspace that is placed by range.",
-    async () => (await import("./commands/range.ts")).defineRange,
-  ],
-  [
-    "scan <keyspace>",
-    "Print the keys of a keyspace that is placed by range, in their order.",
-    async () => (await import("./commands/range.ts")).defineScan,
-  ],
-  [
-    "queue",
-    "List queues, look at their jobs, retry dead letters, drain, pause and resume.",
-    async () => (await import("./commands/queue.ts")).defineQueue,
-  ],
-  [
-    "directory",
-    "See which server of a service owns which key; move keys, drain and rebalance.",
-    async () => (await import("./commands/directory.ts")).defineDirectory,
-  ],
-  [
-    "proxy <directory>",
-    "Pass HTTP and WebSocket requests to the servers that own their keys.",
-    async () => (await import("./commands/proxy.ts")).defineProxy,
-  ],
-  [
-    "explain <keyspace>",
-    "Explain what a keyspace guarantees: when a write is acknowledged, what a read sees, which failures it survives.",
-    async () => (await import("./commands/explain.ts")).defineExplain,
-  ],
-  [
-    "user",
-    "Manage users, their passwords, tokens and roles.",
-    async () => (await import("./commands/user.ts")).defineUser,
-  ],
-  ["certs", "Make certificates for TLS.", async () => (await import("./commands/certs.ts")).defineCerts],
-  [
-    "node",
-    "List, add and remove nodes, and move leadership between them.",
-    async () => (await import("./commands/node.ts")).defineNode,
-  ],
-  ["get <key>", "Print the value of a key.", async () => (await import("./commands/exec.ts")).defineGet],
-  [
-    "set <key> [value] [options...]",
-    "Set a key.",
-    async () => (await import("./commands/exec.ts")).defineSet,
-  ],
-  ["del <keys...>", "Delete keys.", async () => (await import("./commands/exec.ts")).defineDel],
-  [
-    "exec <command> [args...]",
-    "Send any command to a node, and print the reply.",
-    async () => (await import("./commands/exec.ts")).defineExec,
-  ],
-  [
-    "shell",
-    "Send commands interactively, or from a file on standard input.",
-    async () => (await import("./commands/shell.ts")).defineShell,
-  ],
-  [
-    "bench",
-    "Measure how fast a running cluster is: throughput, and latencies by percentile.",
-    async () => (await import("./commands/bench.ts")).defineBench,
-  ],
-  [
-    "playground",
-    "Watch and break the real protocols in a browser: lessons and free play, without a cluster.",
-    async () => (await import("./commands/playground.ts")).definePlayground,
-  ],
-  [
-    "sim",
-    "Run simulated clusters under faults, seed after seed, and check every history.",
-    async () => (await import("./commands/sim.ts")).defineSim,
-  ],
-  [
-    "chaos",
-    "Inject faults into a real cluster on this machine, and check what its clients saw.",
-    async () => (await import("./commands/chaos.ts")).defineChaos,
-  ],
-];
+};
 
 /** Commands that come complete, with their own exit codes. */
 const COMPLETE: readonly (readonly [
@@ -229,7 +250,7 @@ async function createProgram(args: readonly string[], context: CliContext): Prom
     program,
     [
       ["kvorum dev", "three nodes on this machine, running within seconds"],
-      ["kvorum status", "nodes, leaders, replicas that are behind"],
+      ["kvorum status", "problems, nodes, keyspaces"],
       ["kvorum set greeting hello", ""],
       ["kvorum get greeting", ""],
       ["kvorum serve --config n1.yaml", "one node of a real cluster"],
@@ -241,14 +262,19 @@ async function createProgram(args: readonly string[], context: CliContext): Prom
       "are the login and the trusted authority; NO_COLOR turns colours off.",
     ].join("\n"),
   );
-  for (const [usage, description, load] of COMMANDS) {
-    const sub = command(program, usage).description(description);
-    if (sub.name() === wanted) (await load())(sub, context);
+  for (const [group, rows] of Object.entries(COMMANDS)) {
+    for (const [usage, description, load] of rows) {
+      const sub = command(program, usage).description(description).helpGroup(group);
+      if (sub.name() === wanted) (await load())(sub, context);
+    }
   }
   for (const [name, description, load] of COMPLETE) {
-    if (name === wanted) program.addCommand(await load(context));
-    else program.command(name).description(description);
+    if (name === wanted) program.addCommand((await load(context)).helpGroup(TEST_GROUP));
+    else program.command(name).description(description).helpGroup(TEST_GROUP);
   }
+  program
+    .commandsGroup("Other commands:")
+    .helpCommand("help [command]", "Show the options and examples of a command.");
   addRemoteOptions(program);
   program.hook("preAction", (_program, action) => {
     readPaths(action);
@@ -268,13 +294,15 @@ function readPaths(action: Command): void {
   if (action.parent !== null) readPaths(action.parent);
 }
 
-/** One line says what, one line says what to do. */
+/** One line says what, and one what to do, unless the first has said that too. */
 function report(error: unknown, args: readonly string[], context: CliContext): number {
   if (error instanceof CommanderError && error.exitCode === 0) return EXIT.ok;
   const failure = error instanceof CommanderError ? fromCommander(error, args) : asCliError(error);
   const style = createStyle(wantsColour(context.stderr.isTTY, context.env));
+  const advice = failure.advice.trim();
   context.stderr.write(
-    `${style.red("error:")} ${printable(failure.message)}\n${style.dim(`       ${printable(failure.advice)}`)}\n`,
+    `${style.red("error:")} ${printable(failure.message)}\n` +
+      (advice === "" ? "" : `${style.dim(`       ${printable(advice)}`)}\n`),
   );
   const debug =
     args.includes("--debug") || parseBoolean(variable(context.env, "KVORUM_DEBUG") ?? "no") !== false;
@@ -288,6 +316,8 @@ function report(error: unknown, args: readonly string[], context: CliContext): n
 
 function asCliError(error: unknown): CliError {
   if (error instanceof CliError) return error;
+  if (error instanceof Error && error.name === "NotReady")
+    return new CliError(error.message, "Try again later.", EXIT.failed, error);
   return new CliError(
     messageOf(error),
     "Run it again with --debug to see where it comes from.",
@@ -300,7 +330,9 @@ function asCliError(error: unknown): CliError {
 function commandIn(args: readonly string[], isUnknown: boolean): readonly string[] {
   const end = args.findIndex((word) => !/^[a-z][a-z-]*$/.test(word));
   const words = end < 0 ? args : args.slice(0, end);
-  const takesWords = COMMANDS.some(([usage]) => usage.startsWith(`${words[0]} `));
+  const takesWords = Object.values(COMMANDS)
+    .flat()
+    .some(([usage]) => usage.startsWith(`${words[0]} `));
   const called = words.slice(0, takesWords ? 1 : 2);
   return isUnknown ? called.slice(0, -1) : called;
 }

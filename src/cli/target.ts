@@ -39,10 +39,13 @@ const SCHEMES: Readonly<Record<string, { readonly encrypted: boolean | null; rea
 const FORM =
   /^(?:(?<scheme>[a-z]+):\/\/)?(?:(?<login>[^@/]*)@)?(?<host>\[[^\]]+\]|[^:/[\]@?#]+)(?::(?<port>\d+))?(?<path>\/[^@]*)?$/i;
 
-/** The flag, else the variable of its own kind, else the other one; null: nobody said anything. */
+/** Either flag, else the variable of its own kind, else the other one; null: nobody said anything. */
 export function namedCluster(flags: TargetFlags, env: Environment, kind: "url" | "address"): Named | null {
-  const flag = flags[kind];
-  if (flag !== undefined && flag.trim() !== "") return { text: flag, source: `--${kind}` };
+  const [url = "", address = ""] = [flags.url?.trim(), flags.address?.trim()];
+  if (url !== "" && address !== "" && url !== address)
+    throw usage("--url and --address both name the cluster, and differ", "Give one of them.");
+  if (url !== "") return { text: url, source: "--url" };
+  if (address !== "") return { text: address, source: "--address" };
   const variables = kind === "url" ? ["KVORUM_URL", "KVORUM_ADDRESS"] : ["KVORUM_ADDRESS", "KVORUM_URL"];
   for (const source of variables) {
     const text = variable(env, source);

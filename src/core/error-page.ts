@@ -17,6 +17,9 @@ Every error has a code, and says whether it is **definite**:
 | HTTP | the status below, and \`{ "error": { "code", "message", "hint", "definite" } }\`; a 429 or 503 has \`Retry-After\` |
 | Redis protocol | the code in upper case without hyphens, or Redis' own prefix where it has one: \`TIMEOUT\`, \`NOQUORUM\`, \`WRONGTYPE\`, \`CROSSSLOT\`, \`CLUSTERDOWN\` (\`no-leader\`), \`NOAUTH\`, \`NOPERM\`, otherwise \`ERR\`. The text says whether the command was done |
 
+The tables give each code's usual cause and what to do about it. An error with another cause has a message of its
+own, and a \`hint\` that fits it; the hint is empty where the message says it all. Programs should go by the code.
+
 What a command itself refuses, such as a wrong type or a malformed number, has Redis' wording in the Redis protocol, and one of the codes \`wrong-type\`, \`too-large\` and
 \`bad-request\` elsewhere. That is always definite.
 `;

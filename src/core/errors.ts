@@ -8,7 +8,13 @@ interface ErrorRow {
   /** Of HTTP. */
   readonly status: number;
   readonly sentence: string;
+  /** What to do about `sentence`. Replies that shards remember contain it, so replicas must agree on it. */
   readonly hint: string;
+  /**
+   * For an error with a message of its own, where the code has causes that `hint` is not true of. Empty: nothing is
+   * true of them all. Whoever raises the error may give a better hint.
+   */
+  readonly generalHint?: string;
 }
 
 export const ERRORS = {
@@ -41,6 +47,7 @@ export const ERRORS = {
     status: 413,
     sentence: "A key, a value or a reply exceeds its limit.",
     hint: "Split it, page through it, or raise the limit of the keyspace.",
+    generalHint: "",
   },
   "cross-shard": {
     definite: true,
@@ -95,6 +102,7 @@ export const ERRORS = {
     status: 404,
     sentence: "The queue has no job with this id.",
     hint: "A completed job is forgotten after its keep time: choose a longer one.",
+    generalHint: "Check the id; a completed job is forgotten after its keep time.",
   },
   "job-dead": {
     definite: true,
@@ -107,12 +115,14 @@ export const ERRORS = {
     status: 404,
     sentence: "The keyspace does not exist.",
     hint: "Create it first: kvorum keyspace create NAME.",
+    generalHint: "Check the name (kvorum keyspace list), or create the keyspace.",
   },
   contradiction: {
     definite: true,
     status: 409,
     sentence: "The request contradicts a guarantee of the keyspace.",
     hint: "Choose another option, or a keyspace whose protocol supports it.",
+    generalHint: "",
   },
   "upgrade-pending": {
     definite: true,
@@ -131,18 +141,21 @@ export const ERRORS = {
     status: 401,
     sentence: "Not logged in, or wrong user or password.",
     hint: "Log in: AUTH user password, or HTTP basic authentication.",
+    generalHint: "Log in with the name of a user and its password or token.",
   },
   forbidden: {
     definite: true,
     status: 403,
     sentence: "The user lacks the role for this.",
     hint: "Ask an administrator for the role: kvorum user grant.",
+    generalHint: "If a role is missing, an administrator can grant it: kvorum user grant.",
   },
   throttled: {
     definite: true,
     status: 429,
     sentence: "Too many failed logins.",
     hint: "Wait a minute, then log in with the right password.",
+    generalHint: "Try again in a minute.",
   },
   compacted: {
     definite: true,
@@ -161,12 +174,14 @@ export const ERRORS = {
     status: 503,
     sentence: "This replica is not the leader of its group.",
     hint: "Send the request to the leader; nodes do so by themselves.",
+    generalHint: "Try again.",
   },
   "no-leader": {
     definite: true,
     status: 503,
     sentence: "The group had no leader before the deadline.",
     hint: "Check that a majority of its nodes is up (kvorum status), then try again.",
+    generalHint: "Try again; if it lasts, kvorum status shows what is missing.",
   },
   "no-quorum": {
     definite: true,
@@ -191,6 +206,7 @@ export const ERRORS = {
     status: 503,
     sentence: "A queue is full; the request was not accepted.",
     hint: "Slow down and retry with backoff.",
+    generalHint: "Try again later, or with less at once.",
   },
   "disk-full": {
     definite: true,
@@ -215,12 +231,14 @@ export const ERRORS = {
     status: 504,
     sentence: "The deadline passed before the outcome was known.",
     hint: "Read the key to learn the outcome, or retry within a session.",
+    generalHint: "Find out whether it took effect before you repeat it.",
   },
   unknown: {
     definite: false,
     status: 504,
     sentence: "The connection to the leader was lost after the request had been sent.",
     hint: "Read the key to learn the outcome, or retry within a session.",
+    generalHint: "Find out whether it took effect before you repeat it.",
   },
   "session-expired": {
     definite: true,
@@ -271,18 +289,21 @@ export const ERRORS = {
     status: 503,
     sentence: "No node could be reached; the request was not sent.",
     hint: "Check the addresses and that the nodes are running (kvorum status), then try again.",
+    generalHint: "Try again; if it lasts, check the addresses and the nodes (kvorum status).",
   },
   aborted: {
     definite: true,
     status: 499,
     sentence: "The caller aborted the request before it could be done.",
     hint: "Send it again if it is still wanted.",
+    generalHint: "",
   },
   "invalid-value": {
     definite: true,
     status: 422,
     sentence: "A value does not match the schema or codec of its keyspace.",
     hint: "Correct what the issues name, or change the schema.",
+    generalHint: "",
   },
   "batch-partly-refused": {
     definite: false,
@@ -306,6 +327,7 @@ export const HTTP_ERRORS = {
     status: 404,
     sentence: "The key does not exist.",
     hint: "Write it first.",
+    generalHint: "",
   },
   unconfirmed: {
     status: 428,
@@ -326,6 +348,7 @@ export const HTTP_ERRORS = {
     status: 404,
     sentence: "There is no such path.",
     hint: "See /v1/docs for all routes.",
+    generalHint: "",
   },
   "method-not-allowed": {
     status: 405,
@@ -366,6 +389,7 @@ export const HTTP_ERRORS = {
     status: 409,
     sentence: "The node would not start again, so it keeps running.",
     hint: "Correct what the message names; the node keeps running meanwhile.",
+    generalHint: "The node keeps running.",
   },
   "forbidden-host": {
     status: 403,
@@ -395,14 +419,37 @@ const MAY_PASS: ReadonlySet<ErrorCode> = new Set([
 /** A definite error that another attempt, a little later or elsewhere, may not meet. */
 export const mayPass = (code: ErrorCode): boolean => MAY_PASS.has(code);
 
+/** The hint of a row that is true of an error with this message; empty if there is none. */
+export function hintFor(
+  { sentence, hint, generalHint = hint }: Omit<ErrorRow, "definite">,
+  message: string,
+): string {
+  return message.includes(sentence) ? hint : generalHint;
+}
+
+/** An error reply of Kvorum ends with whether it was done, and then its hint. `hint` is null for any other text. */
+export function splitHint(reply: string): { readonly text: string; readonly hint: string | null } {
+  const parts = /^(.* It (?:was not|may have been) done\.) ?(.*)$/s.exec(reply);
+  return parts === null ? { text: reply, hint: null } : { text: parts[1]!, hint: parts[2]! };
+}
+
+/** The hint of an error whose message may be an error reply, which brings its own. */
+export function hintOf(code: ErrorCode, message: string): string {
+  const { text, hint } = splitHint(message);
+  // Older nodes, and replies that shards remember, end with the row's hint whatever the cause is.
+  return hint === null || hint === ERRORS[code].hint ? hintFor(ERRORS[code], text) : hint;
+}
+
 /** An outcome that is an error. `message` says what was wrong and where; the table gives the rest. */
 export class KvorumError extends Error {
   override readonly name = "KvorumError";
   readonly code: ErrorCode;
+  readonly #hint: string | undefined;
 
-  constructor(code: ErrorCode, detail?: string) {
+  constructor(code: ErrorCode, detail?: string, hint?: string) {
     super(detail ?? ERRORS[code].sentence);
     this.code = code;
+    this.#hint = hint;
   }
 
   /** True: it did not happen and never will. */
@@ -410,7 +457,8 @@ export class KvorumError extends Error {
     return ERRORS[this.code].definite;
   }
 
+  /** What to do about it; empty where the message says all there is to say. */
   get hint(): string {
-    return ERRORS[this.code].hint;
+    return this.#hint ?? hintOf(this.code, this.message);
   }
 }

@@ -29,7 +29,7 @@ import { OperationContext } from "./operation-context.ts";
 import { recall, remember } from "./remembered.ts";
 import { decodeShardState, encodeShardState, ShardState } from "./shard-state.ts";
 import { atOnce, isWork, type LoadStep, PAUSE, type PauseStep, PIECE, type Task, type Work } from "./work.ts";
-import { failureReply } from "./failures.ts";
+import { failureReply, storedFailure } from "./failures.ts";
 import { claimOf, heldSentence, namedKeys, type Obstacle } from "./transactions/holds.ts";
 import { obstaclesToRead, obstacleTo } from "./transactions/obstacles.ts";
 import type { OpenTransactions } from "./transactions/open.ts";
@@ -208,7 +208,7 @@ export class ShardMachine {
 const readingContext = (state: ShardState, noteExpiry: (at: number) => void): OperationContext =>
   new OperationContext(state, noteExpiry, new Meter({ outsideLog: true }));
 
-const ENTRY_FULL = failureReply(
+const ENTRY_FULL = storedFailure(
   "overloaded",
   `The commands that came together with this one have written or answered ${MAX_ENTRY_BYTES / 2 ** 20} MiB already.`,
 );

@@ -1,6 +1,6 @@
 /** Error replies: with Redis 7.0's own texts, and for the rows of Kvorum's table. Those that never vary are shared. */
 import { Failure } from "../core/reply.ts";
-import { ERRORS, type ErrorCode } from "../core/errors.ts";
+import { ERRORS, type ErrorCode, hintFor } from "../core/errors.ts";
 
 export const WRONG_TYPE = new Failure("WRONGTYPE Operation against a key holding the wrong kind of value");
 export const SYNTAX_ERROR = new Failure("ERR syntax error");
@@ -68,12 +68,20 @@ const PREFIXES: Partial<Record<ErrorCode, string>> = {
 };
 
 /** How errors of Kvorum look to a Redis client: an upper-case prefix, the sentence, whether it is definite, and what to do. */
-export function failureReply(code: ErrorCode, detail = ""): Failure {
+export function failureReply(code: ErrorCode, detail = "", ownHint?: string): Failure {
   const row = ERRORS[code];
+  const text = detail === "" ? row.sentence : detail;
   const prefix = PREFIXES[code] ?? code.toUpperCase().replaceAll("-", "");
   const certainty = row.definite ? "It was not done." : "It may have been done.";
-  return new Failure(`${prefix} ${detail === "" ? row.sentence : detail} ${certainty} ${row.hint}`, code);
+  return new Failure(`${prefix} ${text} ${certainty} ${ownHint ?? hintFor(row, text)}`.trimEnd(), code);
 }
+
+/**
+ * For a refusal that a shard may remember as the reply to a request. Replicas of all versions must store the same
+ * bytes, so it ends with the row's hint; `hintOf` replaces that where it is not true.
+ */
+export const storedFailure = (code: ErrorCode, detail: string): Failure =>
+  failureReply(code, detail, ERRORS[code].hint);
 
 /** A key (a binary string) inside a sentence, as redis-cli prints it; a long one is cut. */
 export function textOfKey(key: string): string {

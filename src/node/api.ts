@@ -292,6 +292,8 @@ export interface HandoverStatus {
   readonly phase: string;
   /** Of keys with its prefix. */
   readonly takesWrites: boolean;
+  /** Only at the node that does the work: how many keys this attempt has been through. */
+  readonly keys?: number;
 }
 
 /** Why the leader of a shard sits where it sits, as it sees that itself. Rates are requests a second, a read counting half. */

@@ -26,6 +26,7 @@ import { Running, type RunningHost } from "./running.ts";
 import { type OpenStorage, openStorage } from "./storage/open-storage.ts";
 import { Trouble } from "./storage/trouble.ts";
 import { KnownUsers } from "./catalog/known-users.ts";
+import { plural } from "../core/plural.ts";
 
 const SWEEP_REPLICAS_MS = 1000;
 const REOPEN_WHILE_LOW_MS = 15_000;
@@ -295,7 +296,7 @@ export class Lifecycle {
     this.#waitFor(
       catalog.keyspaces.length === 0
         ? "the system group's leader to create the default keyspace"
-        : `${leaderless.length} of ${catalog.groups.length} shards to elect a leader or to catch up`,
+        : `${leaderless.length} of ${plural(catalog.groups.length, "shard")} to elect a leader or to catch up`,
     );
     this.#world.clock.setTimer(CURRENT_RETRY_MS, () => this.#checkReady());
   }

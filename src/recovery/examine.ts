@@ -54,7 +54,11 @@ export async function newestCatalog(survivors: readonly Survivor[]): Promise<Cat
   return withTestimonyOf(survivors, applier.catalog);
 }
 
-export async function examine(survivors: readonly Survivor[], newest: Catalog): Promise<Examination> {
+export async function examine(
+  survivors: readonly Survivor[],
+  newest: Catalog,
+  onShard?: (done: number, total: number) => void,
+): Promise<Examination> {
   const catalog = newest.keyspaces
     .filter(({ migration }) => isUnderWay(migration))
     .reduce(
@@ -63,7 +67,9 @@ export async function examine(survivors: readonly Survivor[], newest: Catalog): 
     );
   const found = new Map<Remains, Salvaged>();
   const ordered = new Map<GroupId, OrderedShard>();
-  for (const remains of remainsOf(survivors, catalog)) {
+  const all = [...remainsOf(survivors, catalog)];
+  for (const remains of all) {
+    onShard?.(found.size, all.length);
     const shard = await salvage(remains);
     found.set(remains, shard);
     if (shard instanceof OrderedShard) ordered.set(remains.group.id, shard);

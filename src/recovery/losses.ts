@@ -9,6 +9,7 @@ import { critical, type Problem, warning } from "../node/report/diagnosis.ts";
 import { alike, listOf, shardsOf } from "../node/report/phrases.ts";
 import type { Examination, ShardReport } from "./examine.ts";
 import type { TransactionReport } from "./transactions.ts";
+import { plural } from "../core/plural.ts";
 
 type Findings = Pick<Examination, "survivors" | "catalog" | "shards" | "transactions">;
 
@@ -107,7 +108,7 @@ function* ofCluster({ survivors, catalog, shards }: Findings): Iterable<Problem>
     if (needed > 1)
       yield warning(
         "quorum-waits",
-        `The keyspace ${name} keeps its R and W, for which it needs ${needed} nodes`,
+        `The keyspace ${name} keeps its R and W, for which it needs ${plural(needed, "node")}`,
         "It serves once so many are there.",
       );
   }

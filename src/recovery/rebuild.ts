@@ -42,6 +42,7 @@ export async function rebuild(
   place: Place,
   name: string,
   fenceSurvivors: (fence: Fence) => Promise<void>,
+  onShard?: (done: number, total: number) => void,
 ): Promise<Rebuilt> {
   const { disk, random, clock } = place;
   const identity = emptyIdentity(name, random);
@@ -61,8 +62,10 @@ export async function rebuild(
     );
     system.stamp(floor, EMPTY);
     await install(storage, SYSTEM_GROUP, system, firstLog("raft", rebirth));
-    for (const [group, shard] of examination.salvaged)
+    for (const [done, [group, shard]] of [...examination.salvaged].entries()) {
+      onShard?.(done, examination.salvaged.size);
       await install(storage, group, shard.bench, await shard.renew(rebirth));
+    }
   } finally {
     await closeOffline(storage);
   }

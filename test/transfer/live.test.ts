@@ -217,8 +217,8 @@ describe.skipIf(lacks("redis-server"))("a live import", () => {
     const running = await following(url);
     current = second;
     await first.close();
-    expect((await running.ended).err).toContain("has restarted with 0 of its 1 keys");
-    expect(await stage.fails(line(`${url} --live`))).toContain("has restarted with 0 of its 1 keys");
+    expect((await running.ended).err).toContain("has restarted with 0 of its 1 key");
+    expect(await stage.fails(line(`${url} --live`))).toContain("has restarted with 0 of its 1 key");
     expect(await stage.kvorum.get("a")).toBe("1");
     await switched(await following(`${url} --accept-restart`));
     expect(await keys()).toEqual([]);
@@ -233,7 +233,7 @@ describe.skipIf(lacks("redis-server"))("a live import", () => {
       () => (scans < 2 ? stage.url : `redis://${empty.address}`),
       (request) => request.includes("SCAN") && ++scans === 2,
     );
-    expect(await stage.fails(`import ${url}`)).toContain("has restarted with 0 of its 1 keys");
+    expect(await stage.fails(`import ${url}`)).toContain("has restarted with 0 of its 1 key");
   });
 
   test("a key that expires unannounced, while writes are paused, does not stay for ever", async () => {

@@ -16,6 +16,7 @@ import { Holder } from "../../server/backup/holder.ts";
 import { Restores } from "../../server/backup/restores.ts";
 import { startServer } from "../../server/start-server.ts";
 import { packageVersion } from "../../version.ts";
+import { plural } from "../text/units.ts";
 
 const differs = (what: string): BackupError =>
   new BackupError(
@@ -65,7 +66,7 @@ export function rehearse(
       const wanted = await digestOf(repository, saved, now);
       const found = await digestOf(scratch, copy.keyspaces.find(({ spec }) => spec.name === into.name)!, now);
       if (found.sum !== wanted.sum)
-        throw differs(`${saved.spec.name} (${found.keys} keys for ${wanted.keys})`);
+        throw differs(`${saved.spec.name} (${plural(found.keys, "key")} for ${wanted.keys})`);
       keys += found.keys;
     }
     return keys;

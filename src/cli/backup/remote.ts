@@ -1,14 +1,16 @@
 /** A cluster's backup routes. When its node is lost, another node of the same cluster is asked. */
 import { Agent } from "node:http";
 import { Agent as SecureAgent } from "node:https";
+import { inParallel } from "../../backup/attempts.ts";
 import type { BackupEndpoint, RestoreEndpoint } from "../../backup/endpoint.ts";
 import { BackupError, Interruption } from "../../backup/errors.ts";
 import { whyUnreachable } from "../door.ts";
-import { fetchStatus, reachNode, urlOfHost } from "../http-client.ts";
+import { fetchStatus, reachNode, urlOfHost, countKeys } from "../http-client.ts";
 import { requestJson } from "../http-request.ts";
 import { remote } from "../login.ts";
 
 const TIMEOUT_MS = 45_000;
+const COUNTS_AT_ONCE = 32;
 
 export interface Cluster extends BackupEndpoint, RestoreEndpoint {
   id(): Promise<string>;
@@ -67,6 +69,10 @@ export async function withCluster<T>(
         );
         if (id === null) throw new Interruption(`${first} has not joined a cluster yet`);
         return id;
+      },
+      async countKeys(keyspaces) {
+        const counts = await inParallel(keyspaces, COUNTS_AT_ONCE, (name) => countKeys(current, name));
+        return counts.includes(undefined) ? undefined : counts.reduce((sum: number, keys) => sum + keys!, 0);
       },
       changes: (feed) => post("backup/changes", { feed }),
       cut: (request) => post("backup/cut", request),

@@ -19,6 +19,7 @@ import { spansOf, stateOf } from "../../server/backup/cut.ts";
 import { joinedChunks } from "../../server/backup/leaderless-chunks.ts";
 import { type Chunks, type Ranges, snapshotChunks } from "../../server/backup/snapshot-chunks.ts";
 import { timeText } from "./times.ts";
+import type { Amount } from "../../core/amount.ts";
 
 type Level = ClassicLevel<Buffer, Uint8Array>;
 
@@ -117,8 +118,10 @@ class Replay {
   }
 
   async #rebuild(level: Level, { spec, shards, origins = [] }: SavedKeyspace): Promise<void> {
+    const total = [...shards, ...origins.map(({ chunks }) => chunks)].flat().length;
+    let done = 0;
     const get = (hash: string): Promise<Uint8Array> => {
-      this.#progress(`reading ${spec.name}`);
+      this.#progress(`reading ${spec.name}`, { done: done++, total, unit: "chunk" });
       return this.#source.get(hash);
     };
     for (const [at, { group, chunks }] of origins.entries()) {
@@ -129,7 +132,7 @@ class Replay {
     }
   }
 
-  async #save({ spec, origins = [] }: SavedKeyspace): Promise<SavedKeyspace> {
+  async #save({ spec, keys, origins = [] }: SavedKeyspace): Promise<SavedKeyspace> {
     const rebuilt = origins.map(({ group }) => this.#shards.get(group)!);
     const states = rebuilt.map(({ meta }) => stateOf(meta));
     const size = { keys: 0, bytes: 0, commandNumber: Math.max(...states.map(({ version }) => version)) };
@@ -143,7 +146,7 @@ class Replay {
       const hashes: string[] = [];
       for await (const chunk of chunks) {
         countInto(size, chunk);
-        this.#progress(`preparing ${spec.name}: ${size.keys} keys`);
+        this.#progress(`preparing ${spec.name}`, { done: size.keys, total: keys, unit: "key" });
         hashes.push(sha256(chunk));
         await this.#into.put(hashes.at(-1)!, chunk);
       }
@@ -156,9 +159,9 @@ class Replay {
     for (const hash of hashes) await this.#into.put(hash, await this.#source.get(hash));
   }
 
-  #progress(text: string): void {
+  #progress(task: string, amount?: Amount): void {
     this.#supervision.signal.throwIfAborted();
-    this.#supervision.onProgress(text);
+    this.#supervision.onProgress(task, amount);
   }
 }
 

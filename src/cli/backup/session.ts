@@ -9,12 +9,12 @@ import { Repository } from "../../backup/repository.ts";
 import { unpackStream } from "../../backup/stream.ts";
 import { durationOf } from "../duration-flag.ts";
 import type { CliContext, Output } from "../context.ts";
-import { CliError, EXIT, usage } from "../failure.ts";
+import { CliError, EXIT, usage, codeOf } from "../failure.ts";
 import { URL_OPTION } from "../help.ts";
 import { nodeUrls } from "../http-client.ts";
 import { typedPath } from "../text-file.ts";
 import { printable } from "../text/printable.ts";
-import { waitingLine } from "../text/waiting.ts";
+import { Progress } from "../text/progress.ts";
 import { type Cluster, withCluster } from "./remote.ts";
 
 export interface ClusterFlags {
@@ -59,7 +59,7 @@ export function failureOf(error: unknown): CliError {
   if (error instanceof Error && "syscall" in error)
     return new CliError(
       error.message,
-      "Check the path, its permissions and the free space.",
+      codeOf(error) === "ENOENT" ? "Check the path." : "Check the path, its permissions and the free space.",
       EXIT.failed,
       error,
     );
@@ -74,13 +74,9 @@ export async function inSession(
   const patience = durationOf("--retry-for", retryFor, 0) ?? 120_000;
   const stop = new AbortController();
   const stopListening = context.onSignal(() => stop.abort());
-  let line: ReturnType<typeof waitingLine> | null = null;
-  const clear = (): void => {
-    line?.clear();
-    line = null;
-  };
+  const progress = new Progress(context);
   const say: Session["say"] = (text, output = context.stdout) => {
-    clear();
+    progress.stop();
     output.write(`${printable(text)}\n`);
   };
   try {
@@ -91,15 +87,12 @@ export async function inSession(
       warn: (text) => say(text, context.stderr),
       withCluster: (use) => withCluster(nodeUrls(url, context.env), use),
       onRetry: (reason) => say(`trying again: ${reason}`, context.stderr),
-      onProgress(text) {
-        if (context.stderr.isTTY)
-          (line ??= waitingLine(context.stderr, context.style, undefined, "")).update(text);
-      },
+      onProgress: (task, amount) => progress.update(task, amount),
     });
   } catch (error) {
     throw failureOf(error);
   } finally {
-    clear();
+    progress.stop();
     stopListening();
   }
 }

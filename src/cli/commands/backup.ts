@@ -258,7 +258,10 @@ const verify = (source: string, { at, test }: Flags, context: CliContext, sessio
       const pin = await repository.pin(id);
       try {
         const manifest = await repository.manifest(id);
-        await repository.verify(chunksOf(manifest), session.signal, sound);
+        const chunks = chunksOf(manifest);
+        await repository.verify(chunks, session.signal, sound, (done) =>
+          session.onProgress(`checking ${id}`, { done, total: chunks.length, unit: "chunk" }),
+        );
         await repository.changes(manifest)?.verify(session.signal);
         session.say(`${id}: sound`);
       } finally {

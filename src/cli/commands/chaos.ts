@@ -24,6 +24,7 @@ import { answerOption, frontEndChoice, type FrontEndFlags, ORDER_OPTION } from "
 import { addHelp } from "../help.ts";
 import { numberOf, refuseMisfit } from "../sim/flags.ts";
 import { table } from "../text/table.ts";
+import { plural } from "../text/units.ts";
 
 interface ChaosFlags extends FrontEndFlags {
   readonly nodes?: string;
@@ -102,7 +103,8 @@ async function run(flags: ChaosFlags, context: CliContext): Promise<void> {
 
   const { stdout, style } = context;
   stdout.write(
-    `${nodes} nodes, ${replication}, ${workload}, ${clients} clients, ${seconds} s under ${faults.join(", ") || "no faults"}; ` +
+    `${plural(nodes, "node")}, ${replication}, ${workload}, ${plural(clients, "client")}, ` +
+      `${seconds} s under ${faults.join(", ") || "no faults"}; ` +
       `seed ${seed}\n${style.dim(`data in ${directory}`)}\n`,
   );
   for (const line of leftOut) stdout.write(`${style.dim(`left out: ${line}`)}\n`);

@@ -92,9 +92,7 @@ async function ofDirectories(
 ): Promise<readonly Problem[]> {
   const directories: DirectoryReport[] = [];
   for (const path of nodeDirectories(paths)) {
-    const report = await during(
-      `${path} to be read`,
-      context,
+    const report = await during(`reading ${path}`, context, () =>
       withCopies(scratch, context, (open) => checkDirectory(path, open)),
     );
     directories.push({ ...report, problems: report.problems.filter(({ code }) => !ignore.includes(code)) });

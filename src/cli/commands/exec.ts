@@ -2,10 +2,11 @@
 import type { Command } from "commander";
 import { Failure } from "../../core/reply.ts";
 import type { CliContext } from "../context.ts";
-import { CliError, usage } from "../failure.ts";
+import { usage } from "../failure.ts";
 import { ADDRESS_OPTION, addHelp } from "../help.ts";
 import { formatReply, rawReply } from "../resp/format-reply.ts";
 import { connectFirst, respAddresses } from "../resp/resp-client.ts";
+import { errorOfReply } from "../resp/reply-error.ts";
 
 interface ExecFlags {
   readonly address?: string;
@@ -23,7 +24,10 @@ export function defineExec(exec: Command, context: CliContext): void {
     .option(...STDIN)
     // What follows the command belongs to it, also when it starts with a dash.
     .passThroughOptions()
-    .action((name: string, args: string[], flags: ExecFlags) => run([name, ...args], flags, context));
+    .action((name: string, args: string[], flags: ExecFlags) => {
+      warnOfLateFlag(args, context);
+      return run([name, ...args], flags, context);
+    });
   addHelp(
     exec,
     [
@@ -31,7 +35,7 @@ export function defineExec(exec: Command, context: CliContext): void {
       ["kvorum exec hgetall user:1", ""],
       ["kvorum exec --stdin set picture < picture.png", ""],
     ],
-    "The exit code is 1 when the reply is an error.",
+    "Flags go before the command. The exit code is 1 when the reply is an error.",
   );
 }
 
@@ -47,6 +51,7 @@ export function defineGet(get: Command, context: CliContext): void {
 }
 
 export function defineSet(set: Command, context: CliContext): void {
+  acceptLateFlags(set);
   set
     .option(...ADDRESS_OPTION)
     .option("--stdin", "the value is read from standard input")
@@ -84,7 +89,7 @@ async function run(words: readonly string[], flags: ExecFlags, context: CliConte
   const connection = await connectFirst(respAddresses(flags.address, context.env));
   try {
     const reply = await connection.call(args);
-    if (reply instanceof Failure) throw new CliError(reply.message, adviceFor(reply.message));
+    if (reply instanceof Failure) throw errorOfReply(reply.message);
     if (context.stdout.isTTY && flags.raw !== true) context.stdout.write(`${formatReply(reply)}\n`);
     else context.stdout.write(Buffer.concat([rawReply(reply), Buffer.from("\n")]));
   } finally {
@@ -98,12 +103,29 @@ async function readAll(context: CliContext): Promise<Uint8Array> {
   return Buffer.concat(chunks);
 }
 
-/** Error replies say what is wrong; what to do depends on little more than their first word. */
-function adviceFor(message: string): string {
-  if (message.startsWith("ERR unknown command")) return "List the commands with: kvorum exec command list";
-  if (message.startsWith("ERR wrong number")) return "See its arguments with: kvorum exec command info NAME";
-  if (message.startsWith("WRONGTYPE")) return "See the key's type with: kvorum exec type KEY";
-  if (/^(TRYAGAIN|CLUSTERDOWN|BUSY|LOADING|TIMEOUT)/.test(message))
-    return "See the cluster with: kvorum status";
-  return "Correct the command and send it again.";
+/** What follows the command belongs to it, so the flag has not chosen the cluster. */
+function warnOfLateFlag(args: readonly string[], { stderr }: CliContext): void {
+  const flag = args
+    .map((word) => word.split("=")[0])
+    .find((word) => word === "--url" || word === "--address");
+  if (flag !== undefined)
+    stderr.write(
+      `warning: ${flag} is sent as an argument. To name a cluster: kvorum exec ${flag} ADDRESS COMMAND\n`,
+    );
+}
+
+/** A key or a value may begin with a dash. No option of SET does, so behind the value flags count again. */
+function acceptLateFlags(set: Command): void {
+  const parse = set.parseOptions.bind(set);
+  set.parseOptions = (args) => {
+    const { operands, unknown } = parse(args);
+    const afterValue = set.getOptionValue("stdin") === true ? 1 : 2;
+    for (let at = afterValue; at < operands.length && !args.includes("--"); at++) {
+      if (!/^-(a$|-[a-z])/.test(operands[at]!)) continue;
+      const rest = parse(operands.splice(at));
+      operands.push(...rest.operands);
+      unknown.push(...rest.unknown);
+    }
+    return { operands, unknown };
+  };
 }

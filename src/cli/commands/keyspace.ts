@@ -18,10 +18,11 @@ import { table } from "../text/table.ts";
 import { nearest } from "../text/suggest.ts";
 import { bytes, duration, plural } from "../text/units.ts";
 import { wrap } from "../text/wrap.ts";
-import { rootsText } from "./status.ts";
+import { rootsText } from "../text/shards.ts";
 import { migrate } from "../migrate.ts";
 import { promote } from "../promote.ts";
 import { migrationText } from "../text/migration.ts";
+import { handOver } from "../handover.ts";
 
 interface UrlFlag {
   readonly url?: string;
@@ -257,7 +258,8 @@ function addAlter(keyspace: Command, context: CliContext): void {
 function addChange(keyspace: Command, context: CliContext): void {
   const spread = command(keyspace, "spread <name>")
     .description(
-      "Spread the shards of a keyspace evenly over all present nodes, for example after some joined. It keeps serving; `kvorum status` shows the progress.",
+      "Spread the shards of a keyspace evenly over all present nodes, for example after some joined. " +
+        "It keeps serving; `kvorum status --shards` shows the progress.",
     )
     .option(...URL_OPTION)
     .action(async (name: string, flags: UrlFlag) => {
@@ -322,7 +324,15 @@ function addPromote(keyspace: Command, context: CliContext): void {
 }
 
 async function send(context: CliContext, url: string, request: AdminInput): Promise<void> {
-  const detail = await administer(url, request);
+  const receiver =
+    request.type === "keyspace-create"
+      ? request.spec.name
+      : request.type === "keyspace-take-over"
+        ? request.name
+        : null;
+  const detail = await (receiver === null
+    ? administer(url, request)
+    : handOver(context, url, receiver, request));
   context.stdout.write(`${context.style.green("ok")}  ${detail}\n`);
 }
 

@@ -22,6 +22,7 @@ import { typedPath } from "../text-file.ts";
 import { textPieces } from "../text-stream.ts";
 import { table } from "../text/table.ts";
 import { noSuchKeyspace } from "./keyspace.ts";
+import { Progress } from "../text/progress.ts";
 
 interface Flags {
   readonly url?: string;
@@ -180,7 +181,20 @@ async function exportTo(name: string, file: string, flags: Flags, context: CliCo
   const head = await remote.existing();
   async function* text(): AsyncGenerator<string, void, undefined> {
     yield exportLine({ format: FORMAT, name, ...head });
-    for await (const page of checkedPages(remote, head, [])) yield page.map(exportLine).join("");
+    const progress = new Progress(context);
+    let done = 0;
+    try {
+      for await (const page of checkedPages(remote, head, [])) {
+        progress.update(`exporting ${name}`, {
+          done: (done += page.length),
+          total: head.size,
+          unit: "entry",
+        });
+        yield page.map(exportLine).join("");
+      }
+    } finally {
+      progress.stop();
+    }
   }
   if (file === "-") {
     for await (const piece of text()) {

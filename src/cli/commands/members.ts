@@ -8,7 +8,7 @@ import { addHelp, URL_OPTION } from "../help.ts";
 import { memberState } from "../text/member-state.ts";
 import type { Style } from "../text/style.ts";
 import { table } from "../text/table.ts";
-import { duration } from "../text/units.ts";
+import { duration, plural } from "../text/units.ts";
 
 interface MembersFlags {
   readonly url?: string;
@@ -69,6 +69,6 @@ export function membersText({ name, localHealth, counters, members }: Membership
     `as ${style.bold(name)} knows it  ${paint(`${alive} of ${members.length} alive`)}\n\n`,
     table(columns, rows, style),
     `\n${name}: ${health}; ${probes} probes, ${indirectProbes} of them through others; ${falseSuspicions} false suspicions of ` +
-      `others, ${refutations} of itself refuted; ${messages} messages\n`,
+      `others, ${refutations} of itself refuted; ${plural(messages, "message")}\n`,
   ].join("");
 }

@@ -112,7 +112,7 @@ function addText(name: string, status: NodeStatus, isEncrypted: boolean, context
 
 function addTransfer(node: Command, context: CliContext): void {
   const transfer = command(node, "transfer-leader <group>")
-    .description("Make a node lead a group: a number from `kvorum status`, system, or all.")
+    .description("Make a node lead a group: a number from `kvorum status --shards`, system, or all.")
     .requiredOption("--to <node>", "the node that shall lead")
     .option(...URL_OPTION)
     .action(async (group: string, flags: UrlFlag & { to: string }) => {
@@ -152,7 +152,7 @@ function groupsToMove(
   if (shard === undefined) {
     throw usage(
       `there is no group ${group}`,
-      "Use a number of the GROUP column of `kvorum status`, system, or all.",
+      "Use a number of the GROUP column of `kvorum status --shards`, system, or all.",
     );
   }
   if (!shard.replicas.some((replica) => replica.node === to)) {
@@ -187,7 +187,7 @@ async function moveLeaders(
   if (failures.length > 0) {
     throw new CliError(
       `${plural(failures.length, "group")} of ${groups.length} did not move`,
-      "Try again once `kvorum status` shows no lag.",
+      "Try again once `kvorum status --shards` shows no lag.",
     );
   }
 }

@@ -12,6 +12,7 @@ import { printable } from "../text/printable.ts";
 import { table } from "../text/table.ts";
 import { bytes } from "../text/units.ts";
 import { count, noSuchKeyspace } from "./keyspace.ts";
+import { rangesOf, untilStill } from "../range-moves.ts";
 
 interface Flags {
   readonly url?: string;
@@ -45,9 +46,6 @@ async function nodeWith(name: string, flags: Flags, context: CliContext): Promis
   if (!status.keyspaces.some((info) => info.name === name)) throw noSuchKeyspace(name, status.keyspaces);
   return url;
 }
-
-const rangesOf = async (url: string, name: string): Promise<ListedRanges["ranges"]> =>
-  ((await lookUp(url, `/v1/keyspaces/${name}/ranges`)) as ListedRanges).ranges;
 
 export function defineRange(range: Command, context: CliContext): void {
   addHelp(
@@ -104,17 +102,13 @@ function shardOf({ shard = "" }: ChangeFlags): number {
 
 async function carryOut(request: RangeRequest, flags: ChangeFlags, context: CliContext): Promise<void> {
   const url = await nodeWith(request.name, flags, context);
-  if (flags.wait) await untilStill(url, request.name);
+  if (flags.wait) await untilStill(context, url, request.name);
   const detail = await administer(url, request);
   context.stdout.write(`${context.style.green("ok")}  ${detail}\n`);
   if (!flags.wait) return;
   // This node may not have heard of it yet.
   await sleep(POLL_MS);
-  await untilStill(url, request.name);
-}
-
-async function untilStill(url: string, name: string): Promise<void> {
-  while ((await rangesOf(url, name)).some(({ moving }) => moving !== null)) await sleep(POLL_MS);
+  await untilStill(context, url, request.name);
 }
 
 function listText(ranges: ListedRanges["ranges"], { style }: CliContext): string {

@@ -107,7 +107,9 @@ async function run(
     );
   await refuseWhileRunning(catalog, flags.assumeDown ?? []);
 
-  const examination = await during("the logs to be applied", context, examine(survivors, catalog));
+  const examination = await during("applying the logs", context, (onShard) =>
+    examine(survivors, catalog, onShard),
+  );
   const { shards, transactions, problems } = examination;
   const left = survivors.map(({ identity }) => identity.name);
   const lost = catalog.nodes
@@ -127,10 +129,8 @@ async function run(
   const recovered =
     flags.confirm === undefined
       ? null
-      : await during(
-          `${flags.into!} to be written`,
-          context,
-          replace(examination, [...opened.keys()], flags, context),
+      : await during(`writing ${flags.into!}`, context, (onShard) =>
+          replace(examination, [...opened.keys()], flags, context, onShard),
         );
   if (flags.json === true)
     stdout.write(
@@ -151,7 +151,7 @@ async function openAll(
 ): Promise<ReadonlyMap<string, Survivor>> {
   const opened = new Map<string, Survivor>();
   for (const directory of directories) {
-    const survivor = await during(`${directory} to be read`, context, open(directory)).catch(
+    const survivor = await during(`reading ${directory}`, context, () => open(directory)).catch(
       (error: unknown) => {
         const { code, text, advice } = whyUnusable(error);
         const isDamaged = code.endsWith("-damaged");
@@ -199,6 +199,7 @@ async function replace(
   directories: readonly string[],
   flags: RecoverFlags,
   { stderr }: CliContext,
+  onShard: (done: number, total: number) => void,
 ): Promise<Rebuilt> {
   const fenceSurvivors = async (fence: Fence): Promise<void> => {
     // A failing disk is often mounted read-only, which must not stand in the way.
@@ -220,6 +221,7 @@ async function replace(
       placeAt(into),
       flags.name ?? examination.survivors[0]!.identity.name,
       fenceSurvivors,
+      onShard,
     );
   } catch (error) {
     if (!(error instanceof DiskError) || error.kind !== "full") throw error;

@@ -26,6 +26,7 @@ import { crashOf, faultsOf, momentOf, numberOf, refuseMisfit, rangeOf, strikesOf
 import { SimulationPool } from "../sim/pool.ts";
 import type { Style } from "../text/style.ts";
 import { table } from "../text/table.ts";
+import { plural } from "../text/units.ts";
 
 interface SimFlags extends FrontEndFlags {
   readonly seed?: string;
@@ -255,7 +256,8 @@ function runOne(seed: number, chosen: Chosen, flags: SimFlags, context: CliConte
     const { workload, mix, nodes, clients, duration } = options;
     context.stdout.write(
       [
-        `seed ${seed}: ${workload}, mix ${mix}, ${nodes} nodes, ${clients} clients, ${duration / 1000} s under faults`,
+        `seed ${seed}: ${workload}, mix ${mix}, ${plural(nodes, "node")}, ${plural(clients, "client")}, ` +
+          `${duration / 1000} s under faults`,
         ...(result.knobs.length === 0 ? [] : [`knobs: ${result.knobs.join(", ")}`]),
         ...result.strikes.map(({ number, text }) => `  #${number} ${text}`),
         total.line(),
@@ -307,8 +309,9 @@ class Totals {
     const seconds = (performance.now() - this.#started) / 1000;
     const each = (count: number): string => Math.round(count / Math.max(seconds, 0.001)).toLocaleString("en");
     return (
-      `${this.runs} histories (${this.#repeated} twice), ${this.acknowledged.toLocaleString("en")} operations, ` +
-      `${this.#strikes} strikes; ${each(this.#events)} events/s, ${each(this.#virtual)} simulated s/s`
+      `${plural(this.runs, "history")} (${this.#repeated} twice), ` +
+      `${this.acknowledged.toLocaleString("en")} operations, ` +
+      `${plural(this.#strikes, "strike")}; ${each(this.#events)} events/s, ${each(this.#virtual)} simulated s/s`
     );
   }
 }

@@ -1,40 +1,32 @@
-/** `kvorum status`: nodes, shards, leaders and lag. */
+/** `kvorum status`: the state of a cluster, once or again and again. */
 import type { Command } from "commander";
 import { clusterView } from "../cluster-status.ts";
 import { diagnose } from "../../node/report/diagnosis.ts";
-import { isExternal } from "../../core/replications.ts";
-import {
-  leadership,
-  needsLeader,
-  type ClusterView,
-  type NodeView,
-  type ShardView,
-} from "../../node/report/cluster-view.ts";
+import type { ClusterView } from "../../node/report/cluster-view.ts";
 import type { CliContext } from "../context.ts";
 import { ambiguity, parseDuration } from "../../server/notation.ts";
 import { CliError, EXIT, usage } from "../failure.ts";
 import { nodeUrls } from "../http-client.ts";
 import { addHelp, URL_OPTION } from "../help.ts";
-import { memberState } from "../text/member-state.ts";
 import { printable } from "../text/printable.ts";
-import { table } from "../text/table.ts";
-import type { Style } from "../text/style.ts";
-import { bytes, duration, plural } from "../text/units.ts";
-import { quarantineText } from "../text/quarantine.ts";
-import { summaryOfLayout } from "../../node/report/explain-ranges.ts";
-import { isUnderWay } from "../../core/migration.ts";
-import { migrationText } from "../text/migration.ts";
+import { statusText } from "../text/status.ts";
+import { plural } from "../text/units.ts";
+import { noSuchKeyspace } from "./keyspace.ts";
 
 interface StatusFlags {
   readonly url?: string;
   readonly json?: true;
+  readonly all?: true;
+  readonly shards?: string | true;
   readonly watch?: string | true;
 }
 
 export function defineStatus(status: Command, context: CliContext): void {
   status
     .option(...URL_OPTION)
-    .option("--json", "print JSON")
+    .option("--shards [keyspace]", "list every shard, healthy ones too, or those of one keyspace")
+    .option("--all", "leave nothing out: every problem, node, keyspace and shard")
+    .option("--json", "print JSON, which is always complete")
     .option("--watch [seconds]", "show it again every second, or every so many seconds, until Ctrl-C")
     .action(async (flags: StatusFlags) => {
       const urls = nodeUrls(flags.url, context.env);
@@ -57,6 +49,7 @@ export function defineStatus(status: Command, context: CliContext): void {
     [
       ["kvorum status", "the cluster of `kvorum dev`"],
       ["kvorum status --url http://10.0.0.5:7411", "any other cluster, asked through one of its nodes"],
+      ["kvorum status --shards carts", "leaders and replicas of one keyspace"],
       ["kvorum status --json | jq '.nodes[].status.ready'", "for scripts"],
       ["kvorum status --watch 2", "look on while nodes come and go"],
       ["until kvorum status; do sleep 1; done", "wait until the cluster serves"],
@@ -65,8 +58,24 @@ export function defineStatus(status: Command, context: CliContext): void {
   );
 }
 
+/** A file or a pipe gets as many lines as a small terminal, of any width. */
+const MIN_ROWS = 24;
+
+function page(view: ClusterView, { all, shards }: StatusFlags, { stdout, style }: CliContext): string {
+  const keyspaces = view.nodes.flatMap(({ status }) => status?.keyspaces ?? []);
+  if (typeof shards === "string" && !view.shards.some(({ keyspace }) => keyspace === shards))
+    throw noSuchKeyspace(shards, keyspaces);
+  const rows = stdout.isTTY ? Math.max(stdout.rows, MIN_ROWS) : MIN_ROWS;
+  return statusText(view, style, {
+    // One row is left for the prompt.
+    rows: all === true ? Infinity : rows - 1,
+    columns: stdout.isTTY && all !== true ? stdout.columns : Infinity,
+    shards: shards ?? all ?? false,
+  });
+}
+
 function show(view: ClusterView, flags: StatusFlags, context: CliContext): void {
-  const text = flags.json === true ? `${JSON.stringify(view, null, 2)}\n` : statusText(view, context.style);
+  const text = flags.json === true ? `${JSON.stringify(view, null, 2)}\n` : page(view, flags, context);
   context.stdout.write(text);
 }
 
@@ -85,7 +94,7 @@ async function watch(urls: readonly string[], flags: StatusFlags, context: CliCo
   try {
     for (;;) {
       const text = await clusterView(urls).then(
-        (view) => (flags.json === true ? `${JSON.stringify(view)}\n` : statusText(view, context.style)),
+        (view) => (flags.json === true ? `${JSON.stringify(view)}\n` : page(view, flags, context)),
         (error: unknown) => {
           // While one looks on, a cluster may well be gone for a moment.
           if (error instanceof CliError && flags.json !== true)
@@ -113,132 +122,4 @@ function inPlace(text: string, rows: number): string {
       ? lines
       : [...lines.slice(0, room - 1), `… ${plural(hidden + 1, "line")} more: make the window taller`];
   return `\u001b[H${shown.map((line) => `${line}\u001b[K\n`).join("")}\u001b[J`;
-}
-
-/** The whole page, as a terminal shows it. */
-export function statusText(view: ClusterView, style: Style): string {
-  const ready = view.nodes.filter(({ status }) => status?.ready === true).length;
-  const count = `${ready} of ${view.nodes.length} nodes ready`;
-  const paint =
-    ready === view.nodes.length ? style.green : ready * 2 > view.nodes.length ? style.yellow : style.red;
-  const head = `cluster ${style.bold(view.cluster?.slice(0, 8) ?? "(none yet)")}  ${paint(count)}  ${style.dim(`kvorum ${view.version}`)}`;
-  const leaderless = view.shards.filter((shard) => shard.leader === null && needsLeader(shard)).length;
-  const trouble = leaderless === 0 ? "" : `  ${style.red(`${plural(leaderless, "group")} without a leader`)}`;
-  const cases = view.quarantine.cases.filter(({ state }) => state === "quarantined");
-  const quarantine = quarantineText({ held: [], cases }, style);
-  const remarks = diagnose(view).problems.flatMap(({ severity, text, advice }) => [
-    (severity === "critical" ? style.red : style.yellow)(printable(text)),
-    style.dim(`  ${printable(advice)}`),
-  ]);
-  return [
-    `${head}${trouble}\n`,
-    nodeTable(view, style),
-    ...(remarks.length === 0 ? [] : [remarks.map((line) => `${line}\n`).join("")]),
-    ...(quarantine === "" ? [] : [quarantine]),
-    ...(view.shards.length === 0 ? [] : [shardTable(view.shards, style)]),
-    ...rangeLines(view),
-    ...migrationLines(view),
-  ].join("\n");
-}
-
-function migrationLines(view: ClusterView): string[] {
-  const { keyspaces = [], nodes = [] } = view.nodes.find(({ status }) => status?.ready)?.status ?? {};
-  return keyspaces
-    .filter(({ migration }) => isUnderWay(migration))
-    .map((keyspace) => `${migrationText(keyspace, nodes)}\n`);
-}
-
-function rangeLines({ nodes }: ClusterView): string[] {
-  const keyspaces = nodes.find(({ status }) => status?.ready === true)?.status?.keyspaces ?? [];
-  return keyspaces.flatMap(({ name, layout }) =>
-    layout === undefined ? [] : `${name}: ${summaryOfLayout(layout)}\n`,
-  );
-}
-
-function nodeTable(view: ClusterView, style: Style): string {
-  const columns = [
-    { title: "NODE" },
-    { title: "STATE" },
-    { title: "MEMBER" },
-    { title: "LEADS", align: "right" },
-    { title: "REPLICAS", align: "right" },
-    { title: "REDIS" },
-    { title: "HTTP" },
-    { title: "PEERS" },
-    { title: "UP", align: "right" },
-    { title: "LOG", align: "right" },
-    { title: "LOOP LAG", align: "right" },
-  ] as const;
-  const rows = view.nodes.map(({ info, status, problem }) => {
-    const leads = leadership(view, info.name);
-    return [
-      style.bold(info.name),
-      status === null ? style.red(problem ?? "unreachable") : stateOf({ info, status, problem }, style),
-      memberState(info.membership, style),
-      `${leads.shards}${leads.system ? "+system" : ""}`,
-      status === null ? "-" : String(status.replicas.length),
-      info.resp,
-      info.http,
-      info.peer,
-      status === null ? "-" : duration(status.uptimeMilliseconds),
-      status === null ? "-" : bytes(status.storage.logBytes),
-      status === null ? "-" : `${status.loopLagMilliseconds.toFixed(1)} ms`,
-    ];
-  });
-  return table(columns, rows, style);
-}
-
-function stateOf({ status }: NodeView, style: Style): string {
-  if (status === null) return style.red("unreachable");
-  if (!status.storage.healthy) return style.red("disk problem");
-  return status.ready ? style.green("ready") : style.yellow("waiting");
-}
-
-function shardTable(shards: readonly ShardView[], style: Style): string {
-  const columns = [
-    { title: "KEYSPACE" },
-    { title: "SHARD", align: "right" },
-    { title: "GROUP", align: "right" },
-    { title: "LEADER" },
-    { title: "TERM", align: "right" },
-    { title: "COMMIT", align: "right" },
-    { title: "REPLICAS (entries behind)" },
-  ] as const;
-  const rows = shards.map((shard) => [
-    shard.group === 0 ? style.dim(shard.keyspace) : shard.keyspace,
-    String(shard.shard),
-    String(shard.group),
-    shard.leader === null ? (needsLeader(shard) ? style.red("none") : "-") : style.bold(shard.leader),
-    shard.term === null ? "-" : String(shard.term),
-    shard.commitIndex === null ? "-" : String(shard.commitIndex),
-    isExternal(shard.replication)
-      ? `in ${shard.replication}`
-      : shard.replicas.map((replica) => replicaText(replica, shard.leader, style)).join("  ") +
-        (shard.equal === null ? "" : `  ${rootsText(shard.equal, style)}`) +
-        inSyncText(shard, style),
-  ]);
-  return table(columns, rows, style);
-}
-
-function inSyncText({ inSync }: ShardView, style: Style): string {
-  if (inSync === undefined) return "";
-  if (!inSync.takesWrites) return `  ${style.red("too few in sync")}`;
-  return inSync.replicas.length < inSync.majority ? `  ${style.yellow("no majority in sync")}` : "";
-}
-
-export const rootsText = (equal: boolean, style: Style): string =>
-  equal ? style.green("equal") : style.yellow("differ");
-
-function replicaText(replica: ShardView["replicas"][number], leader: string | null, style: Style): string {
-  if (replica.failed !== null) return style.red(`${replica.node} failed`);
-  if (replica.node === leader) return style.green(`${replica.node}*`);
-  if (replica.role === "unreachable") return style.red(`${replica.node} ?`);
-  if (replica.role === "catching up" || replica.role === "stand-in")
-    return `${replica.node} ${style.yellow(replica.role)}`;
-  const learner = replica.role === "learner" ? " learner" : "";
-  return `${replica.node}${learner}${replica.lag === null ? "" : ` ${lagText(replica.lag, style)}`}`;
-}
-
-function lagText(lag: number, style: Style): string {
-  return lag === 0 ? style.dim("0") : style.yellow(`-${lag}`);
 }

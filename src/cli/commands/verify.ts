@@ -10,7 +10,7 @@ import { nodeUrls, reachNode, verifyShard } from "../http-client.ts";
 import { addHelp, URL_OPTION } from "../help.ts";
 import type { Style } from "../text/style.ts";
 import { plural } from "../text/units.ts";
-import { waitingLine } from "../text/waiting.ts";
+import { withProgress } from "../text/progress.ts";
 
 const POLL_MS = 100;
 /** Elections back off after terms without a leader, so on slow disks one can take several seconds. */
@@ -41,17 +41,20 @@ export function defineVerify(verify: Command, context: CliContext): void {
         isExternal(replication) ? [] : shardList,
       );
       const unequal: string[] = [];
-      for (const [at, shard] of shards.entries()) {
-        const title = `${shard.keyspace}/${shard.shard}`;
-        const reason = `${title} to be compared, ${at + 1} of ${shards.length}`;
-        const result = await waitingFor(reason, context, () => compare(url, shard.group));
-        const line =
-          flags.json === true
-            ? JSON.stringify({ ...shard, ...result })
-            : shardText(title, result, context.style);
-        context.stdout.write(`${line}\n`);
-        if (!result.equal) unequal.push(title);
-      }
+      await withProgress(context, async (progress) => {
+        for (const [at, shard] of shards.entries()) {
+          const title = `${shard.keyspace}/${shard.shard}`;
+          progress.update(`comparing ${title}`, { done: at, total: shards.length, unit: "shard" });
+          const result = await compare(url, shard.group);
+          progress.erase();
+          const line =
+            flags.json === true
+              ? JSON.stringify({ ...shard, ...result })
+              : shardText(title, result, context.style);
+          context.stdout.write(`${line}\n`);
+          if (!result.equal) unequal.push(title);
+        }
+      });
       if (unequal.length === 0) return;
       throw new CliError(
         `${plural(unequal.length, "shard")} of ${shards.length} cannot be said to be equal on all replicas: ${unequal.join(", ")}`,
@@ -78,19 +81,6 @@ async function compare(url: string, group: GroupId): Promise<Verification> {
     await sleep(POLL_MS);
   }
   return verifyShard(url, group);
-}
-
-/** Elsewhere than on a terminal the lines of the shards say enough. */
-async function waitingFor<T>(reason: string, context: CliContext, work: () => Promise<T>): Promise<T> {
-  if (!context.stderr.isTTY) return work();
-  const line = waitingLine(context.stderr, context.style);
-  const ticker = setInterval(() => line.update(reason), POLL_MS);
-  try {
-    return await work();
-  } finally {
-    clearInterval(ticker);
-    line.clear();
-  }
 }
 
 function shardText(title: string, { equal, replicas }: Verification, style: Style): string {

@@ -15,6 +15,7 @@ import {
 import { join } from "node:path";
 import { renameSync } from "../../world/platform/rename.ts";
 import { CliError, messageOf, usage } from "../failure.ts";
+import { plural } from "../text/units.ts";
 
 /** The control socket's name in the directory. */
 export const SOCKET = "dev.sock";
@@ -85,7 +86,7 @@ function continued(found: Marker, wanted: Wanted): Marker {
   }
   if (count < found.nodes.length) {
     throw usage(
-      `the cluster in ${wanted.directory} has ${found.nodes.length} nodes, not ${count}`,
+      `the cluster in ${wanted.directory} has ${plural(found.nodes.length, "node")}, not ${count}`,
       "Leave --nodes out and take nodes away with `kvorum node remove`, or start over with --fresh.",
     );
   }

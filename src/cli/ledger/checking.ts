@@ -4,6 +4,7 @@ import { Audit, headText, isHead, type LedgerHead, sameHead } from "../../data/l
 import { CliError, usage } from "../failure.ts";
 import { FORMAT, type Found } from "./export-file.ts";
 import type { RemoteLedger } from "./remote.ts";
+import { plural } from "../text/units.ts";
 
 /** The verdict "no", as opposed to a check that could not be made. */
 export class DoesNotFit extends CliError {
@@ -49,13 +50,13 @@ class Check {
       throw misfit(
         this.#source,
         this.#audit.size,
-        `it is missing, though there is a head of ${largest.size} entries`,
+        `it is missing, though there is a head of ${plural(largest.size, "entry")}`,
       );
   }
 
   #take(given: object | null): string | null {
     if (given === null) return "it is not a complete JSON object";
-    if (this.#audit.size === this.#size) return `the head has only ${this.#size} entries`;
+    if (this.#audit.size === this.#size) return `the head has only ${plural(this.#size, "entry")}`;
     const entry = rawEntry(given as JsonEntry);
     return entry === null ? "its data is neither text nor base64" : this.#audit.add(entry);
   }
@@ -145,7 +146,7 @@ async function* receiptEntry(
   for (const head of [receipt.head, ...trusted]) {
     if (head.size !== receipt.head.size)
       throw usage(
-        `${name} is a receipt under a head of ${receipt.head.size} entries, not ${head.size}`,
+        `${name} is a receipt under a head of ${plural(receipt.head.size, "entry")}, not ${head.size}`,
         "Name the ledger too, which ties the two heads together.",
       );
     if (!verifyReceipt(receipt, head))

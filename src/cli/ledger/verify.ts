@@ -8,6 +8,8 @@ import { type CheckedFile, checkedPages, DoesNotFit, misfit, openChecked } from 
 import { objectsIn } from "./export-file.ts";
 import type { RemoteLedger } from "./remote.ts";
 import { checkReplicas, heal, type ReplicaReport } from "./replicas.ts";
+import { type Progress, withProgress } from "../text/progress.ts";
+import { plural } from "../text/units.ts";
 
 interface Request {
   readonly ledger: RemoteLedger | undefined;
@@ -17,12 +19,10 @@ interface Request {
 }
 
 export const entriesText = (count: number): string =>
-  `${count.toLocaleString("en-US")} ${count === 1 ? "entry" : "entries"}`;
+  plural(count, "entry").replace(/^\d+/, count.toLocaleString("en-US"));
 
-export async function verify(
-  { ledger, file, trusted, json }: Request,
-  { stdin, stdout, style }: CliContext,
-): Promise<void> {
+export async function verify({ ledger, file, trusted, json }: Request, context: CliContext): Promise<void> {
+  const { stdin, stdout, style } = context;
   let replicas: ReplicaReport[] = [];
   const tell = (verdict: object, ...lines: string[]): void => {
     const text = json ? [JSON.stringify({ ...verdict, replicas })] : [...replicas.map(replicaText), ...lines];
@@ -53,7 +53,7 @@ export async function verify(
         tell({ ok: false, index, problem: message });
         throw new CliError(message, await heal(ledger));
       }
-      await recompute(ledger, head, trusted, saved);
+      await withProgress(context, (progress) => recompute(ledger, head, trusted, saved, progress));
       what = `${entriesText(head.size)},`;
     }
     const anchored = trusted.length > 0 || (ledger !== undefined && saved !== undefined);
@@ -77,6 +77,7 @@ async function recompute(
   head: LedgerHead,
   trusted: readonly LedgerHead[],
   saved: CheckedFile | undefined,
+  progress: Progress,
 ): Promise<void> {
   const next = async () => (await saved?.entries.next())?.value ?? undefined;
   let kept = await next();
@@ -85,6 +86,11 @@ async function recompute(
     head,
     saved?.kind === "receipt" ? [saved.head, ...trusted] : trusted,
   )) {
+    progress.update(`verifying ${ledger.name}`, {
+      done: (page.at(-1)?.index ?? -1) + 1,
+      total: head.size,
+      unit: "entry",
+    });
     for (const { index, hash } of page) {
       if (index !== kept?.index) continue;
       if (hash.toLowerCase() !== kept.hash.toLowerCase())

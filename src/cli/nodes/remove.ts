@@ -9,7 +9,8 @@ import { addHelp, command, URL_OPTION } from "../help.ts";
 import { administer, nodeUrls, reachNode } from "../http-client.ts";
 import { plural } from "../text/units.ts";
 import { requireNode } from "./names.ts";
-import { urlsBeside, waitFor } from "./waiting.ts";
+import { poll, urlsBeside } from "./waiting.ts";
+import { withProgress } from "../text/progress.ts";
 
 /** Scripts that were written when the command did not wait must neither hang nor fail. */
 const SCRIPT_WAIT_MS = 60_000;
@@ -48,12 +49,27 @@ async function removeNode(name: string, flags: RemoveFlags, context: CliContext)
   if (!flags.wait) return;
   // The node itself may never hear that it is out.
   const urls = status.id === id ? [...urlsBeside(status, name), url] : [url, ...urlsBeside(status, name)];
-  const obstacle = await waitFor(
-    `${name} to leave`,
-    () => reachNode(urls).then((reached) => whyMember(reached.status, id), messageOf),
-    timeout ?? (stdout.isTTY ? Infinity : SCRIPT_WAIT_MS),
-    context,
-  );
+  const limit = timeout ?? (stdout.isTTY ? Infinity : SCRIPT_WAIT_MS);
+  const obstacle = await withProgress(context, async (progress) => {
+    let total = 0;
+    const look = async (): Promise<string | null> => {
+      const seen = (await reachNode(urls)).status;
+      const left = groupsOf(seen, id);
+      total = Math.max(total, left);
+      const why = whyMember(seen, id, left);
+      const task =
+        why !== null && (left === 0 || !isListed(seen, id))
+          ? `removing ${name} (${why})`
+          : `removing ${name}`;
+      progress.update(task, { done: total - left, total, unit: "group" });
+      return why;
+    };
+    const failed = (error: unknown): string => {
+      progress.update(`removing ${name} (${messageOf(error)})`);
+      return messageOf(error);
+    };
+    return poll(() => look().catch(failed), limit);
+  });
   if (obstacle === null) {
     stdout.write(
       `${style.green("ok")}  ${name} has left the cluster: it may be stopped, and its directory deleted\n`,
@@ -66,10 +82,22 @@ async function removeNode(name: string, flags: RemoveFlags, context: CliContext)
   context.stderr.write(`warning: ${warning}. ${advice}\n`);
 }
 
+const isListed = ({ nodes }: NodeStatus, id: NodeId): boolean => nodes.some((info) => info.id === id);
+
+/** How many groups the node belongs to, by the catalog or by the replicas of the node that was asked. */
+function groupsOf(status: NodeStatus, id: NodeId): number {
+  const { replicas } = status;
+  const keyspaces = isListed(status, id) ? status.keyspaces : [];
+  const assigned = keyspaces.flatMap(({ shardList }) =>
+    shardList.filter((shard) => shard.replicas.includes(id)),
+  );
+  const voting = replicas.filter(({ voters, outgoing = [] }) => voters.includes(id) || outgoing.includes(id));
+  return new Set([...assigned, ...voting].map(({ group }) => group)).size;
+}
+
 /** The catalog forgets a node only when it holds nothing, but the system group may still need its vote to finish the change. */
-function whyMember({ name, ready, nodes, replicas }: NodeStatus, id: NodeId): string | null {
-  const groups = replicas.filter(({ voters, outgoing = [] }) => voters.includes(id) || outgoing.includes(id));
-  if (groups.length > 0) return `it still belongs to at least ${plural(groups.length, "group")}`;
+function whyMember({ name, ready, nodes }: NodeStatus, id: NodeId, groups: number): string | null {
+  if (groups > 0) return `it still belongs to at least ${plural(groups, "group")}`;
   if (nodes.some((info) => info.id === id)) return "its replicas still move";
   return ready ? null : `${name}, which was asked, is not ready`;
 }

@@ -12,23 +12,28 @@ export const urlsBeside = ({ nodes }: NodeStatus, name: string): string[] =>
   nodes.filter((info) => info.name !== name && info.http !== "").map(({ http }) => urlOfHost(http));
 
 /** Asks until there is no obstacle. Returns the last one if the time is over first, else null. */
-export async function waitFor(
+export async function poll(
+  obstacle: () => Promise<string | null>,
+  timeoutMs: number,
+  onObstacle?: (found: string) => void,
+): Promise<string | null> {
+  const deadline = performance.now() + timeoutMs;
+  for (;;) {
+    const found = await obstacle();
+    if (found === null || performance.now() >= deadline) return found;
+    onObstacle?.(found);
+    // At random, so that two operators who are in each other's way do not stay in step.
+    await sleep(POLL_MS * (0.5 + Math.random()));
+  }
+}
+
+/** The same, and says what it waits for. */
+export function waitFor(
   what: string,
   obstacle: () => Promise<string | null>,
   timeoutMs: number,
   { stderr, style }: CliContext,
 ): Promise<string | null> {
-  const deadline = performance.now() + timeoutMs;
   const line = waitingLine(stderr, style);
-  try {
-    for (;;) {
-      const found = await obstacle();
-      if (found === null || performance.now() >= deadline) return found;
-      line.update(`${what}: ${found}`);
-      // At random, so that two operators who are in each other's way do not stay in step.
-      await sleep(POLL_MS * (0.5 + Math.random()));
-    }
-  } finally {
-    line.clear();
-  }
+  return poll(obstacle, timeoutMs, (found) => line.update(`${what}: ${found}`)).finally(() => line.clear());
 }

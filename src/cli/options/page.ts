@@ -61,7 +61,9 @@ is refused, with a message that shows the possible spellings.
 
     127.0.0.1:7410     kvorum://ada:secret@10.0.0.5:7410,10.0.0.6:7410     https://n1.lan:7411     redis://127.0.0.1:7410
 
-\`kvorums://\`, \`rediss://\` and \`https://\` mean TLS. An address without a scheme uses TLS if \`--ca\` or \`KVORUM_CA\` is given. A flag (\`--url\`, \`--address\`) overrides the
+\`kvorums://\`, \`rediss://\` and \`https://\` mean TLS. An address without a scheme uses TLS if \`--ca\` or \`KVORUM_CA\` is given.
+Every command that talks to a cluster takes \`--url\` and
+\`--address\` (\`-a\`), which mean the same; \`kvorum exec\` takes them before the command. They override the
 variable, and so does \`KVORUM_ADDRESS\` for commands that use the Redis protocol. Without any of them, commands use the cluster of \`kvorum dev\`; they never fall back to it when a cluster that
 was named does not answer.
 `;

@@ -6,7 +6,7 @@ import type { CliContext } from "../context.ts";
 import { printable } from "../text/printable.ts";
 import type { Style } from "../text/style.ts";
 import { table } from "../text/table.ts";
-import { waitingLine } from "../text/waiting.ts";
+import { withProgress } from "../text/progress.ts";
 
 /** With more, a keyspace is one row. */
 const MOST_ROWS = 40;
@@ -46,14 +46,13 @@ export function shardsText(shards: readonly ShardReport[], style: Style): string
   );
 }
 
-/** Says on standard error what takes so long. */
-export async function during<T>(reason: string, context: CliContext, work: Promise<T>): Promise<T> {
-  const line = waitingLine(context.stderr, context.style);
-  const ticker = setInterval(() => line.update(printable(reason)), 500);
-  try {
-    return await work;
-  } finally {
-    clearInterval(ticker);
-    line.clear();
-  }
-}
+/** Says on standard error what takes so long. `work` may tell how many of its shards are done. */
+export const during = <T>(
+  task: string,
+  context: CliContext,
+  work: (onShard: (done: number, total: number) => void) => Promise<T>,
+): Promise<T> =>
+  withProgress(context, (progress) => {
+    progress.update(task);
+    return work((done, total) => progress.update(task, { done, total, unit: "shard" }));
+  });

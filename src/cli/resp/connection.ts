@@ -4,10 +4,11 @@ import { Failure, type Reply } from "../../core/reply.ts";
 import type { Address } from "../../core/world.ts";
 import type { NodeStatus } from "../../node/api.ts";
 import { formatAddress } from "../../server/notation.ts";
-import { openSocket, whyUnreachable } from "../door.ts";
+import { openSocket, whyUnreachable, NotReady } from "../door.ts";
 import { CliError, codeOf, EXIT, messageOf } from "../failure.ts";
 import { type Remote, remote } from "../login.ts";
 import { ReplyParser } from "./reply-parser.ts";
+import { errorOfReply } from "./reply-error.ts";
 
 const CONNECT_TIMEOUT_MS = 3_000;
 /** For the first answer; a password takes a while to verify. */
@@ -47,15 +48,16 @@ export async function openConnection(
       : await connection.greet(["AUTH", login.user, login.password], replyTimeoutMs);
   if (login === null || !(reply instanceof Failure)) return connection;
   connection.close();
-  throw new CliError(
-    `${formatAddress(address)} does not let ${login.user} in: ${reply.message}`,
-    "Correct --user and the password (--password-file, KVORUM_PASSWORD_FILE).",
-  );
+  if (isStarting(reply)) throw new NotReady(reply.message.replace(/^\w+ /, ""));
+  throw errorOfReply(reply.message, `${formatAddress(address)} does not let ${login.user} in: `);
 }
+
+const isStarting = ({ message }: Failure): boolean => message.startsWith("LOADING");
 
 /** What the node says of itself and its cluster; null: it does not say, so it is no Kvorum. */
 export async function statusOver(connection: RespConnection): Promise<NodeStatus | null> {
   const reply = await connection.call([Buffer.from("KVORUM"), Buffer.from("STATUS")]);
+  if (reply instanceof Failure && reply.message.startsWith("NOAUTH")) throw errorOfReply(reply.message);
   return reply instanceof Uint8Array ? (JSON.parse(Buffer.from(reply).toString()) as NodeStatus) : null;
 }
 

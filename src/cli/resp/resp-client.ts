@@ -2,10 +2,10 @@
 import type { Address } from "../../core/world.ts";
 import type { NodeStatus } from "../../node/api.ts";
 import { formatAddress, parseAddress } from "../../server/notation.ts";
-import { type Finding, noNodeAnswers, whatIsThere } from "../door.ts";
+import { type Finding, noNodeAnswers, whatIsThere, NotReady, whyUnreachable } from "../door.ts";
 import type { Environment } from "../environment.ts";
 import { CliError, EXIT } from "../failure.ts";
-import { fetchStatus, urlOfHost } from "../http-client.ts";
+import { fetchStatus, urlOfHost, notJoined } from "../http-client.ts";
 import { namedCluster, targetsOf } from "../target.ts";
 import { openConnection, type RespConnection, statusOver } from "./connection.ts";
 
@@ -27,8 +27,13 @@ export async function connectFirst(
       return await openConnection(address, replyTimeoutMs);
     } catch (error) {
       if (error instanceof CliError) throw error;
-      const finding = await whatIsThere(error, address);
-      if (finding.door === "http") return connectBeside(address, replyTimeoutMs);
+      let finding = await whatIsThere(error, address);
+      try {
+        if (finding.door === "http") return await connectBeside(address, replyTimeoutMs);
+      } catch (refusal) {
+        if (!(refusal instanceof NotReady)) throw refusal;
+        finding = await whatIsThere(refusal, address);
+      }
       findings.push([formatAddress(address), finding]);
     }
   }
@@ -48,16 +53,18 @@ async function connectBeside(http: Address, replyTimeoutMs: number | undefined):
   try {
     status = await fetchStatus(urlOfHost(where));
   } catch (error) {
-    if (error instanceof CliError) throw error;
-    throw elsewhere("no Kvorum answers there");
+    if (error instanceof CliError || error instanceof NotReady) throw error;
+    const isSlow = error instanceof Error && error.name === "TimeoutError";
+    throw isSlow ? new NotReady(whyUnreachable(error)) : elsewhere("no Kvorum answers there");
   }
+  if (status.nodes.length === 0) throw notJoined(status);
   const resp = parseAddress(status.nodes.find(({ id }) => id === status.id)?.resp ?? "");
   if (resp === null) throw elsewhere("its node has no port for Redis clients");
   let connection: RespConnection;
   try {
     connection = await openConnection(resp, replyTimeoutMs);
   } catch (error) {
-    if (error instanceof CliError) throw error;
+    if (error instanceof CliError || error instanceof NotReady) throw error;
     const { why } = await whatIsThere(error, resp);
     throw elsewhere(`the node's port for Redis clients, ${formatAddress(resp)}, does not answer (${why})`);
   }

@@ -2,6 +2,7 @@
 import type { KeyspaceInfo, NodeInfo } from "../../node/api.ts";
 import { protocolText } from "../../node/catalog/keyspace.ts";
 import { printable } from "./printable.ts";
+import { plural } from "./units.ts";
 
 export function migrationText(
   { name, migration, shardList }: KeyspaceInfo,
@@ -22,7 +23,12 @@ export function migrationText(
   const down = holders.filter(({ up }) => !up).map((node) => `${node.name} (down)`);
   const awaited =
     down.length > 0 ? down : holders.filter(({ id }) => !reported.includes(id)).map((node) => node.name);
-  const copied = keys ? `, ${Object.values(keys).reduce((sum, each) => sum + each)} keys copied` : "";
+  const copied = keys
+    ? `, ${plural(
+        Object.values(keys).reduce((sum, each) => sum + each),
+        "key",
+      )} copied`
+    : "";
   const again = attempt > 1 ? `; attempt ${attempt}, as ${why}` : "";
   return `${name} is migrating ${way}: ${phase.replace("-", " ")}${copied}, waiting for ${awaited.join(", ")}${again}`;
 }

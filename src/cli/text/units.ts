@@ -1,4 +1,5 @@
 /** Quantities as people read and write them. */
+export { plural } from "../../core/plural.ts";
 
 /** `0.4 s`, `12 s`, `3 m 20 s`, `2 h 5 m`, `4 d 1 h`. */
 export function duration(milliseconds: number): string {
@@ -22,9 +23,4 @@ export function bytes(count: number): string {
     unit++;
   }
   return `${Number.isInteger(value) || value >= 100 ? Math.round(value) : value.toFixed(1)} ${BYTES[unit]!}`;
-}
-
-/** `1 shard`, `2 shards`. */
-export function plural(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }

@@ -3,6 +3,7 @@ import type { Address } from "../../core/world.ts";
 import type { NodeStatus } from "../../node/api.ts";
 import { formatAddress, parseAddress } from "../../server/notation.ts";
 import { CliError, messageOf } from "../failure.ts";
+import { countKeys, urlOfHost } from "../http-client.ts";
 import { openConnection, type RespConnection, statusOver } from "../resp/connection.ts";
 import { connectFirst } from "../resp/resp-client.ts";
 import { Link, textOf } from "./link.ts";
@@ -33,5 +34,14 @@ export async function openCluster(given: readonly Address[], report: Report): Pr
     throw new Error(`${formatAddress(connection.address)} is not of the same cluster`);
   };
   const keyspaces = new Map(status.keyspaces.map((keyspace) => [keyspace.name, keyspace]));
-  return { link, version: 700, fieldsExpire: false, identity: `cluster ${status.cluster}`, keyspaces, db: 0 };
+  const http = status.nodes.find(({ id }) => id === status.id)?.http ?? "";
+  return {
+    link,
+    version: 700,
+    fieldsExpire: false,
+    identity: `cluster ${status.cluster}`,
+    keyspaces,
+    db: 0,
+    ...(http !== "" && { countKeys: (keyspace: string) => countKeys(urlOfHost(http), keyspace) }),
+  };
 }

@@ -1,4 +1,5 @@
 /** What travels from a source to a target. Keys are binary strings. */
+import type { Amount } from "../../core/amount.ts";
 import type { StreamValue, Value } from "../../data/rdb/value.ts";
 import { stringsOf } from "../../data/whole-values.ts";
 import { printable } from "../text/printable.ts";
@@ -30,6 +31,10 @@ export interface Source {
   items(): Items;
   /** The code of its functions. A file knows it once its items have been read. */
   libraries(): Promise<readonly string[]>;
+  /** Of a server: about how many keys `items` has; 0 if unknown. */
+  expectedKeys?(): Promise<number>;
+  /** Of a file: about how far `items` has read it. */
+  bytesRead?(): Amount;
 }
 
 export const PIECE_ELEMENTS = 5_000;

@@ -1,4 +1,5 @@
 /** Reads JSON Lines (docs/IMPORT.md). */
+import { statSync } from "node:fs";
 import { Readable } from "node:stream";
 import { binaryString, CodecError } from "../../core/bytes.ts";
 import { check, type Value } from "../../data/rdb/value.ts";
@@ -101,15 +102,20 @@ class LineReader {
 export function jsonFile(path: string, name: string): Source {
   const libraries = new Set<string>();
   const now = Date.now();
+  const total = statSync(path).size;
+  let characters = 0;
   return {
+    bytesRead: () => ({ done: Math.min(characters, total), total, unit: "byte" }),
     libraries: () => Promise.resolve([...libraries]),
     async *items() {
       const reader = new LineReader();
       let number = 0;
+      characters = 0;
       try {
         for await (const lines of linesOf(path))
           for (const line of lines) {
             number++;
+            characters += line.length + 1;
             if (line.trim() === "") continue;
             const read = reader.read(line.trim(), now);
             if (typeof read === "string") libraries.add(read);

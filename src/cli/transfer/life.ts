@@ -2,6 +2,7 @@
 import { CliError } from "../failure.ts";
 import { textOf } from "./link.ts";
 import { infoField, type Server } from "./server.ts";
+import { plural } from "../text/units.ts";
 
 export interface Life {
   /** New at each start. */
@@ -16,5 +17,8 @@ export async function lifeOf({ link }: Server): Promise<Life> {
 
 export function checkSurvival({ link }: Server, before: Life, now: Life, advice: string): void {
   if (now.id !== before.id && now.keys < before.keys / 2)
-    throw new CliError(`${link.name} has restarted with ${now.keys} of its ${before.keys} keys`, advice);
+    throw new CliError(
+      `${link.name} has restarted with ${now.keys} of its ${plural(before.keys, "key")}`,
+      advice,
+    );
 }

@@ -18,6 +18,7 @@ import type { Server } from "./server.ts";
 import type { State } from "./state.ts";
 import { type Transfer, verdict } from "./transfer.ts";
 import { write } from "./writing.ts";
+import { plural } from "../text/units.ts";
 
 /** Several batches, so that one is read while another is written. */
 const ROUND_KEYS = 8 * BATCH_KEYS;
@@ -88,7 +89,9 @@ export class Mirror {
         const until = performance.now() + INSPECT_MS;
         performance.now() < until && !this.#state.switchWanted;
       ) {
-        report.progress(`following: ${changes.writes} changes seen, ${changes.waiting} keys behind`);
+        report.progress(
+          `following: ${plural(changes.writes, "change")} seen, ${plural(changes.waiting, "key")} behind`,
+        );
         await (changes.waiting === 0 ? sleep(IDLE_MS) : this.#refresh(changes.take(ROUND_KEYS)));
       }
     }
@@ -181,7 +184,7 @@ export class Mirror {
   /** With those that wait now. */
   async #catchUp(): Promise<void> {
     for (let left = this.#changes.waiting; left > 0;) {
-      this.#transfer.report.progress(`catching up: ${this.#changes.waiting} keys behind`);
+      this.#transfer.report.progress(`catching up: ${plural(this.#changes.waiting, "key")} behind`);
       const keys = this.#changes.take(ROUND_KEYS);
       left -= keys.length;
       await this.#refresh(keys);

@@ -222,11 +222,13 @@ export function rdbFile(
     checkDatabases(name, sizes, chosen);
   }
 
+  let reading: FileInput | undefined;
   return {
+    bytesRead: () => ({ done: reading?.offset ?? 0, total: reading?.size, unit: "byte" }),
     libraries: () => Promise.resolve([...libraries]),
     *items() {
       const file = openSync(path, "r");
-      const input = new FileInput(file);
+      const input = (reading = new FileInput(file));
       try {
         const version = Number(binaryString(input.raw(9)).replace(/^\D+/, ""));
         if (!(version >= OLDEST_VERSION && version <= NEWEST_VERSION))

@@ -1,4 +1,5 @@
 /** What a transfer tells while it runs, on standard error: standard output may carry the data. */
+import type { Amount } from "../../core/amount.ts";
 import type { CliContext, Output } from "../context.ts";
 import { printable } from "../text/printable.ts";
 import { createStyle } from "../text/style.ts";
@@ -6,6 +7,7 @@ import { plural } from "../text/units.ts";
 import { type WaitingLine, waitingLine } from "../text/waiting.ts";
 import { quoted } from "./items.ts";
 import { NameSet } from "./name-set.ts";
+import { Progress } from "../text/progress.ts";
 
 const NAMES_PER_REASON = 20;
 
@@ -17,40 +19,44 @@ export class Report {
   readonly verbose: boolean;
   readonly #output: Output;
   readonly #line: WaitingLine;
+  readonly #bar: Progress;
 
-  constructor({ stderr }: CliContext, signal: AbortSignal, verbose: boolean) {
+  constructor({ stderr, env }: CliContext, signal: AbortSignal, verbose: boolean) {
+    this.#bar = new Progress({ stderr, env });
     this.signal = signal;
     this.verbose = verbose;
     this.#output = stderr;
     this.#line = waitingLine(stderr, createStyle(false), undefined, "");
   }
 
-  /** Every long loop comes by here, so this is also where Ctrl-C takes effect. */
+  /** For work without an end in sight. Every long loop comes by here or `advance`, where Ctrl-C takes effect. */
   progress(text: string): void {
     this.signal.throwIfAborted();
+    this.#bar.stop();
     this.#line.update(printable(text));
   }
 
   /** Returns what counts the keys of a pass. `total` is 0 if unknown. */
   counter(doing: string, total: number): Counter {
-    const start = performance.now();
     let done = 0;
-    return (keys) => {
-      done += keys;
-      const share =
-        total > 0 && total >= done ? ` of ${total} keys, ${Math.floor((100 * done) / total)}%` : " keys";
-      this.progress(
-        `${doing}: ${done}${share}, ${Math.round((1_000 * done) / (performance.now() - start))}/s`,
-      );
-    };
+    this.#bar.stop();
+    return (keys) => this.advance(doing, { done: (done += keys), total, unit: "key" });
+  }
+
+  advance(doing: string, amount: Amount): void {
+    this.signal.throwIfAborted();
+    this.#line.clear();
+    this.#bar.update(doing, amount);
   }
 
   say(text: string): void {
-    this.clear();
+    this.#line.clear();
+    this.#bar.erase();
     this.#output.write(`${printable(text)}\n`);
   }
 
   clear(): void {
+    this.#bar.stop();
     this.#line.clear();
   }
 }

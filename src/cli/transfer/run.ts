@@ -68,6 +68,12 @@ function serverSource(server: Server, flags: Flags): Source {
     keyspace === undefined || keyspaceOf(server, key)?.name === keyspace;
   return {
     libraries: () => librariesOf(server),
+    async expectedKeys() {
+      if (flags.match !== undefined) return 0;
+      if (keyspace !== undefined) return (await server.countKeys?.(keyspace)) ?? 0;
+      const keys = await server.link.attempt("DBSIZE");
+      return typeof keys === "number" ? keys : 0;
+    },
     async *items() {
       const seen = new NameSet();
       for await (const keys of scan(server, match))
@@ -251,7 +257,7 @@ async function exportVisible(
   const unfit = new Findings(report, "cannot copy");
   let written = 0;
   async function* text(): AsyncGenerator<string> {
-    const count = report.counter("exporting", 0);
+    const count = report.counter("exporting", (await source.expectedKeys?.()) ?? 0);
     if (functions) yield* (await source.libraries()).map(libraryLine);
     for await (const batch of inBatches(source.items())) {
       for (const item of batch) if (item.kind === "unfit") unfit.add(item.key, item.why);

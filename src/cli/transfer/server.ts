@@ -30,6 +30,8 @@ export interface Server {
   /** A Redis has none. */
   readonly keyspaces: ReadonlyMap<string, KeyspaceInfo>;
   readonly db: number;
+  /** Of a cluster: an estimate, for showing progress. */
+  countKeys?(keyspace: string): Promise<number | undefined>;
 }
 
 export interface RedisFlags {

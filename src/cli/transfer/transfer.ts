@@ -84,7 +84,7 @@ export class Transfer {
   /** Reads the whole source, and throws if anything would be lost or overwritten unasked. Writes nothing. */
   async check(): Promise<void> {
     const { target, report } = this;
-    const count = report.counter("checking", this.total);
+    const count = report.counter("checking", (await this.#source.expectedKeys?.()) ?? this.total);
     const mayClash = this.choices.existing !== "replace" && (await target.link.attempt("DBSIZE")) !== 0;
     const destinations = new Destinations(target);
     this.total = 0;
@@ -95,7 +95,9 @@ export class Transfer {
       // A file alone never lets the event loop see Ctrl-C.
       else await new Promise(setImmediate);
       this.total += keys.length;
-      count(keys.length);
+      const read = this.#source.bytesRead?.();
+      if (read === undefined) count(keys.length);
+      else report.advance("checking", read);
     }
     for (const line of destinations.lines()) report.say(line);
     this.#stopIfUnsettled();

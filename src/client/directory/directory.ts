@@ -272,7 +272,12 @@ export class Directory {
     const done = await waitFor(driver, { key, line: uniqueName(), timeout, signal }, async () =>
       isDone(await this.#remote.ask(call)) ? { value: true } : { retryAfter: 5 * RETRY_MS },
     );
-    if (done === undefined) throw new KvorumError("timeout", `Keys are still moving after ${timeout} ms.`);
+    if (done === undefined)
+      throw new KvorumError(
+        "timeout",
+        `Keys are still moving after ${timeout} ms.`,
+        "They go on moving: wait again.",
+      );
   }
 }
 

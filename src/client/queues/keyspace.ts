@@ -152,7 +152,11 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
     );
     const named = `The job ${JSON.stringify(id)}`;
     if (job === undefined)
-      throw new KvorumError("timeout", `${named} was not finished within ${timeout} ms.`);
+      throw new KvorumError(
+        "timeout",
+        `${named} was not finished within ${timeout} ms.`,
+        "The job goes on: wait again.",
+      );
     if (job === null)
       throw new KvorumError("unknown-job", `${named} was never added, was removed, or is no longer kept.`);
     if (job.state === "dead")

@@ -7,7 +7,7 @@ import { because } from "../cannot-merge.ts";
 import type { Args, CommandSpec } from "../contract.ts";
 import { type CommandFacts, firstKey, readCommand, writeCommand } from "../define.ts";
 import { findCollection } from "../elements.ts";
-import { failureReply, textOfKey } from "../failures.ts";
+import { failureReply, textOfKey, storedFailure } from "../failures.ts";
 import { LEDGER } from "../header.ts";
 import { findKeyToWrite, removeKey } from "../keys.ts";
 import { failureOf, orFailure, parsed, refuse, type Words } from "../queues/words.ts";
@@ -127,7 +127,8 @@ function page(ledger: Ledger, from: number, to: number): Reply[] {
 }
 
 function atMost(most: number, amount: number, what: string, unit: string): void {
-  if (amount > most) refuse(failureReply("too-large", `${what} has at most ${most} ${unit}, not ${amount}.`));
+  if (amount > most)
+    refuse(storedFailure("too-large", `${what} has at most ${most} ${unit}, not ${amount}.`));
 }
 
 const append = ledgerWrite(

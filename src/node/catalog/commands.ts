@@ -52,6 +52,7 @@ import { changeMigration, type MigrationCommand, migrationInTheWay } from "./mig
 import { type NumberReport, withNewHistories, withReport } from "./numbers.ts";
 import { promote, type Promotion, withQuorums } from "./in-sync.ts";
 import { isShadow, shadowOf } from "./shadow.ts";
+import { plural } from "../../core/plural.ts";
 
 export type CatalogCommand =
   /** The first entry: the founding members. Proposed by the first leader. */
@@ -482,7 +483,11 @@ function spreadKeyspace(catalog: Catalog, name: string): CatalogChange {
   const groups = respread(catalog, name);
   const changed = groups.filter((group, at) => group !== catalog.groups[at]).length;
   if (changed === 0) return accept(catalog, {}, `keyspace ${name} is spread over the nodes already`);
-  return accept(catalog, { groups }, `keyspace ${name}: ${changed} of ${keyspace.shards} shards move`);
+  return accept(
+    catalog,
+    { groups },
+    `keyspace ${name}: ${changed} of ${plural(keyspace.shards, "shard")} ${changed === 1 ? "moves" : "move"}`,
+  );
 }
 
 function changeRanges(catalog: Catalog, command: RangeCommand): CatalogChange {

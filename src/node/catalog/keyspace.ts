@@ -24,6 +24,7 @@ import { MAX_VALUE_BYTES } from "../../core/sizes.ts";
 import { DEFAULT_KEYSPACE, DEFAULT_LIMITS, DEFAULT_REPLICAS, DEFAULT_SHARDS } from "./state.ts";
 import { DEFAULT_RANGE_LIMITS, firstLayout } from "./ranges.ts";
 import { keyspaceNameOf } from "../../core/keyspace-name.ts";
+import { plural } from "../../core/plural.ts";
 
 interface Refusal {
   readonly code: ErrorCode;
@@ -166,7 +167,7 @@ export function checkLimits(
 export function summaryOf(spec: KeyspaceSpec): string {
   if (isExternal(spec.replication)) return `stored in ${spec.replication}`;
   const placed = spec.placement === "spread" ? "" : `, placed by ${spec.placement}`;
-  return `${protocolText(spec)}, ${spec.replicas} replicas, ${spec.shards} shards${placed}`;
+  return `${protocolText(spec)}, ${plural(spec.replicas, "replica")}, ${plural(spec.shards, "shard")}${placed}`;
 }
 
 export function protocolText({

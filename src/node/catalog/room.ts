@@ -4,6 +4,7 @@
  */
 import { applyCatalogCommand, type CatalogCommand, createKeyspace, currentLoads } from "./commands.ts";
 import type { Catalog } from "./state.ts";
+import { plural } from "../../core/plural.ts";
 
 /** Why the keyspace or shadow that the command creates would be too much for a node; null: it is not. Keyspaces that exist go on, however many shards they have. */
 export function lackOfRoom(catalog: Catalog, command: CatalogCommand, maxShards: number): string | null {
@@ -21,7 +22,8 @@ export function lackOfRoom(catalog: Catalog, command: CatalogCommand, maxShards:
   const { name, shards, replicas } = after.keyspaces.at(-1)!;
   const node = catalog.nodes.find(({ id }) => id === busiest.node)!.name;
   return (
-    `With the ${shards} shards of "${name}", on ${replicas} nodes each, the node ${node} would hold ${busiest.replicas} shards; ` +
+    `With the ${plural(shards, "shard")} of "${name}", on ${plural(replicas, "node")} each, ` +
+    `the node ${node} would hold ${plural(busiest.replicas, "shard")}; ` +
     `its limit is ${maxShards}. Ask for fewer shards, add nodes, drop a keyspace, or raise limits.maxShards on all nodes.`
   );
 }

@@ -58,7 +58,7 @@ export function setUser(catalog: Catalog, wanted: UserSet): Change {
   const { users } = catalog;
   const known = users.find((user) => user.name === wanted.name);
   if (wanted.first === true && users.length > 0) {
-    return { code: "exists", message: "There are users already: log in as one of them." };
+    return { code: "exists", message: "There are users already. It was not done. Log in as one of them." };
   }
   if (!NAME.test(wanted.name)) {
     return bad(

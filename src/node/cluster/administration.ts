@@ -182,7 +182,7 @@ export class Administration {
       done({
         ok: false,
         code: "bad-request",
-        message: `There is no group ${request.group} (kvorum status lists them).`,
+        message: `There is no group ${request.group} (kvorum status --shards lists them).`,
       });
     } else {
       this.#route(request.group, { type: "transfer", group: request.group, to: to.id }, done);

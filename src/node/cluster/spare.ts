@@ -8,6 +8,7 @@ import { electorates } from "../../core/per-key.ts";
 import { isVoter } from "../../protocols/raft/configuration.ts";
 import type { Catalog } from "../catalog/state.ts";
 import type { Replica } from "../../replication/replica.ts";
+import { plural } from "../../core/plural.ts";
 
 /** One shard of those that the damaged node has a replica of, as one other member sees it. */
 interface Holding {
@@ -103,9 +104,7 @@ export function obstacle(answers: readonly Holdings[]): string | null {
   }
   if (lacking.size === 0) return null;
   const names = [...lacking].map(([keyspace, groups]) =>
-    keyspace === "(system)"
-      ? "the system group"
-      : `${groups.size} shard${groups.size === 1 ? "" : "s"} of ${keyspace}`,
+    keyspace === "(system)" ? "the system group" : `${plural(groups.size, "shard")} of ${keyspace}`,
   );
   return `too few whole replicas elsewhere of ${names.join(", ")}`;
 }

@@ -11,7 +11,7 @@ export function verifyGroup(running: Running, group: GroupId, done: (result: Adm
     done({
       ok: false,
       code: "bad-request",
-      message: `There is no group ${group} (kvorum status lists them).`,
+      message: `There is no group ${group} (kvorum status --shards lists them).`,
     });
     return;
   }

@@ -18,6 +18,8 @@ export class HandoverKeeper {
   readonly #host: HandoverKeeperHost;
   /** By their ids. */
   readonly #busy = new Set<number>();
+  /** Of those that this node works on: how many keys it has been through. */
+  readonly #keys = new Map<number, number>();
   /** When this node learned of each open one, also if it does not lead. */
   #knownSince: ReadonlyMap<number, Millis> = new Map();
 
@@ -35,10 +37,16 @@ export class HandoverKeeper {
       const isWanted = (): boolean =>
         host.decides() && openHandovers(host.table().catalog).some((open) => open.id === id);
       this.#busy.add(id);
-      runErrand(host, advance(host, name), isWanted, () => {
-        this.#busy.delete(id);
-        this.tend();
-      });
+      runErrand(
+        host,
+        advance(host, name, (keys) => this.#keys.set(id, keys)),
+        isWanted,
+        () => {
+          this.#keys.delete(id);
+          this.#busy.delete(id);
+          this.tend();
+        },
+      );
     }
   }
 
@@ -47,10 +55,11 @@ export class HandoverKeeper {
     const now = this.#host.clock.now();
     return openHandovers(table.catalog)
       .filter(({ id }) => now - (this.#knownSince.get(id) ?? now) >= LASTING_MS)
-      .map(({ name, phase }) => ({
+      .map(({ id, name, phase }) => ({
         keyspace: name,
         phase,
         takesWrites: table.keyspace(name) !== undefined && phase !== "dropping",
+        ...(this.#keys.has(id) && { keys: this.#keys.get(id)! }),
       }));
   }
 }

@@ -18,6 +18,7 @@ import { awaited, type Errand, rest } from "../ranges/errand.ts";
 import { askAll, askOne, type HandoverHost, question, STALL_LIMIT_MS, Stalled } from "./asking.ts";
 import { eachPage, type Page } from "./source.ts";
 import { Target, whyUnfit } from "./targets.ts";
+import { plural } from "../../core/plural.ts";
 
 /** Each one copies from the start, while the prefix takes no writes. */
 const MAX_ATTEMPTS = 5;
@@ -54,15 +55,15 @@ class Tally {
   }
 }
 
-export const keysText = (count: number): string => `${count} ${count === 1 ? "key" : "keys"}`;
+export const keysText = (count: number): string => plural(count, "key");
 
 /** Ends after one phase or several, or early: whoever calls it looks at the catalog again. */
-export function* advance(host: HandoverHost, name: string): Errand {
+export function* advance(host: HandoverHost, name: string, onKeys: (keys: number) => void): Errand {
   // Only now, a turn after the keeper has looked: a former keeper's step may have been applied since.
   const handover = handoverOf(host.table().catalog, name);
   if (handover === undefined) return;
   try {
-    yield* new Run(host, handover).run();
+    yield* new Run(host, handover, onKeys).run();
   } catch (error) {
     if (!(error instanceof Superseded)) throw error;
     yield* rest(RETRY_MS);
@@ -72,10 +73,12 @@ export function* advance(host: HandoverHost, name: string): Errand {
 class Run {
   readonly #host: HandoverHost;
   readonly #name: string;
+  readonly #onKeys: (keys: number) => void;
   /** As of this keeper's last step. */
   #handover: Handover;
 
-  constructor(host: HandoverHost, handover: Handover) {
+  constructor(host: HandoverHost, handover: Handover, onKeys: (keys: number) => void) {
+    this.#onKeys = onKeys;
     this.#host = host;
     this.#name = handover.name;
     this.#handover = handover;
@@ -179,10 +182,12 @@ class Run {
     const target = new Target(this.#host, { keyspace, step: this.#handover.step, isNew: true, floor });
     let keys = 0;
     const unfit = new Tally();
+    const onKeys = this.#onKeys;
     yield* eachPage(this.#host, this.#sources, this.#name, function* (page) {
       const stored = yield* target.store(page);
       keys += stored.taken.length;
       unfit.add(stored.unfit);
+      onKeys(keys + unfit.count);
     });
     this.#refuse(unfit, keys + unfit.count);
     yield* target.secure();
@@ -301,6 +306,7 @@ class Run {
     const target = new Target(host, { keyspace, step, isNew: false, floor: version });
     const [inBoth, unfit] = [new Tally(), new Tally()];
     let taken = 0;
+    const onKeys = this.#onKeys;
     yield* eachPage(host, this.#sources, this.#name, function* (page: Page) {
       const stored = yield* target.store(page);
       yield* target.secure();
@@ -309,6 +315,7 @@ class Run {
       taken += stored.taken.length;
       inBoth.add(stored.inBoth.map(textOfKey));
       unfit.add(stored.unfit);
+      onKeys(taken + inBoth.count + unfit.count);
     });
     yield* this.#tidy(target);
     if (ordered) yield* this.#adopt(keyspace, { version, time: 0 });

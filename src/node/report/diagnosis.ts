@@ -9,6 +9,7 @@ import { type ClusterView, needsLeader } from "./cluster-view.ts";
 import { noCurrentAdvice, reducedViews, tooFewAdvice } from "./in-sync.ts";
 import { Links } from "./links.ts";
 import { alike, listOf, sentence, shardsOf } from "./phrases.ts";
+import { plural } from "../../core/plural.ts";
 
 export interface Problem {
   /** For programs. */
@@ -325,7 +326,7 @@ function laggingReplicas(view: ClusterView): Problem[] {
       `${shardsOf(
         keyspace,
         replicas.map(({ shard }) => shard),
-      )}: ${node} is ${most === 0 ? "catching up" : `up to ${most} log entries behind`}`,
+      )}: ${node} is ${most === 0 ? "catching up" : `up to ${plural(most, "log entry")} behind`}`,
       `That is normal after a restart or a move; stop no other node meanwhile. If it lasts, check the disk and network of ${node}.`,
     );
   });

@@ -1,12 +1,12 @@
 /** The ranges of a keyspace in words, for `explain` and `status`. */
 import type { Layout } from "../../placement/layout.ts";
 import type { KeyspaceSpec } from "../api.ts";
+import { plural } from "../../core/plural.ts";
 
 export function summaryOfLayout({ ranges, move, arrivals }: Layout): string {
   const used = new Set(ranges.map(({ shard }) => shard)).size;
   const moving = move === null ? "" : `; one is moving from shard ${move.source} to shard ${move.target}`;
-  const shards = `${arrivals.length} ${arrivals.length === 1 ? "shard" : "shards"}`;
-  return `${ranges.length} ${ranges.length === 1 ? "range" : "ranges"} in ${used} of ${shards}${moving}`;
+  return `${plural(ranges.length, "range")} in ${used} of ${plural(arrivals.length, "shard")}${moving}`;
 }
 
 export const explainRanges = ({ limits }: KeyspaceSpec, layout: Layout): string =>

@@ -18,6 +18,7 @@ import { type KeyspaceSpec } from "../api.ts";
 import { DEFAULT_TIMINGS } from "../options.ts";
 import { ETCD_EXPLANATION, ETCD_REFUSES } from "./explain-etcd.ts";
 import { explainRanges, RANGES_REFUSE } from "./explain-ranges.ts";
+import { plural } from "../../core/plural.ts";
 
 /** Milliseconds that each leg of a quorum's operations took, from its coordinator to one replica or back: recent samples. */
 export interface MeasuredLegs {
@@ -594,7 +595,6 @@ const outlives = (disks: number): string =>
     ? "A write is lost if the only disk that has it is lost for good before it reaches another one."
     : `An acknowledged write survives the loss of ${plural(disks, "disk")}.`;
 
-const plural = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? "" : "s"}`;
 const atMost = (count: number, noun: string): string =>
   count === 0 ? `no ${noun}` : `at most ${plural(count, noun)}`;
 const are = (count: number): string => (count <= 1 ? "is" : "are");

@@ -2,6 +2,7 @@
 import type { ClusterView, ShardView } from "./cluster-view.ts";
 import { alike, listOf, shardsOf } from "./phrases.ts";
 import type { Outage } from "./availability.ts";
+import { plural } from "../../core/plural.ts";
 
 interface Finding {
   readonly code: string;
@@ -25,7 +26,8 @@ export function tooFewAdvice(
       ? `Bring back ${listOf(missing)}`
       : "Wait for replicas that are catching up, and check the network and the disks of the others";
   return (
-    `${remedy}: a shard needs ${inSync!.minimum} replicas in sync. To go on with fewer, at the risk of losing ` +
+    `${remedy}: a shard needs ${plural(inSync!.minimum, "replica")} in sync. ` +
+    `To go on with fewer, at the risk of losing ` +
     `writes with a single disk, run \`kvorum keyspace alter ${keyspace} --min-in-sync 1\`.`
   );
 }

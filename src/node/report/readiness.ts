@@ -3,6 +3,7 @@ import { SYSTEM_GROUP } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Obstacle } from "../api.ts";
 import type { Replica } from "../../replication/replica.ts";
+import { plural } from "../../core/plural.ts";
 
 type Found = Pick<Obstacle, "problem" | "reason">;
 
@@ -43,5 +44,5 @@ export function missingLeaders(replicas: Iterable<Replica>): Found | null {
     if (replica.leader === null) leaderless++;
   }
   if (leaderless * 2 <= shards) return null;
-  return { problem: "no-leader", reason: `${leaderless} of ${shards} shards to elect a leader` };
+  return { problem: "no-leader", reason: `${leaderless} of ${plural(shards, "shard")} to elect a leader` };
 }

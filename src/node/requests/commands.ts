@@ -17,6 +17,7 @@ import type { RoutingTable } from "./routing-table.ts";
 import { MAX_OPERATION_BYTES } from "../../core/sizes.ts";
 import { IN_SYNC_VERSION } from "../../core/in-sync.ts";
 import type { Ack } from "../../core/machine.ts";
+import { plural } from "../../core/plural.ts";
 
 /** One shard's part of a command, and where its keys stood among all keys. */
 export interface Part {
@@ -102,7 +103,7 @@ export function refuseContradiction(
       if (!Number.isInteger(quorum) || quorum < 1 || quorum > replicas)
         return contradicts(
           keyspace,
-          `R and W are whole numbers from 1 to its ${replicas} replicas, not ${quorum}.`,
+          `R and W are whole numbers from 1 to its ${plural(replicas, "replica")}, not ${quorum}.`,
         );
     }
     const unacknowledged = refuseAck(keyspace, call.spec.access, options);
@@ -178,6 +179,7 @@ function refuseTooLarge(
       return failureReply(
         "too-large",
         `A key has ${length} bytes; '${keyspace.name}' allows ${maxKeyBytes}.`,
+        "Choose a shorter key.",
       );
     }
   }
@@ -188,6 +190,7 @@ function refuseTooLarge(
       return failureReply(
         "too-large",
         `A value has ${length} bytes; '${keyspace.name}' allows ${maxValueBytes}.`,
+        `Split it, or raise the limit: kvorum keyspace alter ${keyspace.name} --max-value-bytes SIZE.`,
       );
     }
   }
@@ -198,6 +201,7 @@ const tooMuch = (bytes: number): Failure =>
   failureReply(
     "too-large",
     `The arguments have ${bytes} bytes together; ${MAX_OPERATION_BYTES} is the most.`,
+    "Send them in several commands.",
   );
 
 /** Puts the replies of all parts together, as the command would have answered in one shard. The first error wins. */

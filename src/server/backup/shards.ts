@@ -1,7 +1,7 @@
 /** A node's callbacks as promises, and its failures sorted into those that may pass and those that will not. */
 import { BackupError, Interruption } from "../../backup/errors.ts";
 import { binaryBytes } from "../../core/bytes.ts";
-import { ERRORS, type ErrorCode, mayPass } from "../../core/errors.ts";
+import { ERRORS, type ErrorCode, mayPass, hintFor } from "../../core/errors.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Done } from "../../core/world.ts";
 import { commandNamed } from "../../data/commands.ts";
@@ -26,7 +26,7 @@ const OUTDATED: readonly ErrorCode[] = ["wrong-shard", "unknown-keyspace"];
 export function errorOf(code: ErrorCode | null, message: string): Error {
   if (code === null) return new BackupError(message, "See docs/BACKUP.md.");
   const passes = mayPass(code) || !ERRORS[code].definite || OUTDATED.includes(code);
-  return passes ? new Interruption(message) : new BackupError(message, ERRORS[code].hint);
+  return passes ? new Interruption(message) : new BackupError(message, hintFor(ERRORS[code], message));
 }
 
 export function replyOf(

@@ -89,7 +89,11 @@ export function readBody(
 }
 
 const tooLarge = ({ bytes, of }: BodyLimit): HttpProblem =>
-  problem("too-large", `The body exceeds ${bytes} bytes, the limit of ${of}.`);
+  problem(
+    "too-large",
+    `The body exceeds ${bytes} bytes, the limit of ${of}.`,
+    "Send less at once. A keyspace's limit is raised by kvorum keyspace alter.",
+  );
 
 const unsupported = (message: string, hint: string): HttpProblem =>
   httpProblem("unsupported-media-type", { message, hint });

@@ -1,5 +1,13 @@
 /** Errors as HTTP answers them: `{ error: { code, message, hint, definite } }` with a status code. */
-import { ERRORS, type ErrorCode, HTTP_ERRORS, type HttpErrorCode } from "../../core/errors.ts";
+import {
+  ERRORS,
+  type ErrorCode,
+  HTTP_ERRORS,
+  type HttpErrorCode,
+  hintFor,
+  hintOf,
+  splitHint,
+} from "../../core/errors.ts";
 
 interface ErrorAnswer {
   readonly status: number;
@@ -10,6 +18,7 @@ export interface ErrorBody {
   readonly error: {
     readonly code: string;
     readonly message: string;
+    /** Empty where the message says it all. */
     readonly hint: string;
     /** True: it did not happen and never will. */
     readonly definite: boolean;
@@ -20,11 +29,16 @@ function isErrorCode(code: string): code is ErrorCode {
   return Object.hasOwn(ERRORS, code);
 }
 
+/** Error replies end with their certainty and hint, which have fields of their own here. */
+const withoutEnding = (message: string): string =>
+  splitHint(message).text.replace(/ It (was not|may have been) done\.$/, "");
+
 /** A code outside the table is a defect of whoever sent it, and says nothing about the outcome. */
-export function errorAnswer(code: string, message: string): ErrorAnswer {
+export function errorAnswer(code: string, message: string, ownHint?: string): ErrorAnswer {
   const known = isErrorCode(code) ? code : "internal";
-  const { definite, hint, status } = ERRORS[known];
-  return { status, body: { error: { code, message, hint, definite } } };
+  const { definite, status } = ERRORS[known];
+  const hint = ownHint ?? hintOf(known, message);
+  return { status, body: { error: { code, message: withoutEnding(message), hint, definite } } };
 }
 
 interface Words {
@@ -34,6 +48,7 @@ interface Words {
 
 /** An error of HTTP itself (a path, method, header or body). The request was not carried out. */
 export function refusal(code: HttpErrorCode | "bad-request", words: Words = {}): ErrorAnswer {
-  const { status, sentence, hint } = code === "bad-request" ? ERRORS[code] : HTTP_ERRORS[code];
-  return { status, body: { error: { code, message: sentence, hint, ...words, definite: true } } };
+  const row = code === "bad-request" ? ERRORS[code] : HTTP_ERRORS[code];
+  const { message = row.sentence, hint = hintFor(row, message) } = words;
+  return { status: row.status, body: { error: { code, message, hint, definite: true } } };
 }

@@ -53,7 +53,7 @@ function asked<T>(ask: (done: Done<T>) => void): Promise<T | undefined> {
       if (error === null) resolve(value);
       else if (error.kind === "missing")
         reject(httpProblem("not-found", { message: "There is no such file of lost writes." }));
-      else reject(problem("storage-failed", error.message));
+      else reject(problem("storage-failed", error.message, "Check the disk and the log of this node."));
     }),
   );
 }

@@ -21,8 +21,8 @@ export class HttpProblem extends Error {
 }
 
 /** A row of the error table, with a sentence of its own. */
-export function problem(code: ErrorCode, message: string): HttpProblem {
-  const { status, body } = errorAnswer(code, message);
+export function problem(code: ErrorCode, message: string, hint?: string): HttpProblem {
+  const { status, body } = errorAnswer(code, message, hint);
   return new HttpProblem(status, body);
 }
 

@@ -72,7 +72,8 @@ export function serveRestart(
     const fault = await restarter.check();
     if (fault !== null)
       throw httpProblem("cannot-restart", { message: `${name} would not start again: ${fault}` });
-    if (isClaimed) throw httpProblem("node-needed", { message: `${name} is restarting already` });
+    if (isClaimed)
+      throw httpProblem("node-needed", { message: `${name} is restarting already`, hint: "Wait for it." });
     isClaimed = true;
     const reason = parsed.data.force ? null : await objection(node);
     if (reason !== null) {

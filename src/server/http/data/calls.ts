@@ -3,7 +3,6 @@ import type { Ack } from "../../../core/machine.ts";
 import type { Consistency } from "../../../core/replications.ts";
 import { invariant } from "../../../core/assert.ts";
 import { binaryBytes } from "../../../core/bytes.ts";
-import { ERRORS } from "../../../core/errors.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import { Failure, NullArray, type Reply } from "../../../core/reply.ts";
 import { commandNamed } from "../../../data/commands.ts";
@@ -168,12 +167,10 @@ export function noSuchKey(): HttpProblem {
   return httpProblem("no-such-key");
 }
 
-/** RESP's texts without what only RESP needs: the prefix, and the certainty and hint that have fields of their own here. */
+/** RESP's texts without what only RESP needs: the prefix. `problem` takes the certainty and the hint off. */
 export function problemOf({ message, code }: Failure): HttpProblem {
   const [prefix, ...words] = message.split(" ");
   const text = words.join(" ");
   if (code === null) return problem(prefix === "WRONGTYPE" ? "wrong-type" : "bad-request", `${text}.`);
-  const { definite, hint } = ERRORS[code];
-  const ending = ` ${definite ? "It was not done." : "It may have been done."} ${hint}`;
-  return problem(code, text.endsWith(ending) ? text.slice(0, -ending.length) : text);
+  return problem(code, text);
 }

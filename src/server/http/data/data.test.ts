@@ -493,7 +493,7 @@ describe("what is wrong with a request", () => {
         error: {
           code: "timeout",
           message: "No answer in 5 s.",
-          hint: expect.stringContaining("Read the key"),
+          hint: expect.stringContaining("whether it took effect"),
           definite: false,
         },
       },

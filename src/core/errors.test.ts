@@ -1,0 +1,17 @@
+import { expect, it } from "vitest";
+import { ERRORS, KvorumError } from "./errors.ts";
+
+it("gives a row's hint only where it is true", () => {
+  expect(new KvorumError("contradiction").hint).toBe(ERRORS.contradiction.hint);
+  expect(new KvorumError("contradiction", '"default" cannot be dropped.').hint).toBe("");
+  expect(new KvorumError("timeout", "The change was not confirmed.").hint).not.toContain("key");
+  expect(new KvorumError("locked", '"a" is held.').hint).toBe(ERRORS.locked.hint);
+  expect(new KvorumError("timeout", "The job is not finished.", "Wait.").hint).toBe("Wait.");
+});
+
+it("takes the hint that an error reply brings, unless an older node has just appended the row's", () => {
+  const hintOf = (hint: string) =>
+    new KvorumError("too-large", `ERR A key is long. It was not done. ${hint}`).hint;
+  expect(hintOf("Choose a shorter key.")).toBe("Choose a shorter key.");
+  expect(hintOf(ERRORS["too-large"].hint)).toBe("");
+});
