@@ -2,11 +2,11 @@
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import { type Ack, type FailOptions, type QueueCall, queueCalls } from "../../data/queues/calls.ts";
-import { MOST_NOTE_BYTES } from "../../data/queues/limits.ts";
 import type { Child, TakenJob } from "../../data/queues/replies.ts";
 import type { RealAbortSignal } from "../calls/abort-signal.ts";
 import type { TransactionOptions } from "../transactions/transact.ts";
 import { isPassing } from "../watch/waiting.ts";
+import { errorText } from "./error-text.ts";
 import { deferred, type Gathered } from "./gathered.ts";
 import { type Job, type JobHandler, type JobOutcome, PROGRESS } from "./job.ts";
 import type { Leased, Leases } from "./leases.ts";
@@ -180,9 +180,7 @@ export class Attempt<Data, Result, Tx> implements Job<Data, Result, Tx>, Leased 
 
   async fail(reason: unknown, options?: FailOptions): Promise<void> {
     checkOptions(options, FAIL_OPTIONS);
-    const failed = this.#worker.write(
-      queueCalls.fail(this.receipt, inWords(reason).slice(0, MOST_NOTE_BYTES), options),
-    );
+    const failed = this.#worker.write(queueCalls.fail(this.receipt, errorText(reason), options));
     return this.#settle(failed.then((state) => (state === "dead" ? "dead" : "failed")));
   }
 
@@ -248,17 +246,5 @@ export class Attempt<Data, Result, Tx> implements Job<Data, Result, Tx>, Leased 
     this.#outcome.resolve(outcome);
     this.#worker.leases.drop(this);
     if (this.#handler !== "running") this.#worker.ended(this);
-  }
-}
-
-/** With the stack, which is what one wants to see in a dead letter. */
-function inWords(error: unknown): string {
-  if (error instanceof Error)
-    return error.stack?.includes(error.message) === true ? error.stack : String(error);
-  if (typeof error !== "object") return String(error);
-  try {
-    return JSON.stringify(error);
-  } catch {
-    return "An object was thrown that JSON cannot show.";
   }
 }
