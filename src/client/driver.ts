@@ -74,9 +74,9 @@ export class ClientDriver {
     return id;
   }
 
-  /** Has no effect on a call that is settled. */
-  abort(id: number, why: string): void {
-    this.#step({ type: "abort", id, why });
+  /** Has no effect on a call that is settled. `keepsOutcome`: it goes on while an attempt may have had an effect. */
+  abort(id: number, why: string, keepsOutcome = false): void {
+    this.#step({ type: "abort", id, why, keepsOutcome });
   }
 
   /** The newest one; null before the first. */

@@ -10,7 +10,7 @@ import type { Delivery, Repetition } from "../machine/outcome.ts";
 import { encodeText } from "../schema/codec.ts";
 import type { ClientOperation } from "../transport.ts";
 import { mergingRepetition, readProblem, writeProblem } from "./merging.ts";
-import { abortReason } from "./abort-signal.ts";
+import { abortReason, KEEPS_OUTCOME, onAbort } from "./abort-signal.ts";
 import type { Bounds, CallDefaults, OfAck, OfQuorum, ReadOptions, WriteOptions } from "./options.ts";
 import { arrayOf } from "./replies.ts";
 import { type Fence, fenceCheck } from "../transactions/fence.ts";
@@ -204,23 +204,23 @@ export class Caller {
 
   /** `anew`: makes the call again, if its keyspace has migrated to a protocol that merges meanwhile. */
   #submit(
-    { timeout = this.defaultTimeout, signal }: Bounds,
+    bounds: Bounds,
     call: Omit<CallSpec, "deadline">,
     anew: ((timeout: number) => Promise<Reply>) | null,
   ): Promise<Reply> {
     const { driver } = this;
+    const { timeout = this.defaultTimeout, signal } = bounds;
     if (!(timeout > 0 && timeout <= LONGEST_TIMEOUT_MS)) {
       return refusal("bad-request", `A timeout must be above 0 and at most ${LONGEST_TIMEOUT_MS} ms.`);
     }
     if (signal?.aborted === true) return refusal("aborted", abortReason(signal));
     return new Promise((resolve, reject) => {
       const traceparent = this.#defaults.traceparent?.();
-      const onAbort = (): void => driver.abort(id, abortReason(signal!));
       // Before the call: its outcome may be there before `submit` returns.
-      signal?.addEventListener("abort", onAbort, { once: true });
+      const unlisten = onAbort(signal, () => driver.abort(id, abortReason(signal!), KEEPS_OUTCOME in bounds));
       const spec = Object.assign(call, { deadline: driver.clock.now() + timeout, traceparent });
       const id = driver.submit(spec, (outcome) => {
-        signal?.removeEventListener("abort", onAbort);
+        unlisten();
         if (outcome.ok) resolve(outcome.reply);
         else if (anew && outcome.error.code === "contradiction" && this.#mergingKeyspace(call.target))
           resolve(anew(Math.max(1, spec.deadline - driver.clock.now())));

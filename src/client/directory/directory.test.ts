@@ -6,6 +6,16 @@ const { play } = Scene;
 const code = (expected: string) => ({ code: expected });
 const never = (): Promise<never> => new Promise(() => undefined);
 
+test(
+  "a server leaves within a second while the cluster is down",
+  play(async (scene) => {
+    const { serving } = await scene.serve("a");
+    for (const host of scene.cluster.hosts) host.crash();
+    expect(await scene.timed(serving.close())).toBeLessThan(1100);
+    expect(serving.status).toBe("closed");
+  }),
+);
+
 describe("look-ups", () => {
   test(
     "stick when servers join, and ask no network",

@@ -269,7 +269,8 @@ export class Directory {
     { timeout = WAIT_TIMEOUT_MS, signal }: Bounds,
   ): Promise<void> {
     const { driver, key } = this.#remote;
-    const done = await waitFor(driver, { key, line: uniqueName(), timeout, signal }, async () =>
+    const waiting = { key, line: uniqueName(), timeout, signal, onlyReads: true };
+    const done = await waitFor(driver, waiting, async () =>
       isDone(await this.#remote.ask(call)) ? { value: true } : { retryAfter: 5 * RETRY_MS },
     );
     if (done === undefined)

@@ -14,7 +14,7 @@ import type { TimerHandle } from "../../core/world.ts";
 import { directoryCalls, type Joining } from "../../data/directory/calls.ts";
 import { BATCH, type ServerStatus } from "../../data/directory/limits.ts";
 import type { Lease, Order } from "../../data/directory/replies.ts";
-import { isPassing } from "../watch/waiting.ts";
+import { isPassing, STOP_WAIT_MS } from "../watch/waiting.ts";
 import { type Holding, Holdings, type Service } from "./holdings.ts";
 import { type Remote, RETRY_MS } from "./remote.ts";
 import { type LeaseTimes, ServerLease } from "./server-lease.ts";
@@ -279,8 +279,12 @@ export class Member {
       this.#listener.onOver(this.#failure);
     };
     // If this fails, the lease ends by itself.
-    if (this.#lease === null || this.#failure !== null) over();
-    else this.#remote.send(directoryCalls.leave(this.#lease.id), over);
+    if (this.#lease === null || this.#failure !== null) return over();
+    const timer = this.#remote.driver.clock.setTimer(STOP_WAIT_MS, over);
+    this.#remote.send(directoryCalls.leave(this.#lease.id), () => {
+      timer.cancel();
+      if (this.#status !== "closed") over();
+    });
   }
 
   #setStatus(status: ServingStatus): void {

@@ -3,11 +3,12 @@ import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Reply } from "../../core/reply.ts";
 import { notYetOf, waiterNames } from "../../data/pops/turns.ts";
+import { KEEPS_OUTCOME } from "../calls/abort-signal.ts";
 import type { Caller } from "../calls/caller.ts";
 import { word } from "../calls/operation.ts";
 import type { WriteOptions } from "../calls/options.ts";
 import { arrayOf } from "../calls/replies.ts";
-import { waitFor } from "../watch/waiting.ts";
+import { STOP_WAIT_MS, waitFor } from "../watch/waiting.ts";
 import { type SpanningCommand, writeAcross } from "../calls/across-shards.ts";
 
 /** Long, since an attempt that is given up may have taken a value. */
@@ -24,7 +25,8 @@ export class Turns {
 
   /** The reply of a blocking pop or move, given without its timeout; null when the time is up. */
   async take(command: SpanningCommand, wait: Millis, given: WriteOptions): Promise<Reply> {
-    const { signal, ...options } = given;
+    const { signal } = given;
+    const options = { timeout: ATTEMPT_TIMEOUT_MS, ...given, [KEEPS_OUTCOME]: true };
     if (!(wait > 0))
       throw new KvorumError("bad-request", "wait is a number of milliseconds from 0 on, or Infinity.");
     if (options.idempotencyKey !== undefined || (options.delivery ?? "exactly-once") !== "exactly-once")
@@ -54,7 +56,7 @@ export class Turns {
         { key, line: "list", timeout: wait, signal },
         async () => {
           try {
-            const reply = await this.#write(attempt, { timeout: ATTEMPT_TIMEOUT_MS, ...options });
+            const reply = await this.#write(attempt, options);
             return notYetOf(reply) ?? { value: arrayOf(reply)[0]! };
           } catch (error) {
             // Another attempt would hide that this one may have taken a value.
@@ -68,7 +70,8 @@ export class Turns {
       return result ?? null;
     } finally {
       // A place that cannot be given up is passed over by the next waiter.
-      if (!served && !driver.closed) await Promise.allSettled([this.#write(leave, {})]);
+      const bounds = signal?.aborted === true ? { timeout: STOP_WAIT_MS } : {};
+      if (!served && !driver.closed) await Promise.allSettled([this.#write(leave, bounds)]);
       forget();
     }
   }

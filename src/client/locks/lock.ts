@@ -1,6 +1,6 @@
 /** A lock that is held, as the application has it. */
 import { KvorumError } from "../../core/errors.ts";
-import { abortReason, type AbortSignalLike, type RealAbortSignal } from "../calls/abort-signal.ts";
+import { abortReason, type AbortSignalLike, onAbort, type RealAbortSignal } from "../calls/abort-signal.ts";
 import type { ClientDriver } from "../driver.ts";
 import type { Fence } from "../transactions/fence.ts";
 import { LeaseKeeper, type LeaseTerms } from "./lease-keeper.ts";
@@ -39,19 +39,18 @@ export function obtain(driver: ClientDriver, terms: LeaseTerms, signal?: AbortSi
   if (signal?.aborted === true) return Promise.reject(new KvorumError("aborted", abortReason(signal)));
   return new Promise((resolve, reject) => {
     const over = new AbortController();
-    const onAbort = (): void => keeper.cancel(new KvorumError("aborted", abortReason(signal!)));
+    const unlisten = onAbort(signal, () => keeper.cancel(new KvorumError("aborted", abortReason(signal!))));
     const keeper = new LeaseKeeper(driver, terms, {
       onGranted(token) {
-        signal?.removeEventListener("abort", onAbort);
+        unlisten();
         resolve(grantOf(keeper, terms, token, over.signal));
       },
       onOver(reason) {
-        signal?.removeEventListener("abort", onAbort);
+        unlisten();
         over.abort(reason);
         reject(reason);
       },
     });
-    signal?.addEventListener("abort", onAbort, { once: true });
     keeper.start();
   });
 }

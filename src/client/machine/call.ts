@@ -80,6 +80,8 @@ export class Call implements Sleeper, Queued<Call> {
   /** The nodes that its attempts keep to; null: all. */
   subset: readonly NodeId[] | null = null;
   hedged = false;
+  /** Why it is to be aborted as soon as no attempt can have had an effect; null: it is not. */
+  withdrawn: string | null = null;
   /** Attempts that came to nothing since the call was made; the pauses grow with it. */
   failures = 0;
   /** Hints to another leader that were followed without a pause. */

@@ -53,7 +53,7 @@ export const DEFAULT_MACHINE_OPTIONS: MachineOptions = {
 
 export type Input =
   | { readonly type: "call"; readonly id: number; readonly call: CallSpec }
-  | { readonly type: "abort"; readonly id: number; readonly why: string }
+  | { readonly type: "abort"; readonly id: number; readonly why: string; readonly keepsOutcome?: boolean }
   | {
       readonly type: "reply";
       readonly attempt: number;
@@ -168,7 +168,7 @@ export class ClientMachine {
         this.#admit(input.id, input.call);
         return;
       case "abort":
-        this.#abort(input.id, input.why);
+        this.#abort(input.id, input.why, input.keepsOutcome);
         return;
       case "reply":
         this.#onReply(input);
@@ -383,6 +383,10 @@ export class ClientMachine {
       return;
     }
     if (!verdict.error.definite) call.lost++;
+    if (call.withdrawn !== null && !call.unresolved) {
+      this.#settle(call, atAbort(call.spec.repetition, false, call.withdrawn));
+      return;
+    }
     call.lastError = verdict.error;
     if (verdict.renew !== "nothing") this.#leaveSession(call);
     if (verdict.renew === "route") {
@@ -505,9 +509,11 @@ export class ClientMachine {
 
   // The end of a call
 
-  #abort(id: number, why: string): void {
+  #abort(id: number, why: string, keepsOutcome = false): void {
     const call = this.#calls.get(id);
-    if (call !== undefined) this.#settle(call, atAbort(call.spec.repetition, call.unresolved, why));
+    if (call === undefined) return;
+    if (keepsOutcome && call.unresolved) call.withdrawn = why;
+    else this.#settle(call, atAbort(call.spec.repetition, call.unresolved, why));
   }
 
   #settle(call: Call, outcome: Outcome): void {

@@ -11,9 +11,9 @@ import type { NotYet } from "../../core/key-waits.ts";
 import type { Millis } from "../../core/machine.ts";
 import { type QueueCall, queueCalls } from "../../data/queues/calls.ts";
 import { DEFAULT_LEASE_MS, LONGEST_LEASE_MS, MOST_AT_ONCE } from "../../data/queues/limits.ts";
-import type { AbortSignalLike } from "../calls/abort-signal.ts";
+import { type AbortSignalLike, KEEPS_OUTCOME, onAbort } from "../calls/abort-signal.ts";
 import type { ClientDriver } from "../driver.ts";
-import { isPassing, waitFor } from "../watch/waiting.ts";
+import { isPassing, STOP_WAIT_MS, waitFor } from "../watch/waiting.ts";
 import { Attempt, type Worker } from "./attempt.ts";
 import { afterTurn, type Deferred, deferred, Gathered } from "./gathered.ts";
 import type { Job } from "./job.ts";
@@ -43,6 +43,7 @@ const DEFAULT_GRACE_MS = 30_000;
 const PATIENCE_MS = 30_000;
 /** After the grace, for giving jobs back. Those for which that is too short return with their leases. */
 const LAST_WORDS_MS = 2000;
+const WRITING = { delivery: "exactly-once", timeout: PATIENCE_MS } as const;
 
 function checked(name: string, value: number, least: number, most: number): number {
   if (Number.isInteger(value) && value >= least && value <= most) return value;
@@ -84,8 +85,7 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
     this.#lease = checked("lease", lease, SHORTEST_LEASE_MS, LONGEST_LEASE_MS);
     this.#grace = checked("grace", grace, 0, LONGEST_LEASE_MS);
     this.#onError = options.onError;
-    const write = <R>(call: QueueCall<R>): Promise<R> =>
-      remote.write(call, { delivery: "exactly-once", timeout: PATIENCE_MS });
+    const write = <R>(call: QueueCall<R>): Promise<R> => remote.write(call, WRITING);
     this.#worker = {
       remote,
       declared,
@@ -110,10 +110,10 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
     };
     const stop = (): void => void this.stop();
     const stopMinding = driver.onClose(() => this.#onClose());
-    signal?.addEventListener("abort", stop);
+    const unlisten = onAbort(signal, stop);
     this.#unlisten = () => {
       stopMinding();
-      signal?.removeEventListener("abort", stop);
+      unlisten();
     };
     if (signal?.aborted === true || driver.closed) stop();
   }
@@ -160,10 +160,18 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
       timer = clock.setTimer(LAST_WORDS_MS, () => this.#giveUp());
       this.#wake();
     });
+    // A take that may have reached the queue goes on after this, and gives back what it brings.
+    let awaitsTake = true;
+    const takeTimer = clock.setTimer(STOP_WAIT_MS, () => {
+      awaitsTake = false;
+      this.#wake();
+    });
     const isBusy = (): boolean =>
-      this.#isTaking || (isLate ? [...this.#open].some(({ isSettling }) => isSettling) : this.#open.size > 0);
+      (this.#isTaking && awaitsTake) ||
+      (isLate ? [...this.#open].some(({ isSettling }) => isSettling) : this.#open.size > 0);
     while (isBusy() && !this.#isOver) await this.#changed();
     timer.cancel();
+    takeTimer.cancel();
     this.#worker.leases.close();
     this.#unlisten();
     this.#giveUp();
@@ -251,7 +259,8 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
     worker.acks.flush();
     const count = Math.min(MOST_AT_ONCE, this.#concurrency - this.#working.size);
     let askedAt = clock.now();
-    const taken = await worker.write(queueCalls.take({ count, lease: this.#lease }));
+    const options = { ...WRITING, signal: this.#stopping.signal, [KEEPS_OUTCOME]: true };
+    const taken = await worker.remote.write(queueCalls.take({ count, lease: this.#lease }), options);
     this.#isCutOff = false;
     let { jobs } = taken;
     if (jobs.length === 0) return { retryAfter: taken.dueIn };

@@ -142,7 +142,7 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
     let isKnown = false;
     const job = await waitFor(
       remote.caller.driver,
-      { key: remote.key, line: `result ${id}`, timeout, signal },
+      { key: remote.key, line: `result ${id}`, timeout, signal, onlyReads: true },
       async () => {
         if (isKnown && isOpen(await this.#states.ask(id))) return { retryAfter: null };
         const value = await remote.read(queueCalls.job(id), NEWEST);

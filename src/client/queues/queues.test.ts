@@ -209,6 +209,52 @@ test("a stop lets handlers finish, and gives back those that outlast the grace",
     });
   }));
 
+test.each([
+  [
+    "no node is up",
+    0,
+    (cluster: FakeCluster) => cluster.topology().nodes.forEach((node) => cluster.down.add(node)),
+  ],
+  [
+    "no request is answered",
+    1000,
+    (cluster: FakeCluster) => (cluster.faults = { ...NO_FAULTS, dropRequest: 1 }),
+  ],
+])("while %s, a worker without a job stops in %i ms", (_, bound, strike) =>
+  told(async (db, story) => {
+    await db.jobs.drain();
+    strike(story.cluster);
+    const { consumer, ended } = story.work(db, {}, () => undefined);
+    await story.sleep(1000);
+    const began = story.cluster.scheduler.now();
+    await Promise.all([consumer.stop(), ended]);
+    expect(story.cluster.scheduler.now() - began).toBeLessThan(bound + 20);
+  }),
+);
+
+test("a take whose answer comes after the stop gives its job back, with all its attempts", () =>
+  told(async (db, story) => {
+    const { id } = await db.jobs.enqueue(1);
+    story.cluster.faults = { ...NO_FAULTS, dropReply: 1 };
+    const { consumer } = story.work(db, {}, () => undefined);
+    await story.sleep(100);
+    await consumer.stop();
+    story.cluster.faults = NO_FAULTS;
+    await story.sleep(10_000);
+    expect(await db.jobs.get(id)).toMatchObject({ state: "waiting", attempt: 0 });
+    expect(story.sent("queue.release")).toBe(1);
+  }));
+
+test("a dead letter names the cause of its error", () =>
+  told(async (db, story) => {
+    const { id } = await db.jobs.enqueue(1, { attempts: 1 });
+    story.work(db, {}, () => Promise.reject(new Error("not billed", { cause: new Error("card declined") })));
+    await expect(db.jobs.result(id)).rejects.toMatchObject({ code: "job-dead" });
+    expect((await db.jobs.get(id))?.error).toMatch(
+      /^Error: not billed\n +at .*^Caused by: Error: card declined/ms,
+    );
+  }));
+
 test("lost and repeated messages neither repeat a job nor disturb its group", () =>
   told(async (db, story) => {
     const workers = [db, await story.open()];

@@ -2,7 +2,7 @@
 import { KvorumError, mayPass } from "../../core/errors.ts";
 import { KeyWaits, type NotYet, SOON } from "../../core/key-waits.ts";
 import type { Millis } from "../../core/machine.ts";
-import { abortReason, type AbortSignalLike } from "../calls/abort-signal.ts";
+import { abortReason, type AbortSignalLike, onAbort } from "../calls/abort-signal.ts";
 import type { ClientDriver } from "../driver.ts";
 import { ShardWatch } from "./shard-watch.ts";
 import { rangedShards } from "../../placement/layout.ts";
@@ -34,6 +34,9 @@ export function waitsOf(driver: ClientDriver): KeyWaits {
   return waits;
 }
 
+/** So long a stop waits for an answer of the cluster that it can do without. A failover takes less. */
+export const STOP_WAIT_MS = 1000;
+
 /** Another attempt may succeed: the cluster was not reached, or did not answer. */
 export const isPassing = (error: unknown): boolean =>
   error instanceof KvorumError && (!error.definite || mayPass(error.code));
@@ -48,16 +51,18 @@ interface Waiting {
   readonly signal?: AbortSignalLike | undefined;
   /** Rejects with `no-leader` when all reachable nodes are cut off: for those who take silence for no change. */
   readonly requireLeader?: boolean | undefined;
+  /** Attempts have no effect, so the signal need not wait for one. */
+  readonly onlyReads?: boolean;
 }
 
 /**
  * Repeats `attempt` until it has a value, also after errors that pass and unknown outcomes. At the deadline: undefined, or the
  * error of the last attempt. Rejects with `aborted` for the signal or a closed client. An attempt that is under way is always
- * awaited, and its value returned, so that nothing it has taken gets lost.
+ * awaited, and its value returned, so that nothing it has taken gets lost; one that `onlyReads` is not.
  */
 export function waitFor<T>(
   driver: ClientDriver,
-  { key, line, timeout = Infinity, signal, requireLeader = false }: Waiting,
+  { key, line, timeout = Infinity, signal, requireLeader = false, onlyReads = false }: Waiting,
   attempt: () => Promise<{ readonly value: T } | NotYet>,
 ): Promise<T | undefined> {
   if (signal?.aborted === true) return Promise.reject(new KvorumError("aborted", abortReason(signal)));
@@ -85,12 +90,15 @@ export function waitFor<T>(
         cancel();
       },
       ended(end) {
-        signal?.removeEventListener("abort", cancel);
+        unlisten();
         if (end !== "cancelled") settle();
         else if (signal?.aborted === true) reject(new KvorumError("aborted", abortReason(signal)));
         else reject(cutOff ?? new KvorumError("aborted", "The client is closed."));
       },
     });
-    signal?.addEventListener("abort", cancel, { once: true });
+    const unlisten = onAbort(signal, () => {
+      cancel();
+      if (onlyReads) reject(new KvorumError("aborted", abortReason(signal!)));
+    });
   });
 }

@@ -1,7 +1,7 @@
 /** The changes of a whole keyspace as an async iterator: bounded, and good to go on from anywhere. */
 import { KvorumError } from "../../core/errors.ts";
 import type { ShardInfo, WatchedChange, WatchEvent } from "../../node/api.ts";
-import { abortReason, type AbortSignalLike } from "../calls/abort-signal.ts";
+import { abortReason, type AbortSignalLike, onAbort } from "../calls/abort-signal.ts";
 import type { ClientDriver } from "../driver.ts";
 import { CompactedError, InvalidValueError } from "../errors.ts";
 import type { Names } from "../keyspaces/names.ts";
@@ -218,8 +218,7 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
     else if (signal?.aborted === true) this.#end(new KvorumError("aborted", abortReason(signal)));
     else {
       this.#state = "open";
-      const onAbort = (): void => this.#end(new KvorumError("aborted", abortReason(signal!)));
-      signal?.addEventListener("abort", onAbort, { once: true });
+      const unlisten = onAbort(signal, () => this.#end(new KvorumError("aborted", abortReason(signal!))));
       const stop = this.#driver.onClose(() => this.#end(new KvorumError("aborted", "The client is closed.")));
       const stopFollowing = this.#driver.onTopology((topology) =>
         this.#onCluster(clusterTagFor(topology, this.#shards)),
@@ -227,7 +226,7 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
       this.#release = () => {
         stop();
         stopFollowing();
-        signal?.removeEventListener("abort", onAbort);
+        unlisten();
       };
       if (this.#shards.length > 0) this.#onCluster(clusterTagFor(this.#driver.topology, this.#shards));
       else void this.#startAnew();
