@@ -1,11 +1,21 @@
 /** An effect in PostgreSQL happens once, because its transaction also records the job's key. */
 import type { Pool, PoolClient, QueryResult } from "pg";
+import { onAbort } from "../client/calls/abort-signal.ts";
 import type { Job } from "../client/queues/job.ts";
 import { canonicalJson } from "../client/schema/canonical-json.ts";
 import { KvorumError } from "../core/errors.ts";
 import type { Millis } from "../core/machine.ts";
 import { LONGEST_MS } from "../data/queues/limits.ts";
-import { checkName, DURABLY, duration, setUp, TableNames, type TableOptions } from "./sql.ts";
+import {
+  checkName,
+  DURABLY,
+  duration,
+  hasSqlState,
+  readCommitted,
+  setUp,
+  TableNames,
+  type TableOptions,
+} from "./sql.ts";
 
 export interface InboxOptions extends TableOptions {
   /** Milliseconds between two statements after which PostgreSQL ends the transaction: a frozen worker blocks the next one no longer. Default 30 000. */
@@ -21,6 +31,12 @@ export interface Recorded<R> {
   readonly result: R;
 }
 
+/** The id of the transaction that has inserted a key, or the result of the one that did so before. */
+type Claim = { readonly transaction: string } | { readonly stored: string | null };
+
+const TRANSACTION = "pg_current_xact_id()::text";
+const SERIALIZATION_FAILURE = "40001";
+const MAX_CLAIM_ATTEMPTS = 5;
 const MOST_KEY_BYTES = 1024;
 const PRUNED_AT_ONCE = 10_000;
 
@@ -76,12 +92,10 @@ CREATE INDEX IF NOT EXISTS ${names.bare("_age")} ON ${this.#table} (recorded_at)
       broken = { why };
       sql.release(true);
     };
-    const onAbort = (): void => discard(signal?.reason);
     sql.on("error", discard);
-    signal?.addEventListener("abort", onAbort);
+    const unlisten = onAbort(signal, () => discard(signal?.reason));
     try {
       signal?.throwIfAborted();
-      await sql.query(this.#begin);
       const recorded = await this.#record(sql, key, effect);
       await sql.query("COMMIT");
       return recorded;
@@ -89,30 +103,51 @@ CREATE INDEX IF NOT EXISTS ${names.bare("_age")} ON ${this.#table} (recorded_at)
       discard(error);
       throw broken?.why;
     } finally {
-      signal?.removeEventListener("abort", onAbort);
+      unlisten();
       sql.off("error", discard);
       if (broken === undefined) sql.release();
     }
   }
 
-  async #record<R>(sql: PoolClient, key: string, effect: Effect<R>): Promise<Recorded<R>> {
-    const table = this.#table;
-    // The key comes first: a second worker waits here for the outcome of the first.
-    const inserted = await sql.query(`INSERT INTO ${table} (key) VALUES ($1) ON CONFLICT DO NOTHING`, [key]);
-    if (inserted.rowCount === 0) {
-      const { rows } = await sql.query<{ result: string | null }>(
-        `SELECT result::text FROM ${table} WHERE key = $1`,
-        [key],
-      );
-      const stored = rows[0]?.result ?? null;
-      return { duplicate: true, result: (stored === null ? undefined : JSON.parse(stored)) as R };
+  /** Begins a transaction with the key, where a second worker waits for the outcome of the first. */
+  async #claim(sql: PoolClient, key: string): Promise<Claim> {
+    for (let attempt = 1; ; attempt++) {
+      await sql.query(this.#begin);
+      try {
+        const inserted = await sql.query<{ transaction: string }>(
+          `INSERT INTO ${this.#table} (key) VALUES ($1) ON CONFLICT DO NOTHING RETURNING ${TRANSACTION} AS transaction`,
+          [key],
+        );
+        if (inserted.rows[0] !== undefined) return inserted.rows[0];
+        const { rows } = await sql.query<{ stored: string | null }>(
+          `SELECT result::text AS stored FROM ${this.#table} WHERE key = $1`,
+          [key],
+        );
+        return { stored: rows[0]?.stored ?? null };
+      } catch (error) {
+        // Above READ COMMITTED, a key that was committed after this transaction's snapshot takes a new snapshot.
+        if (!hasSqlState(error, SERIALIZATION_FAILURE) || attempt === MAX_CLAIM_ATTEMPTS) throw error;
+        await sql.query("ROLLBACK");
+      }
     }
+  }
+
+  async #record<R>(sql: PoolClient, key: string, effect: Effect<R>): Promise<Recorded<R>> {
+    const claim = await this.#claim(sql, key);
+    if ("stored" in claim)
+      return { duplicate: true, result: (claim.stored === null ? undefined : JSON.parse(claim.stored)) as R };
     const result = await effect(sql);
+    const values = [key, result === undefined ? null : canonicalJson(result)];
     // Also without a result: if the effect has swallowed an SQL error, this fails, where COMMIT would roll back in silence.
-    const updated = await sql.query(`UPDATE ${table} SET result = $2 WHERE key = $1`, [
-      key,
-      result === undefined ? null : canonicalJson(result),
-    ]);
+    // An UPDATE would read the table, and under SERIALIZABLE that makes jobs with different keys abort each other.
+    const stored = await sql.query(
+      `INSERT INTO ${this.#table} (key, result) SELECT $1::text, $2::json WHERE ${TRANSACTION} = $3
+      ON CONFLICT (key) DO UPDATE SET result = excluded.result`,
+      [...values, claim.transaction],
+    );
+    if (stored.rowCount === 1) return { duplicate: false, result };
+    // The effect has ended the transaction. The key is there if that was a COMMIT.
+    const updated = await sql.query(`UPDATE ${this.#table} SET result = $2 WHERE key = $1`, values);
     if (updated.rowCount === 0)
       throw new KvorumError(
         "bad-request",
@@ -125,11 +160,11 @@ CREATE INDEX IF NOT EXISTS ${names.bare("_age")} ON ${this.#table} (recorded_at)
   async prune({ olderThan }: { readonly olderThan: Millis }): Promise<number> {
     const age = duration("olderThan", olderThan, LONGEST_MS);
     for (let pruned = 0; ;) {
-      const { rowCount } = await this.#pool.query(
+      const { rowCount } = await readCommitted(
+        this.#pool,
         `DELETE FROM ${this.#table} WHERE key = ANY (ARRAY(
-          SELECT key FROM ${this.#table} WHERE recorded_at < now() - $1 * interval '1 millisecond'
+          SELECT key FROM ${this.#table} WHERE recorded_at < now() - ${age} * interval '1 millisecond'
           ORDER BY recorded_at LIMIT ${PRUNED_AT_ONCE} FOR UPDATE SKIP LOCKED))`,
-        [age],
       );
       pruned += rowCount ?? 0;
       if (rowCount !== PRUNED_AT_ONCE) return pruned;

@@ -1,5 +1,7 @@
 /** Hearing of new rows, and sleeping until then. */
 import { Client, type ClientConfig } from "pg";
+import { onAbort } from "../client/calls/abort-signal.ts";
+import { STOP_WAIT_MS } from "../client/watch/waiting.ts";
 import type { Millis } from "../core/machine.ts";
 import { CHANNEL, PATIENCE_MS } from "./outbox-tables.ts";
 
@@ -19,10 +21,10 @@ export class Alarm {
     if (!this.#hasRung && !signal.aborted) {
       const ring = (): void => this.ring();
       const timer = setTimeout(ring, ms);
-      signal.addEventListener("abort", ring);
+      const unlisten = onAbort(signal, ring);
       await new Promise<void>((resolve) => void (this.#wake = resolve));
       clearTimeout(timer);
-      signal.removeEventListener("abort", ring);
+      unlisten();
     }
     this.#hasRung = false;
   }
@@ -48,11 +50,13 @@ export async function listen(
   });
   client.on("notification", ({ payload = "" }) => listener.onRows(payload));
   // A connection that only listens would never notice that its peer is gone.
-  const watchdog = setTimeout(
-    () =>
-      client.connection.stream.destroy(new Error("PostgreSQL does not answer on the connection for LISTEN.")),
-    HEARTBEAT_MS + PATIENCE_MS,
-  );
+  const giveUp = (): void =>
+    void client.connection.stream.destroy(
+      new Error("PostgreSQL does not answer on the connection for LISTEN."),
+    );
+  const watchdog = setTimeout(giveUp, HEARTBEAT_MS + PATIENCE_MS);
+  let stopTimer: NodeJS.Timeout | undefined;
+  const unlisten = onAbort(signal, () => (stopTimer = setTimeout(giveUp, STOP_WAIT_MS)));
   try {
     await client.connect();
     await client.query(`LISTEN ${CHANNEL}`);
@@ -66,6 +70,8 @@ export async function listen(
     }
   } finally {
     await client.end();
+    unlisten();
     clearTimeout(watchdog);
+    clearTimeout(stopTimer);
   }
 }

@@ -2,10 +2,10 @@
  * The tables of an outbox, and the relays' steps on them. Each step is one statement, so a relay that freezes between two holds no lock.
  * Values leave as text, whatever type parsers the application has given to `pg`.
  */
-import { escapeLiteral, type Pool, type QueryResult, type QueryResultRow } from "pg";
+import { escapeLiteral, type Pool, type QueryResultRow } from "pg";
 import { LATEST_TIME, MOST_NAME_BYTES, TOP_PRIORITY } from "../data/queues/limits.ts";
 import { DEFAULT_QUEUE } from "../data/queues/calls.ts";
-import { DURABLY, type TableNames } from "./sql.ts";
+import { DURABLY, readCommitted, type TableNames } from "./sql.ts";
 
 /** Of all outboxes. The payload is the key of the queue. */
 export const CHANNEL = "kvorum_outbox";
@@ -129,16 +129,7 @@ CREATE INDEX IF NOT EXISTS ${names.bare("_waiting")} ON ${this.rows} (queue_key,
     return `ARRAY(SELECT unnest(ids) FROM ${this.batches} WHERE queue_key = ${escapeLiteral(queue)} AND batch = ${escapeLiteral(batch)})`;
   }
 
-  /**
-   * At a stricter level of isolation, our reads could abort the application's transactions. Statements that are sent together are one
-   * transaction, but take no parameters.
-   */
   async query<R extends QueryResultRow>(statement: string): Promise<R[]> {
-    const query = {
-      text: `SET TRANSACTION ISOLATION LEVEL READ COMMITTED; ${statement}`,
-      query_timeout: PATIENCE_MS,
-    };
-    const results: unknown = await this.#pool.query(query);
-    return (results as QueryResult<R>[])[1]!.rows;
+    return (await readCommitted<R>(this.#pool, statement, { query_timeout: PATIENCE_MS })).rows;
   }
 }

@@ -1,6 +1,6 @@
 /** When a relay works, and how it lives through outages. That each row is enqueued once depends on none of this: see `delivery.ts`. */
-import { setMaxListeners } from "node:events";
 import type { ClientConfig } from "pg";
+import { onAbort } from "../client/calls/abort-signal.ts";
 import { type Backoff, pauseAfter } from "../client/machine/backoff.ts";
 import { INLET } from "../client/queues/remote.ts";
 import { KvorumError } from "../core/errors.ts";
@@ -49,8 +49,6 @@ export class Relay {
     this.#options = options;
     this.#poll = duration("poll", options.poll ?? 5000);
     this.#takeover = duration("takeover", options.takeover ?? 1000);
-    // There is one for each queue.
-    setMaxListeners(0, this.#stopping.signal);
     this.done = this.#run(new Map(queues.map((queue) => [keyOf(queue), queue])), options.listen ?? config);
   }
 
@@ -65,7 +63,7 @@ export class Relay {
     const stop = (): void => this.#stopping.abort();
     const drivers = [...queues.values()].map((queue) => queue[INLET]().remote.caller.driver);
     const subscriptions = drivers.map((driver) => driver.onClose(stop));
-    signal?.addEventListener("abort", stop);
+    const unlisten = onAbort(signal, stop);
     if (signal?.aborted === true || drivers.some(({ closed }) => closed)) stop();
 
     const alarms = new Map([...queues.keys()].map((key) => [key, new Alarm()]));
@@ -73,7 +71,7 @@ export class Relay {
     if (config !== false) loops.push(this.#listen(config, alarms));
     await Promise.all(loops);
 
-    signal?.removeEventListener("abort", stop);
+    unlisten();
     for (const unsubscribe of subscriptions) unsubscribe();
     if (this.#failure !== null) throw this.#failure.error;
   }
@@ -92,7 +90,7 @@ export class Relay {
   #serve(queue: Destination, alarm: Alarm): Promise<void> {
     let turn = { batch: "", at: 0 };
     return this.#repeat(async (recovered) => {
-      const claim = await this.#tables.claim(keyOf(queue));
+      const claim = await this.#claim(queue);
       const { batch, state } = claim;
       if (batch !== turn.batch || state === "empty")
         turn = { batch, at: state === "opened" ? 0 : performance.now() + this.#takeover };
@@ -100,6 +98,15 @@ export class Relay {
       if (wait > 0) await alarm.sleep(wait, this.#stopping.signal);
       else await this.#move(queue, claim);
       recovered();
+    });
+  }
+
+  /** A stop does not wait for PostgreSQL: if this opens a batch after all, the next relay takes it over. */
+  #claim(queue: Destination): Promise<Claim> {
+    const { signal } = this.#stopping;
+    return new Promise((resolve, reject) => {
+      const unlisten = onAbort(signal, () => reject(signal.reason));
+      void this.#tables.claim(keyOf(queue)).then(resolve, reject).finally(unlisten);
     });
   }
 

@@ -1,5 +1,5 @@
 /** What the outbox, the inbox and the fences share: names, set-up, and checks of options. */
-import { escapeIdentifier, type Pool } from "pg";
+import { escapeIdentifier, type Pool, type QueryResult, type QueryResultRow } from "pg";
 import { KvorumError } from "../core/errors.ts";
 import type { Millis } from "../core/machine.ts";
 
@@ -68,6 +68,21 @@ export function duration(name: string, value: Millis, most = DAY_MS): Millis {
 
 export const hasSqlState = (error: unknown, state: string): error is Error =>
   error instanceof Error && "code" in error && error.code === state;
+
+/**
+ * Runs a statement of our own, whatever the database's default. At a stricter level of isolation it could fail for
+ * a concurrent one, and its reads could abort the application's transactions. Statements that are sent together are
+ * one transaction, but take no parameters.
+ */
+export async function readCommitted<R extends QueryResultRow>(
+  pool: Pool,
+  statement: string,
+  options: { readonly query_timeout?: Millis } = {},
+): Promise<QueryResult<R>> {
+  const text = `SET TRANSACTION ISOLATION LEVEL READ COMMITTED; ${statement}`;
+  const results: unknown = await pool.query({ ...options, text });
+  return (results as QueryResult<R>[])[1]!;
+}
 
 /** `columns` tell our table from another one of its name. */
 export async function setUp(pool: Pool, table: string, columns: string, ddl: string): Promise<void> {

@@ -85,21 +85,40 @@ describe.skipIf(lacksPostgres())("effects in PostgreSQL", () => {
     },
   );
 
-  test.each([
-    ["commits", 1],
-    ["throws", 2],
-  ] as const)("a second worker with the same job waits for the first, which %s", async (end, winner) => {
-    const { inbox, effects, waiters } = await given();
-    const slow = held(1);
-    const first = inbox.once("job", slow.effect).catch(String);
-    await slow.reached;
-    const second = inbox.once("job", write(2));
-    await expect.poll(waiters).toBe(1);
-    slow.end(end);
-    expect(await first).toEqual(winner === 1 ? { duplicate: false, result: 1 } : "Error: failed");
-    expect(await second).toEqual({ duplicate: winner === 1, result: winner });
-    expect(await effects()).toEqual([winner]);
+  const at = (level: string): string => `-c default_transaction_isolation=${level.replace(" ", "\\ ")}`;
+
+  test("under SERIALIZABLE, jobs with different keys do not abort each other", async () => {
+    const { inbox, effects } = await given(at("serializable"));
+    const all = range(6).map(held);
+    const recorded = all.map(({ effect }, n) => inbox.once(`job ${n}`, effect));
+    await Promise.all(all.map(({ reached }) => reached));
+    for (const { end } of all) end("commits");
+    expect(await Promise.all(recorded)).toEqual(range(6).map((result) => ({ duplicate: false, result })));
+    expect(await effects()).toHaveLength(6);
+    expect(await inbox.once("job 4", write(9))).toEqual({ duplicate: true, result: 4 });
   });
+
+  test.each([
+    ["commits", "read committed", 1],
+    ["throws", "read committed", 2],
+    ["commits", "repeatable read", 1],
+    ["commits", "serializable", 1],
+    ["throws", "serializable", 2],
+  ] as const)(
+    "a second worker with the same job waits for the first, which %s (%s)",
+    async (end, level, winner) => {
+      const { inbox, effects, waiters } = await given(at(level));
+      const slow = held(1);
+      const first = inbox.once("job", slow.effect).catch(String);
+      await slow.reached;
+      const second = inbox.once("job", write(2));
+      await expect.poll(waiters).toBe(1);
+      slow.end(end);
+      expect(await first).toEqual(winner === 1 ? { duplicate: false, result: 1 } : "Error: failed");
+      expect(await second).toEqual({ duplicate: winner === 1, result: winner });
+      expect(await effects()).toEqual([winner]);
+    },
+  );
 
   test("a worker that loses its lease gives way at once", async () => {
     const { inbox, effects } = await given();

@@ -1,4 +1,6 @@
-import type { Pool, QueryConfig } from "pg";
+import { once } from "node:events";
+import { type AddressInfo, createServer, type Socket } from "node:net";
+import { Pool, type QueryConfig } from "pg";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
 import { queue } from "../../src/client/index.ts";
@@ -225,6 +227,28 @@ describe.skipIf(lacksPostgres())("the outbox", () => {
     db.close();
     await relay.done;
     await expect.poll(listeners).toEqual([]);
+  });
+
+  test("an idle relay stops while PostgreSQL does not answer", async () => {
+    const { jobs } = await stores();
+    const sockets: Socket[] = [];
+    const silent = createServer((socket) => sockets.push(socket)).listen(0, "127.0.0.1");
+    await once(silent, "listening");
+    const pool = new Pool({
+      host: "127.0.0.1",
+      port: (silent.address() as AddressInfo).port,
+      user: "nobody",
+    });
+    onTestFinished(async () => {
+      silent.close();
+      for (const socket of sockets) socket.destroy();
+      await pool.end();
+    });
+    const errors: unknown[] = [];
+    const relay = new Outbox(pool).relay(jobs, { onError: (error) => errors.push(error) });
+    await expect.poll(() => sockets.length).toBe(2);
+    await relay.stop();
+    expect(errors).toEqual([]);
   });
 
   test("the lag shows without a relay", async () => {
