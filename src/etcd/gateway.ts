@@ -34,6 +34,13 @@ const SEARCH_MS = 2500;
 const PAUSE_MS = 200;
 const READ_ATTEMPTS = 3;
 const FULL = /database space exceeded/;
+const AUTH_OFF = /authentication is not enabled/;
+/** Refusals that a new login mends: the token is too old, or authentication was switched on or off. */
+const STALE_LOGIN =
+  /invalid auth token|revision (of auth store|in header) is old|user name is empty|authentication is not enabled/;
+
+const says = (error: unknown, what: RegExp): boolean =>
+  error instanceof EtcdError && what.test(error.message);
 
 export class Gateway {
   /** Of the first member that answered. */
@@ -72,10 +79,13 @@ export class Gateway {
     }
   }
 
-  /** Sent once. */
+  /** Sent again only if etcd has refused its login, which it does before it changes anything. */
   async write(txn: Txn): Promise<Outcome> {
     try {
-      const outcome = await this.#atCurrent(txn);
+      const outcome = await this.#atCurrent(txn).catch((error: unknown) => {
+        if (!says(error, STALE_LOGIN) || this.outage !== null) throw error;
+        return this.#atCurrent(txn);
+      });
       this.writeProblem = null;
       return outcome;
     } catch (error) {
@@ -151,11 +161,22 @@ export class Gateway {
 
   /** Also renews a token that has expired. */
   async #greet(stranger: Member): Promise<Member> {
-    const { login, prefix } = this.#settings;
-    const session = login && (await this.#call<{ token: string }>(stranger, "auth/authenticate", login));
-    const member = session === null ? stranger : { ...stranger, token: session.token };
-    await this.#txn(member, { success: [get(only(prefix))] });
+    const member = await this.#logIn(stranger);
+    await this.#txn(member, { success: [get(only(this.#settings.prefix))] });
     return member;
+  }
+
+  /** While its authentication is off, etcd refuses logins and tokens, and serves everybody without them. */
+  async #logIn(member: Member): Promise<Member> {
+    const { login } = this.#settings;
+    if (login === null) return member;
+    try {
+      const { token } = await this.#call<{ token: string }>(member, "auth/authenticate", login);
+      return { ...member, token };
+    } catch (error) {
+      if (says(error, AUTH_OFF)) return member;
+      throw error;
+    }
   }
 
   async #txn(member: Member, txn: Txn): Promise<Outcome> {

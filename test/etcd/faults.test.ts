@@ -1,11 +1,13 @@
 /** etcd is killed, loses answers, and wants certificates and passwords. */
 import { rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterEach, describe, expect, test } from "vitest";
+import { createSecureContext } from "node:tls";
+import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import { TestAuthority } from "../../src/cli/certs/certs.testkit.ts";
 import { KvorumError } from "../../src/core/errors.ts";
 import { readSettings } from "../../src/embedded/node-settings.ts";
-import { within } from "../../src/etcd/messages.ts";
+import { Gateway } from "../../src/etcd/gateway.ts";
+import { get, only, within } from "../../src/etcd/messages.ts";
 import { assembleView, unjoined } from "../../src/node/report/cluster-view.ts";
 import { diagnose } from "../../src/node/report/diagnosis.ts";
 import { checkLinearizability } from "../../src/sim/checkers/linearizability.ts";
@@ -14,6 +16,7 @@ import type { HistoryValue, Operation } from "../../src/sim/history/event.ts";
 import { extent } from "../extent.ts";
 import { Scene, type Site, take } from "./etcd.testkit.ts";
 import { lacks } from "../requirements.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 
 const scene = new Scene();
 afterEach(() => scene.end());
@@ -188,6 +191,38 @@ describe.skipIf(lacks("etcd"))("etcd", () => {
     expect(await take(watch, 2)).toMatchObject([{ value: 1 }, { value: 2 }]);
     await expect.poll(() => etcdProblems(wrong)).toMatch(/authentication failed/);
     expect(JSON.stringify(node.status())).not.toContain("s3cret");
+  });
+
+  test("authentication is switched on and off while a node with a login writes and watches", async () => {
+    const [etcd] = await scene.etcd(1, ["--bcrypt-cost=4"]);
+    const root = { name: "root", password: "s3cret" };
+    await etcd.call("auth/user/add", root);
+    await etcd.call("auth/role/add", { name: "root" });
+    await etcd.call("auth/user/grant", { user: "root", role: "root" });
+    const site = await scene.site({
+      endpoints: [etcd.url],
+      user: "root",
+      passwordFile: scene.file("s3cret"),
+    });
+    const watch = site.db.ids.watch();
+    await watch.started();
+    const settings = { endpoints: [etcd.url], prefix: "/kvorum/", timeout: WAIT_LIMIT_MS };
+    const gateway = new Gateway({ ...settings, secureContext: createSecureContext(), login: root });
+    onTestFinished(() => gateway.close());
+    // Straight at the gateway, since clients and nodes would hide a failure by trying again.
+    const write = async (): Promise<void> => {
+      const before = (await site.redis.incr("ids:n")) - 1;
+      expect(await gateway.write({ success: [get(only("/kvorum/"))] })).toMatchObject({ succeeded: true });
+      expect(await watch.next()).toMatchObject({ value: { value: before + 1 } });
+    };
+    await write();
+    await etcd.call("auth/enable", {});
+    await write();
+    const { token } = (await etcd.call("auth/authenticate", root)) as { token?: string };
+    const off = { method: "POST", body: "{}", headers: { authorization: token! } };
+    expect((await fetch(`${etcd.url}/v3/auth/disable`, off)).status).toBe(200);
+    await write();
+    expect([await site.redis.get("ids:n"), etcdProblems(site)]).toEqual(["3", ""]);
   });
 
   test("with TLS both sides show a certificate", async () => {
