@@ -170,11 +170,16 @@ describe.skipIf(lacks("prometheus", "promtool"))("in Prometheus", () => {
       await expect.poll(() => query(truth), { message: truth }).not.toEqual([]);
   });
 
-  test("promtool finds fault only with three names that prom-client has chosen", async () => {
-    const page = await metricsPage(servers[0]!.node, null).render(FULL_ACCESS);
-    const complaints = promtool(["check", "metrics"], page);
-    expect(complaints.replaceAll(/^kvorum_nodejs_active_(handles|requests|resources)_total .*\n/gm, "")).toBe(
-      "",
-    );
+  test("promtool is content without the deprecated names, which are served unless they are declined", async () => {
+    const page = metricsPage(servers[0]!.node, null);
+    expect(promtool(["check", "metrics"], await page.render(FULL_ACCESS, { deprecated: false }))).toBe("");
+    const whole = await page.render(FULL_ACCESS);
+    for (const what of ["handles", "requests", "resources"])
+      expect(whole).toMatch(
+        new RegExp(`^# TYPE (kvorum_nodejs_active_${what}_total) gauge\\n\\1 \\d+$`, "m"),
+      );
+    expect(found(promtool(["check", "metrics"], whole), /^(kvorum_\w+) /gm)).toHaveLength(3);
+    await labelsOf("kvorum_nodejs_active_handles");
+    expect(await query("kvorum_nodejs_active_handles_total")).toEqual([]);
   });
 });

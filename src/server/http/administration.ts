@@ -47,9 +47,10 @@ export function serveAdministration(
       .send(page);
   });
   const page = metricsPage(node, loopDelays ?? null, tls);
-  app.get("/metrics", async (request, reply) => {
+  app.get<{ Querystring: { deprecated?: unknown } }>("/metrics", async (request, reply) => {
     const access = openMetrics ? FULL_ACCESS : authentication.accessOf(request);
-    return reply.type(page.contentType).send(await page.render(access));
+    const deprecated = request.query.deprecated !== "false";
+    return reply.type(page.contentType).send(await page.render(access, { deprecated }));
   });
   app.get("/v1/status", async (request) => visibleStatus(node.status(), authentication.accessOf(request)));
   app.get(

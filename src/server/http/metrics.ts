@@ -31,6 +31,9 @@ const LOOP_DELAYS: Readonly<Record<string, { readonly help: string; of(delays: L
 /** The longest that a timer can be. */
 const NEVER_MS = 2 ** 31 - 1;
 
+/** Gauges that prom-client names as if they were counters, to which `promtool check metrics` objects. */
+const DEPRECATED = ["handles", "requests", "resources"].map((what) => `${PREFIX}nodejs_active_${what}_total`);
+
 interface MetricConfiguration {
   readonly name: string;
   readonly help: string;
@@ -40,7 +43,7 @@ interface MetricConfiguration {
 export interface MetricsPage {
   readonly contentType: string;
   /** Of keyspaces, those that the caller sees. */
-  render(access: Access): Promise<string>;
+  render(access: Access, options?: { readonly deprecated?: boolean }): Promise<string>;
 }
 
 /** A registry of its own, so that an embedding application's metrics stay apart. */
@@ -48,6 +51,15 @@ export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null, tls
   const registry = new Registry();
   // It would look at the event loop every 10 ms, which costs an idle process more than all that it does.
   collectDefaultMetrics({ register: registry, prefix: PREFIX, eventLoopMonitoringPrecision: NEVER_MS });
+  const deprecatedOnes = new Registry();
+  for (const name of DEPRECATED) {
+    const metric = registry.getSingleMetric(name);
+    // prom-client leaves out what the runtime cannot tell.
+    if (metric === undefined) continue;
+    const help = `Deprecated: use sum without (type) (${name.replace(/_total$/, "")}).`;
+    deprecatedOnes.registerMetric(Object.assign(metric, { help }));
+    registry.removeSingleMetric(name);
+  }
 
   const gauge = <L extends string>(name: string, help: string, labelNames: readonly L[] = []) =>
     new Gauge({ name: PREFIX + name, help, labelNames, registers: [registry] });
@@ -178,7 +190,7 @@ export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null, tls
   let previous: Promise<unknown> = Promise.resolve();
   return {
     contentType: registry.contentType,
-    async render(access) {
+    async render(access, { deprecated = true } = {}) {
       surveys ??= surveyAll().finally(() => (surveys = null));
       const [queues, ledgers, directories] = await surveys;
       const page = previous.then(async () => {
@@ -188,7 +200,8 @@ export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null, tls
         updateQueues(queues, access);
         updateLedgers(ledgers, access);
         updateDirectories(directories, access);
-        return (await registry.metrics()) + (counted.requests ? requestMetrics(counted.requests) : "");
+        const requests = counted.requests ? requestMetrics(counted.requests) : "";
+        return (await registry.metrics()) + (deprecated ? await deprecatedOnes.metrics() : "") + requests;
       });
       previous = page.catch(() => undefined);
       return page;

@@ -211,7 +211,15 @@ const OTHER_ROUTES: readonly RouteInfo[] = [
     readiness,
   ),
   get("/health", "health", "Both.", readiness),
-  get("/metrics", "metrics", "For Prometheus.", z.string(), "text/plain"),
+  {
+    ...get("/metrics", "metrics", "For Prometheus.", z.string(), "text/plain"),
+    query: z.strictObject({
+      deprecated: z
+        .enum(["true", "false"])
+        .optional()
+        .meta({ description: "`false` leaves deprecated names out." }),
+    }),
+  },
   get("/v1/status", "status", "The node, its cluster and its replicas.", nodeStatus),
   get("/v1/cluster", "cluster", "All nodes and shards, with leaders, lag and problems.", overviewSchema),
   get("/v1/cluster/problems", "clusterProblems", "What is wrong now, and what to do.", diagnosisSchema),
