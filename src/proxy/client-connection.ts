@@ -8,7 +8,10 @@ import type { Parts } from "./parts.ts";
 import { badRequest, type Refusal } from "./refusal.ts";
 import { Request } from "./request.ts";
 
-/** Closing with unread input would reset the connection, and might take the last answer with it. */
+/**
+ * Closing with unread input would reset the connection, and might take the last answer with it (RFC 9112, 9.6). So
+ * input is discarded until there has been none for this long.
+ */
 const LINGER_MS = 1000;
 const MOST_PIPELINED = 128;
 
@@ -25,6 +28,7 @@ export class ClientConnection implements MessageListener, Client {
   /** Nothing more is read, and this is the last answer. */
   #fault: Refusal | null = null;
   #idleSince: Millis;
+  #readAt: Millis = 0;
   #paused = false;
   #ending = false;
 
@@ -37,6 +41,10 @@ export class ClientConnection implements MessageListener, Client {
     socket.on("data", (chunk: Uint8Array) => this.#read(chunk));
     socket.on("drain", () => {
       this.#exchanges[0]?.onClientDrain();
+      this.#advance();
+    });
+    socket.on("end", () => {
+      this.#exchanges[0]?.onClientEnd();
       this.#advance();
     });
     socket.on("error", (error) => parts.log.debug({ error }, "a client's connection failed"));
@@ -79,7 +87,8 @@ export class ClientConnection implements MessageListener, Client {
     if (this.#exchanges.shift() === this.#reading) this.#reading = null;
     this.#idleSince = this.#parts.now;
     if (!keepsOpen) this.#end();
-    else if (this.#exchanges.length > 0 || this.#fault !== null) setImmediate(() => this.#advance());
+    else if (this.#exchanges.length > 0 || this.#fault !== null || this.socket.readableEnded)
+      setImmediate(() => this.#advance());
     else this.regulate();
   }
 
@@ -87,12 +96,14 @@ export class ClientConnection implements MessageListener, Client {
     const { now, options, stopping } = this.#parts;
     const current = this.#exchanges[0];
     if (current?.hasBegun === true) return current.tick();
-    const patience = this.socket.writableFinished ? LINGER_MS : options.clientTimeout;
-    if (now - this.#idleSince > patience) this.socket.destroy();
+    const hasLingered =
+      this.socket.writableFinished && now - Math.max(this.#idleSince, this.#readAt) > LINGER_MS;
+    if (hasLingered || now - this.#idleSince > options.clientTimeout) this.socket.destroy();
     else if (stopping && !this.#ending) this.#end();
   }
 
   #read(chunk: Uint8Array): void {
+    this.#readAt = this.#parts.now;
     if (this.#ending || this.#fault !== null) return;
     const rest = this.#parser.read(chunk);
     if (rest instanceof Error) {
@@ -115,7 +126,7 @@ export class ClientConnection implements MessageListener, Client {
       this.#parts.metrics.refused(this.#fault);
       writeRefusal(this.output, this.#fault, false, true);
       this.#end();
-    }
+    } else if (this.socket.readableEnded) this.#end();
     this.regulate();
   }
 

@@ -8,7 +8,7 @@
 import { KvorumError } from "../core/errors.ts";
 import type { Millis } from "../core/machine.ts";
 import type { Owner } from "../data/directory/replies.ts";
-import { refusalOf } from "../quarantine/cases.ts";
+import { type Case, refusalOf } from "../quarantine/cases.ts";
 import type { Passage } from "../quarantine/witness.ts";
 import type { Turn } from "./backends.ts";
 import type { Parts } from "./parts.ts";
@@ -43,6 +43,12 @@ const UNANSWERED = new Refusal(
   "The server gave no valid answer. It may have carried out the request.",
 );
 
+function quarantined(verdict: Case): Refusal {
+  // Clients need not learn the names of servers.
+  const incidents = verdict.incidents.map((incident) => ({ ...incident, victim: "a server" }));
+  return new Refusal(422, "quarantined", refusalOf({ ...verdict, incidents }));
+}
+
 export class Delivery {
   /** Of the latest attempt; null for a request without a key. */
   owner: Owner | null = null;
@@ -52,6 +58,7 @@ export class Delivery {
   readonly #parts: Parts;
   #phase: "seeking" | "sent" | "examining" | "done" = "seeking";
   #deadline: Millis;
+  #bodyDeadline: Millis | undefined;
   /** The answer if time runs out now. */
   #obstacle = NO_DIRECTORY;
   #pauses = 0;
@@ -74,12 +81,34 @@ export class Delivery {
     const { key } = this.#request;
     const { directory, servers, now } = this.#parts;
     if (key === null) {
-      const server = servers.any(now);
+      const server = this.#preferred() ?? servers.any(now);
       return server === undefined ? this.#pause(NO_SERVER) : this.#approach(server, null);
     }
     const owner = directory.cached(key);
     if (owner === undefined) this.#lookUp(key);
     else this.#approach(owner, owner);
+  }
+
+  /**
+   * Judges a request whose head was sent before its body had come. False: the body must not follow, because the
+   * request has been refused or waits for its turn.
+   */
+  admitBody(): boolean {
+    const { court, options, now } = this.#parts;
+    if (this.#passage !== null) return true;
+    const passage = court.passageOf(this.#request, this.server!);
+    if (passage === null) return true;
+    const admission = court.admit(passage);
+    if (admission.type === "refuse") this.#refuse(quarantined(admission.verdict));
+    else if (admission.type === "wait") {
+      this.#bodyDeadline ??= now + options.wait;
+      if (now > this.#bodyDeadline) this.#refuse(SUSPECTED);
+    } else {
+      this.#passage = passage;
+      // A server that has asked for the body has shown what a probe would.
+      if (this.#request.isContinued) court.witness.probed(passage);
+    }
+    return this.#passage !== null;
   }
 
   /** An answer has begun. False: it is not for the client, and its connection was given up. */
@@ -127,10 +156,27 @@ export class Delivery {
     else if (phase !== "examining") this.#leave();
   }
 
+  /** The server that the client's cookie names. */
+  #preferred(): Server | undefined {
+    const { affinity, servers, now } = this.#parts;
+    return affinity?.serverOf(this.#request, servers.usable(now));
+  }
+
+  async #ownerOf(key: string): Promise<Owner> {
+    const { affinity, directory, log } = this.#parts;
+    const preferred = this.#preferred();
+    // If that server takes no key, the look-up finds another.
+    if (preferred !== undefined)
+      await affinity!
+        .place(key, preferred)
+        .catch((error: unknown) => log.debug({ error }, "a placement failed"));
+    return directory.lookup(key, { fresh: true });
+  }
+
   #lookUp(key: string): void {
-    const { directory, metrics, log } = this.#parts;
+    const { metrics, log } = this.#parts;
     metrics.lookups.inc();
-    directory.lookup(key, { fresh: true }).then(
+    this.#ownerOf(key).then(
       (owner) => this.#phase === "seeking" && this.#approach(owner, owner),
       (error: unknown) => {
         log.debug({ error }, "a look-up failed");
@@ -158,11 +204,7 @@ export class Delivery {
     this.#passage = court.passageOf(this.#request, server);
     const admission = this.#passage && court.admit(this.#passage);
     if (admission?.type === "wait") return this.#pause(SUSPECTED);
-    if (admission?.type === "refuse") {
-      // Clients need not learn the names of servers.
-      const incidents = admission.verdict.incidents.map((incident) => ({ ...incident, victim: "a server" }));
-      return this.#refuse(new Refusal(422, "quarantined", refusalOf({ ...admission.verdict, incidents })));
-    }
+    if (admission?.type === "refuse") return this.#refuse(quarantined(admission.verdict));
     const isTrial = admission?.type === "trial";
     const probes = isTrial || upstream.failedAt !== null;
     const idle = probes ? undefined : upstream.take();

@@ -26,6 +26,9 @@ const FROM_SERVER = new FieldFilter(null);
 const GATHER_MS = 100;
 /** For what a server has sent before its stream is ended, such as a close frame of its own. */
 const FAREWELL_MS = 100;
+/** From a client's end of input to the first check that it still reads. The pauses double. */
+const FIRST_PROBE_MS = 200;
+const TRUNCATED = badRequest("The client has closed before the end of its request.");
 const MOVED = closeFrame(1012, "moved");
 const GOING_AWAY = closeFrame(1001, "");
 
@@ -60,6 +63,12 @@ export class Exchange implements Sender, ServerListener {
   #keepsClient = false;
   #keepsServer = false;
   #chunked = false;
+  /** The head has gone to the server. The body is still gathered, so that quarantine can judge it. */
+  #holdsBody = false;
+  /** Of the final answer; 0 before. */
+  #status = 0;
+  #probes = 0;
+  #probeAt: Millis | null = null;
   /** Of a WebSocket. */
   #frames: FrameEdges | null = null;
   /** What a client has sent behind its handshake. It would be HTTP to a server that declines. */
@@ -80,6 +89,7 @@ export class Exchange implements Sender, ServerListener {
 
   /** The client should not be read now. */
   get isFull(): boolean {
+    if (this.#holdsBody) return this.request.overflows;
     return this.#early !== null || (this.#connection?.socket.writableNeedDrain ?? this.request.overflows);
   }
 
@@ -91,15 +101,12 @@ export class Exchange implements Sender, ServerListener {
       this.#phase = "gathering";
       this.#beganAt = performance.now();
       if (request.problem !== null) return this.fail(request.problem);
-      if (request.fields.expect !== "" && request.head.modern) {
-        this.#client.output.text("HTTP/1.1 100 Continue\r\n\r\n");
-        this.#client.output.flush();
-      }
+      if (!request.isComplete && this.#client.socket.readableEnded) return this.fail(TRUNCATED);
+      // Whether the body is wanted is for the server to say (RFC 9110, 10.1.1).
+      this.#holdsBody = request.expectsContinue && !this.#isGathered && this.#parts.options.quarantine;
     }
-    if (this.#connection !== null) {
-      request.writeBody(this.#connection.output);
-      this.#flush(this.#connection.output, request.isWritten);
-    } else if (this.#phase === "gathering" && (request.isComplete || request.overflows)) this.#deliver();
+    if (this.#connection !== null) this.#passBody();
+    else if (this.#phase === "gathering" && (this.#isGathered || request.expectsContinue)) this.#deliver();
   }
 
   send(connection: ServerConnection): void {
@@ -127,6 +134,7 @@ export class Exchange implements Sender, ServerListener {
   abandon(): void {
     if (this.#phase === "over") return;
     this.#phase = "over";
+    this.#holdsBody = false;
     // The client's last messages may still be on their way out.
     if (this.#frames === null) this.hangUp();
     else this.#connection?.end(this.#parts.options.timeout);
@@ -148,13 +156,18 @@ export class Exchange implements Sender, ServerListener {
       this.#connection!.socket.destroy(new Error(`an answer with status ${status} does not fit its request`));
       return "tunnel";
     }
-    const start = `HTTP/1.1 ${status} ${head.reason}\r\n${lines}`;
+    let start = `HTTP/1.1 ${status} ${head.reason}\r\n${lines}`;
     if (status < 200 && status !== 101) {
-      if (status !== 100 && request.head.modern) output.text(`${start}\r\n`);
+      // A request that is sent again is asked for its body again.
+      if (request.head.modern && !(status === 100 && request.isContinued)) output.text(`${start}\r\n`);
+      request.isContinued ||= status === 100;
       return "none";
     }
     if (!this.#delivery!.onStatus(status)) return "tunnel";
     this.#phase = "answering";
+    this.#status = status;
+    if (request.key === null)
+      start += this.#parts.affinity?.cookieLine(request, this.#delivery!.server!) ?? "";
     this.#parts.metrics.answered(status, performance.now() - this.#beganAt);
     if (status === 101 || (isEventStream && length === null)) this.#follow();
     if (status === 101) {
@@ -168,7 +181,9 @@ export class Exchange implements Sender, ServerListener {
     const hasBody = request.head.method !== "HEAD" && status !== 204 && status !== 304;
     const isOpenEnded = hasBody && length === null;
     this.#chunked = isOpenEnded && request.head.modern;
-    this.#keepsClient = this.#mayKeepClient() && (this.#chunked || !isOpenEnded);
+    // Nobody knows whether a client that was not asked for its body sends that or its next request.
+    const isUnasked = request.expectsContinue && !request.isContinued && !request.isComplete;
+    this.#keepsClient = this.#mayKeepClient() && !isUnasked && (this.#chunked || !isOpenEnded);
     this.#keepsServer = head.keepAlive && !request.isWebSocket;
     output.text(`${start}${framingOf(length, this.#chunked)}${connectionLine(this.#keepsClient)}\r\n`);
     if (!hasBody) return "none";
@@ -198,6 +213,7 @@ export class Exchange implements Sender, ServerListener {
     if (socket.writableLength > 0) connection.giveUpBuffer();
     if (this.#phase !== "answered") {
       if (socket.writableNeedDrain) connection.socket.pause();
+      if (this.#holdsBody && this.#phase === "answering") this.#passBody();
       return;
     }
     if (this.#keepsServer && this.request.isWritten && connection.isClean) {
@@ -211,6 +227,13 @@ export class Exchange implements Sender, ServerListener {
   onClientBytes(bytes: Uint8Array): void {
     if (this.#frames === null) this.#early = Buffer.concat([this.#early ?? new Uint8Array(), bytes]);
     else if (this.#farewell === null) this.#connection?.socket.write(bytes);
+  }
+
+  /** The client sends no more. It may be gone, or wait for its answer. */
+  onClientEnd(): void {
+    if (this.#unfollow !== null) this.#endStream();
+    // A client that sees an error stops its upload in this way (RFC 9112, 9.5).
+    else if (this.hasBegun && !this.request.isComplete && this.#status < 400) this.fail(TRUNCATED);
   }
 
   onClientDrain(): void {
@@ -234,15 +257,50 @@ export class Exchange implements Sender, ServerListener {
   tick(): void {
     const { now, options, stopping } = this.#parts;
     const silence = now - this.#activeAt;
+    if (this.#phase === "asking" && this.#client.socket.readableEnded) this.#probeClient();
+    if (this.#holdsBody && this.#connection !== null) this.#passBody();
+    if (this.#phase === "gathering" || (this.#holdsBody && !this.#isGathered)) {
+      if (now - this.#beganAt > options.clientTimeout)
+        return this.fail(badRequest("The body did not arrive in time.", 408));
+    }
     if (this.#phase === "gathering") {
-      const age = now - this.#beganAt;
-      if (this.request.fields.length === null && age > GATHER_MS) this.#deliver();
-      else if (age > options.clientTimeout) this.fail(badRequest("The body did not arrive in time.", 408));
+      if (this.#trickles) this.#deliver();
     } else if (this.#unfollow !== null) {
-      if (stopping || silence > options.streamTimeout) this.#dismiss(GOING_AWAY);
+      if (this.#frames !== null && this.#client.socket.readableEnded) this.#endStream();
+      else if (stopping || silence > options.streamTimeout) this.#dismiss(GOING_AWAY);
     } else if (this.#connection !== null && silence > options.timeout)
       this.fail(new Refusal(504, "timeout", `Nothing was sent or answered for ${options.timeout} ms.`));
     else this.#delivery?.tick();
+  }
+
+  get #isGathered(): boolean {
+    return this.request.isComplete || this.request.overflows;
+  }
+
+  get #trickles(): boolean {
+    return this.request.fields.length === null && this.#parts.now - this.#beganAt > GATHER_MS;
+  }
+
+  #passBody(): void {
+    const { request } = this;
+    const { output } = this.#connection!;
+    if (this.#holdsBody) {
+      const isFree =
+        this.#phase === "answering" || (this.#isGathered ? this.#delivery!.admitBody() : this.#trickles);
+      if (!isFree) return output.flush();
+      this.#holdsBody = false;
+      this.#client.regulate();
+    }
+    request.writeBody(output);
+    this.#flush(output, request.isWritten);
+  }
+
+  /** Only a write tells a client that has left from one that has half-closed, and a server should not work for nobody. */
+  #probeClient(): void {
+    const { now } = this.#parts;
+    if (now < (this.#probeAt ??= now + FIRST_PROBE_MS)) return;
+    this.#probeAt = now + FIRST_PROBE_MS * 2 ** this.#probes++;
+    this.#client.output.probe();
   }
 
   /** A lone request has nobody to share a batch with. */

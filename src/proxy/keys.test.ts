@@ -17,7 +17,7 @@ test.each<[string, string[], string | null]>([
   ["/?room=%E4", [], "The key is not UTF-8."],
   ["/", ["X-Room", "%C3%A4".repeat(513)], "A key has at most 1024 bytes."],
 ])("the key of %s", (target, fields, expected) => {
-  const key = keyOf(SOURCES, target, fields);
+  const key = keyOf(SOURCES, target, fields, "192.0.2.1");
   expect(key instanceof Refusal ? key.message : key).toBe(expected);
 });
 

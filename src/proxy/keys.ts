@@ -3,13 +3,18 @@ import { MOST_KEY_BYTES } from "../data/directory/limits.ts";
 import { valuesOf } from "./http/fields.ts";
 import { badRequest, type Refusal } from "./refusal.ts";
 
-/** Answers all that a request has there, not yet decoded. */
-export type KeySource = (target: string, fields: readonly string[]) => readonly string[];
+export interface KeySource {
+  /** Answers all that a request has there, not yet decoded. `client` is an IP address. */
+  (target: string, fields: readonly string[], client: string): readonly string[];
+  /** Its name, if it is one. */
+  readonly cookie?: string;
+}
 
 const TOKEN = /^[\w!#$%&'*+.^`|~-]+$/;
 
-/** Null if `text` is none of `path:/rooms/:key`, `header:NAME`, `cookie:NAME`, `query:NAME`. */
+/** Null if `text` is none of `path:/rooms/:key`, `header:NAME`, `cookie:NAME`, `query:NAME`, `address`. */
 export function parseKeySource(text: string): KeySource | null {
+  if (text.trim().toLowerCase() === "address") return (_target, _fields, client) => [client];
   const [, kind = "", name = ""] = /^(\w+)\s*[:=]\s*(.+)$/.exec(text.trim()) ?? [];
   const lower = name.toLowerCase();
   switch (kind.toLowerCase()) {
@@ -18,7 +23,7 @@ export function parseKeySource(text: string): KeySource | null {
     case "header":
       return TOKEN.test(name) ? (_, fields) => valuesOf(fields, lower) : null;
     case "cookie":
-      return TOKEN.test(name) ? inCookie(name) : null;
+      return TOKEN.test(name) ? Object.assign(inCookie(name), { cookie: name }) : null;
     case "query":
       return inQuery(name);
     default:
@@ -48,7 +53,7 @@ function inPath(template: string): KeySource | null {
 }
 
 /** Browsers send several of one name, the most specific first. */
-const inCookie =
+export const inCookie =
   (name: string): KeySource =>
   (_, fields) => {
     const pairs = valuesOf(fields, "cookie").join(";").split(";");
@@ -84,9 +89,10 @@ export function keyOf(
   sources: readonly KeySource[],
   target: string,
   fields: readonly string[],
+  client: string,
 ): string | null | Refusal {
   for (const source of sources) {
-    const found = source(target, fields);
+    const found = source(target, fields, client);
     // The service might go by another one than the proxy.
     if (found.some((other) => other !== found[0])) return badRequest("The request has several keys.");
     const key = decoded(found[0] ?? "");

@@ -2,6 +2,7 @@
 import type { Directory } from "../client/directory/directory.ts";
 import type { Millis } from "../core/machine.ts";
 import type { Logger } from "../core/world.ts";
+import type { Affinity } from "./affinity.ts";
 import type { Backends } from "./backends.ts";
 import type { Court } from "./court.ts";
 import type { Metrics } from "./metrics.ts";
@@ -14,6 +15,8 @@ export interface Parts {
   /** Its name, encoded for a header. */
   readonly fenceName: string;
   readonly servers: Servers;
+  /** Null if the proxy sets no cookie. */
+  readonly affinity: Affinity | null;
   readonly backends: Backends;
   readonly court: Court;
   readonly metrics: Metrics;

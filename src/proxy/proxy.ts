@@ -9,6 +9,7 @@ import type { Remote } from "../client/directory/remote.ts";
 import type { Address, Logger } from "../core/world.ts";
 import { frugal } from "../transport/frugal-socket.ts";
 import { createAdminServer } from "./admin.ts";
+import { Affinity } from "./affinity.ts";
 import { BackendLease } from "./backend-lease.ts";
 import { Backends } from "./backends.ts";
 import { ClientConnection } from "./client-connection.ts";
@@ -60,6 +61,7 @@ export class ReverseProxy {
       log,
       now,
       fenceName: encodedKey(directory.name),
+      affinity: options.stickyCookie ? Affinity.of(options.key, directory) : null,
       backends: new Backends(this.#leases, now, options.forgetAfter),
       court: new Court(directory.name, options, docket, log),
       metrics: new Metrics(),
@@ -68,7 +70,7 @@ export class ReverseProxy {
     };
     if (options.tls !== null) this.useCertificate(options.tls);
     const sockets = { pauseOnConnect: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 };
-    this.#listener = createServer(sockets, (socket) => this.#accept(socket));
+    this.#listener = createServer({ ...sockets, allowHalfOpen: true }, (socket) => this.#accept(socket));
     this.#admin = createAdminServer(this.#parts);
   }
 
@@ -132,7 +134,9 @@ export class ReverseProxy {
       return;
     }
     const socket =
-      secureContext === null ? frugal(accepted) : new TLSSocket(accepted, { isServer: true, secureContext });
+      secureContext === null
+        ? frugal(accepted, { allowHalfOpen: true })
+        : new TLSSocket(accepted, { isServer: true, secureContext });
     const client = new ClientConnection(socket, this.#parts);
     this.#clients.add(client);
     metrics.connections.inc();

@@ -10,6 +10,7 @@ import { badRequest, Refusal } from "./refusal.ts";
 const OWN = "kvorum-(key|token|fence|shared)|proxy";
 const FROM_ANYBODY = new FieldFilter(new RegExp(`^(${OWN}|x-forwarded-.*|forwarded|x-real-ip)$`));
 const FROM_BALANCER = new FieldFilter(new RegExp(`^(${OWN}|x-forwarded-(for|proto|host))$`));
+const MAX_FORWARDS_LINE = /^(max-forwards: )(\d+)\r$/im;
 const IDEMPOTENT = new Set(["GET", "HEAD", "OPTIONS", "TRACE", "PUT", "DELETE", "QUERY"]);
 /** A body in tiny pieces would take a hundred times its size. */
 const MOST_PIECES = 256;
@@ -22,6 +23,12 @@ export class Request {
   readonly key: string | null;
   readonly problem: Refusal | null;
   readonly isWebSocket: boolean;
+  /** The client's IP address; behind a trusted load balancer, as that has seen it. */
+  readonly client: string;
+  /** The client may hold its body back until the server asks for it. HTTP/1.0 has no such thing. */
+  readonly expectsContinue: boolean;
+  /** It has been sent `100 Continue`. */
+  isContinued = false;
   /** What is kept of the body. */
   pieces: Buffer[] = [];
   bytes = 0;
@@ -46,7 +53,9 @@ export class Request {
     this.#host = absolute?.[1] ?? this.fields.host;
     // Other upgrades, such as h2c, are declined: requests within them would pass unseen.
     this.isWebSocket = head.upgrade && this.fields.upgrade === "websocket";
-    const key = keyOf(options.key, this.target, head.fields);
+    this.expectsContinue = this.fields.expect !== "" && head.modern;
+    this.client = this.#trusted("x-forwarded-for")?.split(",").at(-1)!.trim() ?? address;
+    const key = keyOf(options.key, this.target, head.fields, this.client);
     this.key = key instanceof Refusal ? null : key;
     this.problem = key instanceof Refusal ? key : this.#check();
   }
@@ -62,6 +71,10 @@ export class Request {
 
   get overflows(): boolean {
     return this.bytes > this.#options.buffer;
+  }
+
+  get scheme(): string {
+    return this.#trusted("x-forwarded-proto") ?? (this.#options.tls === null ? "http" : "https");
   }
 
   get isIdempotent(): boolean {
@@ -90,8 +103,9 @@ export class Request {
   ): void {
     const { head, fields, target } = this;
     output.text(
-      `${head.method} ${target === "*" ? "" : server.base}${target} HTTP/1.1\r\nHost: ${this.#host || server.host}\r\n${fields.lines}${this.#forwarded()}`,
+      `${head.method} ${target === "*" ? "" : server.base}${target} HTTP/1.1\r\nHost: ${this.#host || server.host}\r\n${this.#lines()}${this.#forwarded()}`,
     );
+    if (this.expectsContinue) output.text("Expect: 100-continue\r\n");
     if (owner !== null) {
       output.text(`Kvorum-Key: ${encodedKey(this.key!)}\r\nKvorum-Token: ${owner.token}\r\n`);
       output.text(owner.shared ? "Kvorum-Shared: true\r\n" : "");
@@ -116,16 +130,34 @@ export class Request {
   }
 
   #forwarded(): string {
+    const { fields, modern } = this.head;
     let address = this.#address;
-    let scheme = this.#options.tls === null ? "http" : "https";
-    let host = this.#host;
-    if (this.#options.trustForwarded === true) {
-      const { fields } = this.head;
+    if (this.#options.trustForwarded === true)
       address = [...valuesOf(fields, "x-forwarded-for"), address].join(", ");
-      scheme = valuesOf(fields, "x-forwarded-proto").at(-1) ?? scheme;
-      host = valuesOf(fields, "x-forwarded-host").at(-1) ?? host;
-    }
-    return `X-Forwarded-For: ${address}\r\nX-Forwarded-Proto: ${scheme}\r\nX-Forwarded-Host: ${host}\r\n`;
+    const host = this.#trusted("x-forwarded-host") ?? this.#host;
+    // After any Via of the client, with the version that was received (RFC 9110, 7.6.3).
+    const via = modern ? "Via: 1.1 kvorum\r\n" : "Via: 1.0 kvorum\r\n";
+    return `${via}X-Forwarded-For: ${address}\r\nX-Forwarded-Proto: ${this.scheme}\r\nX-Forwarded-Host: ${host}\r\n`;
+  }
+
+  #trusted(name: string): string | undefined {
+    return this.#options.trustForwarded === true ? valuesOf(this.head.fields, name).at(-1) : undefined;
+  }
+
+  /** Max-Forwards counts for two methods only (RFC 9110, 7.6.2). */
+  #maxForwards(): bigint | null {
+    const { method } = this.head;
+    const match =
+      method === "OPTIONS" || method === "TRACE" ? MAX_FORWARDS_LINE.exec(this.fields.lines) : null;
+    return match && BigInt(match[2]!);
+  }
+
+  #lines(): string {
+    const left = this.#maxForwards();
+    const { lines } = this.fields;
+    return left === null
+      ? lines
+      : lines.replace(MAX_FORWARDS_LINE, (_, name: string) => `${name}${left - 1n}\r`);
   }
 
   #check(): Refusal | null {
@@ -141,6 +173,7 @@ export class Request {
     if (!Number.isSafeInteger(length ?? 0)) return badRequest("Content-Length is too large.", 413);
     if (expect !== "" && expect !== "100-continue")
       return badRequest("The only Expect is 100-continue.", 417);
+    if (this.#maxForwards() === 0n) return badRequest(`The proxy itself does not answer ${method}.`, 501);
     if (this.isWebSocket && (method !== "GET" || coding !== null || (length ?? 0) > 0))
       return badRequest("A WebSocket begins with a GET without a body.");
     return this.key === null && this.#options.requireKey === true

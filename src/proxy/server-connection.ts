@@ -20,6 +20,10 @@ export interface Endpoint extends Address {
 const READ_BYTES = 128 * 1024;
 const SHARED_BUFFER = new Uint8Array(READ_BYTES);
 
+const CLOSED_BY_PEER: readonly unknown[] = ["EPIPE", "ECONNRESET", "ECONNABORTED"];
+
+type WriteCallback = (error?: NodeJS.ErrnoException | null) => void;
+
 export class ServerConnection implements MessageListener {
   readonly socket: Socket;
   readonly output: Output;
@@ -29,7 +33,7 @@ export class ServerConnection implements MessageListener {
   readonly #parser = new Parser("RESPONSE", this);
   /** One of its own once it has carried a large body, which is then written to the client from there. */
   #buffer: Uint8Array = SHARED_BUFFER;
-  #error: Error | null = null;
+  #error: NodeJS.ErrnoException | null = null;
 
   /** Nothing was sent if it rejects. */
   static open(endpoint: Endpoint, timeout: Millis): Promise<ServerConnection> {
@@ -67,12 +71,14 @@ export class ServerConnection implements MessageListener {
     if (secureContext !== null) socket.on("data", (chunk: Buffer) => this.#parse(chunk));
     this.socket = socket.setNoDelay().setKeepAlive(true, 60_000);
     this.output = new Output(socket);
+    this.#outliveFailedWrites();
     socket.on("drain", () => this.listener?.onServerDrain());
     socket.on("error", (error) => (this.#error = error));
     socket.on("end", () => {
       if (socket.destroyed) return;
       socket.destroy();
-      this.#parser.finish();
+      // A reset that a write has met looks like an orderly end here, but may have cut the answer short.
+      if (this.#error?.code !== "ECONNRESET") this.#parser.finish();
       this.listener?.onRead(null);
     });
     socket.on("close", () => {
@@ -102,7 +108,7 @@ export class ServerConnection implements MessageListener {
 
   /** Nothing is left over from the last request or its answer. */
   get isClean(): boolean {
-    return this.#parser.isBetweenMessages && this.output.isEmpty;
+    return this.#error === null && this.#parser.isBetweenMessages && this.output.isEmpty;
   }
 
   /** Lets the server read what was written and finish what it says, which is discarded. */
@@ -117,6 +123,25 @@ export class ServerConnection implements MessageListener {
   close(): void {
     this.listener = null;
     this.socket.destroy();
+  }
+
+  /**
+   * A server may answer before it has read a body, and close (RFC 9112, 9.5). The next write fails, and Node would
+   * destroy the socket with that answer unread. So such writes are dropped, and reading finds the end.
+   */
+  #outliveFailedWrites(): void {
+    const { socket } = this;
+    const write = socket._write.bind(socket);
+    const writev = socket._writev!.bind(socket);
+    const lenient =
+      (done: WriteCallback): WriteCallback =>
+      (error) => {
+        if (!error || !CLOSED_BY_PEER.includes(error.code)) return done(error);
+        this.#error ??= error;
+        return done();
+      };
+    socket._write = (chunk, encoding, done) => write(chunk, encoding, lenient(done));
+    socket._writev = (chunks, done) => writev(chunks, lenient(done));
   }
 
   #read(buffer: Uint8Array, length: number): boolean {

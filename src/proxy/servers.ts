@@ -55,10 +55,15 @@ export class Servers {
     return upstream;
   }
 
+  /** Those that are up, without those that have failed lately unless all have. */
+  usable(now: Millis): readonly DirectoryServer[] {
+    const reached = this.#up.filter(({ url }) => now - (this.at(url).failedAt ?? -Infinity) > AVOIDED_MS);
+    return reached.length > 0 ? reached : this.#up;
+  }
+
   /** At random, by weight. */
   any(now: Millis): Server | undefined {
-    const reached = this.#up.filter(({ url }) => now - (this.at(url).failedAt ?? -Infinity) > AVOIDED_MS);
-    const choice = reached.length > 0 ? reached : this.#up;
+    const choice = this.usable(now);
     let left = Math.random() * choice.reduce((sum, { weight }) => sum + weight, 0);
     return choice.find(({ weight }) => (left -= weight) <= 0);
   }

@@ -2,14 +2,17 @@
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
-import { type IncomingMessage, request, type ServerResponse } from "node:http";
+import { type IncomingMessage, request, type RequestListener, type ServerResponse } from "node:http";
 import { createServer as createSecureServer, get as getSecurely } from "node:https";
 import type { Writable } from "node:stream";
 import { buffer, json, text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
+import { connect as connectSecurely } from "node:tls";
 import { expect, test } from "vitest";
 import { TestAuthority } from "../../src/cli/certs/certs.testkit.ts";
+import { promtool } from "../monitoring/files.testkit.ts";
 import { as } from "../queues/served.testkit.ts";
+import { lacks } from "../requirements.ts";
 import { echo, stage } from "./stage.testkit.ts";
 
 const { node, pair, proxy, service, launch } = stage();
@@ -137,6 +140,102 @@ test("answers keep their meaning, and a broken one never looks whole", async () 
     expect(statuses(await through(wrong))).toEqual([502]);
 });
 
+test("the server learns of the proxy by Via, and Max-Forwards is counted down", async () => {
+  const { front } = await pair();
+  expect((await front.ask("/", { headers: { via: "1.0 cdn" } })).headers["via"]).toBe("1.0 cdn, 1.1 kvorum");
+  expect(await front.raw("GET / HTTP/1.0\r\n\r\n")).toContain('"via":"1.0 kvorum"');
+  expect(await front.raw(head("OPTIONS /", "Max-Forwards: 3", LAST))).toContain('"max-forwards":"2"');
+  expect(await front.raw(head("GET /", "Max-Forwards: 0", LAST))).toContain('"max-forwards":"0"');
+  expect(statuses(await front.raw(head("TRACE /", "Max-Forwards: 0", LAST)))).toEqual([501]);
+});
+
+test.skipIf(lacks("promtool"))("promtool is content with the metrics", async () => {
+  const { front } = await pair();
+  await front.raw(head("GET /rooms/1") + head("GET /rooms/%ff"));
+  const page = await (await fetch(`${front.admin}/metrics`)).text();
+  expect(page).toMatch(/answers_total\{.*errors_total\{/s);
+  expect(promtool(["check", "metrics"], page)).toBe("");
+});
+
+test.each(["http", "https"])("a server that refuses an upload and closes is heard (%s)", async (scheme) => {
+  const pem = new TestAuthority().node();
+  writeFileSync(node.path("ca"), pem.ca);
+  const refuse: RequestListener = (_, response) =>
+    void response.writeHead(413, { connection: "close" }).end("no");
+  const back = await service(refuse, scheme === "https" ? createSecureServer(pem) : undefined);
+  const front = await proxy(`--backend ${back.url.replace("http", scheme)} --backend-ca ${node.path("ca")}`);
+  const body = Buffer.alloc(8_000_000);
+  for (let i = 0; i < 6; i++) {
+    // As many clients do, it reads only when it has written all.
+    const socket = front.open();
+    socket.write(head("POST /rooms/1", `Content-Length: ${body.length}`, ...(i % 2 === 0 ? [LAST] : [])));
+    await new Promise((done) => socket.write(body, done));
+    expect(await text(socket.end())).toMatch(/^HTTP\/1.1 413 .*\r\nno\r\n/s);
+  }
+});
+
+test("whether a body is wanted is for the server to say", async () => {
+  const { front, back } = await pair();
+  back.server.on("checkContinue", (incoming: IncomingMessage, response: ServerResponse) => {
+    if (incoming.url === "/rooms/full") return void response.writeHead(413).end();
+    if (incoming.url !== "/rooms/silent") response.writeContinue();
+    return echo("a")(incoming, response);
+  });
+  const expecting = (room: string, ...more: string[]): string =>
+    head(`POST /rooms/${room}`, "Expect: 100-Continue", ...more);
+  expect(await front.raw(expecting("full", "Content-Length: 2"))).toMatch(
+    /^HTTP\/1.1 413 .*Connection: close/s,
+  );
+
+  const large = "x".repeat(400_000);
+  for (const [framing, bytes, body] of [
+    ["Content-Length: 2", "ok", "ok"],
+    [`Content-Length: ${large.length}`, large, large],
+    [CHUNKED, "2\r\nok\r\n0\r\n\r\n", "ok"],
+  ] as const) {
+    const socket = front.open();
+    socket.write(expecting("1", framing, LAST));
+    await once(socket, "readable");
+    expect(String(socket.read())).toBe("HTTP/1.1 100 Continue\r\n\r\n");
+    socket.write(bytes);
+    expect((await text(socket)).includes(`"body":"${body}"`)).toBe(true);
+  }
+
+  const impatient = front.open();
+  impatient.write(expecting("silent", "Content-Length: 2", LAST));
+  await once(back.server, "checkContinue");
+  impatient.write("ok");
+  expect(await text(impatient)).toMatch(/^HTTP\/1.1 200 .*"body":"ok"/s);
+  const old = await front.raw("POST / HTTP/1.0\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\nok");
+  expect([statuses(old), old.includes("expect")]).toEqual([[200], false]);
+});
+
+test("a client that half-closes gets its answers, and one that has left is noticed", async () => {
+  const held: ServerResponse[] = [];
+  const { front } = await pair((incoming, response) =>
+    incoming.url === "/slow" ? void held.push(response) : echo("a")(incoming, response),
+  );
+  const ended = (bytes: string): Promise<string> => text(front.open().end(bytes));
+  const two = `${head("GET /rooms/1")}${head("POST /rooms/2", "Content-Length: 2")}o`;
+  expect(statuses(await ended(`${two}k`))).toEqual([200, 200]);
+  expect(statuses(await ended(two))).toEqual([200, 400]);
+  expect(statuses(await ended(`${head("GET /")}GET /ha`))).toEqual([200]);
+  expect(await ended("")).toBe("");
+
+  const patient = front.open().end(head("GET /slow"));
+  await once(patient, "readable");
+  await expect.poll(() => held.length).toBe(1);
+  held[0]!.end("late");
+  expect(await text(patient)).toMatch(/^HTTP\/1\.1 200 OK\r\n.*late$/s);
+
+  const gone = front.open();
+  gone.write(head("GET /slow"));
+  await expect.poll(() => held.length).toBe(2);
+  gone.destroy();
+  await once(held[1]!, "close");
+  await expect.poll(() => front.metric("connections")).toBe(0);
+});
+
 test("bodies stream both ways at once", async () => {
   const { front } = await pair((incoming, response) => void incoming.pipe(response));
   const outgoing = request(`${front.url}/rooms/1`, { method: "POST" });
@@ -236,6 +335,13 @@ test("TLS on both sides, with a certificate that is renewed", async () => {
     url: "/base/rooms/1",
     headers: { "x-forwarded-proto": "https", "x-forwarded-for": "127.0.0.1" },
   });
+  const halfClosed = connectSecurely({
+    host: "127.0.0.1",
+    port: Number(new URL(front.url).port),
+    ca: old.ca,
+  });
+  await once(halfClosed, "secureConnect");
+  expect(statuses(await text(halfClosed.end(head("GET /rooms/2"))))).toEqual([200]);
   expect(statuses(await front.raw(head("GET /")).catch(() => ""))).toEqual([]);
   await expect(ask(renewed.ca)).rejects.toThrow(/certificate/);
   install(renewed);

@@ -1,7 +1,7 @@
 /** The proxy while keys move and servers fail. */
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import type { RequestListener, ServerResponse } from "node:http";
+import { request, type RequestListener, type ServerResponse } from "node:http";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
@@ -201,11 +201,14 @@ test.each(["death", "stall"])(
     let victims = 0;
     const { front, back } = await pair(
       (request, response) =>
-        void text(request).then((body) => {
-          if (body !== "killer" || victims === 2) return victims > 0 && response.end("{}");
-          victims++;
-          return harm === "death" ? back.kill() : (back.state.stalled = true);
-        }),
+        void text(request).then(
+          (body) => {
+            if (body !== "killer" || victims === 2) return victims > 0 && response.end("{}");
+            victims++;
+            return harm === "death" ? back.kill() : (back.state.stalled = true);
+          },
+          () => response.destroy(),
+        ),
       harm === "stall" ? "--stall-after 1s" : "",
     );
     const path = `/rooms/${harm}?secret`;
@@ -228,6 +231,14 @@ test.each(["death", "stall"])(
     const other = await proxy(`--backend ${back.url}`);
     for (const each of [other, front])
       expect([await each.status(path, post("killer")), await each.status(path, post())]).toEqual([422, 200]);
+    // Its body comes only after the server has asked for it, and is judged then.
+    const expecting = request(front.url + path, {
+      method: "POST",
+      headers: { expect: "100-continue", "content-length": 6 },
+    });
+    expecting.on("continue", () => expecting.end("killer"));
+    expect((await once(expecting, "response"))[0]).toMatchObject({ statusCode: 422 });
+    expecting.destroy();
     await expect.poll(listed).toHaveLength(1);
     await node.cli(`release ${(await listed())[0]!.fingerprint}`);
     await expect.poll(() => front.status(path, post("killer"))).toBe(200);

@@ -83,7 +83,7 @@ function backends(text: string): Backend[] {
   });
 }
 
-const SOURCES = "path:/rooms/:key, header:NAME, cookie:NAME or query:NAME";
+const SOURCES = "path:/rooms/:key, header:NAME, cookie:NAME, query:NAME or address";
 
 export function addProxyFlags(proxy: Command): void {
   const add = <T>(flags: string, description: string, parse: (text: string) => T, usual: string): Command =>
@@ -96,6 +96,10 @@ export function addProxyFlags(proxy: Command): void {
   add("--listen <[host:]port>", "where clients connect", address, "127.0.0.1:7480")
     .option("--admin <[host:]port>", "serve /health/live, /health/ready and /metrics there", address)
     .option("--require-key", "refuse requests without a key, which otherwise go to any server")
+    .option(
+      "--no-sticky-cookie",
+      "with --key cookie:NAME, set no cookie that keeps clients without a key at a server",
+    )
     .addOption(
       new Option(
         "--backend <url>",

@@ -4,6 +4,8 @@ import type { Socket } from "node:net";
 /** Up to here a copy into the text is cheaper than a vector of buffers. */
 export const COPIED_BYTES = 4096;
 
+const ANSWER_START = "HTTP/1.1 ";
+
 const due: Output[] = [];
 
 function flushDue(): void {
@@ -14,6 +16,8 @@ export class Output {
   readonly #socket: Socket;
   #text = "";
   #corked = false;
+  /** So many bytes of the next text have been written by `probe`. */
+  #ahead = 0;
 
   constructor(socket: Socket) {
     this.#socket = socket;
@@ -55,8 +59,16 @@ export class Output {
     else if (due.push(this) === 1) setImmediate(flushDue);
   }
 
+  /** Before an answer: writes the next of the bytes with which all answers begin. If the peer is gone, that fails. */
+  probe(): void {
+    this.flush();
+    if (this.#ahead < ANSWER_START.length) this.#socket.write(ANSWER_START[this.#ahead++]!, "latin1");
+  }
+
   #writeText(): void {
-    if (this.#text !== "") this.#socket.write(this.#text, "latin1");
+    if (this.#text === "") return;
+    this.#socket.write(this.#ahead === 0 ? this.#text : this.#text.slice(this.#ahead), "latin1");
     this.#text = "";
+    this.#ahead = 0;
   }
 }
