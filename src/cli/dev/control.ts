@@ -8,7 +8,7 @@ import { chmodSync, existsSync, mkdirSync, realpathSync, rmSync } from "node:fs"
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { filelessSocket, HAS_SOCKET_FILES } from "../../world/platform/sockets.ts";
+import { filelessSocket, HAS_SOCKET_FILES, REFUSES_TAKEN_ADDRESSES } from "../../world/platform/sockets.ts";
 import { CliError, codeOf, EXIT, messageOf } from "../failure.ts";
 import { SOCKET } from "./directory.ts";
 
@@ -65,6 +65,7 @@ export async function serveControl(
 ): Promise<ControlServer | null> {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const path = socketPath(directory);
+  if (!REFUSES_TAKEN_ADDRESSES && (await somebodyListens(path))) return null;
   const clients = new Map<Socket, Client>();
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     socket.on("close", () => clients.delete(socket));

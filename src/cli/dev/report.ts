@@ -1,5 +1,6 @@
 /** What `kvorum dev` prints. */
 import { leadership, type ClusterView } from "../../node/report/cluster-view.ts";
+import { FOLLOW_FILE } from "../../world/platform/files.ts";
 import type { Style } from "../text/style.ts";
 import { table } from "../text/table.ts";
 import { duration, plural } from "../text/units.ts";
@@ -41,7 +42,7 @@ export function summaryText(summary: Summary, style: Style): string {
     ["watch", `npx kvorum status --watch${url}`],
     ["break", `npx kvorum dev kill 2${dir}   ${style.dim("then")}   npx kvorum dev restart 2${dir}`],
     ["by click", `http://${HOST}:${summary.gatewayPort}/#/break`],
-    ["logs", `tail -f ${nodes[0]!.node.logFile}`],
+    ["logs", `${FOLLOW_FILE} ${nodes[0]!.node.logFile}`],
     ["stop", `Ctrl-C ${style.dim("(data stays; --fresh starts over)")}`],
   ] as const;
   const lines = hints.map(([name, text]) => `  ${style.dim(name.padEnd(9))} ${text}\n`).join("");

@@ -15,6 +15,9 @@ export const HAS_FILE_MODES = !IS_WINDOWS;
 /** Windows has no limit that a process reaches. */
 export const LIMITS_DESCRIPTORS = !IS_WINDOWS;
 
+/** For hints: the shell's command that prints a file as it grows. */
+export const FOLLOW_FILE = IS_WINDOWS ? "Get-Content -Wait" : "tail -f";
+
 const IN_USE: ReadonlySet<unknown> = new Set(["EPERM", "EACCES", "EBUSY"]);
 
 /**

@@ -17,7 +17,7 @@ import { rm, stat } from "node:fs/promises";
 import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { filelessSocket } from "./sockets.ts";
+import { filelessSocket, REFUSES_TAKEN_ADDRESSES } from "./sockets.ts";
 import { IS_BUN, IS_LINUX, IS_MACOS, IS_WINDOWS } from "./system.ts";
 
 export interface FolderLock {
@@ -60,6 +60,7 @@ export async function tryLockFolder(path: string): Promise<FolderLock | null> {
 function socketsFor(name: string): (() => Promise<Release | null>)[] {
   const address = filelessSocket(name);
   if (address === null) return [() => listenOnFile(join(tmpdir(), `${name}.sock`))];
+  if (!REFUSES_TAKEN_ADDRESSES) return [async () => ((await isAnswered(address)) ? null : listenOn(address))];
   // Node.js 20 fills an abstract address up with zeros, and later versions do not, which makes it another address.
   // They listen on both. Bun refuses an address of the full length.
   const takesBoth = IS_LINUX && !IS_BUN && Number.parseInt(process.versions.node, 10) >= 22;
