@@ -49,6 +49,7 @@ export type { PerKeyCounterKeyspace, PerKeyRegisterKeyspace } from "./keyspaces/
 export type { Entry, Expiry, RegisterKeyspace, RegisterOperations, Swap } from "./keyspaces/register.ts";
 export type { EntryPage, KeyPage, PageOptions, ScanOptions } from "./keyspaces/scan.ts";
 export type { SetKeyspace, SetOperations } from "./keyspaces/set.ts";
+export type { UpdateOptions, Updater } from "./keyspaces/update.ts";
 export { election, ephemeral, lock } from "./locks/descriptors.ts";
 export type { ElectionKeyspace, Leader, Leadership } from "./locks/election-keyspace.ts";
 export type { EphemeralChange, EphemeralKeyspace, EphemeralOptions } from "./locks/ephemeral-keyspace.ts";
@@ -85,6 +86,7 @@ export {
   set,
   type SetOf,
 } from "./schema/keyspaces.ts";
+export { richJson } from "./schema/rich-json.ts";
 export type { StandardSchema } from "./schema/standard-schema.ts";
 export { max, min, type MonotonicKeyspace, type MonotonicOptions } from "./keyspaces/monotonic.ts";
 export { ledger, type LedgerOf, type LedgerOptions } from "./ledger/declare.ts";

@@ -20,6 +20,7 @@ import {
   map,
   openClient,
   register,
+  richJson,
   set,
   sortedSet,
   stream,
@@ -313,6 +314,27 @@ describe("the guide", () => {
       const next = await db.inbox.pop("ada", { wait: 10_000 }); // "hello"
       const rest = await db.inbox.range("ada"); // ["lunch?", "bye"]
       expect([next, rest]).toEqual(["hello", ["lunch?", "bye"]]);
+    });
+  });
+
+  test("values that JSON lacks", async () => {
+    await told(async (connect, cluster) => {
+      const db = await connect("kvorum://localhost:7410", {
+        keyspaces: { lastVisits: register<{ at: Date; pages: Set<string> }>({ codec: richJson() }) },
+        ensure: true,
+      });
+      await db.lastVisits.set("ada", { at: new Date(0), pages: new Set(["home"]) });
+      // Stored as {"at":{"$date":"1970-01-01T00:00:00.000Z"},"pages":{"$set":["home"]}}
+      expect(source).toContain(`// Stored as ${cluster.value("last-visits", "last-visits:ada")}\n`);
+    });
+  });
+
+  test("updates", async () => {
+    await told(async (connect) => {
+      const db = await connect("", { keyspaces: { accounts: register<Account>() }, ensure: true });
+      const after = await db.accounts.update("carol", (old) => ({ balance: (old?.balance ?? 0) + 5 }));
+      await db.accounts.update("carol", (old) => (old?.balance === 5 ? undefined : old)); // deletes
+      expect([after, await db.accounts.exists("carol")]).toEqual([{ balance: 5 }, false]);
     });
   });
 

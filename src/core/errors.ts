@@ -302,7 +302,7 @@ export const ERRORS = {
     definite: true,
     status: 422,
     sentence: "A value does not match the schema or codec of its keyspace.",
-    hint: "Correct what the issues name, or change the schema.",
+    hint: "Correct what the message names, or declare the keyspace with a codec that takes such values.",
     generalHint: "",
   },
   "batch-partly-refused": {

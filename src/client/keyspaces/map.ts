@@ -14,7 +14,7 @@ import { answered, asBigint, asNumber, integer } from "./integers.ts";
 import { KEY_READS, KEY_WRITES, Keyspace, KeyOperations, notAString } from "./keyspace.ts";
 import type { Watch, WatchOptions } from "../watch/watch.ts";
 import type { Names } from "./names.ts";
-import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
+import { addWithin, scoped, type Scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
 import { nameText } from "../calls/name-text.ts";
 
 /** What transactions have of it. */
@@ -130,10 +130,19 @@ export class MapKeyspace<In, Out = In, Choices = unknown> extends Keyspace<MapOp
     super(caller, new MapOperations(names, values), "hash");
   }
 
-  [WITHIN](
-    scope: TransactionScope,
-  ): Scoped<MapOperations<In, Out>, (typeof READS)[number], (typeof WRITES)[number]> {
-    return scoped(this.operations, scope, READS, WRITES);
+  [WITHIN](scope: TransactionScope): Scoped<
+    MapOperations<In, Out>,
+    (typeof READS)[number],
+    (typeof WRITES)[number]
+  > & {
+    /** False: the field is there already, and stays as it is. */
+    readonly add: (key: string, field: string, value: In) => Promise<boolean>;
+  } {
+    const at = this.operations;
+    return Object.assign(scoped(at, scope, READS, WRITES), {
+      add: (key: string, field: string, value: In) =>
+        addWithin(scope, at.has(key, field), at.add(key, field, value)),
+    });
   }
 
   /** Undefined: there is no such field. */

@@ -1,10 +1,11 @@
 /** Keyspaces with a number for each key that only rises, or only falls. */
 import type { MergingWriteOptions } from "../calls/options.ts";
-import type { MergingOptions, Opened, TypedOptions } from "../schema/keyspaces.ts";
+import type { MergingOptions, Opened } from "../schema/keyspaces.ts";
 import { valuesOf } from "../schema/values.ts";
 import type { MergingRegisterKeyspace } from "./merging.ts";
 import { RegisterKeyspace } from "./register.ts";
 import { checkDeclared, VALUE_OPTIONS } from "../schema/declared-options.ts";
+import type { Codec } from "../schema/codec.ts";
 
 export interface MonotonicKeyspace<N extends number | bigint = number> extends Pick<
   MergingRegisterKeyspace<N>,
@@ -15,7 +16,11 @@ export interface MonotonicKeyspace<N extends number | bigint = number> extends P
 }
 
 /** Default: `gossip`. With `codec: bigint()` values are 64-bit integers. */
-export type MonotonicOptions<N> = TypedOptions<N, Partial<MergingOptions>> & { readonly conflicts?: never };
+export type MonotonicOptions<N> = Partial<MergingOptions> & {
+  readonly codec?: Codec<N>;
+  readonly schema?: never;
+  readonly conflicts?: never;
+};
 
 function monotonic<N extends number | bigint>(
   conflicts: "max" | "min",

@@ -24,7 +24,7 @@ type OfEveryKind =
 
 export type PerKeyRegisterKeyspace<In, Out = In> = Pick<
   RegisterKeyspace<In, Out, Unfenced>,
-  OfEveryKind | "getEntry" | "add" | "compareAndSet" | "compareAndDelete"
+  OfEveryKind | "getEntry" | "add" | "compareAndSet" | "compareAndDelete" | "update"
 >;
 
 export type PerKeyCounterKeyspace<N extends number | bigint = number> = Pick<

@@ -20,8 +20,11 @@ import { KEY_READS, KEY_WRITES, Keyspace, KeyOperations, wholeMillis } from "./k
 import type { Watch, WatchOptions } from "../watch/watch.ts";
 import type { Names } from "./names.ts";
 import { type EntryPage, type PageOptions, type ScanOptions, scanned } from "./scan.ts";
-import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
+import { addWithin, scoped, type Scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
+import { transact, TRANSACTION_OPTIONS } from "../transactions/transact.ts";
+import { untilSwapped, type UpdateOptions, type Updater } from "./update.ts";
+import { isMerging, promisesOf } from "../../core/replications.ts";
 
 /** What transactions have of it. */
 const READS = [...KEY_READS, "get"] as const;
@@ -46,6 +49,8 @@ const SET_OPTIONS: OptionNames<Expiry> = {
   "add()": "nx ifNotExists ifAbsent",
   "compareAndSet()": "xx ifVersion ifMatch cas",
 };
+
+const UPDATE_OPTIONS: OptionNames<UpdateOptions> = { ...TRANSACTION_OPTIONS, expiresIn: LIFETIME_WORDS };
 
 export interface Entry<T> {
   readonly value: T;
@@ -139,10 +144,30 @@ export class RegisterKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     super(caller, new RegisterOperations(names, values), "string");
   }
 
-  [WITHIN](
-    scope: TransactionScope,
-  ): Scoped<RegisterOperations<In, Out>, (typeof READS)[number], (typeof WRITES)[number]> {
-    return scoped(this.operations, scope, READS, WRITES);
+  [WITHIN](scope: TransactionScope): Scoped<
+    RegisterOperations<In, Out>,
+    (typeof READS)[number],
+    (typeof WRITES)[number]
+  > & {
+    /** In the order of the keys; undefined for those that are not there. */
+    readonly getMany: (keys: readonly string[]) => Promise<(Out | undefined)[]>;
+    /** False: the key is there already, and stays as it is. */
+    readonly add: (key: string, value: In, expiry?: Expiry) => Promise<boolean>;
+  } {
+    const at = this.operations;
+    return Object.assign(scoped(at, scope, READS, WRITES), {
+      async getMany(keys: readonly string[]) {
+        const values: (Out | undefined)[] = [];
+        for (const reads of chunks(
+          keys.map((key) => at.get(key)),
+          KEYS_PER_READ,
+        ))
+          values.push(...(await Promise.all(reads.map((read) => scope.read(read)))));
+        return values;
+      },
+      add: (key: string, value: In, expiry?: Expiry) =>
+        addWithin(scope, at.exists(key), at.add(key, value, expiry)),
+    });
   }
 
   /** Undefined: the key is not there. */
@@ -210,6 +235,16 @@ export class RegisterKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     checkOptions(options, EXPIRY, WRITE_OPTIONS);
     const at = this.operations;
     const write = version === null ? at.add(key, value, options) : at.set(key, value, options);
+    return this.#swap(key, version, write, options);
+  }
+
+  async #swap(
+    key: string,
+    version: number | null,
+    write: Operation<unknown>,
+    options?: WriteOptions,
+  ): Promise<Swap> {
+    const at = this.operations;
     const watched = version === null ? [] : [{ key: write.key, version: checkedVersion(version) }];
     const replies = await this.transact([write, at.version(key)], watched, "conditional", options);
     if (replies === null || accepted(replies[0]!) === null) return { swapped: false };
@@ -227,6 +262,52 @@ export class RegisterKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     const watched = [{ key: operation.key, version: checkedVersion(version) }];
     const replies = await this.transact([operation], watched, "conditional", options);
     return replies !== null && isOne(accepted(replies[0]!));
+  }
+
+  /**
+   * Replaces the value by what `change` makes of it, exactly once and without overwriting anybody's write, and answers
+   * the new value. `change` gets undefined for an absent key, and deletes the key by returning undefined. It runs
+   * again if the key has changed meanwhile, so it should have no other effects.
+   *
+   * Throws what `change` throws, or `conflict` when attempts or time have run out; nothing is written then.
+   */
+  async update(key: string, change: Updater<In, Out>, options: UpdateOptions = {}): Promise<Out | undefined> {
+    // Who asks for `keepExpiry`, as with `set`, gets what is the default here.
+    checkOptions(options, UPDATE_OPTIONS, { keepExpiry: "" });
+    const { caller, operations: at } = this;
+    const { expiresIn, fence } = options;
+    const expiry: Expiry =
+      expiresIn === undefined ? { keepExpiry: true } : expiresIn === null ? {} : { expiresIn };
+    /** The result is decoded from what is written: a schema may have transformed it. */
+    const changed = async (value: Out | undefined, how: "set" | "add") => {
+      const next = await change(value);
+      if (next === undefined)
+        return { write: value === undefined ? null : at.delete(key), result: undefined };
+      const write: Operation<unknown> = at[how](key, next, expiry);
+      return { write, result: at.value((await write.rest)[0]!) };
+    };
+    const replication = this.info?.replication ?? "raft";
+    if (isMerging(replication))
+      throw new KvorumError(
+        "contradiction",
+        `"${this.name}" is replicated by ${replication}: update needs raft.`,
+      );
+    // Where there is one order a transaction does it, and takes turns with its rivals, so that none starves.
+    if (promisesOf(replication).ordered) {
+      const body = async (_: unknown, scope: TransactionScope): Promise<Out | undefined> => {
+        const { write, result } = await changed(await scope.read(at.get(key)), "set");
+        if (write !== null) scope.write(write);
+        return result;
+      };
+      return transact(caller, body, options, this.name);
+    }
+    return untilSwapped(caller, options, async (bounds) => {
+      const entry = await this.getEntry(key, { ...bounds(), consistency: "linearizable" });
+      const { write, result } = await changed(entry?.value, entry === undefined ? "add" : "set");
+      if (write === null) return { result };
+      const how = { ...bounds(), ...(fence && { fence }), delivery: "exactly-once" } as const;
+      return (await this.#swap(key, entry?.version ?? null, write, how)).swapped ? { result } : null;
+    });
   }
 
   /** The changes from now on, or from an earlier revision. Values of up to 64 KiB come with them. */

@@ -13,6 +13,7 @@ import { LedgerKeyspace } from "./keyspace.ts";
 import { type HeadStore, TrustedHeads } from "./trusted-heads.ts";
 import { checkDeclared, VALUE_OPTIONS } from "../schema/declared-options.ts";
 import type { OptionNames } from "../calls/check-options.ts";
+import type { FitsJson } from "../schema/json-type.ts";
 
 export type LedgerOf<In, Out = In, Choices = unknown> = Opened<LedgerKeyspace<In, Out, Choices>>;
 
@@ -34,7 +35,7 @@ export function ledger<S extends StandardSchema>(
   options: CheckedOptions<S> & LedgerOptions,
 ): LedgerOf<InputOf<S>, OutputOf<S>>;
 export function ledger<T>(options: EncodedOptions<T> & LedgerOptions): LedgerOf<T>;
-export function ledger<T>(options?: TypedOptions<T> & LedgerOptions): LedgerOf<NoInfer<T>>;
+export function ledger<T>(this: FitsJson<T>, options?: TypedOptions<T> & LedgerOptions): LedgerOf<NoInfer<T>>;
 export function ledger<In, Out>(
   given: OrderedOptions & ValueOptions<In, Out> & LedgerOptions = {},
 ): Opened<object> {

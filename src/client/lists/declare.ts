@@ -11,6 +11,7 @@ import type { InputOf, OutputOf, StandardSchema } from "../schema/standard-schem
 import { type ValueOptions, valuesOf } from "../schema/values.ts";
 import { ListKeyspace } from "./keyspace.ts";
 import { checkDeclared } from "../schema/declared-options.ts";
+import type { FitsJson } from "../schema/json-type.ts";
 
 export type ListOf<In, Out = In, Choices = unknown> = Opened<ListKeyspace<In, Out, Choices>>;
 
@@ -21,7 +22,7 @@ export function list<S extends StandardSchema>(
 export function list<T>(options: TypedOptions<T, AckedOptions>): ListOf<NoInfer<T>, NoInfer<T>, OfAck>;
 export function list<S extends StandardSchema>(options: CheckedOptions<S>): ListOf<InputOf<S>, OutputOf<S>>;
 export function list<T>(options: EncodedOptions<T>): ListOf<T>;
-export function list<T>(options?: TypedOptions<T>): ListOf<NoInfer<T>>;
+export function list<T>(this: FitsJson<T>, options?: TypedOptions<T>): ListOf<NoInfer<T>>;
 export function list<In, Out>(given: OrderedOptions & ValueOptions<In, Out> = {}): Opened<object> {
   checkDeclared(given);
   const { schema: _schema, codec: _codec, ...options } = given;

@@ -16,6 +16,7 @@ import { EphemeralKeyspace } from "./ephemeral-keyspace.ts";
 import { LEASE_OPTIONS, type LeaseOptions, Leases } from "./leases.ts";
 import { LockKeyspace } from "./lock-keyspace.ts";
 import { checkDeclared, VALUE_OPTIONS } from "../schema/declared-options.ts";
+import type { FitsJson } from "../schema/json-type.ts";
 
 type Options = (OrderedOptions | EtcdOptions) & LeaseOptions;
 
@@ -39,7 +40,10 @@ export function election<S extends StandardSchema>(
   options: CheckedOptions<S, Options>,
 ): Opened<ElectionKeyspace<InputOf<S>, OutputOf<S>>>;
 export function election<T>(options: EncodedOptions<T, Options>): Opened<ElectionKeyspace<T>>;
-export function election<T>(options?: TypedOptions<T, Options>): Opened<ElectionKeyspace<NoInfer<T>>>;
+export function election<T>(
+  this: FitsJson<T>,
+  options?: TypedOptions<T, Options>,
+): Opened<ElectionKeyspace<NoInfer<T>>>;
 export function election(options: Options & ValueOptions<unknown, unknown> = {}): Opened<object> {
   return leased(options, (leases) => new ElectionKeyspace(leases, valuesOf(options)));
 }
@@ -49,7 +53,10 @@ export function ephemeral<S extends StandardSchema>(
   options: CheckedOptions<S, Options>,
 ): Opened<EphemeralKeyspace<InputOf<S>, OutputOf<S>>>;
 export function ephemeral<T>(options: EncodedOptions<T, Options>): Opened<EphemeralKeyspace<T>>;
-export function ephemeral<T>(options?: TypedOptions<T, Options>): Opened<EphemeralKeyspace<NoInfer<T>>>;
+export function ephemeral<T>(
+  this: FitsJson<T>,
+  options?: TypedOptions<T, Options>,
+): Opened<EphemeralKeyspace<NoInfer<T>>>;
 export function ephemeral(options: Options & ValueOptions<unknown, unknown> = {}): Opened<object> {
   return leased(options, (leases) => new EphemeralKeyspace(leases, valuesOf(options)));
 }

@@ -15,6 +15,7 @@ import { Remote } from "./remote.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 import { checkDeclared, VALUE_OPTIONS } from "../schema/declared-options.ts";
 import { JOB_SETTINGS } from "./option-names.ts";
+import type { FitsJson } from "../schema/json-type.ts";
 
 export type QueueOptions<Result = unknown> = OrderedOptions & {
   /** For the jobs and schedules that this client adds, where they do not say otherwise. */
@@ -28,6 +29,8 @@ const QUEUE_OPTIONS: OptionNames<Omit<QueueOptions, keyof OrderedOptions>> = {
   results: "",
 };
 
+type EncodableResult<Result> = { readonly results: object } | FitsJson<Result, "results">;
+
 export interface QueueOf<In, Out = In, Result = unknown> extends Opened<object> {
   readonly values: Values<In, Out>;
   readonly results: Pick<Values<Result, Result>, "decode">;
@@ -35,12 +38,16 @@ export interface QueueOf<In, Out = In, Result = unknown> extends Opened<object> 
 
 /** Jobs with data of one type, each leased to one worker at a time. A queue lies in one shard, so its keyspace is created with one. */
 export function queue<S extends StandardSchema, Result = unknown>(
-  options: CheckedOptions<S, QueueOptions<Result>>,
+  options: CheckedOptions<S, QueueOptions<Result>> & EncodableResult<Result>,
 ): QueueOf<InputOf<S>, OutputOf<S>, NoInfer<Result>>;
 export function queue<T, Result = unknown>(
-  options: EncodedOptions<T, QueueOptions<Result>>,
+  options: EncodedOptions<T, QueueOptions<Result>> & EncodableResult<Result>,
 ): QueueOf<T, T, NoInfer<Result>>;
 export function queue<T, Result = unknown>(
+  options: TypedOptions<T, QueueOptions<Result>> & { readonly results: Codec<Result> },
+): QueueOf<NoInfer<T>, NoInfer<T>, NoInfer<Result>>;
+export function queue<T, Result = unknown>(
+  this: FitsJson<T> & FitsJson<Result, "results">,
   options?: TypedOptions<T, QueueOptions<Result>>,
 ): QueueOf<NoInfer<T>, NoInfer<T>, NoInfer<Result>>;
 export function queue(options: QueueOptions & ValueOptions<unknown, unknown> = {}): QueueOf<unknown> {

@@ -8,36 +8,59 @@ import { InvalidValueError } from "../errors.ts";
 /** Deeper, a value is taken for one that contains itself. */
 const MAX_DEPTH = 200;
 
-/** Throws `InvalidValueError`. */
-export function canonicalJson(value: unknown): string {
-  return write(value, []);
+type Replace = (value: unknown) => unknown;
+
+/** Throws `InvalidValueError`. `replace` gets the value and each value in it, and answers what is written for it. */
+export function canonicalJson(value: unknown, replace?: Replace): string {
+  return write(value, [], replace);
 }
 
-function write(value: unknown, path: readonly PropertyKey[]): string {
+function write(given: unknown, path: readonly PropertyKey[], replace: Replace | undefined): string {
+  const value = replace === undefined ? given : replace(given);
   if (typeof value === "string") return JSON.stringify(value);
   if (value === null || typeof value === "boolean") return String(value);
   if (typeof value === "number") {
     if (!Number.isFinite(value)) throw refused(path, `JSON has no ${value}.`);
     return JSON.stringify(value);
   }
+  if (typeof value === "bigint") throw needsRichJson(path, "bigint");
   if (typeof value !== "object") throw refused(path, `JSON has no ${typeof value}.`);
   if (path.length > MAX_DEPTH)
     throw refused(path.slice(0, 3), `This is nested deeper than ${MAX_DEPTH} levels.`);
-  if (Array.isArray(value)) return `[${Array.from(value, (item, i) => write(item, [...path, i])).join(",")}]`;
-  return writeObject(value, path);
+  if (Array.isArray(value))
+    return `[${Array.from(value, (item, i) => write(item, [...path, i], replace)).join(",")}]`;
+  return writeObject(value, path, replace);
 }
 
-function writeObject(value: object, path: readonly PropertyKey[]): string {
-  const prototype: unknown = Object.getPrototypeOf(value);
-  if (prototype !== Object.prototype && prototype !== null) {
+function writeObject(value: object, path: readonly PropertyKey[], replace: Replace | undefined): string {
+  if (!isPlain(value)) {
     const name = value.constructor?.name ?? "object of a class";
+    if (richKindOf(value) !== null) throw needsRichJson(path, name);
     throw refused(path, `A ${name} cannot be restored from JSON. Store its parts instead.`);
   }
   const members = Object.entries(value)
     .filter(([, member]) => member !== undefined)
-    .sort(([a], [b]) => (a < b ? -1 : 1));
-  return `{${members.map(([name, member]) => `${JSON.stringify(name)}:${write(member, [...path, name])}`).join(",")}}`;
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([name, member]) => `${JSON.stringify(name)}:${write(member, [...path, name], replace)}`);
+  return `{${members.join(",")}}`;
 }
+
+export function isPlain(value: object): boolean {
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return prototype === Object.prototype || prototype === null;
+}
+
+const RICH_KINDS = ["Date", "Map", "Set", "Uint8Array"] as const;
+
+/** Which of the classes of `richJson` it is of. By name, as test runners have several realms; never a subclass. */
+export function richKindOf(value: object): (typeof RICH_KINDS)[number] | null {
+  const name = value.constructor?.name === "Buffer" ? "Uint8Array" : value.constructor?.name;
+  const tag = Object.prototype.toString.call(value);
+  return RICH_KINDS.find((kind) => kind === name && tag === `[object ${kind}]`) ?? null;
+}
+
+const needsRichJson = (path: readonly PropertyKey[], what: string): InvalidValueError =>
+  refused(path, `JSON has no ${what}. A keyspace that is declared with { codec: richJson() } stores it.`);
 
 const refused = (path: readonly PropertyKey[], message: string): InvalidValueError =>
   new InvalidValueError([{ path, message }]);

@@ -2,6 +2,7 @@
 import { InvalidValueError } from "../errors.ts";
 import { canonicalJson } from "./canonical-json.ts";
 import { parseJson } from "./exact-json.ts";
+import { nameText } from "../calls/name-text.ts";
 
 /**
  * Values as bytes, and back. `decode(encode(value))` equals `value`; equal values have equal bytes where they are members of a
@@ -28,7 +29,12 @@ export function json<T>(): Codec<T> {
 
 /** Strings as UTF-8. */
 export function text(): Codec<string> {
-  return { name: "text", encode: encodeText, decode: (bytes) => decoder.decode(bytes) };
+  return {
+    name: "text",
+    // As "" or "[object Object]", different members of a set would be one.
+    encode: (value) => encodeText(typeof value === "boolean" ? String(value) : nameText(value, "It")),
+    decode: (bytes) => decoder.decode(bytes),
+  };
 }
 
 /** Integers of any size, in decimal: what `json` writes for a whole number, and what counters hold. */
@@ -52,7 +58,11 @@ export function bigint(): Codec<bigint> {
 export function bytes(): Codec<Uint8Array> {
   return {
     name: "bytes",
-    encode: (value) => Uint8Array.from(value),
+    encode: (value) => {
+      // Of a string, an ArrayBuffer or any other object, `from` would make zeros or nothing.
+      if (!ArrayBuffer.isView(value) && !Array.isArray(value)) throw new TypeError("it is not a Uint8Array");
+      return Uint8Array.from(value);
+    },
     decode: (given) => Uint8Array.from(given),
   };
 }

@@ -19,6 +19,7 @@ import type { InputOf, OutputOf, StandardSchema } from "./standard-schema.ts";
 import { type Values, valuesOf } from "./values.ts";
 import { checkDeclared, VALUE_OPTIONS } from "./declared-options.ts";
 import type { OptionNames } from "../calls/check-options.ts";
+import { type FitsJson } from "./json-type.ts";
 
 interface CommonOptions {
   /** Copies of each shard. */
@@ -93,15 +94,27 @@ export interface EtcdOptions extends InOrder {
 
 export type KeyspaceOptions = OrderedOptions | MergingOptions | PerKeyOptions | EtcdOptions;
 
+/** Without a codec values are JSON. */
+type Encodable<T> = { readonly codec: object } | FitsJson<T>;
+
+/** In place of `never`: of overloads that all fail, the compiler explains the last, which is that without a schema. */
+interface MisplacedSchema extends StandardSchema {
+  readonly "a schema takes no type argument, and needs { codec: richJson() } for what JSON cannot hold": never;
+}
+
 /** Options of values whose type is given: `register<Account>({ … })`. */
-export type TypedOptions<T, O = OrderedOptions> = O & { readonly codec?: Codec<T>; readonly schema?: never };
+export type TypedOptions<T, O = OrderedOptions> = O & {
+  readonly codec?: Codec<T>;
+  readonly schema?: MisplacedSchema;
+} & Encodable<T>;
 /** Options of values whose type is the codec's. */
 export type EncodedOptions<T, O = OrderedOptions> = O & { readonly codec: Codec<T>; readonly schema?: never };
 /** Options of values whose types are the schema's. */
 export type CheckedOptions<S extends StandardSchema, O = OrderedOptions> = O & {
   readonly schema: S;
-  readonly codec?: Codec<OutputOf<S>>;
-};
+  /** `richJson()` is a `Codec<unknown>` here, since its type is inferred before the schema's. */
+  readonly codec?: Codec<OutputOf<S>> | Codec<unknown>;
+} & Encodable<OutputOf<S>>;
 
 /** Its writes can choose what they wait for. */
 export interface Acked {
@@ -255,7 +268,10 @@ export function register<S extends StandardSchema>(
 ): PerKeyRegister<InputOf<S>, OutputOf<S>>;
 export function register<T>(options: EncodedOptions<T, PerKeyOptions>): PerKeyRegister<T>;
 export function register<T>(options: TypedOptions<T, PerKeyOptions>): PerKeyRegister<NoInfer<T>>;
-export function register<T>(options?: TypedOptions<T, OrderedOptions | EtcdOptions>): Register<NoInfer<T>>;
+export function register<T>(
+  this: FitsJson<T>,
+  options?: TypedOptions<T, OrderedOptions | EtcdOptions>,
+): Register<NoInfer<T>>;
 export function register(options: AnyValueOptions = {}): Descriptor {
   checkDeclared(options);
   return described("register", options);
@@ -301,7 +317,7 @@ export function set<S extends StandardSchema>(
 export function set<T>(options: EncodedOptions<T>): SetOf<T>;
 export function set<T>(options: EncodedOptions<T, MergingOptions>): MergingSetOf<T>;
 export function set<T>(options: TypedOptions<T, MergingOptions>): MergingSetOf<NoInfer<T>>;
-export function set<T>(options?: TypedOptions<T>): SetOf<NoInfer<T>>;
+export function set<T>(this: FitsJson<T>, options?: TypedOptions<T>): SetOf<NoInfer<T>>;
 export function set({
   conflict,
   ...options
@@ -325,7 +341,7 @@ export function map<S extends StandardSchema>(
 export function map<T>(options: EncodedOptions<T>): MapOf<T>;
 export function map<T>(options: EncodedOptions<T, MergingOptions>): MergingMapOf<T>;
 export function map<T>(options: TypedOptions<T, MergingOptions>): MergingMapOf<NoInfer<T>>;
-export function map<T>(options?: TypedOptions<T>): MapOf<NoInfer<T>>;
+export function map<T>(this: FitsJson<T>, options?: TypedOptions<T>): MapOf<NoInfer<T>>;
 export function map(options: AnyValueOptions = {}): Descriptor {
   checkDeclared(options);
   return described("map", options);

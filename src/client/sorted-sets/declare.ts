@@ -13,6 +13,7 @@ import { type ValueOptions, valuesOf } from "../schema/values.ts";
 import { SortedSetKeyspace } from "./keyspace.ts";
 import type { MergingSortedSetKeyspace } from "./merging.ts";
 import { checkDeclared } from "../schema/declared-options.ts";
+import type { FitsJson } from "../schema/json-type.ts";
 
 export type SortedSetOf<In, Out = In, Choices = unknown> = Opened<SortedSetKeyspace<In, Out, Choices>>;
 
@@ -34,7 +35,7 @@ export function sortedSet<T>(
   options: TypedOptions<T, MergingOptions>,
 ): Opened<MergingSortedSetKeyspace<NoInfer<T>>>;
 export function sortedSet<T>(options: EncodedOptions<T>): SortedSetOf<T>;
-export function sortedSet<T>(options?: TypedOptions<T>): SortedSetOf<NoInfer<T>>;
+export function sortedSet<T>(this: FitsJson<T>, options?: TypedOptions<T>): SortedSetOf<NoInfer<T>>;
 export function sortedSet<In, Out>(given: KeyspaceOptions & ValueOptions<In, Out> = {}): Opened<object> {
   checkDeclared(given);
   const { schema: _schema, codec: _codec, ...options } = given;

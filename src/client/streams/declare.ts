@@ -11,6 +11,7 @@ import type { InputOf, OutputOf, StandardSchema } from "../schema/standard-schem
 import { type ValueOptions, valuesOf } from "../schema/values.ts";
 import { StreamKeyspace } from "./keyspace.ts";
 import { checkDeclared } from "../schema/declared-options.ts";
+import type { FitsJson } from "../schema/json-type.ts";
 
 export type StreamOf<In, Out = In, Choices = unknown> = Opened<StreamKeyspace<In, Out, Choices>>;
 
@@ -23,7 +24,7 @@ export function stream<S extends StandardSchema>(
   options: CheckedOptions<S>,
 ): StreamOf<InputOf<S>, OutputOf<S>>;
 export function stream<T>(options: EncodedOptions<T>): StreamOf<T>;
-export function stream<T>(options?: TypedOptions<T>): StreamOf<NoInfer<T>>;
+export function stream<T>(this: FitsJson<T>, options?: TypedOptions<T>): StreamOf<NoInfer<T>>;
 export function stream<In, Out>(given: OrderedOptions & ValueOptions<In, Out> = {}): Opened<object> {
   checkDeclared(given);
   const { schema: _schema, codec: _codec, ...options } = given;

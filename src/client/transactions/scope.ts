@@ -36,3 +36,19 @@ export function scoped<Ops, Reads extends keyof Ops, Writes extends keyof Ops>(
   for (const name of writes) view[name] = (...args: unknown[]) => scope.write(make(name, args));
   return view as Scoped<Ops, Reads, Writes>;
 }
+
+/**
+ * Does `write`, which changes nothing where something `exists`, and answers whether it will. The write is noted at
+ * once, so it is done also for a function that does not wait for the answer, as it need not for other writes.
+ */
+export function addWithin(
+  scope: TransactionScope,
+  exists: Operation<boolean>,
+  write: Operation<unknown>,
+): Promise<boolean> {
+  const isNew = scope.read(exists).then((isThere) => !isThere);
+  // Who does not wait for the answer has no use for its failure either; a conflict is kept for the commit.
+  isNew.catch(() => undefined);
+  scope.write(write);
+  return isNew;
+}

@@ -35,24 +35,36 @@ export const TRANSACTION_OPTIONS: OptionNames<TransactionOptions> = {
 export type TransactionBody<Tx, R> = (tx: Tx, scope: TransactionScope) => R | Promise<R>;
 
 const DEFAULT_TIMEOUT_MS = 30_000;
-const BACKOFF: Backoff = { base: 2, cap: 250 };
+export const BACKOFF: Backoff = { base: 2, cap: 250 };
 /** In its turn a transaction loses only to writers that take none, and others wait while it pauses. */
 const BACKOFF_IN_TURN: Backoff = { base: 1, cap: 8 };
 
-export async function transact<Tx, R>(
-  caller: Caller,
-  body: TransactionBody<Tx, R>,
-  { timeout = DEFAULT_TIMEOUT_MS, attempts = Infinity, signal, fence }: TransactionOptions,
-): Promise<R> {
+/** Starts the time for all attempts. `bounds` are those of one request from then on, and throws when none is left. */
+export function limitsOf(
+  { driver: { clock } }: Caller,
+  { timeout = DEFAULT_TIMEOUT_MS, attempts = Infinity, signal }: TransactionOptions,
+) {
   if (!(attempts >= 1 && timeout > 0))
     throw new KvorumError("bad-request", "A transaction needs at least one attempt, and a timeout above 0.");
-  const { clock, random } = caller.driver;
   const deadline = clock.now() + timeout;
   const bounds = (): Bounds => {
     const left = deadline - clock.now();
     if (left > 0) return signal === undefined ? { timeout: left } : { timeout: left, signal };
     throw new KvorumError("aborted", `The transaction did not reach its commit within ${timeout} ms.`);
   };
+  return { timeout, attempts, deadline, bounds };
+}
+
+/** `keyspace`: where the keys of the body's `scope` have to lie; null: wherever they do. */
+export async function transact<Tx, R>(
+  caller: Caller,
+  body: TransactionBody<Tx, R>,
+  options: TransactionOptions,
+  keyspace: string | null = null,
+): Promise<R> {
+  const { signal, fence } = options;
+  const { timeout, attempts, deadline, bounds } = limitsOf(caller, options);
+  const { clock, random } = caller.driver;
   const turns = new Turns(caller);
   let snapshot: Snapshot | null = null;
   try {
@@ -62,7 +74,7 @@ export async function transact<Tx, R>(
       const attempt: Attempt = new Attempt(caller, bounds, snapshot);
       const outcome = await run(
         attempt,
-        () => body(viewOf(caller, attempt) as Tx, attempt.scope(null)),
+        () => body(viewOf(caller, attempt) as Tx, attempt.scope(keyspace)),
         () => {
           commitBegan = clock.now();
           // Only a run that can be repeated lets others go first: the line may be that of a dead client.
