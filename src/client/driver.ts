@@ -31,7 +31,8 @@ const FAREWELL_MS = 1_000;
 export class ClientDriver {
   readonly clock: ClientRuntime["clock"];
   readonly random: ClientRuntime["random"];
-  readonly #transport: ClientTransport;
+  /** For channels, which find their way by themselves. */
+  readonly transport: ClientTransport;
   readonly #machine: ClientMachine;
   readonly #listeners = new PendingMap<number, OutcomeListener>();
   #topology: Topology | null = null;
@@ -54,7 +55,7 @@ export class ClientDriver {
   ) {
     this.clock = clock;
     this.random = random;
-    this.#transport = transport;
+    this.transport = transport;
     this.#machine = new ClientMachine(() => random.next(), { ...DEFAULT_MACHINE_OPTIONS, ...options });
     transport.listen({
       onTopology: (topology) => this.#onTopology(topology),
@@ -98,7 +99,7 @@ export class ClientDriver {
 
   /** Asks for the present topology. */
   refresh(): void {
-    this.#transport.refresh();
+    this.transport.refresh();
   }
 
   groupOfKey(key: Uint8Array): GroupId | null {
@@ -130,7 +131,7 @@ export class ClientDriver {
 
   /** Watching is not the machine's business: a watch finds its way by itself. */
   watch(...watch: Parameters<ClientTransport["watch"]>): WatchHandle {
-    return this.#transport.watch(...watch);
+    return this.transport.watch(...watch);
   }
 
   close(): void {
@@ -139,7 +140,7 @@ export class ClientDriver {
     for (const listener of this.#closing) listener();
     this.#step({ type: "close" });
     this.#timer?.cancel();
-    if (this.#farewells === 0) this.#transport.close();
+    if (this.#farewells === 0) this.transport.close();
     else this.#farewellTimer = this.clock.setTimer(FAREWELL_MS, () => this.#hangUp());
   }
 
@@ -162,7 +163,7 @@ export class ClientDriver {
       quorum: null,
       ack: null,
     } as const;
-    this.#transport.send(node, request, () => {
+    this.transport.send(node, request, () => {
       if (--this.#farewells === 0) this.#hangUp();
     });
   }
@@ -171,7 +172,7 @@ export class ClientDriver {
     if (this.#farewellTimer === null) return;
     this.#farewellTimer.cancel();
     this.#farewellTimer = null;
-    this.#transport.close();
+    this.transport.close();
   }
 
   #onTopology(topology: Topology): void {
@@ -197,7 +198,7 @@ export class ClientDriver {
     switch (effect.type) {
       case "send": {
         const { attempt, node, request } = effect;
-        this.#transport.send(node, request, (reply, leader, seen) => {
+        this.transport.send(node, request, (reply, leader, seen) => {
           this.#step({ type: "reply", attempt, reply, leader, seen });
         });
         return;
@@ -219,7 +220,7 @@ export class ClientDriver {
               });
         return;
       case "refresh":
-        this.#transport.refresh();
+        this.transport.refresh();
         return;
       default:
         unreachable(effect);

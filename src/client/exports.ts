@@ -50,6 +50,9 @@ export type { Entry, Expiry, RegisterKeyspace, RegisterOperations, Swap } from "
 export type { EntryPage, KeyPage, PageOptions, ScanOptions } from "./keyspaces/scan.ts";
 export type { SetKeyspace, SetOperations } from "./keyspaces/set.ts";
 export type { UpdateOptions, Updater } from "./keyspaces/update.ts";
+export type { Channel } from "./channels/channel.ts";
+export { channel, type ChannelOf, type ChannelOptions, type ChannelOrder } from "./channels/declare.ts";
+export type { ChannelEvent, SubscribeOptions, Subscription } from "./channels/subscription.ts";
 export { election, ephemeral, lock } from "./locks/descriptors.ts";
 export type { ElectionKeyspace, Leader, Leadership } from "./locks/election-keyspace.ts";
 export type { EphemeralChange, EphemeralKeyspace, EphemeralOptions } from "./locks/ephemeral-keyspace.ts";

@@ -19,8 +19,9 @@ export interface OpeningOptions {
 export async function opened(
   transport: ClientTransport,
   driver: ClientDriver,
-  { declared, ensure, timeout }: OpeningOptions,
+  { declared: all, ensure, timeout }: OpeningOptions,
 ): Promise<void> {
+  const declared = Object.fromEntries(Object.entries(all).filter(([, each]) => !("stored" in each)));
   const deadline = driver.clock.now() + timeout;
   const first = await topologyWhere(driver, deadline, () => true, "unreachable");
   refuseDrift(declared, first);

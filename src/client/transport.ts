@@ -3,7 +3,7 @@
  * so does a node in the same process. It neither repeats nor decides anything: that is the machine's.
  */
 import type { Consistency } from "../core/replications.ts";
-import type { KvorumError } from "../core/errors.ts";
+import type { ErrorCode, KvorumError } from "../core/errors.ts";
 import type { GroupId, NodeId } from "../core/ids.ts";
 import type { Ack, Millis } from "../core/machine.ts";
 import type { Site } from "../core/mesh.ts";
@@ -94,6 +94,21 @@ export interface TransportListener {
   subset?(): readonly NodeId[] | null;
 }
 
+/** Carries the messages of `wire/channel-messages.ts` to one process of one node, in order and at most once. */
+export interface ChannelLink {
+  send(request: Uint8Array): void;
+  /** The listener is not called any more. */
+  close(): void;
+}
+
+/** Never called from within a call of the transport or of the link. */
+export interface ChannelLinkListener {
+  onOpen(link: ChannelLink): void;
+  onNotice(notice: Uint8Array): void;
+  /** The link could not be opened, or is lost. The last call. */
+  onEnd(code: ErrorCode, detail: string): void;
+}
+
 export interface ClientTransport {
   /** Called once, before anything is sent. */
   listen(listener: TransportListener): void;
@@ -112,5 +127,7 @@ export interface ClientTransport {
    * other error that the client may meet: it goes on elsewhere. What it was told by then, it was told without a gap.
    */
   watch(node: NodeId, group: GroupId, options: WatchOptions, listener: WatchListener): WatchHandle;
+  /** Opens a link for channels to this node, or to one that stands in for it. A client has one at a time. */
+  channels?(node: NodeId, listener: ChannelLinkListener): void;
   close(): void;
 }

@@ -3,6 +3,7 @@ import { clusterTag, type GroupId, type NodeId } from "../core/ids.ts";
 import type { Clock } from "../core/world.ts";
 import { toForwarded } from "../client/operations.ts";
 import type {
+  ChannelLinkListener,
   ClientRequest,
   ClientTransport,
   KeyspaceDefinition,
@@ -12,6 +13,7 @@ import type {
 import { commandNamed } from "../data/commands.ts";
 import type { AdminResult, KvorumNode, WatchHandle, WatchListener, WatchOptions } from "../node/api.ts";
 import { runClientRequest } from "../node/requests/client-request.ts";
+import { ChannelSession } from "../server/wire/channel-session.ts";
 
 export class NodeTransport implements ClientTransport {
   readonly #node: KvorumNode;
@@ -69,6 +71,30 @@ export class NodeTransport implements ClientTransport {
 
   watch(_node: NodeId, group: GroupId, options: WatchOptions, listener: WatchListener): WatchHandle {
     return this.#node.watch(group, options, listener);
+  }
+
+  channels(_node: NodeId, listener: ChannelLinkListener): void {
+    let isOpen = true;
+    let unsentBytes = 0;
+    const session = new ChannelSession({
+      channels: this.#node.channels,
+      send: (notice) => {
+        unsentBytes += notice.length;
+        this.#clock.defer(() => {
+          unsentBytes -= notice.length;
+          if (isOpen) listener.onNotice(notice);
+        });
+      },
+      unsentBytes: () => unsentBytes,
+      refusal: () => null,
+    });
+    const close = (): void => {
+      isOpen = false;
+      session.close();
+    };
+    this.#clock.defer(() =>
+      listener.onOpen({ send: (request) => session.onRequest(request, () => undefined), close }),
+    );
   }
 
   close(): void {

@@ -1,6 +1,7 @@
 /** A client's transport and clock, with the faults of a process in between. */
 import type { ClientRuntime } from "../client/driver.ts";
-import type { ClientCommand, ClientTransport } from "../client/transport.ts";
+import type { ChannelLinkListener, ClientCommand, ClientTransport } from "../client/transport.ts";
+import type { NodeId } from "../core/ids.ts";
 import { Failure } from "../core/reply.ts";
 import type { Clock, TimerHandle } from "../core/world.ts";
 import { directoryCalls } from "../data/directory/calls.ts";
@@ -45,6 +46,7 @@ export class TestProcess {
       close: () => inner.close(),
       send: (...sent) => this.#carry(() => this.#send(...sent)),
       watch: (...watched) => this.#watch(...watched),
+      channels: (node, listener) => this.#channels(node, listener),
     };
   }
 
@@ -88,6 +90,24 @@ export class TestProcess {
         handle.close();
       },
     };
+  }
+
+  #channels(node: NodeId, listener: ChannelLinkListener): void {
+    let closed = false;
+    const tell = (task: () => void): void => this.#carry(() => closed || task());
+    this.#inner.channels?.(node, {
+      onOpen: (link) => {
+        const close = (): void => {
+          closed = true;
+          link.close();
+        };
+        tell(() =>
+          listener.onOpen({ send: (request) => this.#carry(() => closed || link.send(request)), close }),
+        );
+      },
+      onNotice: (notice) => tell(() => listener.onNotice(notice)),
+      onEnd: (...why) => tell(() => listener.onEnd(...why)),
+    });
   }
 
   #run(task: () => void): void {

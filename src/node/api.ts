@@ -29,6 +29,7 @@ import type { Migration } from "../core/migration.ts";
 import type { Promotion } from "./catalog/in-sync.ts";
 import type { TakeOverRequest } from "./catalog/handovers.ts";
 import type { MigrationRequest } from "./catalog/migration.ts";
+import type { Position } from "../protocols/broadcast/messages.ts";
 
 export interface CallOptions {
   /** Milliseconds until the caller gets `timeout`. Default: the node's `requestTimeout`. */
@@ -441,8 +442,8 @@ export interface WatchHandle {
 
 /** Hears messages. None of these calls may throw. */
 export interface ChannelListener {
-  /** `pattern`: what it was heard by; null: by the channel's name. Not to be changed. */
-  onMessage(channel: Uint8Array, message: Uint8Array, pattern: Uint8Array | null): void;
+  /** `pattern`: what it was heard by; null: by name. Not to be changed. Notifications have no `position`. */
+  onMessage(channel: Uint8Array, message: Uint8Array, pattern: Uint8Array | null, position?: Position): void;
   /** Messages of this guarantee, a reliable one, may have been missed: this node was cut off from the others. */
   onInterrupted(guarantee: string): void;
 }
@@ -496,6 +497,14 @@ export interface ChannelsInfo {
 export interface Channels {
   /** `done` once it is on its way to all nodes, also in this turn. The bytes must stay unchanged until then. */
   publish(channel: Uint8Array, message: Uint8Array, done: (outcome: PublishOutcome) => void): void;
+  /** The same, and tells the position of a message that a reliable channel has accepted. */
+  publishNumbered(
+    channel: Uint8Array,
+    message: Uint8Array,
+    done: (outcome: PublishOutcome, position: Position | null) => void,
+  ): void;
+  /** Whether all nodes deliver what is published now in this reliable channel after the messages at these positions. */
+  follows(channel: Uint8Array, positions: readonly Position[]): boolean;
   /**
    * Calls back once this node hears what others publish under the guarantee of this channel, or pattern; at once if it does already. Null:
    * it does.

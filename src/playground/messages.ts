@@ -9,6 +9,7 @@ import { decodeDelta, type Item } from "../data/merging/delta.ts";
 import { isPresent } from "../data/merging/stamped.ts";
 import { atOnce } from "../data/work.ts";
 import { decodeSwimMessage } from "../membership/codec.ts";
+import { RUMORS } from "../node/channels/channels.ts";
 import { GUARANTEES } from "../node/channels/guarantees.ts";
 import { decodePeerFrame } from "../node/requests/frames.ts";
 import { activeCodec, decodeNote } from "../protocols/active/codec.ts";
@@ -117,7 +118,7 @@ export function describeFrame(bytes: Uint8Array, protocol: OwnReplication, nameO
     case "channel":
       return frame.guarantee < GUARANTEES.length
         ? broadcast(decodeBroadcastMessage(frame.message), publishedText, nameOf)
-        : housekeeping("subscriptions", {});
+        : housekeeping(frame.guarantee === RUMORS ? "channel rumors" : "subscriptions", {});
     default: {
       const { kind, ...fields } = frame;
       return housekeeping(kind, fields);

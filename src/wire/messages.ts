@@ -5,6 +5,7 @@
  * ```
  * client: request | topology | admin           node: reply | topology | admin-result
  *         watch | watch-more | unwatch               watch-start | watch-events | watch-end
+ *         channels                                   channels
  * ```
  */
 import { ByteReader, ByteWriter, CodecError } from "../core/bytes.ts";
@@ -62,9 +63,17 @@ export type ClientMessage<Call extends NumberedCall = CommandCall> =
   /** A page of events has been taken: the next one may come. */
   | { readonly type: "watch-more"; readonly number: number }
   /** What is on its way still comes. */
-  | { readonly type: "unwatch"; readonly number: number };
+  | { readonly type: "unwatch"; readonly number: number }
+  | ChannelsMessage;
+
+/** In both directions, from cluster version 5 on: `channel-messages.ts` has the body. */
+interface ChannelsMessage {
+  readonly type: "channels";
+  readonly body: Uint8Array;
+}
 
 export type NodeMessage =
+  | ChannelsMessage
   | {
       readonly type: "reply";
       readonly id: number;
@@ -94,8 +103,24 @@ export type NodeMessage =
       readonly resumeFrom: number | null;
     };
 
-const CLIENT = { request: 1, topology: 2, admin: 3, watch: 4, watchMore: 5, unwatch: 6 } as const;
-const NODE = { reply: 1, topology: 2, adminResult: 3, watchStart: 4, watchEvents: 5, watchEnd: 6 } as const;
+const CLIENT = {
+  request: 1,
+  topology: 2,
+  admin: 3,
+  watch: 4,
+  watchMore: 5,
+  unwatch: 6,
+  channels: 7,
+} as const;
+const NODE = {
+  reply: 1,
+  topology: 2,
+  adminResult: 3,
+  watchStart: 4,
+  watchEvents: 5,
+  watchEnd: 6,
+  channels: 7,
+} as const;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -130,6 +155,10 @@ export function encodeClientMessage(message: ClientMessage<NumberedCall>): Uint8
       writeOptional(writer, message.from);
       writer.bytes(message.prefix);
       if (message.crossings === true) writer.u8(1);
+      break;
+    case "channels":
+      writer.u8(CLIENT.channels);
+      writer.bytes(message.body);
       break;
     case "watch-more":
       writer.u8(CLIENT.watchMore);
@@ -174,6 +203,8 @@ function decodeClient(reader: ByteReader, kind: number): ClientMessage {
         ...(reader.remaining > 0 && { crossings: reader.u8() === 1 }),
       };
     }
+    case CLIENT.channels:
+      return { type: "channels", body: reader.bytes() };
     case CLIENT.watchMore:
       return { type: "watch-more", number: reader.varint() };
     case CLIENT.unwatch:
@@ -201,6 +232,10 @@ export function encodeNodeMessage(message: NodeMessage): Uint8Array {
       writer.u8(NODE.adminResult);
       writer.varint(message.id);
       writeJson(writer, message.result);
+      break;
+    case "channels":
+      writer.u8(NODE.channels);
+      writer.bytes(message.body);
       break;
     case "watch-start":
       writer.u8(NODE.watchStart);
@@ -251,6 +286,8 @@ function decodeNode(reader: ByteReader, kind: number): NodeMessage {
       return { type: "topology", topology: readJson(reader) as WireTopology };
     case NODE.adminResult:
       return { type: "admin-result", id: reader.varint(), result: readJson(reader) as AdminResult };
+    case NODE.channels:
+      return { type: "channels", body: reader.bytes() };
     case NODE.watchStart:
       return { type: "watch-start", number: reader.varint(), revision: reader.varint() };
     case NODE.watchEvents: {

@@ -11,7 +11,7 @@ const { PAGES, clientSize } = (await import(
 
 test.each([
   ["registers and counters", 123_000],
-  ["everything", 209_000],
+  ["everything", 222_000],
 ])("the client of a web page with %s is small, and needs nothing of Node.js", async (page, budgetBytes) => {
   const { minified, imports } = await clientSize(PAGES[page]!);
   expect(imports).toEqual([]);

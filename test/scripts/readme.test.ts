@@ -158,7 +158,7 @@ test("the whole programs in docs/CLIENT.md compile and run", () => {
   const programs = inCluster(readFileSync(join(ROOT, "docs/CLIENT.md"), "utf8")).filter(({ code }) =>
     code.startsWith("import "),
   );
-  expect(programs).toHaveLength(2);
+  expect(programs).toHaveLength(3);
   expect(() => runTypeScript(programs, emptyFolder("client"))).not.toThrow();
 });
 

@@ -52,6 +52,7 @@ const linkTo = (name: JsonBytes, isPattern: boolean): string =>
   href([CHANNELS.id], inQuery(isPattern ? "pattern" : "name", name));
 
 function deliveryOf(name: JsonBytes): string {
+  if (lineOf(name).startsWith("rumor:")) return "Best effort, by rumors";
   const order = /^(fifo|causal|total):/.exec(lineOf(name))?.[1];
   return order === undefined ? "Best effort" : `Reliable, in ${order} order`;
 }

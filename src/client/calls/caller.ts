@@ -25,7 +25,7 @@ import { checkOptions } from "./check-options.ts";
 
 const DEFAULT_TIMEOUT_MS = 5_000;
 /** Nodes do not wait longer either. */
-const LONGEST_TIMEOUT_MS = 600_000;
+export const LONGEST_TIMEOUT_MS = 600_000;
 const DEFAULT_LIFETIME_MS = 24 * 3_600_000;
 
 export type WriteKind =

@@ -219,6 +219,8 @@ export interface Opened<Handle> {
   readonly options: KeyspaceOptions;
   /** For `ensure`, unless the options name a number; not compared with the catalog. */
   readonly defaultShards?: number;
+  /** False for channels, which the catalog does not know. */
+  readonly stored?: false;
   open(caller: Caller, names: Names): Handle;
 }
 

@@ -14,7 +14,7 @@ import {
   type WireTopology,
 } from "../../wire/messages.ts";
 import { MAX_FRAME_BYTES } from "../../core/sizes.ts";
-import type { ReplyListener } from "../transport.ts";
+import type { ChannelLinkListener, ReplyListener } from "../transport.ts";
 import type { Channel, Dial, LinkError, SocketAddress } from "./channel.ts";
 import { PendingMap } from "../../core/pending-map.ts";
 
@@ -62,6 +62,7 @@ export class Link {
   readonly #pending = new PendingMap<number, ReplyListener>();
   readonly #pendingAdmin = new Map<number, (result: AdminResult) => void>();
   readonly #watches = new Map<number, LinkWatch>();
+  #channels: ChannelLinkListener | null = null;
   #lastId = 0;
   #lastHeard = 0;
   #asked = false;
@@ -91,7 +92,7 @@ export class Link {
 
   /** No answer and no event is awaited. */
   get idle(): boolean {
-    return this.#pending.size + this.#pendingAdmin.size + this.#watches.size === 0;
+    return this.#pending.size + this.#pendingAdmin.size + this.#watches.size === 0 && this.#channels === null;
   }
 
   /** Only while it is attached. The request is given its `id`. */
@@ -134,6 +135,17 @@ export class Link {
         if (this.#watches.delete(number) && this.attached) this.#send({ type: "unwatch", number });
       },
     };
+  }
+
+  channels(listener: ChannelLinkListener): void {
+    this.#channels = listener;
+    queueMicrotask(() => {
+      if (this.#channels !== listener) return;
+      listener.onOpen({
+        send: (body) => this.#send({ type: "channels", body }),
+        close: () => void (this.#channels = null),
+      });
+    });
   }
 
   /** The node sends one page at a time. */
@@ -209,6 +221,9 @@ export class Link {
         done?.(message.result);
         break;
       }
+      case "channels":
+        this.#channels?.onNotice(message.body);
+        break;
       case "watch-start":
       case "watch-events":
       case "watch-end":
@@ -265,6 +280,9 @@ export class Link {
     const failure = new Failure(`UNKNOWN ${ERRORS.unknown.sentence}`, "unknown");
     for (const done of open) done(failure, null, null);
     for (const { listener, told } of watches) listener.onEnd("unreachable", this.#error!.detail, told);
+    const channels = this.#channels;
+    this.#channels = null;
+    channels?.onEnd("unreachable", this.#error!.detail);
     for (const done of admin) done({ ok: false, code: "unknown", message: this.#error!.detail });
   }
 }

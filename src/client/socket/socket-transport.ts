@@ -11,6 +11,7 @@ import { toForwarded } from "../operations.ts";
 import { topologyFrom } from "../topology.ts";
 import type { WireTopology } from "../../wire/messages.ts";
 import type {
+  ChannelLinkListener,
   ClientRequest,
   ClientTransport,
   KeyspaceDefinition,
@@ -123,6 +124,13 @@ export class SocketTransport implements ClientTransport {
         handle?.close();
       },
     };
+  }
+
+  channels(node: NodeId, listener: ChannelLinkListener): void {
+    this.#at(node, {
+      start: (link) => link.channels(listener),
+      fail: ({ code, detail }) => listener.onEnd(code, detail),
+    });
   }
 
   #at(node: NodeId, waiting: Waiting): void {

@@ -16,6 +16,7 @@ export function channelsAlone(delay = 0, limit = 10_000): Channels {
     life: 7,
     others: () => [],
     versionOf: () => 0,
+    clusterVersion: () => 5,
     send: () => false,
     change(command, done) {
       const decide = (): void => {

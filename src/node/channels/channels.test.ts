@@ -11,7 +11,7 @@ import { Census } from "./census.ts";
 import { channelsAlone } from "./alone.testkit.ts";
 import { Channels } from "./channels.ts";
 import { bytes, Recorder } from "./channels.testkit.ts";
-import { type Guarantee, GUARANTEES, guaranteeOf } from "./guarantees.ts";
+import { type Guarantee, GUARANTEES, guaranteeOf, isBestEffort } from "./guarantees.ts";
 import { Subscriptions } from "./subscriptions.ts";
 
 const HOSTS = ["n1", "n2", "n3"];
@@ -187,6 +187,7 @@ test("a node that has missed a view gives its membership up, and takes part agai
     life: 7,
     others: () => [],
     versionOf: () => 0,
+    clusterVersion: () => 5,
     send: () => false,
     change(command, done) {
       ordered.push(command);
@@ -259,6 +260,7 @@ test.each(seeds(extent({ gate: 1, soak: 3 })))(
       interrupted,
       interrupted,
       interrupted,
+      [],
     ]);
     for (const host of hosts) for (const { heldBack } of frames(story, host).groups) expect(heldBack).toBe(0);
   },
@@ -273,7 +275,7 @@ function contradictions(
   const steady = recorder.logs(["n1", "n2"], "all");
   const present = [...steady, ...recorder.logs(["n3", "n4"], "present")];
   const verdicts = [integrity(recorder.logs(hosts, "all"))];
-  if (guarantee !== "plain") verdicts.push(validity(steady), agreement(present), fifo(present));
+  if (!isBestEffort(guarantee)) verdicts.push(validity(steady), agreement(present), fifo(present));
   if (guarantee === "causal" || guarantee === "total") verdicts.push(causal(present));
   if (guarantee === "total") verdicts.push(total(present));
   return verdicts.flatMap((verdict) => verdict ?? []);

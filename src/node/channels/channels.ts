@@ -9,9 +9,9 @@
  */
 import { binaryString, ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
-import type { Failure } from "../../core/reply.ts";
+import { Failure } from "../../core/reply.ts";
 import type { Clock, Logger, Random, TimerHandle } from "../../core/world.ts";
-import type { View } from "../../protocols/broadcast/index.ts";
+import type { Position, View } from "../../protocols/broadcast/index.ts";
 import type {
   ChannelListener,
   Channels as ChannelsApi,
@@ -25,7 +25,8 @@ import { failureReply } from "../../data/failures.ts";
 import { encodeChannelFrame } from "../requests/frames.ts";
 import { Census } from "./census.ts";
 import { ChannelGroup } from "./group.ts";
-import { GUARANTEES, type Guarantee, guaranteeOf, optionsOf } from "./guarantees.ts";
+import { GUARANTEES, type Guarantee, guaranteeOf, isBestEffort, optionsOf } from "./guarantees.ts";
+import { ChannelRumors } from "./rumors.ts";
 import { Subscriptions } from "./subscriptions.ts";
 import { refuseLongChannel } from "../../data/shard-channels.ts";
 
@@ -45,6 +46,8 @@ export interface ChannelsProcess {
   isUp(node: NodeId): boolean;
   /** 0: it cannot be reached. */
   versionOf(node: NodeId): number;
+  /** The version that all nodes have committed to. */
+  clusterVersion(): number;
   /** What membership from peer to peer holds; null: it says nothing. */
   isDead(node: NodeId): boolean | null;
 }
@@ -73,6 +76,11 @@ const CENSUS = 255;
 /** An older node never answers, and whoever asked would wait for it. */
 const CENSUS_VERSION = 4;
 
+/** Where frames name the guarantee of a message: it is one of rumor mongering. */
+export const RUMORS = 254;
+/** Older nodes hang up on rumors. To them `rumor:` channels are ordinary ones, and so they are here until then. */
+const RUMORS_VERSION = 5;
+
 const SWEEP_MS = 1000;
 /** Without membership from peer to peer: a member without a connection for so long is taken out. */
 const ABSENT_MS = 10_000;
@@ -86,6 +94,7 @@ export class Channels implements ChannelsApi {
   readonly #absentSince = new Map<NodeId, number>();
   readonly #counters = { published: 0, delivered: 0, lost: 0, refused: 0, interruptions: 0 };
   #process: ChannelsProcess | null = null;
+  #rumors: ChannelRumors | null = null;
   #membership: ChannelMembership = NO_CHANNEL_MEMBERS;
   /** A membership of this process during which it has missed a view: it is given up. */
   #renounced: number | null = null;
@@ -113,6 +122,19 @@ export class Channels implements ChannelsApi {
     this.#renounced = null;
     this.#process = process;
     const { clock, random, patience } = this.#host;
+    this.#rumors?.close();
+    const rumors = new ChannelRumors({
+      clock,
+      random,
+      self: process.self,
+      incarnation: process.life,
+      peers: () => process.others().filter((node) => process.versionOf(node) >= RUMORS_VERSION),
+      sendRumors: (to, message) => process.send(to, encodeChannelFrame(RUMORS, message)),
+      sendDirectly: (to, message) =>
+        process.send(to, encodeChannelFrame(GUARANTEES.indexOf("rumor"), message)),
+      hear: (origin, message) => this.#groups.get("rumor")?.onMessage(origin, message),
+    });
+    this.#rumors = rumors;
     for (const [code, guarantee] of GUARANTEES.entries()) {
       const group = new ChannelGroup(
         {
@@ -121,7 +143,8 @@ export class Channels implements ChannelsApi {
           self: process.self,
           patience,
           send: (to, message) => process.send(to, encodeChannelFrame(code, message)),
-          deliver: (payload) => this.#deliver(payload),
+          ...(guarantee === "rumor" && { spread: (message: Uint8Array) => rumors.spread(message) }),
+          deliver: (payload, position) => this.#deliver(payload, position),
           lost: (count) => (this.#counters.lost += count),
           joined: () => this.#joined(guarantee),
           interrupted: () => this.#interrupted(guarantee),
@@ -152,6 +175,10 @@ export class Channels implements ChannelsApi {
       this.#census.onMessage(from, message);
       return;
     }
+    if (code === RUMORS) {
+      this.#rumors?.onMessage(from, message);
+      return;
+    }
     const guarantee = GUARANTEES[code];
     if (guarantee === undefined) throw new CodecError(`unknown guarantee ${code}`);
     this.#groups.get(guarantee)?.onMessage(from, message);
@@ -163,10 +190,20 @@ export class Channels implements ChannelsApi {
   }
 
   publish(channel: Uint8Array, message: Uint8Array, done: (outcome: PublishOutcome) => void): void {
-    const group = this.#groups.get(guaranteeOf(channel));
+    this.publishNumbered(channel, message, (outcome) => done(outcome));
+  }
+
+  publishNumbered(
+    channel: Uint8Array,
+    message: Uint8Array,
+    done: (outcome: PublishOutcome, position: Position | null) => void,
+  ): void {
+    const guarantee = guaranteeOf(channel);
+    const isTooEarly = guarantee === "rumor" && (this.#process?.clusterVersion() ?? 0) < RUMORS_VERSION;
+    const group = this.#groups.get(isTooEarly ? "plain" : guarantee);
     if (group === undefined) {
       this.#counters.refused++;
-      done(failureReply("unreachable", "This node does not know yet who it is."));
+      done(failureReply("unreachable", "This node does not know yet who it is."), null);
       return;
     }
     const tooLong = refuseLongChannel(
@@ -175,20 +212,28 @@ export class Channels implements ChannelsApi {
     );
     if (tooLong !== null) {
       this.#counters.refused++;
-      done(tooLong);
+      done(tooLong, null);
       return;
     }
     if (!this.#wanted) this.#take();
-    group.publish(encodePayload(channel, message), (refusal) => {
-      if (refusal !== null) {
+    group.publish(encodePayload(channel, message), (outcome) => {
+      if (outcome instanceof Failure) {
         this.#counters.refused++;
-        done(refusal);
+        done(outcome, null);
         return;
       }
       this.#counters.published++;
       const name = binaryString(channel);
-      this.#census.askOnce(() => done(this.#subscriptions.receivers(name) + this.#census.receivers(name)));
+      const position = isBestEffort(guarantee) ? null : outcome;
+      this.#census.askOnce(() =>
+        done(this.#subscriptions.receivers(name) + this.#census.receivers(name), position),
+      );
     });
+  }
+
+  follows(channel: Uint8Array, positions: readonly Position[]): boolean {
+    if (!this.#wanted) this.#take();
+    return this.#groups.get(guaranteeOf(channel))?.follows(positions) ?? false;
   }
 
   join(channel: Uint8Array, done: (failure: Failure | null) => void, count = 1): void {
@@ -297,6 +342,7 @@ export class Channels implements ChannelsApi {
   close(): void {
     this.#closed = true;
     this.#census.close();
+    this.#rumors?.close();
     this.#sweeper?.cancel();
     for (const { deadline, done } of this.#joining) {
       deadline.cancel();
@@ -317,12 +363,12 @@ export class Channels implements ChannelsApi {
   #viewOf(guarantee: Guarantee): View {
     const { epoch, members } = this.#membership;
     const { self, life } = this.#process!;
-    const isBestEffort = guarantee === "plain";
+    const isReliable = !isBestEffort(guarantee);
     return {
       epoch,
       members: members.flatMap(({ node, life: other, joined, since }) => {
-        if (node === self && (other !== life || (!isBestEffort && since === this.#renounced))) return [];
-        if (isBestEffort) return { node, since: joined };
+        if (node === self && (other !== life || (isReliable && since === this.#renounced))) return [];
+        if (!isReliable) return { node, since: joined };
         return since === null ? [] : { node, since };
       }),
     };
@@ -382,11 +428,11 @@ export class Channels implements ChannelsApi {
     }
   }
 
-  #deliver(payload: Uint8Array): void {
+  #deliver(payload: Uint8Array, position: Position): void {
     const reader = new ByteReader(payload);
     const channel = reader.bytes();
     this.#counters.delivered++;
-    this.#subscriptions.deliver(channel, reader.raw(reader.remaining));
+    this.#subscriptions.deliver(channel, reader.raw(reader.remaining), position);
   }
 
   #interrupted(guarantee: Guarantee): void {

@@ -7,7 +7,7 @@
 import { invariant, unreachable } from "../../core/assert.ts";
 import { type NodeId, requestId } from "../../core/ids.ts";
 import type { PlainData } from "../../core/machine.ts";
-import type { Failure } from "../../core/reply.ts";
+import { Failure } from "../../core/reply.ts";
 import type { Clock, Random, TimerHandle } from "../../core/world.ts";
 import {
   Broadcast,
@@ -16,6 +16,7 @@ import {
   type BroadcastMessage,
   decodeBroadcastMessage,
   encodeBroadcastMessage,
+  type Position,
   type View,
 } from "../../protocols/broadcast/index.ts";
 import { failureReply } from "../../data/failures.ts";
@@ -28,7 +29,9 @@ export interface GroupHost {
   /** Milliseconds that a publication waits at most for this process to be a member. */
   readonly patience: number;
   send(to: NodeId, message: Uint8Array): void;
-  deliver(payload: Uint8Array): void;
+  /** Takes the place of `send` for publications: it is called once for each, and brings it to all members. */
+  readonly spread?: (message: Uint8Array) => void;
+  deliver(payload: Uint8Array, position: Position): void;
   /** So many messages will not be delivered here. */
   lost(count: number): void;
   /** It takes part from now on. */
@@ -39,7 +42,7 @@ export interface GroupHost {
 
 interface Publication {
   readonly payload: Uint8Array;
-  readonly done: (failure: Failure | null) => void;
+  readonly done: (outcome: Position | Failure) => void;
   readonly deadline: TimerHandle;
 }
 
@@ -60,7 +63,7 @@ export class ChannelGroup {
   #since: number | null = null;
   #timer: TimerHandle | null = null;
   #requests = 0;
-  #outcome: "published" | Failure | null = null;
+  #outcome: Position | Failure | null = null;
   #busy = false;
   #wasJoined = false;
   #closed = false;
@@ -96,8 +99,8 @@ export class ChannelGroup {
     this.#take({ type: "unreachable", peer });
   }
 
-  /** `done`: it is on its way, or why nobody will ever deliver it. */
-  publish(payload: Uint8Array, done: (failure: Failure | null) => void): void {
+  /** `done`: the position with which it is on its way, or why nobody will ever deliver it. */
+  publish(payload: Uint8Array, done: (outcome: Position | Failure) => void): void {
     if (this.#closed) {
       done(failureReply("closing"));
       return;
@@ -122,6 +125,10 @@ export class ChannelGroup {
   /** It takes part: whoever listens here hears what is published from now on. */
   get joined(): boolean {
     return this.#machine.joined;
+  }
+
+  follows(positions: readonly Position[]): boolean {
+    return this.#machine.follows(positions);
   }
 
   /** What came and is not delivered yet: the hold-back queue. */
@@ -183,12 +190,12 @@ export class ChannelGroup {
     this.#step({ type: "publish", id: requestId(this.#requests), payload: next.payload });
     // What the step delivered may have closed the group, and answered everybody.
     if (this.#waiting[0] !== next) return true;
-    const outcome = this.#outcome as "published" | Failure | null;
+    const outcome = this.#outcome as Position | Failure | null;
     invariant(outcome !== null, "a publication has an outcome at once");
-    if (outcome !== "published" && outcome.code === "unreachable") return false;
+    if (outcome instanceof Failure && outcome.code === "unreachable") return false;
     this.#waiting.shift();
     next.deadline.cancel();
-    next.done(outcome === "published" ? null : outcome);
+    next.done(outcome);
     return true;
   }
 
@@ -202,13 +209,15 @@ export class ChannelGroup {
     const { clock, random } = this.#host;
     switch (effect.type) {
       case "send":
-        this.#host.send(effect.to, this.#encode(effect.message));
+        this.#send(effect.to, effect.message);
         return;
-      case "deliver":
-        this.#host.deliver(effect.payload);
+      case "deliver": {
+        const { from, number, payload } = effect;
+        this.#host.deliver(payload, { node: from.node, since: from.since, number });
         return;
+      }
       case "published":
-        this.#outcome = "published";
+        this.#outcome = { node: this.#host.self, since: this.#since!, number: effect.number };
         return;
       case "refused":
         this.#outcome = failureReply(effect.error, REFUSALS[effect.error]);
@@ -229,12 +238,12 @@ export class ChannelGroup {
     }
   }
 
-  #encode(message: BroadcastMessage): Uint8Array {
-    const last = this.#encoded;
-    if (last !== null && isSame(last.message, message)) return last.bytes;
-    const bytes = encodeBroadcastMessage(message);
-    this.#encoded = { message, bytes };
-    return bytes;
+  #send(to: NodeId, message: BroadcastMessage): void {
+    if (this.#encoded === null || !isSame(this.#encoded.message, message)) {
+      this.#encoded = { message, bytes: encodeBroadcastMessage(message) };
+      this.#host.spread?.(this.#encoded.bytes);
+    }
+    if (this.#host.spread === undefined) this.#host.send(to, this.#encoded.bytes);
   }
 }
 

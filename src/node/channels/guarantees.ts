@@ -4,9 +4,12 @@
  */
 import { type BroadcastOptions, DEFAULT_BROADCAST_OPTIONS } from "../../protocols/broadcast/index.ts";
 
-export const GUARANTEES = ["plain", "fifo", "causal", "total"] as const;
+export const GUARANTEES = ["plain", "fifo", "causal", "total", "rumor"] as const;
 
-/** `plain`: best effort, in each publisher's order. The others are reliable, in the order that they name. */
+/**
+ * `plain`: best effort, in each publisher's order. `rumor`: the same, carried by rumors. The others are reliable, in
+ * the order that they name.
+ */
 export type Guarantee = (typeof GUARANTEES)[number];
 
 const COLON = 58;
@@ -17,17 +20,18 @@ export function guaranteeOf(channel: Uint8Array): Guarantee {
   const colon = channel.subarray(0, LONGEST + 1).indexOf(COLON);
   if (colon < 0) return "plain";
   const prefix = String.fromCharCode(...channel.subarray(0, colon));
-  return RELIABLE.find((name) => name === prefix) ?? "plain";
+  return GUARANTEES.find((name) => name === prefix) ?? "plain";
 }
 
-const RELIABLE: readonly Guarantee[] = ["fifo", "causal", "total"];
+export const isBestEffort = (guarantee: Guarantee): guarantee is "plain" | "rumor" =>
+  guarantee === "plain" || guarantee === "rumor";
 
 /**
  * What a reliable group keeps is bounded by messages times bytes for each publisher: 1,024 of 64 KiB. Best effort keeps only what waits for
  * an earlier message.
  */
 export const optionsOf = (guarantee: Guarantee): Omit<BroadcastOptions, "id"> =>
-  guarantee === "plain"
+  isBestEffort(guarantee)
     ? {
         ...DEFAULT_BROADCAST_OPTIONS,
         reliability: "best-effort",

@@ -1,6 +1,7 @@
 /** Who at this node listens to which channels. */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { compileChannelPattern } from "../../data/shard-channels.ts";
+import type { Position } from "../../protocols/broadcast/index.ts";
 import type { ChannelListener } from "../api.ts";
 
 interface Pattern {
@@ -66,12 +67,13 @@ export class Subscriptions {
   }
 
   /** Whoever listens under several names hears it once for each, as in Redis: first by channel, then by pattern. */
-  deliver(channel: Uint8Array, message: Uint8Array): void {
+  deliver(channel: Uint8Array, message: Uint8Array, position?: Position): void {
     const name = binaryString(channel);
-    for (const listener of allOf(this.#channels.get(name))) listener.onMessage(channel, message, null);
+    for (const listener of allOf(this.#channels.get(name)))
+      listener.onMessage(channel, message, null, position);
     for (const { bytes, matches, listeners } of this.#patterns.values()) {
       if (!matches(name)) continue;
-      for (const listener of listeners) listener.onMessage(channel, message, bytes);
+      for (const listener of listeners) listener.onMessage(channel, message, bytes, position);
     }
   }
 

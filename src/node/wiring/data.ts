@@ -150,6 +150,7 @@ export function startChannels(running: Running): void {
     decides: () => running.replicas.ordered(SYSTEM_GROUP)?.isReady ?? false,
     isUp: (node) => transport.isUp(node),
     versionOf: (node) => transport.versionOf(node),
+    clusterVersion: () => table().clusterVersion,
     isDead: (node) => {
       const state = running.members?.stateOf(node) ?? null;
       return state === null ? null : state === "dead" || state === "left";

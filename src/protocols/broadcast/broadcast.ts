@@ -12,10 +12,11 @@
 import { invariant, unreachable } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis, PlainData } from "../../core/machine.ts";
+import { follows } from "./causality.ts";
 import { settleDeparted } from "./departures.ts";
 import { publish, receive } from "./exchange.ts";
 import type { HeldBack } from "./held-back.ts";
-import type { BroadcastEffect, BroadcastInput, BroadcastMessage } from "./messages.ts";
+import type { BroadcastEffect, BroadcastInput, BroadcastMessage, Position } from "./messages.ts";
 import { type BroadcastOptions, checkBroadcastOptions } from "./options.ts";
 import { advance } from "./order.ts";
 import { Participant } from "./participant.ts";
@@ -54,6 +55,11 @@ export class Broadcast {
   /** Every member has delivered this one's messages up to here. */
   get stable(): number {
     return this.#participant.own("data")?.stable ?? 0;
+  }
+
+  /** What is published now comes after these messages at every member, if they are delivered at all (R11). */
+  follows(positions: readonly Position[]): boolean {
+    return this.joined && positions.every((position) => follows(this.#participant, position));
   }
 
   /** The hold-back queue: what came and is not delivered yet, and what each waits for. */

@@ -1,7 +1,7 @@
 /** Causal order, by what a publisher had delivered before it published. */
 import type { Member, Position } from "./messages.ts";
 import type { DataItem, Participant } from "./participant.ts";
-import type { Sequence } from "./sequence.ts";
+import { sameMember, type Sequence, sequenceKey } from "./sequence.ts";
 
 export function causes(p: Participant, own: Sequence): readonly Position[] {
   const { order } = p.options;
@@ -22,6 +22,22 @@ export function isCaused(p: Participant, item: DataItem, upTo: (sequence: Sequen
     before.begin(cause.number);
     return true;
   });
+}
+
+/**
+ * Reliable: no member can deliver the message at this position after one that is published here now (R11). In FIFO
+ * order messages carry no vector clock, so the others must have delivered it; its origin did when it published it.
+ */
+export function follows(p: Participant, position: Position): boolean {
+  const sequence = p.find(position, "data");
+  if (sequence === undefined) return isPast(p, position);
+  const number = Math.min(position.number, sequence.end ?? Infinity);
+  if (sequence.start === null || sequence.delivered < number) return false;
+  if (p.options.order !== "fifo" || sequence.stable >= number || sameMember(position, p.self!)) return true;
+  const key = sequenceKey(position, "data");
+  return [...p.peers.values()].every(
+    ({ member, receipts }) => sameMember(member, position) || (receipts.get(key)?.delivered ?? 0) >= number,
+  );
 }
 
 /** Of a member that this one does not know: it has left and is settled, or this one never took part. The other ones are yet to come. */

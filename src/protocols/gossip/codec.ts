@@ -14,7 +14,7 @@ const MIN_RUMOR_BYTES = 3;
 
 export const gossipCodec: MergingCodec<GossipMessage> = mergingCodec(writeRumorMessage, readRumorMessage);
 
-function writeRumorMessage(w: ByteWriter, message: RumorMessage): void {
+export function writeRumorMessage(w: ByteWriter, message: RumorMessage): void {
   switch (message.type) {
     case "rumors":
       w.u8(RUMORS);
@@ -38,7 +38,8 @@ function writeRumorMessage(w: ByteWriter, message: RumorMessage): void {
   }
 }
 
-function readRumorMessage(r: ByteReader, kind: number): RumorMessage {
+/** `kind`: the first byte, which has been read. */
+export function readRumorMessage(r: ByteReader, kind: number): RumorMessage {
   if (kind === FEEDBACK) return { type: "feedback", needed: readIds(r), unneeded: readIds(r) };
   if (kind !== RUMORS) throw new CodecError(`no kind of message: ${kind}`);
   const asks = readFlag(r);

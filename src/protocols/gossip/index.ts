@@ -1,5 +1,5 @@
 /** Gossip: a protocol of keyspaces that merge. Rumor mongering alone is for others too. */
-export { gossipCodec } from "./codec.ts";
+export { gossipCodec, readRumorMessage, writeRumorMessage } from "./codec.ts";
 export { DEFAULT_GOSSIP_OPTIONS, Gossip } from "./gossip.ts";
 export type { GossipEffect, GossipInput, GossipMessage, GossipOptions, GossipTimer } from "./gossip.ts";
 export type {

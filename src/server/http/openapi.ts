@@ -175,7 +175,7 @@ const channelsInfo = z.looseObject({
   counters: z.record(z.string(), z.int()),
   groups: z.array(
     z.looseObject({
-      guarantee: z.enum(["plain", "fifo", "causal", "total"]),
+      guarantee: z.enum(["plain", "fifo", "causal", "total", "rumor"]),
       order: z.string(),
       reliability: z.string(),
       joined: z.boolean(),

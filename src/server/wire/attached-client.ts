@@ -20,10 +20,11 @@ import {
 import type { FrameStreamOwner } from "../../wire/stream.ts";
 import { MAX_FRAME_BYTES } from "../../core/sizes.ts";
 import { parseAdminRequest } from "../http/admin-schema.ts";
-import type { Access } from "../security/access.ts";
+import type { Access, Need } from "../security/access.ts";
 import { administer } from "../security/administer.ts";
 import type { Security } from "../security/security.ts";
 import { runCall } from "./call.ts";
+import { ChannelSession } from "./channel-session.ts";
 import { topologyOf } from "./topology.ts";
 import { AttachedWatches } from "./watching.ts";
 import { UNDECIDED_ACCESS } from "../security/starting.ts";
@@ -72,6 +73,8 @@ export class AttachedClient implements FrameStreamOwner {
   readonly #who: AttachedPeer;
   readonly #stream: ClientStream;
   readonly #watches: AttachedWatches;
+  /** Null until the client uses channels: an older one would not understand their messages. */
+  #channels: ChannelSession | null = null;
   #requests = 0;
   #requestBytes = 0;
   #paused = false;
@@ -87,12 +90,7 @@ export class AttachedClient implements FrameStreamOwner {
         this.#send(message);
         this.#settle();
       },
-      refusal: (keyspace) => {
-        const access = who.access();
-        if (access === null) return "unauthenticated";
-        if (access === UNDECIDED_ACCESS) return "no-leader";
-        return access.in(keyspace, "read") ? null : "forbidden";
-      },
+      refusal: (keyspace) => this.#refusal({ type: "keyspace", keyspace, role: "read" }),
     });
   }
 
@@ -100,6 +98,7 @@ export class AttachedClient implements FrameStreamOwner {
   close(): void {
     this.#ending = true;
     this.#watches.endAll("closing");
+    this.#channels?.shutDown();
     this.#closeWhenDone();
   }
 
@@ -113,6 +112,7 @@ export class AttachedClient implements FrameStreamOwner {
     let message: ClientMessage;
     try {
       message = decodeClientMessage(frame);
+      if (message.type === "channels") this.#onChannels(message.body);
     } catch (error) {
       if (!(error instanceof CodecError)) throw error;
       this.onProblem(error.message);
@@ -132,6 +132,9 @@ export class AttachedClient implements FrameStreamOwner {
       case "watch":
         this.#watches.open(message);
         break;
+      case "channels":
+        // Handled above, since its body may be malformed too.
+        break;
       case "watch-more":
         this.#watches.more(message.number);
         break;
@@ -149,6 +152,7 @@ export class AttachedClient implements FrameStreamOwner {
 
   onClose(): void {
     this.#watches.closeAll();
+    this.#channels?.close();
     this.#host.detached(this);
   }
 
@@ -170,6 +174,31 @@ export class AttachedClient implements FrameStreamOwner {
       this.#settle();
       this.#closeWhenDone();
     });
+  }
+
+  #onChannels(body: Uint8Array): void {
+    this.#channels ??= new ChannelSession({
+      channels: this.#host.node.channels,
+      send: (notice) => {
+        this.#send({ type: "channels", body: notice });
+        this.#settle();
+      },
+      unsentBytes: () => this.#stream.unsentBytes,
+      refusal: (role) => this.#refusal({ type: "everywhere", role }),
+    });
+    this.#begin(body.length);
+    this.#channels.onRequest(body, () => {
+      this.#finish(body.length);
+      this.#settle();
+      this.#closeWhenDone();
+    });
+  }
+
+  #refusal(need: Need): "unauthenticated" | "forbidden" | "no-leader" | null {
+    const access = this.#who.access();
+    if (access === null) return "unauthenticated";
+    if (access === UNDECIDED_ACCESS) return "no-leader";
+    return access.allows(need) ? null : "forbidden";
   }
 
   /** Once the node is ready: what a node that starts does not know yet would be taken for not existing. */

@@ -1,0 +1,73 @@
+/** A declared channel, and its topics. */
+import type { Caller } from "../calls/caller.ts";
+import { checkOptions, type OptionNames } from "../calls/check-options.ts";
+import { nameText, optionalNameText } from "../calls/name-text.ts";
+import { BOUNDS, type Bounds } from "../calls/options.ts";
+import { encodeText } from "../schema/codec.ts";
+import type { Values } from "../schema/values.ts";
+import { type ChannelConnection, connectionOf } from "./connection.ts";
+import { publisherOf } from "./publisher.ts";
+import { type SubscribeOptions, Subscription } from "./subscription.ts";
+
+const SUBSCRIBE_OPTIONS: OptionNames<SubscribeOptions> = {
+  pattern: "match glob prefix topic topics",
+  signal: BOUNDS.signal,
+  bufferBytes: "bufferSize highWaterMark",
+};
+
+export class Channel<In, Out = In> {
+  /** What Redis and HTTP clients call it, such as `causal:chat:lobby`. */
+  readonly name: string;
+  readonly #caller: Caller;
+  readonly #connection: ChannelConnection;
+  readonly #prefix: string;
+  readonly #declared: string;
+  readonly #values: Values<In, Out>;
+  readonly #topic: string | undefined;
+
+  /** `prefix`: that of the guarantee. */
+  constructor(caller: Caller, prefix: string, declared: string, values: Values<In, Out>, topic?: string) {
+    this.name = prefix + declared + (topic === undefined ? "" : `:${topic}`);
+    this.#caller = caller;
+    this.#connection = connectionOf(caller.driver);
+    this.#prefix = prefix;
+    this.#declared = declared;
+    this.#values = values;
+    this.#topic = topic;
+  }
+
+  /** The channel `NAME:topic`, with the same messages and guarantee: one for each room or user, say. Costs nothing. */
+  topic(topic: string): Channel<In, Out> {
+    const own = nameText(topic, "A topic");
+    const whole = this.#topic === undefined ? own : `${this.#topic}:${own}`;
+    return new Channel(this.#caller, this.#prefix, this.#declared, this.#values, whole);
+  }
+
+  /**
+   * Answers the number of subscribers, as far as the node knows, once the message is on its way. Messages leave in the
+   * order of the calls, awaited or not, and at most once. After a `definite` error nobody hears it; after `unknown` or
+   * `timeout` they may, and it is not sent again.
+   */
+  async publish(message: In, options: Bounds = {}): Promise<number> {
+    checkOptions(options, BOUNDS);
+    const { timeout = this.#caller.defaultTimeout, signal } = options;
+    const publisher = publisherOf(this.#connection, this.#prefix);
+    return publisher.publish(encodeText(this.name), this.#values.encode(message), timeout, signal);
+  }
+
+  /** Hears this channel, or with `pattern` those of its topics that match. It begins at once: see `started`. */
+  subscribe(options: SubscribeOptions = {}): Subscription<Out> {
+    checkOptions(options, SUBSCRIBE_OPTIONS);
+    const pattern = optionalNameText(options.pattern, "A pattern");
+    const name = pattern === undefined ? this.name : `${this.name.replace(/[*?[\]\\]/g, "\\$&")}:${pattern}`;
+    const source = {
+      name: encodeText(name),
+      isPattern: pattern !== undefined,
+      topicAt: encodeText(`${this.#prefix}${this.#declared}:`).length,
+      decode: this.#values.decode,
+      // FIFO order does not put a message after those that its publisher has heard.
+      onPosition: this.#prefix === "fifo:" ? null : publisherOf(this.#connection, this.#prefix).remember,
+    };
+    return new Subscription(this.#connection, source, options);
+  }
+}

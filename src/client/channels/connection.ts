@@ -1,0 +1,205 @@
+/**
+ * The one node at which a client publishes and subscribes. Nodes order what is published at them after what they have
+ * delivered, so a client keeps to its node for as long as that answers.
+ *
+ * ```
+ *           somebody waits            the transport has a link
+ *   idle ─────────────────▶ opening ──────────────────────────▶ open
+ *    ▲                         │                                  │
+ *    └──────── pausing ◀───────┴──────── lost, or left ───────────┘
+ * ```
+ */
+import { CodecError } from "../../core/bytes.ts";
+import { KvorumError, mayPass } from "../../core/errors.ts";
+import type { NodeId } from "../../core/ids.ts";
+import type { Millis } from "../../core/machine.ts";
+import type { TimerHandle } from "../../core/world.ts";
+import {
+  CHANNELS_VERSION,
+  type ChannelNotice,
+  type ChannelRequest,
+  decodeChannelNotice,
+  encodeChannelRequest,
+} from "../../wire/channel-messages.ts";
+import type { ClientDriver } from "../driver.ts";
+import { type Backoff, pauseAfter } from "../machine/backoff.ts";
+import type { ChannelLink } from "../transport.ts";
+
+export type Answer = Exclude<ChannelNotice, { readonly type: "closing" }>;
+
+/** A publisher or a subscription. */
+export interface ConnectionUser {
+  onOpen(): void;
+  onAnswer(answer: Answer): void;
+  /** `isOrderly`: the node has said that it has published nothing of what is unanswered. */
+  onLost(isOrderly: boolean): void;
+  /** No node will serve this client: it is closed or refused, or the cluster is too old. */
+  onFailed(error: KvorumError): void;
+}
+
+export const BACKOFF: Backoff = { base: 50, cap: 2_000 };
+/** Nodes commit to a version about a second after all have started with it. */
+const UPGRADE_GRACE_MS = 2_000;
+
+/** Not a field of the driver: programs without channels do not bundle this. */
+const CONNECTIONS = new WeakMap<ClientDriver, ChannelConnection>();
+
+export function connectionOf(driver: ClientDriver): ChannelConnection {
+  const connection = CONNECTIONS.get(driver) ?? new ChannelConnection(driver);
+  CONNECTIONS.set(driver, connection);
+  return connection;
+}
+
+export const closedError = (): KvorumError => new KvorumError("aborted", "The client is closed.");
+
+export class ChannelConnection {
+  readonly driver: ClientDriver;
+  /** Changes with every link, so with every change of the node. */
+  generation = 0;
+  /** Those who wait for the link or for the node, by the id of their request. */
+  readonly #users = new Map<number, ConnectionUser>();
+  /** The nodes that have failed since one last served. */
+  readonly #avoid = new Set<NodeId>();
+  #node: NodeId | null = null;
+  #link: ChannelLink | null = null;
+  #isIdle = true;
+  #timer: TimerHandle | null = null;
+  #failures = 0;
+  #tooOldSince: Millis | null = null;
+  #lastId = 0;
+
+  constructor(driver: ClientDriver) {
+    this.driver = driver;
+    driver.onClose(() => {
+      this.#drop();
+      this.#fail(closedError());
+    });
+  }
+
+  get isOpen(): boolean {
+    return this.#link !== null;
+  }
+
+  /** Answers a new id, whose answers go to the user. Opens a link if there is none; never calls back at once. */
+  register(user: ConnectionUser): number {
+    this.#users.set(++this.#lastId, user);
+    if (this.#isIdle) this.#openAfter(0);
+    return this.#lastId;
+  }
+
+  unregister(id: number): void {
+    this.#users.delete(id);
+  }
+
+  /** Does nothing while there is no link. */
+  send(request: ChannelRequest): void {
+    this.#link?.send(encodeChannelRequest(request));
+  }
+
+  /** Goes on at another node, since this one cannot serve. */
+  leave(): void {
+    for (const id of this.#users.keys()) this.send({ type: "unsubscribe", id });
+    this.#lose(false);
+  }
+
+  #openAfter(delay: Millis): void {
+    this.#isIdle = false;
+    this.#timer = this.driver.clock.setTimer(delay, () => this.#open());
+  }
+
+  #open(): void {
+    const { transport, topology, clock } = this.driver;
+    const node = (this.#node = this.#choose());
+    if (this.#users.size === 0) this.#isIdle = true;
+    else if (transport.channels === undefined)
+      this.#fail(new KvorumError("bad-request", "This client's transport does not carry channels."));
+    else if ((topology?.clusterVersion ?? 0) < CHANNELS_VERSION) {
+      this.#tooOldSince ??= clock.now();
+      this.driver.refresh();
+      if (clock.now() - this.#tooOldSince < UPGRADE_GRACE_MS) this.#openAfter(UPGRADE_GRACE_MS / 10);
+      else this.#fail(new KvorumError("upgrade-pending", TOO_OLD));
+    } else if (node === null) this.#lose(false);
+    else {
+      const { generation } = this;
+      transport.channels(node, {
+        onOpen: (link) => (generation === this.generation ? this.#onOpen(link) : link.close()),
+        onNotice: (notice) => this.#onNotice(notice),
+        onEnd: (code, detail) => {
+          if (generation !== this.generation) return;
+          this.#link = null;
+          if (mayPass(code) || code === "throttled") this.#lose(false);
+          else {
+            this.#drop();
+            this.#fail(new KvorumError(code, detail));
+          }
+        },
+      });
+    }
+  }
+
+  #choose(): NodeId | null {
+    const { nodes, random } = this.driver;
+    // Once all have failed another round begins.
+    if (nodes.every((node) => this.#avoid.has(node))) this.#avoid.clear();
+    const choices = nodes.filter((node) => !this.#avoid.has(node));
+    return choices[Math.floor(random.next() * choices.length)] ?? null;
+  }
+
+  #onOpen(link: ChannelLink): void {
+    this.#link = link;
+    for (const user of this.#present()) user.onOpen();
+  }
+
+  #onNotice(bytes: Uint8Array): void {
+    let notice: ChannelNotice;
+    try {
+      notice = decodeChannelNotice(bytes);
+    } catch (error) {
+      if (!(error instanceof CodecError)) throw error;
+      this.leave();
+      return;
+    }
+    if (notice.type === "closing") {
+      this.#lose(true);
+      return;
+    }
+    if (
+      notice.type === "subscribed" ||
+      (notice.type === "published" && typeof notice.outcomes[0] === "number")
+    ) {
+      this.#failures = 0;
+      this.#avoid.clear();
+    }
+    this.#users.get(notice.id)?.onAnswer(notice);
+  }
+
+  #lose(isOrderly: boolean): void {
+    this.#drop();
+    if (this.#node !== null) this.#avoid.add(this.#node);
+    this.driver.refresh();
+    this.#openAfter(pauseAfter(++this.#failures, BACKOFF, this.driver.random.next()));
+    for (const user of this.#present()) user.onLost(isOrderly);
+  }
+
+  #drop(): void {
+    this.generation++;
+    this.#link?.close();
+    this.#link = null;
+    this.#timer?.cancel();
+  }
+
+  #fail(error: KvorumError): void {
+    this.#isIdle = true;
+    this.#tooOldSince = null;
+    for (const user of this.#present()) user.onFailed(error);
+  }
+
+  /** A copy, since users register anew while they are told. */
+  #present(): ReadonlySet<ConnectionUser> {
+    return new Set(this.#users.values());
+  }
+}
+
+const TOO_OLD =
+  "A node of the cluster runs a version of Kvorum without channels for the typed client. " +
+  "Until all are upgraded, use PUBLISH and SUBSCRIBE of a Redis client.";

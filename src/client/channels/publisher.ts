@@ -1,0 +1,258 @@
+/**
+ * Publishes a client's messages of one guarantee, in order and at most once. One batch is on its way at a time, so that
+ * what a node refuses can be sent again without being overtaken.
+ *
+ * After a change of node, the batch names the last messages that the client has published and heard. The new node
+ * refuses it as `behind` until it would come after them everywhere (R11 of src/protocols/broadcast/SPEC.md).
+ */
+import { KvorumError } from "../../core/errors.ts";
+import type { Millis } from "../../core/machine.ts";
+import type { TimerHandle } from "../../core/world.ts";
+import { MAX_LIST_LENGTH, type MessagePosition, type Refusal } from "../../wire/channel-messages.ts";
+import { abortReason, type AbortSignalLike, onAbort } from "../calls/abort-signal.ts";
+import { LONGEST_TIMEOUT_MS } from "../calls/caller.ts";
+import { type Answer, type ChannelConnection, closedError, type ConnectionUser } from "./connection.ts";
+
+interface Pending {
+  readonly channel: Uint8Array;
+  /** Null while an asynchronous schema checks it. */
+  message: Uint8Array | null;
+  /** Tells the caller and forgets the publication. Only the first call counts. */
+  settle(outcome: number | Error): void;
+}
+
+/** No channel takes more, name included. */
+const MAX_MESSAGE_BYTES = 1 << 20;
+const MAX_PENDING = 16_384;
+const MAX_PENDING_BYTES = 64 << 20;
+const RETRY_MS = 50;
+/** Longer than the removal of a dead node takes, which decides what becomes of its last messages. */
+const MAX_BEHIND_MS = 30_000;
+
+const PUBLISHERS = new WeakMap<ChannelConnection, Map<string, Publisher>>();
+
+/** One for each guarantee: its channels share an order, and never wait for those of another. */
+export function publisherOf(connection: ChannelConnection, prefix: string): Publisher {
+  const publishers = PUBLISHERS.get(connection) ?? new Map<string, Publisher>();
+  const publisher = publishers.get(prefix) ?? new Publisher(connection);
+  PUBLISHERS.set(connection, publishers.set(prefix, publisher));
+  return publisher;
+}
+
+class Publisher implements ConnectionUser {
+  readonly #connection: ChannelConnection;
+  /** In the order of the calls; those of the batch stay here until they are settled. */
+  readonly #pending = new Set<Pending>();
+  #bytes = 0;
+  #batch: readonly Pending[] | null = null;
+  /** Of the batch that is on its way or comes next; null while there is nothing to do. */
+  #id: number | null = null;
+  #retry: TimerHandle | null = null;
+  /** The newest position of each origin that the next message has to follow, and the cluster in which they count. */
+  readonly #positions = new Map<string, MessagePosition>();
+  #cluster: number | undefined;
+  /** The generation of the connection whose node is known to follow them. */
+  #followedIn: number | null = null;
+  #behindSince: Millis | null = null;
+  /** Why the node has refused the last batch, if it has. */
+  #refusal: Refusal | null = null;
+
+  constructor(connection: ChannelConnection) {
+    this.#connection = connection;
+  }
+
+  publish(
+    channel: Uint8Array,
+    encoded: Uint8Array | Promise<Uint8Array>,
+    timeout: Millis,
+    signal: AbortSignalLike | undefined,
+  ): Promise<number> {
+    return new Promise((resolve, reject) => {
+      const refusal = this.#refuse(timeout, signal);
+      const pending: Pending = {
+        channel,
+        message: null,
+        settle: (outcome) => {
+          if (!this.#pending.delete(pending)) return;
+          this.#bytes -= pending.message === null ? 0 : bytesOf(pending);
+          timer?.cancel();
+          stopListening();
+          if (typeof outcome === "number") resolve(outcome);
+          else reject(outcome);
+          // It may have held up the others, or have been the last.
+          if (this.#batch === null) queueMicrotask(() => this.#send());
+        },
+      };
+      const stopListening = onAbort(signal, () =>
+        this.#cancel(pending, new KvorumError("aborted", abortReason(signal!))),
+      );
+      const { clock } = this.#connection.driver;
+      const timer =
+        refusal === null ? clock.setTimer(timeout, () => pending.settle(this.#timedOut(pending))) : null;
+      this.#pending.add(pending);
+      if (refusal !== null) pending.settle(refusal);
+      if (encoded instanceof Promise) encoded.then((message) => this.#fill(pending, message), pending.settle);
+      else this.#fill(pending, encoded);
+    });
+  }
+
+  /** Later publications follow the message at this position. */
+  readonly remember = (position: MessagePosition): void => {
+    this.#forgetOtherCluster();
+    const origin = `${position.node}.${position.since}`;
+    if (position.number <= (this.#positions.get(origin)?.number ?? 0)) return;
+    this.#positions.delete(origin);
+    this.#positions.set(origin, position);
+    if (this.#positions.size > MAX_LIST_LENGTH) this.#positions.delete(this.#positions.keys().next().value!);
+  };
+
+  onOpen(): void {
+    this.#refusal = null;
+    this.#send();
+  }
+
+  onAnswer(answer: Answer): void {
+    const batch = this.#batch;
+    if (answer.type !== "published" || batch === null) return;
+    const { outcomes, last } = answer;
+    if (last !== null) this.remember(last);
+    const lastAccepted = outcomes.findLastIndex((outcome) => typeof outcome === "number");
+    if (lastAccepted >= 0) {
+      this.#followedIn = this.#connection.generation;
+      this.#behindSince = null;
+    }
+    let refusal: Refusal | null = null;
+    for (const [at, outcome] of outcomes.entries()) {
+      if (typeof outcome === "number") batch[at]?.settle(outcome);
+      else if (at > lastAccepted && RETRIED.has(outcome.code)) refusal = outcome;
+      else batch[at]?.settle(new KvorumError(outcome.code, outcome.detail));
+    }
+    this.#endBatch();
+    this.#refusal = refusal;
+    if (refusal === null) this.#send();
+    else if (refusal.code === "behind" || refusal.code === "overloaded") this.#retryLater(refusal);
+    else {
+      this.#connection.leave();
+      this.#send();
+    }
+  }
+
+  onLost(isOrderly: boolean): void {
+    const lost = "The connection was lost: the message may have been published, and is not sent again.";
+    if (!isOrderly) for (const pending of this.#batch ?? []) pending.settle(new KvorumError("unknown", lost));
+    this.#endBatch();
+    this.#send();
+  }
+
+  onFailed(error: KvorumError): void {
+    for (const pending of this.#pending) this.#cancel(pending, error);
+    this.#retry?.cancel();
+    this.#retry = null;
+    this.#endBatch();
+  }
+
+  #refuse(timeout: Millis, signal: AbortSignalLike | undefined): KvorumError | null {
+    if (this.#connection.driver.closed) return closedError();
+    if (signal?.aborted === true) return new KvorumError("aborted", abortReason(signal));
+    if (!(timeout > 0 && timeout <= LONGEST_TIMEOUT_MS))
+      return new KvorumError(
+        "bad-request",
+        `A timeout must be above 0 and at most ${LONGEST_TIMEOUT_MS} ms.`,
+      );
+    if (this.#pending.size < MAX_PENDING && this.#bytes < MAX_PENDING_BYTES) return null;
+    return new KvorumError("overloaded", `${MAX_PENDING} messages, or 64 MiB, wait to be published already.`);
+  }
+
+  #fill(pending: Pending, message: Uint8Array): void {
+    if (!this.#pending.has(pending)) return;
+    if (pending.channel.length + message.length > MAX_MESSAGE_BYTES) {
+      pending.settle(new KvorumError("too-large", "A message with its channel's name has at most 1 MiB."));
+      return;
+    }
+    pending.message = message;
+    this.#bytes += bytesOf(pending);
+    // What is published in one turn leaves in one batch.
+    if (this.#batch === null) queueMicrotask(() => this.#send());
+  }
+
+  #cancel(pending: Pending, error: KvorumError): void {
+    const isSent = this.#batch?.includes(pending) === true;
+    pending.settle(
+      isSent ? new KvorumError("unknown", `${error.message} The message had been sent.`) : error,
+    );
+  }
+
+  #timedOut(pending: Pending): KvorumError {
+    if (this.#batch?.includes(pending) === true)
+      return new KvorumError("timeout", "The node has not answered: the message may have been published.");
+    if (this.#refusal === null) return new KvorumError("unreachable", "No node took the message in time.");
+    const { code, detail } = this.#refusal;
+    return new KvorumError(code, code === "behind" ? BEHIND : detail);
+  }
+
+  #send(): void {
+    if (this.#connection.driver.closed) this.onFailed(closedError());
+    if (this.#batch !== null || this.#retry !== null) return;
+    if (this.#pending.size === 0) {
+      this.#endBatch();
+      return;
+    }
+    const connection = this.#connection;
+    const id = (this.#id ??= connection.register(this));
+    const batch = connection.isOpen ? this.#nextBatch() : [];
+    if (batch.length === 0) return;
+    this.#batch = batch;
+    this.#forgetOtherCluster();
+    const after = this.#followedIn === connection.generation ? [] : [...this.#positions.values()];
+    const publications = batch.map(({ channel, message }) => ({ channel, message: message! }));
+    connection.send({ type: "publish", id, after, publications });
+  }
+
+  #nextBatch(): Pending[] {
+    const batch: Pending[] = [];
+    let bytes = 0;
+    for (const pending of this.#pending) {
+      if (pending.message === null || batch.length === MAX_LIST_LENGTH || bytes >= MAX_MESSAGE_BYTES) break;
+      batch.push(pending);
+      bytes += bytesOf(pending);
+    }
+    return batch;
+  }
+
+  /** The next batch gets another id, so that no late answer is taken for its own. */
+  #endBatch(): void {
+    if (this.#id !== null) this.#connection.unregister(this.#id);
+    this.#id = null;
+    this.#batch = null;
+  }
+
+  #retryLater({ code }: Refusal): void {
+    const { clock } = this.#connection.driver;
+    if (code === "behind" && clock.now() - (this.#behindSince ??= clock.now()) >= MAX_BEHIND_MS) {
+      this.#behindSince = null;
+      // Only a caller who is told can know that the order is no longer kept.
+      if (this.#pending.size > 0) this.#positions.clear();
+      for (const pending of this.#pending) pending.settle(new KvorumError("behind", `${BEHIND} ${GIVEN_UP}`));
+    }
+    this.#id = this.#connection.register(this);
+    this.#retry = clock.setTimer(RETRY_MS, () => {
+      this.#retry = null;
+      this.#send();
+    });
+  }
+
+  #forgetOtherCluster(): void {
+    const cluster = this.#connection.driver.topology?.cluster;
+    if (cluster !== this.#cluster) this.#positions.clear();
+    this.#cluster = cluster;
+  }
+}
+
+/** Refusals that another attempt may not meet: the first two at this node, the others at another one. */
+const RETRIED: ReadonlySet<string> = new Set(["behind", "overloaded", "closing", "unreachable", "no-leader"]);
+
+const BEHIND =
+  "The message would have overtaken what this client has published or heard at the node that it has lost.";
+const GIVEN_UP = "That order is given up: further messages do not wait for those.";
+
+const bytesOf = ({ channel, message }: Pending): number => channel.length + message!.length;

@@ -1,0 +1,259 @@
+/** The messages of a channel as an async iterator: bounded, at whichever node the client has, and with gaps told. */
+import { KvorumError, mayPass } from "../../core/errors.ts";
+import type { TimerHandle } from "../../core/world.ts";
+import type { MessagePosition, Publication, Refusal } from "../../wire/channel-messages.ts";
+import { abortReason, type AbortSignalLike, onAbort } from "../calls/abort-signal.ts";
+import { InvalidValueError } from "../errors.ts";
+import { pauseAfter } from "../machine/backoff.ts";
+import { Queue, type Queued } from "../machine/queue.ts";
+import {
+  type Answer,
+  BACKOFF,
+  type ChannelConnection,
+  closedError,
+  type ConnectionUser,
+} from "./connection.ts";
+
+export interface SubscribeOptions {
+  /** Hears the topics that match it, in place of the channel itself. As in Redis: `*`, `?`, `[a-z]`. */
+  readonly pattern?: string;
+  /** Ends the subscription: a definite `aborted`. */
+  readonly signal?: AbortSignalLike;
+  /** About so many bytes wait for the program at most; then the oldest messages give way to a gap. Default 8 MiB. */
+  readonly bufferBytes?: number;
+}
+
+/** `topic`: undefined for a message of the declared channel itself. */
+export type ChannelEvent<T> =
+  | { readonly kind: "message"; readonly topic: string | undefined; readonly value: T }
+  /** Another client has published what the channel's codec cannot read. */
+  | { readonly kind: "invalid"; readonly topic: string | undefined; readonly error: InvalidValueError }
+  /**
+   * Messages may be missing here. The subscription works again by now, so state that is read after this event lacks
+   * nothing that was missed. `interrupted`: the node was lost or cut off. `overflow`: messages came too fast.
+   */
+  | { readonly kind: "gap"; readonly reason: GapReason };
+
+type GapReason = "interrupted" | "overflow";
+
+interface Source<T> {
+  readonly name: Uint8Array;
+  readonly isPattern: boolean;
+  /** Where the topic begins in the name of a channel. */
+  readonly topicAt: number;
+  readonly decode: (bytes: Uint8Array) => T;
+  /** The client has heard this message of a causal or total channel. */
+  readonly onPosition: ((position: MessagePosition) => void) | null;
+}
+
+interface Buffered<T> extends Queued<Buffered<T>> {
+  readonly event: ChannelEvent<T>;
+  readonly bytes: number;
+}
+
+interface Waiter<Value> {
+  readonly resolve: (value: Value) => void;
+  readonly reject: (error: KvorumError) => void;
+}
+
+type Step<T> = IteratorResult<ChannelEvent<T>, undefined>;
+
+const DEFAULT_BUFFER_BYTES = 8 << 20;
+/** What an event takes besides name and message. */
+const EVENT_BYTES = 128;
+/** Not for ever: a cluster that was restored gives the same positions out again. */
+const REMEMBER_MS = 30_000;
+const MAX_ORIGINS = 256;
+const DONE = { done: true, value: undefined } as const;
+
+/** It tries for ever to reach a node: leaving the loop, `close`, the signal or the client's `close` ends it. */
+export class Subscription<T> implements AsyncIterableIterator<ChannelEvent<T>, undefined, undefined> {
+  readonly #connection: ChannelConnection;
+  readonly #source: Source<T>;
+  readonly #limit: number;
+  readonly #buffer = new Queue<Buffered<T>>();
+  #bytes = 0;
+  /** Events before the first of the buffer were dropped. */
+  #hasOverflowed = false;
+  readonly #nexts: Waiter<Step<T>>[] = [];
+  readonly #starters: Waiter<void>[] = [];
+  #state: "starting" | "started" | "over" = "starting";
+  /** To be told once a node has confirmed the subscription again. */
+  #gap: GapReason = "interrupted";
+  /** Thrown once, after the buffered events. */
+  #error: KvorumError | null = null;
+  /** Of reliable channels, by origin: the last message that was heard. */
+  readonly #heard = new Map<string, { readonly number: number; readonly at: number }>();
+  #id = 0;
+  #failures = 0;
+  #retry: TimerHandle | null = null;
+
+  readonly #user: ConnectionUser = {
+    onOpen: () => this.#ask(),
+    onAnswer: (answer) => this.#onAnswer(answer),
+    onLost: () => {
+      this.#retry?.cancel();
+      this.#gap = "interrupted";
+      // The next link may lead to the same node, which may still send under the present id.
+      this.#connection.unregister(this.#id);
+      this.#id = this.#connection.register(this.#user);
+    },
+    onFailed: (error) => (error.code === "aborted" ? this.#discard(error) : this.#stop(error)),
+  };
+
+  #stopListening = (): void => undefined;
+
+  constructor(connection: ChannelConnection, source: Source<T>, options: SubscribeOptions) {
+    const { signal, bufferBytes = DEFAULT_BUFFER_BYTES } = options;
+    if (!(bufferBytes > 0 && Number.isFinite(bufferBytes)))
+      throw new KvorumError("bad-request", "bufferBytes is a finite number above 0.");
+    this.#connection = connection;
+    this.#source = source;
+    this.#limit = bufferBytes;
+    const abort = (): void => this.#discard(new KvorumError("aborted", abortReason(signal!)));
+    if (connection.driver.closed) this.#stop(closedError());
+    else if (signal?.aborted === true) abort();
+    else {
+      this.#stopListening = onAbort(signal, abort);
+      this.#id = connection.register(this.#user);
+      this.#ask();
+    }
+  }
+
+  /** Resolves once a node has confirmed the subscription: what is published after that is heard, or a gap is told. */
+  started(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      if (this.#state === "starting") this.#starters.push({ resolve, reject });
+      else if (this.#state === "started") resolve();
+      else reject(this.#error ?? overError());
+    });
+  }
+
+  /** Ends a loop over it without an error. Events that wait are dropped. */
+  close(): void {
+    this.#discard(null);
+  }
+
+  next(): Promise<Step<T>> {
+    return new Promise((resolve, reject) => {
+      this.#nexts.push({ resolve, reject });
+      this.#serve();
+    });
+  }
+
+  return(): Promise<Step<T>> {
+    this.close();
+    return Promise.resolve(DONE);
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  #ask(): void {
+    const { name, isPattern } = this.#source;
+    this.#connection.send({ type: "subscribe", id: this.#id, name, isPattern });
+  }
+
+  #onAnswer(answer: Answer): void {
+    if (answer.type === "message") {
+      if (answer.position !== null && !this.#isNew(answer.position)) return;
+      this.#add(this.#eventOf(answer), answer.channel.length + answer.message.length);
+    } else if (answer.type === "subscribed") {
+      this.#failures = 0;
+      if (this.#state === "started") this.#add({ kind: "gap", reason: this.#gap }, 0);
+      this.#state = "started";
+      for (const { resolve } of this.#starters.splice(0)) resolve();
+    } else if (answer.type === "ended") this.#onEnded(answer);
+  }
+
+  /** False for a message that a former node had delivered before the present one. */
+  #isNew(position: MessagePosition): boolean {
+    const origin = `${position.node}.${position.since}`;
+    const at = this.#connection.driver.clock.now();
+    const last = this.#heard.get(origin);
+    if (last !== undefined && position.number <= last.number && at - last.at < REMEMBER_MS) return false;
+    this.#heard.set(origin, { number: position.number, at });
+    if (this.#heard.size > MAX_ORIGINS) this.#heard.delete(this.#heard.keys().next().value!);
+    this.#source.onPosition?.(position);
+    return true;
+  }
+
+  #onEnded({ code, detail }: Refusal): void {
+    // Before the start, `overloaded` is a limit on subscriptions, of which the program should hear.
+    const isFinal = code === "overloaded" ? this.#state === "starting" : !mayPass(code) && code !== "behind";
+    if (isFinal) this.#stop(new KvorumError(code, detail));
+    else if (code === "overloaded" || code === "behind") {
+      this.#gap = code === "behind" ? "interrupted" : "overflow";
+      const { clock, random } = this.#connection.driver;
+      this.#retry = clock.setTimer(pauseAfter(++this.#failures, BACKOFF, random.next()), () => this.#ask());
+    } else this.#connection.leave();
+  }
+
+  #eventOf({ channel, message }: Publication): ChannelEvent<T> {
+    const { topicAt, decode } = this.#source;
+    const topic = channel.length < topicAt ? undefined : new TextDecoder().decode(channel.subarray(topicAt));
+    try {
+      return { kind: "message", topic, value: decode(message) };
+    } catch (error) {
+      if (!(error instanceof InvalidValueError)) throw error;
+      return { kind: "invalid", topic, error };
+    }
+  }
+
+  #add(event: ChannelEvent<T>, size: number): void {
+    const bytes = size + EVENT_BYTES;
+    this.#buffer.add({ event, bytes, before: null, behind: null });
+    this.#bytes += bytes;
+    this.#serve();
+    while (this.#bytes > this.#limit && this.#buffer.size > 1) {
+      this.#take();
+      this.#hasOverflowed = true;
+    }
+  }
+
+  #take(): ChannelEvent<T> | null {
+    const { first } = this.#buffer;
+    if (first === null) return null;
+    this.#buffer.remove(first);
+    this.#bytes -= first.bytes;
+    return first.event;
+  }
+
+  #serve(): void {
+    while (this.#nexts.length > 0) {
+      const event: ChannelEvent<T> | null = this.#hasOverflowed
+        ? { kind: "gap", reason: "overflow" }
+        : this.#take();
+      this.#hasOverflowed = false;
+      if (event === null && this.#state !== "over") return;
+      const { resolve, reject } = this.#nexts.shift()!;
+      if (event !== null) resolve({ done: false, value: event });
+      else if (this.#error === null) resolve(DONE);
+      else {
+        reject(this.#error);
+        this.#error = null;
+      }
+    }
+  }
+
+  #discard(error: KvorumError | null): void {
+    while (this.#take() !== null);
+    this.#hasOverflowed = false;
+    this.#stop(error);
+  }
+
+  #stop(error: KvorumError | null): void {
+    if (this.#state === "over") return;
+    this.#state = "over";
+    this.#error = error;
+    this.#retry?.cancel();
+    this.#stopListening();
+    this.#connection.unregister(this.#id);
+    this.#connection.send({ type: "unsubscribe", id: this.#id });
+    for (const { reject } of this.#starters.splice(0)) reject(error ?? overError());
+    this.#serve();
+  }
+}
+
+const overError = (): KvorumError => new KvorumError("aborted", "The subscription is over.");

@@ -1,0 +1,194 @@
+/** The publications and subscriptions of one typed client at this node, whatever carries its messages. */
+import { ERRORS, type ErrorCode } from "../../core/errors.ts";
+import { Failure } from "../../core/reply.ts";
+import { refuseGlobs } from "../../data/glob.ts";
+import type { ChannelListener, Channels } from "../../node/api.ts";
+import { GUARANTEES, guaranteeOf, isBestEffort } from "../../node/channels/guarantees.ts";
+import {
+  type ChannelNotice,
+  type ChannelRequest,
+  decodeChannelRequest,
+  encodeChannelNotice,
+  type MessagePosition,
+  type PublicationOutcome,
+  type Refusal,
+} from "../../wire/channel-messages.ts";
+
+export interface ChannelSessionHost {
+  readonly channels: Channels;
+  send(notice: Uint8Array): void;
+  /** Bytes that wait to be sent to the client. */
+  unsentBytes(): number;
+  /** Why the client does not have this role in every keyspace now; null: it has. */
+  refusal(role: "read" | "write"): "unauthenticated" | "forbidden" | "no-leader" | null;
+}
+
+type Request<Type> = Extract<ChannelRequest, { readonly type: Type }>;
+
+const MAX_SUBSCRIPTIONS = 10_000;
+/** A subscription whose message meets more unsent bytes is ended. The client subscribes again, and reports a gap. */
+const MAX_UNSENT_BYTES = 8 << 20;
+/** The role is checked with each message, and this often while there are none. */
+const RECHECK_MS = 2_000;
+
+export class ChannelSession {
+  readonly #host: ChannelSessionHost;
+  /** By id: what takes the subscription back. */
+  readonly #subscriptions = new Map<number, () => void>();
+  #recheck: NodeJS.Timeout | null = null;
+  #unanswered = 0;
+  #isClosing = false;
+
+  constructor(host: ChannelSessionHost) {
+    this.#host = host;
+  }
+
+  /** Throws `CodecError`, and does nothing, if the request is malformed. `done`: it is no longer held. */
+  onRequest(bytes: Uint8Array, done: () => void): void {
+    const request = decodeChannelRequest(bytes);
+    if (request.type === "publish") this.#publish(request, done);
+    else if (request.type === "subscribe") this.#subscribe(request, done);
+    else {
+      this.#unsubscribe(request.id);
+      done();
+    }
+  }
+
+  /** The node shuts down, and passes no further request on. The client is told once the earlier ones are answered. */
+  shutDown(): void {
+    this.#isClosing = true;
+    this.close();
+    this.#tellClosing();
+  }
+
+  close(): void {
+    for (const id of this.#subscriptions.keys()) this.#unsubscribe(id);
+  }
+
+  #tellClosing(): void {
+    if (this.#isClosing && this.#unanswered === 0) this.#send({ type: "closing" });
+  }
+
+  #publish({ id, after, publications }: Request<"publish">, done: () => void): void {
+    const { channels } = this.#host;
+    const [first] = publications;
+    const isBehind = first !== undefined && after.length > 0 && !channels.follows(first.channel, after);
+    const refusal = this.#refusal("write") ?? (isBehind ? refusalWith("behind") : null);
+    if (refusal !== null || first === undefined) {
+      this.#send({ type: "published", id, outcomes: publications.map(() => refusal!), last: null });
+      done();
+      return;
+    }
+    const outcomes: PublicationOutcome[] = [];
+    const positions: (MessagePosition | null)[] = [];
+    let missing = publications.length;
+    this.#unanswered++;
+    for (const [at, { channel, message }] of publications.entries()) {
+      channels.publishNumbered(channel, message, (outcome, position) => {
+        outcomes[at] = outcome instanceof Failure ? refusalOf(outcome) : outcome;
+        positions[at] = position;
+        if (--missing > 0) return;
+        this.#send({
+          type: "published",
+          id,
+          outcomes,
+          last: positions.findLast((it) => it !== null) ?? null,
+        });
+        this.#unanswered--;
+        this.#tellClosing();
+        done();
+      });
+    }
+  }
+
+  /** An id that is in use goes over to the new subscription. */
+  #subscribe({ id, name: view, isPattern }: Request<"subscribe">, done: () => void): void {
+    const { channels } = this.#host;
+    this.#unsubscribe(id);
+    const refusal = this.#refusal("read") ?? this.#beyondLimits(view, isPattern);
+    // Joining may take seconds, for which a node that shuts down should not wait: the limit above bounds what is held.
+    done();
+    if (refusal !== null) {
+      this.#end(id, refusal);
+      return;
+    }
+    // A copy, since the view would keep the whole packet alive.
+    const name = Uint8Array.from(view);
+    const listener = this.#listener(id, name);
+    const cancel = (): void => channels[isPattern ? "unsubscribePattern" : "unsubscribe"](name, listener);
+    this.#subscriptions.set(id, cancel);
+    this.#recheck ??= setInterval(() => this.#checkRole(), RECHECK_MS).unref();
+    channels.join(name, (failure) => {
+      if (this.#subscriptions.get(id) !== cancel) return;
+      if (failure !== null) {
+        this.#end(id, refusalOf(failure));
+        return;
+      }
+      channels[isPattern ? "subscribePattern" : "subscribe"](name, listener);
+      this.#send({ type: "subscribed", id });
+    });
+  }
+
+  #beyondLimits(name: Uint8Array, isPattern: boolean): Refusal | null {
+    if (this.#subscriptions.size >= MAX_SUBSCRIPTIONS)
+      return refusalWith("overloaded", `A client has at most ${MAX_SUBSCRIPTIONS} subscriptions.`);
+    const tooLong = isPattern ? refuseGlobs([name]) : null;
+    return tooLong === null ? null : refusalOf(tooLong);
+  }
+
+  #listener(id: number, name: Uint8Array): ChannelListener {
+    const own = guaranteeOf(name);
+    const isReliable = !isBestEffort(own);
+    return {
+      onMessage: (channel, message, _pattern, position) => {
+        const refusal = this.#refusal("read");
+        if (refusal !== null) this.#end(id, refusal);
+        else if (this.#host.unsentBytes() > MAX_UNSENT_BYTES)
+          this.#end(id, refusalWith("overloaded", "The connection is too slow for the channel's messages."));
+        else
+          this.#send({ type: "message", id, channel, message, position: (isReliable && position) || null });
+      },
+      onInterrupted: (kind) => {
+        // Patterns are told of every guarantee, but those of the typed client begin with their own.
+        if (kind !== own && GUARANTEES.some((other) => other === kind)) return;
+        this.#end(id, refusalWith("behind", "The node was cut off from the others."));
+      },
+    };
+  }
+
+  #checkRole(): void {
+    const refusal = this.#refusal("read");
+    if (refusal !== null) for (const id of this.#subscriptions.keys()) this.#end(id, refusal);
+  }
+
+  #refusal(role: "read" | "write"): Refusal | null {
+    const code = this.#host.refusal(role);
+    if (code === null) return null;
+    if (code !== "forbidden") return refusalWith(code);
+    const what = role === "read" ? "Subscribing" : "Publishing";
+    return refusalWith(code, `${what} needs the role ${role} in every keyspace.`);
+  }
+
+  #end(id: number, refusal: Refusal): void {
+    this.#unsubscribe(id);
+    this.#send({ type: "ended", id, ...refusal });
+  }
+
+  #unsubscribe(id: number): void {
+    this.#subscriptions.get(id)?.();
+    this.#subscriptions.delete(id);
+    if (this.#subscriptions.size > 0 || this.#recheck === null) return;
+    clearInterval(this.#recheck);
+    this.#recheck = null;
+  }
+
+  #send(notice: ChannelNotice): void {
+    this.#host.send(encodeChannelNotice(notice));
+  }
+}
+
+const refusalWith = (code: ErrorCode, detail: string = ERRORS[code].sentence): Refusal => ({ code, detail });
+
+/** Without the prefix and the advice that are for Redis clients: the typed error has its code and hint. */
+const refusalOf = ({ code, message }: Failure): Refusal =>
+  refusalWith(code ?? "bad-request", message.replace(/^[A-Z]+ | It was not done\..*$/g, ""));
