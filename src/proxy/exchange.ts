@@ -295,7 +295,7 @@ export class Exchange implements Sender, ServerListener {
     this.#flush(output, request.isWritten);
   }
 
-  /** Only a write tells a client that has left from one that has half-closed, and a server should not work for nobody. */
+  /** Only a write tells a client that has left, whose request should be cancelled, from one that has half-closed. */
   #probeClient(): void {
     const { now } = this.#parts;
     if (now < (this.#probeAt ??= now + FIRST_PROBE_MS)) return;

@@ -103,8 +103,9 @@ export class Request {
   ): void {
     const { head, fields, target } = this;
     output.text(
-      `${head.method} ${target === "*" ? "" : server.base}${target} HTTP/1.1\r\nHost: ${this.#host || server.host}\r\n${this.#lines()}${this.#forwarded()}`,
+      `${head.method} ${target === "*" ? "" : server.base}${target} HTTP/1.1\r\nHost: ${this.#host || server.host}\r\n`,
     );
+    output.text(this.#lines() + this.#forwarded());
     if (this.expectsContinue) output.text("Expect: 100-continue\r\n");
     if (owner !== null) {
       output.text(`Kvorum-Key: ${encodedKey(this.key!)}\r\nKvorum-Token: ${owner.token}\r\n`);
