@@ -23,6 +23,7 @@ ChildProcess.prototype.kill = function (signal = "SIGTERM") {
 // A local socket is a named pipe. An abstract socket stands in for it: that has no file either.
 const PIPES = "\\\\.\\pipe\\";
 function localAddress(address) {
+  if (typeof address?.path === "string") return { ...address, path: localAddress(address.path) };
   if (typeof address !== "string") return address;
   if (!address.startsWith(PIPES)) throw refusal("EACCES", `socket ${address}`);
   return `\0pipe-${address.slice(PIPES.length)}`;
