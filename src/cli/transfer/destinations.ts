@@ -33,6 +33,9 @@ export class Destinations {
       yield `${plural(keys, "key")} for the keyspace ${name} (${this.#target.keyspaces.get(name)!.replication})`;
     const common = [...this.#prefixes].toSorted(([, a], [, b]) => b - a).slice(0, PREFIXES.named);
     if (common.length > 0)
-      yield `note: default gets ${common.map(([prefix, keys]) => `${prefix}:* (${keys})`).join(", ")}. Creating a keyspace of such a name later hides these keys`;
+      yield (
+        `note: default gets ${common.map(([prefix, keys]) => `${prefix}:* (${keys})`).join(", ")}. ` +
+          "Creating a keyspace of such a name later has to move these keys"
+      );
   }
 }
