@@ -269,4 +269,17 @@ describe("the client's machine", () => {
       expect(calls.map(({ result }) => result)).toEqual(["unknown-keyspace", "unknown-keyspace"]);
     },
   );
+
+  test("a write that was done before its keyspace was dropped is not told as failed", () => {
+    const cluster = new FakeCluster(17, { default: 1, hits: 1 });
+    const driver = cluster.driver();
+    cluster.faults = { ...NO_FAULTS, dropReply: 1 };
+    const write = new Watched(driver, writeTo("hits:a", 0, { repetition: "at-least-once" }));
+    cluster.scheduler.run(50);
+    expect(cluster.value("hits", "hits:a")).toBe("1");
+    cluster.faults = NO_FAULTS;
+    cluster.dropKeyspace("hits");
+    cluster.scheduler.run(5_000);
+    expect(write.result).toBe("unknown");
+  });
 });

@@ -22,7 +22,7 @@ import { Alarms } from "./alarms.ts";
 import { type Backoff, pauseAfter } from "./backoff.ts";
 import { Call, type CallSpec } from "./call.ts";
 import { Lane } from "./lane.ts";
-import { atAbort, atDeadline, judge, type Outcome } from "./outcome.ts";
+import { atAbort, atDeadline, atMissingKeyspace, judge, type Outcome } from "./outcome.ts";
 import { probeOf, Reach, type ReachOptions } from "./reach.ts";
 import { chooseNode, Outages, Routes } from "./routes.ts";
 import { Session } from "./session.ts";
@@ -241,7 +241,7 @@ export class ClientMachine {
   #doubtTopology(call: Call, error: KvorumError): void {
     call.missingSince ??= this.#now;
     if (this.#topologyAt >= call.missingSince + this.#options.refreshInterval) {
-      this.#settle(call, { ok: false, error });
+      this.#settle(call, atMissingKeyspace(call.spec.repetition, call.unresolved, error));
       return;
     }
     this.#refresh();

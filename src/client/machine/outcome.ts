@@ -17,6 +17,7 @@
  * indefinite               again     unknown        again                 again, same sequence
  *
  * the deadline passes      timeout   if an attempt is unresolved: timeout; else the last definite error
+ * the keyspace is gone     failed    if an attempt is unresolved: unknown; else unknown-keyspace
  * the caller aborts        aborted   if an attempt is unresolved: unknown; else aborted
  * ```
  *
@@ -90,6 +91,13 @@ export function atDeadline(
   if (unresolved) return { ok: false, error: new KvorumError("timeout") };
   if (last !== null && (last.definite || repetition === "read")) return { ok: false, error: last };
   return { ok: false, error: new KvorumError(waitedFor) };
+}
+
+/** Its keyspace or shard is gone. What an unresolved attempt wrote may have been read, or be in a backup. */
+export function atMissingKeyspace(repetition: Repetition, unresolved: boolean, error: KvorumError): Outcome {
+  if (repetition === "read" || !unresolved) return { ok: false, error };
+  const detail = `an earlier attempt may have been done; a repetition was refused: ${error.message}`;
+  return { ok: false, error: new KvorumError("unknown", detail) };
 }
 
 /** The caller no longer wants it. `why` is the caller's word. */
