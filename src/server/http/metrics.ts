@@ -1,5 +1,5 @@
 /** `/metrics` in Prometheus' text format. Nothing is counted here: the node's own numbers are read when somebody asks. */
-import { collectDefaultMetrics, Counter, Gauge, Registry } from "prom-client";
+import { Counter, Gauge, Registry } from "prom-client";
 import { promisesOf } from "../../core/replications.ts";
 import type { TlsIdentity } from "../../transport/tls-sockets.ts";
 import type { KvorumNode, NodeMetrics } from "../../node/api.ts";
@@ -14,8 +14,7 @@ import { DIRECTORIES, LEDGERS, QUEUES, survey } from "./survey.ts";
 import { certificateMetrics } from "./certificate-metrics.ts";
 import { requestMetrics } from "./request-metrics.ts";
 import { rangeMetrics } from "./range-metrics.ts";
-
-const PREFIX = "kvorum_";
+import { PREFIX, processMetrics } from "./process-metrics.ts";
 
 /** What prom-client tells of the event loop, by name, and what it is here. */
 const LOOP_DELAYS: Readonly<Record<string, { readonly help: string; of(delays: LoopDelays): number }>> = {
@@ -27,9 +26,6 @@ const LOOP_DELAYS: Readonly<Record<string, { readonly help: string; of(delays: L
   p90: { help: "The 90th percentile of the recorded event loop delays.", of: (all) => all.percentile(90) },
   p99: { help: "The 99th percentile of the recorded event loop delays.", of: (all) => all.percentile(99) },
 };
-
-/** The longest that a timer can be. */
-const NEVER_MS = 2 ** 31 - 1;
 
 /** Gauges that prom-client names as if they were counters, to which `promtool check metrics` objects. */
 const DEPRECATED = ["handles", "requests", "resources"].map((what) => `${PREFIX}nodejs_active_${what}_total`);
@@ -48,9 +44,7 @@ export interface MetricsPage {
 
 /** A registry of its own, so that an embedding application's metrics stay apart. */
 export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null, tls?: TlsIdentity): MetricsPage {
-  const registry = new Registry();
-  // It would look at the event loop every 10 ms, which costs an idle process more than all that it does.
-  collectDefaultMetrics({ register: registry, prefix: PREFIX, eventLoopMonitoringPrecision: NEVER_MS });
+  const registry = processMetrics();
   const deprecatedOnes = new Registry();
   for (const name of DEPRECATED) {
     const metric = registry.getSingleMetric(name);
