@@ -80,7 +80,7 @@ export class Request {
   /** It may have been ordered somewhere: from now on a passed deadline is indefinite. */
   exposed = false;
   settled = false;
-  /** A read that this node's replica lags too far behind to serve: the leader has to. */
+  /** A read that this node's replica cannot serve, as it lags or is outside of its view: the leader has to. */
   leaderOnly = false;
   /** A sequential read of a connection, which its later reads must not overtake. */
   keepsOrder = false;

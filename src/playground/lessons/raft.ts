@@ -85,7 +85,7 @@ function* script(scene: Scene): Script {
   return {
     answer: 1,
     explanation:
-      "A write needs two nodes, and so does an election. Any two groups of two share a node, and that node votes for nobody who lacks its entries. So every future leader has every confirmed write, and the cluster works with one node down.",
+      "A write needs two nodes, and so does an election. Any two groups of two share a node, and that node votes for nobody whose log is older than its own. So every future leader has every confirmed write, and the cluster works with one node down.",
     inPractice:
       "`raft` is the default protocol of a keyspace. Three replicas survive the loss of one node, and five the loss of two. A write takes as long as the quickest majority needs to reach its disks.",
     tryNext: `Go back to step 3 and crash ${follower} before you write. What does Ada hear when there is no majority?`,
