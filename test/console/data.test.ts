@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import type { Locator, Page, Route } from "playwright-core";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import type { Reply } from "../../src/core/reply.ts";
 import { feignSibling } from "../../src/server/http/data/browsing/sibling.testkit.ts";
 import { commandCall } from "../../src/server/http/data/calls.ts";
@@ -176,6 +176,29 @@ test("a tree leads to a stream with its times, and what matches is deleted after
   await press(page, "Close");
   await sees(page, "2 keys");
   expect(await run("exists", "app:log")).toBe(1);
+});
+
+test("deleting a folder that is named like its keyspace leaves the keys beside it", async () => {
+  const administer = async (command: object): Promise<void> => {
+    const headers = { "content-type": "application/json" };
+    const answer = await fetch(`${node.url}/v1/admin`, {
+      method: "POST",
+      headers,
+      body: JSON.stringify(command),
+    });
+    expect(answer.status).toBe(200);
+  };
+  await administer({ type: "keyspace-create", spec: { name: "shop", shards: 1, replicas: 1 } });
+  onTestFinished(() => administer({ type: "keyspace-drop", name: "shop" }));
+  await run("mset", "shop:shop:1", "x", "shop:cart:1", "x");
+  const page = await open(`${node.url}/#/data?keyspace=shop`);
+  await page.getByRole("link", { name: "Filter by shop:", exact: true }).click();
+  await sees(page, "All keys");
+  await press(page, "Delete matching…");
+  await press(page, "Delete 1 key");
+  await press(page, "Allow writes");
+  await sees(page, "1 key deleted");
+  expect([await run("exists", "shop:shop:1"), await run("exists", "shop:cart:1")]).toEqual([0, 1]);
 });
 
 soakTest("every collection is created, edited and emptied, on a phone", async () => {

@@ -24,8 +24,9 @@ export function KeyList({ keyspaces }: { readonly keyspaces: readonly string[] }
   useEffect(() => setTyped(q), [q]);
   const counts = useCounts(place, FIRST_COUNTING_STEPS);
   const isTree = place.view === undefined && isPrefix(q);
+  // Only new input can name a keyspace: the folder `jobs:` in the keyspace `jobs` must not turn into all its keys.
+  const next = typed === q ? { keyspace, q } : placeOf(typed, keyspace, keyspaces);
   const search = (): void => {
-    const next = placeOf(typed, keyspace, keyspaces);
     if (typed === q) scanAnew();
     else navigate(dataHref(next.keyspace === keyspace ? { ...place, ...next } : next));
   };
@@ -79,7 +80,7 @@ export function KeyList({ keyspaces }: { readonly keyspaces: readonly string[] }
           </Button>
         </div>
         {/* What is typed counts, also before Search is pressed: the last search may match far more. */}
-        <DeleteMatching place={{ type, ...placeOf(typed, keyspace, keyspaces) }} />
+        <DeleteMatching place={{ type, ...next }} />
       </div>
       {!isTree && isPrefix(q) && <Prefixes groups={counts.groups} />}
       {isTree ? (
