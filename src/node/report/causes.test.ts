@@ -76,6 +76,31 @@ test("a broken link, or a single witness, is not called a crash", () => {
   expect(linesOf(saw(0, "n2", "lost", "n1"))).toEqual(["n2 lost n1 (1)"]);
 });
 
+test("a mended link is one line", () => {
+  const both = (second: number, change: NodeChange): Observation[] => [
+    ...saw(second, "n2", change, "n1"),
+    ...saw(second + 1, "n1", change, "n2"),
+  ];
+  expect(linesOf(both(0, "lost"), both(60, "reached"))).toEqual([
+    "n1 and n2 lost contact with each other. (2)",
+    "n2 reached n1 (2)",
+  ]);
+});
+
+test.each([
+  ["n1", "n2"],
+  ["n2", "n1"],
+])("%s and %s, restarted in quick turn, do not hide each other", (first, second) => {
+  expect(
+    linesOf(
+      saw(0, `${second} n3`, "lost", first),
+      saw(2, `${second} n3`, "reached", first),
+      saw(4, `${first} n3`, "lost", second),
+      saw(6, `${first} n3`, "reached", second),
+    ),
+  ).toEqual([first, second].flatMap((node) => [`${node} went down. (1)`, `${node} came back. (1)`]));
+});
+
 test("a shutdown explains the handovers before it, and nothing long after it", () => {
   expect(
     linesOf(

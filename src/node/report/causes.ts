@@ -88,20 +88,29 @@ export function causesOf(sightings: readonly Sighting[]): Map<Sighting, Cause> {
 function mirroredOf(sightings: readonly Sighting[]): Map<Sighting, string> {
   const contacts = sightings.filter(({ kind, about }) => kind === "contact" && about !== undefined);
   const mirrored = new Map<Sighting, string>();
-  for (const loss of contacts.filter(({ about }) => about!.change === "lost")) {
+  const losses = contacts.filter(({ about }) => about!.change === "lost");
+  const endOf = ({ at, about }: Sighting): Millis =>
+    contacts.find(
+      (each) => each.at > at && each.about!.node === about!.node && each.about!.change === "reached",
+    )?.at ?? Infinity;
+  for (const loss of losses) {
     const { node } = loss.about!;
-    const back = contacts.find(
-      ({ at, about }) => at > loss.at && about!.node === node && about!.change === "reached",
-    );
+    const end = endOf(loss);
+    /** Both ends of a link lose it at about the same time. Nodes that restart in turn are never away together. */
+    const isOtherEnd = (report: Sighting): boolean => {
+      const { at, about } = report;
+      const other = losses.findLast((each) => each.at <= at && each.about!.node === about!.node);
+      if (other === undefined || other.at > end || endOf(other) < loss.at) return false;
+      return Math.abs(other.at - loss.at) <= BEFORE_MS;
+    };
     for (const each of contacts) {
       const other = each.about!.node;
       const isMutual = each.observers.has(node) && loss.observers.has(other);
-      const isMeanwhile = each.at >= loss.at - BEFORE_MS && each.at <= (back?.at ?? Infinity) + BEFORE_MS;
+      const isMeanwhile = each.at >= loss.at - BEFORE_MS && each.at <= end + BEFORE_MS;
+      if (!isMutual || !isMeanwhile) continue;
       const lead = loss.observers.size - each.observers.size;
-      const wins = lead > 0 || (lead === 0 && node < other && Math.abs(each.at - loss.at) <= BEFORE_MS);
-      // A link that is mended has no side at fault, so both ends follow the report of its loss.
-      const followsLoss = lead === 0 && node < other && each.about!.change !== "lost";
-      if (isMutual && isMeanwhile && (wins || followsLoss)) mirrored.set(each, node);
+      // A broken link has no side at fault, so its reports go to the node with the first name.
+      if (lead > 0 || (lead === 0 && node < other && isOtherEnd(each))) mirrored.set(each, node);
     }
   }
   return mirrored;
