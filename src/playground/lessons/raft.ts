@@ -33,7 +33,7 @@ function* script(scene: Scene): Script {
     task: task("Crash the leader", { type: "crash", node: "n1" }),
     figure: () =>
       scene.table("Who leads, and who has the write", {
-        role: (node) => scene.replica(node)?.role,
+        role: (node) => (scene.node(node).state === "down" ? null : scene.replica(node)?.role),
         term: (node) => String(term(node)),
         [COMMAND]: progress,
       }),

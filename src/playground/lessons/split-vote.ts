@@ -36,7 +36,7 @@ function* script(scene: Scene): Script {
     task: task("Slow the link", { type: "slow", from: "n2", to: "n3", delay: 100 }),
     figure: () =>
       scene.table("Each node has one vote per term", {
-        role: (node) => scene.replica(node)?.role,
+        role: (node) => (scene.node(node).state === "down" ? null : scene.replica(node)?.role),
         term: (node) => String(term(node)),
         "voted for": (node) => scene.replica(node)?.facts["voted for"],
       }),
