@@ -46,8 +46,10 @@ function writeObject(value: object, path: readonly PropertyKey[], replace: Repla
 }
 
 export function isPlain(value: object): boolean {
-  const prototype: unknown = Object.getPrototypeOf(value);
-  return prototype === Object.prototype || prototype === null;
+  const prototype = Object.getPrototypeOf(value) as object | null;
+  if (prototype === Object.prototype || prototype === null) return true;
+  // Another realm's `Object.prototype`: in Jest, that of what `structuredClone` and `response.json()` return.
+  return Object.getPrototypeOf(prototype) === null && prototype.constructor?.name === "Object";
 }
 
 const RICH_KINDS = ["Date", "Map", "Set", "Uint8Array"] as const;

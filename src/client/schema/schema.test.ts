@@ -1,3 +1,4 @@
+import { runInNewContext } from "node:vm";
 import * as fc from "fast-check";
 import { describe, expect, expectTypeOf, test } from "vitest";
 import { z } from "zod";
@@ -57,6 +58,12 @@ describe("values", () => {
     }
     expect(error).toMatchObject({ code: "invalid-value", definite: true });
     expect(issue(error)).toBe(path);
+  });
+
+  test("may be plain objects of another realm, but not instances of its classes", () => {
+    expect(canonicalJson(runInNewContext("({ b: [{ c: 1 }], a: 2 })"))).toBe('{"a":2,"b":[{"c":1}]}');
+    for (const source of ["new (class User {})()", "Object.create({ inherited: 1 })", "new Date(0)"])
+      expect(() => canonicalJson(runInNewContext(source))).toThrow(/JSON/);
   });
 
   test("that contain themselves are refused", () => {

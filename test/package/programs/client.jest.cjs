@@ -9,6 +9,9 @@ const keyspaces = { hits: counter(), users: register(), files: register({ codec:
 async function use(db) {
   await db.users.set("zoë", { tags: ["a"], age: 7 });
   expect(await db.users.get("zoë")).toStrictEqual({ tags: ["a"], age: 7 });
+  // As the results of `structuredClone` and `response.json()`, this object is of Node's realm and not of Jest's.
+  await db.users.set("parsed", require("node:path").parse("a.txt"));
+  expect((await db.users.get("parsed")).ext).toBe(".txt");
   await db.files.set("one", Uint8Array.of(0, 255));
   expect(await db.files.get("one")).toStrictEqual(Uint8Array.of(0, 255));
   expect(await db.transaction(async (tx) => (await tx.users.get("zoë")).age)).toBe(7);
