@@ -28,7 +28,7 @@ function conditions(entry, commonJs) {
   };
 }
 
-const { version, license, engines } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
+const { version, license } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
 const dist = join(ROOT, "dist");
 const folder = mkdtempSync(join(tmpdir(), "kvorum-client-"));
 try {
@@ -51,7 +51,8 @@ try {
     sideEffects: false,
     types: "./require/client/index.d.ts",
     exports: { browser: conditions("browser", "browser"), ...conditions("index", "client") },
-    engines,
+    // Wider than the range of `kvorum`, whose nodes need `zlib.crc32`.
+    engines: { node: ">=20.19" },
   };
   writeFileSync(join(folder, "package.json"), `${JSON.stringify(manifest, null, 2)}\n`);
   copyFileSync(join(ROOT, "LICENSE"), join(folder, "LICENSE"));

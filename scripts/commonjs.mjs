@@ -1,7 +1,7 @@
 /**
  * Writes `dist/require`: the package as CommonJS, and its declarations. Node.js itself requires the ES modules (the
- * condition `module-sync`), so that `require` and `import` give the same objects. This copy is for loaders that cannot,
- * such as Jest's. All entries are one bundle, so they share their classes.
+ * condition `module-sync`), so that `require` and `import` give the same objects. This copy is for loaders that cannot:
+ * Jest's, and that of Node.js 22 before 22.12. All entries are one bundle, so they share their classes.
  */
 import { rmSync, writeFileSync } from "node:fs";
 import { basename, isAbsolute, join, relative, sep } from "node:path";

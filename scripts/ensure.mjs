@@ -19,7 +19,7 @@ export function fail(message, advice) {
   process.exit(1);
 }
 
-/** Null, or why this Node.js is too old. */
+/** Null, or why this Node.js is too old for the build, whose tools need more than `engines` asks of users. */
 export function nodeProblem(version = process.versions.node) {
   const [major, minor] = version.split(".").map(Number);
   if (major > 22 || (major === 22 && minor >= 12) || (major === 20 && minor >= 19)) return null;
