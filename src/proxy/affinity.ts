@@ -5,11 +5,15 @@
  */
 import { createHash } from "node:crypto";
 import type { Directory } from "../client/directory/directory.ts";
+import { valuesOf } from "./http/fields.ts";
 import { inCookie, keyOf, type KeySource } from "./keys.ts";
 import type { Request } from "./request.ts";
 import type { Server } from "./servers.ts";
 
 const TAG_CHARACTERS = 16;
+/** Directives of Cache-Control. With a list of fields, `private` concerns only those (RFC 9111, 5.2.2.7). */
+const NOT_SHARED = /(^|,)\s*(private|no-store)\s*(,|$)/i;
+const HAS_LIFETIME = /(^|,)\s*(s-maxage|max-age)="?0*[1-9]/i;
 
 export class Affinity {
   readonly #directory: Directory;
@@ -41,13 +45,21 @@ export class Affinity {
     return servers.find((server) => this.#tagOf(server) === tag);
   }
 
-  /** For the answer to a request without a key. Empty if the client has this cookie. */
-  cookieLine(request: Request, server: Server): string {
+  /**
+   * To add to the answer to a request without a key. A shared cache would give the cookie to other clients, and move
+   * them away from their sessions: so an answer that is meant for such caches gets none, and others are kept from them.
+   */
+  linesFor(request: Request, server: Server, answerFields: readonly string[]): string {
     const tag = this.#tagOf(server);
     if (this.#tagIn(request) === tag) return "";
+    const caching = valuesOf(answerFields, "cache-control").join();
+    const isPrivate = NOT_SHARED.test(caching);
+    if (!isPrivate && HAS_LIFETIME.test(caching) && valuesOf(answerFields, "set-cookie").length === 0)
+      return "";
     // It grants nothing, so pages of other sites may send it too. Browsers allow that over HTTPS only.
     const reach = request.scheme === "https" ? "Secure; SameSite=None" : "SameSite=Lax";
-    return `Set-Cookie: ${this.#cookie}=${tag}; Path=/; HttpOnly; ${reach}\r\n`;
+    const cookie = `Set-Cookie: ${this.#cookie}=${tag}; Path=/; HttpOnly; ${reach}\r\n`;
+    return isPrivate ? cookie : `${cookie}Cache-Control: private\r\n`;
   }
 
   /** Gives the key to the server unless it has an owner. Requests that come together share one placement. */

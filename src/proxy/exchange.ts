@@ -65,6 +65,8 @@ export class Exchange implements Sender, ServerListener {
   #chunked = false;
   /** The head has gone to the server. The body is still gathered, so that quarantine can judge it. */
   #holdsBody = false;
+  /** The server on this connection has sent `100 Continue`. */
+  #isBodyWanted = false;
   /** Of the final answer; 0 before. */
   #status = 0;
   #probes = 0;
@@ -111,6 +113,7 @@ export class Exchange implements Sender, ServerListener {
 
   send(connection: ServerConnection): void {
     this.#connection = connection;
+    this.#isBodyWanted = false;
     connection.listener = this;
     this.advance();
     this.#client.regulate();
@@ -160,14 +163,14 @@ export class Exchange implements Sender, ServerListener {
     if (status < 200 && status !== 101) {
       // A request that is sent again is asked for its body again.
       if (request.head.modern && !(status === 100 && request.isContinued)) output.text(`${start}\r\n`);
-      request.isContinued ||= status === 100;
+      if (status === 100) request.isContinued = this.#isBodyWanted = true;
       return "none";
     }
     if (!this.#delivery!.onStatus(status)) return "tunnel";
     this.#phase = "answering";
     this.#status = status;
     if (request.key === null)
-      start += this.#parts.affinity?.cookieLine(request, this.#delivery!.server!) ?? "";
+      start += this.#parts.affinity?.linesFor(request, this.#delivery!.server!, head.fields) ?? "";
     this.#parts.metrics.answered(status, performance.now() - this.#beganAt);
     if (status === 101 || (isEventStream && length === null)) this.#follow();
     if (status === 101) {
@@ -184,7 +187,9 @@ export class Exchange implements Sender, ServerListener {
     // Nobody knows whether a client that was not asked for its body sends that or its next request.
     const isUnasked = request.expectsContinue && !request.isContinued && !request.isComplete;
     this.#keepsClient = this.#mayKeepClient() && !isUnasked && (this.#chunked || !isOpenEnded);
-    this.#keepsServer = head.keepAlive && !request.isWebSocket;
+    // A server that has not asked for the body may take it for a request, whose answer would go to another client.
+    const mayMisread = request.expectsContinue && !this.#isBodyWanted;
+    this.#keepsServer = head.keepAlive && !request.isWebSocket && !mayMisread;
     output.text(`${start}${framingOf(length, this.#chunked)}${connectionLine(this.#keepsClient)}\r\n`);
     if (!hasBody) return "none";
     return length !== null && length > COPIED_BYTES ? length : "body";

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
 import { type Echo, echo, stage } from "./stage.testkit.ts";
 
-const { directory, proxy, service } = stage();
+const { directory, pair, proxy, service } = stage();
 
 async function given(flags: string) {
   const backs = { a: await service(echo("a")), b: await service(echo("b")) };
@@ -54,6 +54,25 @@ test("a session's key is placed where the session began, and no cookie outranks 
   const elsewhere = name === "a" ? "b" : "a";
   await (await directory()).move("taken", elsewhere);
   expect((await visit("/?sid=taken", { cookie })).name).toBe(elsewhere);
+});
+
+test("no shared cache may keep the cookie, and answers for such caches stay as they are", async () => {
+  const { front } = await pair(({ url }, response) => {
+    response.writeHead(200, Object.fromEntries(new URLSearchParams(url!.slice(1)))).end();
+  }, "--key cookie:route");
+  for (const [fields, hasCookie, caching] of [
+    ["", true, "private"],
+    ["cache-control=no-store", true, "no-store"],
+    ["cache-control=private,max-age=60", true, "private,max-age=60"],
+    ["cache-control=max-age=0", true, "max-age=0, private"],
+    ["cache-control=max-age=60&set-cookie=sid=1", true, "max-age=60, private"],
+    ["cache-control=public,max-age=60", false, "public,max-age=60"],
+    ["cache-control=max-age=0,s-maxage=60", false, "max-age=0,s-maxage=60"],
+  ] as const) {
+    const { headers } = await fetch(`${front.url}/?${fields}`);
+    const isSet = headers.getSetCookie().some((cookie) => cookie.startsWith("kvorum-route="));
+    expect([fields, isSet, headers.get("cache-control")]).toEqual([fields, hasCookie, caching]);
+  }
 });
 
 test("a WebSocket gets the cookie, and follows it", async () => {

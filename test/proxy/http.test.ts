@@ -210,6 +210,19 @@ test("whether a body is wanted is for the server to say", async () => {
   expect([statuses(old), old.includes("expect")]).toEqual([[200], false]);
 });
 
+test("a connection is not used again if its server has not asked for the body that it was sent", async () => {
+  const { front, back } = await pair();
+  const sockets: unknown[] = [];
+  back.server.on("checkContinue", (incoming: IncomingMessage, response: ServerResponse) => {
+    sockets.push(incoming.socket);
+    if (incoming.url === "/asks") response.writeContinue();
+    response.writeHead(200, { connection: "keep-alive" }).end();
+  });
+  for (const path of ["/asks", "/unasked", "/asks"])
+    await front.raw(`${head(`POST ${path}`, "Expect: 100-continue", "Content-Length: 2", LAST)}ok`);
+  expect(sockets.map((socket) => sockets.indexOf(socket))).toEqual([0, 0, 2]);
+});
+
 test("a client that half-closes gets its answers, and one that has left is noticed", async () => {
   const held: ServerResponse[] = [];
   const { front } = await pair((incoming, response) =>
