@@ -7,6 +7,7 @@
  * when a cable is cut.
  */
 import { spawnSync } from "node:child_process";
+import { IS_LINUX } from "../world/platform/system.ts";
 import type { Place } from "./place.ts";
 import { isLeftover, run, tryToRun } from "./programs.ts";
 
@@ -135,7 +136,7 @@ export class NodeNetwork implements Place {
 
 /** Why there can be no network namespaces here; null: there can. */
 export function whyNoNamespaces(): string | null {
-  if (process.platform !== "linux") return "network namespaces are a thing of Linux";
+  if (!IS_LINUX) return "network namespaces are a thing of Linux";
   if (process.getuid?.() !== 0) return "it takes root to make network namespaces";
   if (tryToRun("ip", "-V") !== null) return 'the program "ip" is missing (Debian: iproute2)';
   return withProbe(() => null);

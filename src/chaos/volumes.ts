@@ -16,6 +16,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { IS_LINUX } from "../world/platform/system.ts";
 import { isLeftover, run, tryToRun } from "./programs.ts";
 
 /** Mount points carry the process id, so that the next run finds what a killed one has left. */
@@ -89,7 +90,7 @@ function detach(path: string): void {
 
 /** Why the power of a volume cannot be cut here; null: it can. */
 export function whyNoVolumes(): string | null {
-  if (process.platform !== "linux") return "loop devices are a thing of Linux";
+  if (!IS_LINUX) return "loop devices are a thing of Linux";
   if (process.getuid?.() !== 0) return "it takes root to mount a file system";
   const folder = mkdtempSync(join(tmpdir(), "kvorum-chaos-probe-"));
   let volume: Volume | undefined;

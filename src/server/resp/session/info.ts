@@ -1,5 +1,4 @@
 /** INFO: Redis' sections with this node's real numbers where they exist, and one of our own. */
-import { release } from "node:os";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { OrderedCommand, ServerContext, Session } from "../session.ts";
 import { textOf } from "../failures.ts";
@@ -7,6 +6,7 @@ import { bulk } from "../values.ts";
 import { type Portion, portionsOf } from "./portions.ts";
 import { onShard } from "./shards.ts";
 import { onEach } from "../../../node/requests/on-each.ts";
+import { describeSystem } from "../../../world/platform/system.ts";
 import { REDIS_VERSION } from "./version.ts";
 
 type Fields = readonly (readonly [string, string | number])[];
@@ -98,7 +98,7 @@ function serverSection(server: ServerContext, { cluster }: Session): Fields {
   return [
     ["redis_version", REDIS_VERSION],
     ["redis_mode", cluster === null ? "standalone" : "cluster"],
-    ["os", `${process.platform} ${release()} ${process.arch}`],
+    ["os", describeSystem()],
     ["arch_bits", 64],
     ["process_id", process.pid],
     ["run_id", (status.cluster ?? "").padEnd(40, "0")],
