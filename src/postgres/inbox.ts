@@ -1,6 +1,7 @@
 /** An effect in PostgreSQL happens once, because its transaction also records the job's key. */
 import type { Pool, PoolClient, QueryResult } from "pg";
 import { onAbort } from "../client/calls/abort-signal.ts";
+import { checkOptions } from "../client/calls/check-options.ts";
 import type { Job } from "../client/queues/job.ts";
 import { canonicalJson } from "../client/schema/canonical-json.ts";
 import { KvorumError } from "../core/errors.ts";
@@ -13,6 +14,7 @@ import {
   hasSqlState,
   readCommitted,
   setUp,
+  TABLE_OPTIONS,
   TableNames,
   type TableOptions,
 } from "./sql.ts";
@@ -47,7 +49,9 @@ export class Inbox {
   readonly #table: string;
   readonly #begin: string;
 
-  constructor(pool: Pool, { idleTimeout = 30_000, ...options }: InboxOptions = {}) {
+  constructor(pool: Pool, given: InboxOptions = {}) {
+    checkOptions(given, { idleTimeout: "idle" }, TABLE_OPTIONS);
+    const { idleTimeout = 30_000, ...options } = given;
     const names = new TableNames("kvorum_inbox", options);
     this.#pool = pool;
     this.#table = names.qualified();

@@ -1,6 +1,8 @@
 /** When a relay works, and how it lives through outages. That each row is enqueued once depends on none of this: see `delivery.ts`. */
 import type { ClientConfig } from "pg";
 import { onAbort } from "../client/calls/abort-signal.ts";
+import { checkOptions, type OptionNames } from "../client/calls/check-options.ts";
+import { BOUNDS } from "../client/calls/options.ts";
 import { type Backoff, pauseAfter } from "../client/machine/backoff.ts";
 import { INLET } from "../client/queues/remote.ts";
 import { KvorumError } from "../core/errors.ts";
@@ -25,6 +27,15 @@ export interface RelayOptions {
   readonly onEnqueued?: (ids: readonly string[], queue: string) => void | Promise<void>;
 }
 
+const RELAY_OPTIONS: OptionNames<RelayOptions> = {
+  poll: "interval pollInterval pollingInterval",
+  takeover: "",
+  listen: "",
+  signal: BOUNDS.signal,
+  onError: "",
+  onEnqueued: "",
+};
+
 const BACKOFF: Backoff = { base: 50, cap: 5000 };
 
 export class Relay {
@@ -43,6 +54,7 @@ export class Relay {
     config: ClientConfig,
     options: RelayOptions,
   ) {
+    checkOptions(options, RELAY_OPTIONS);
     if (queues.length === 0 || !queues.every((queue) => INLET in Object(queue)))
       throw new KvorumError("bad-request", "A relay needs queues of the typed client, such as db.jobs.");
     this.#tables = tables;

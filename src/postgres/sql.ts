@@ -1,5 +1,6 @@
 /** What the outbox, the inbox and the fences share: names, set-up, and checks of options. */
 import { escapeIdentifier, type Pool, type QueryResult, type QueryResultRow } from "pg";
+import { checkOptions, type OptionNames } from "../client/calls/check-options.ts";
 import { KvorumError } from "../core/errors.ts";
 import type { Millis } from "../core/machine.ts";
 
@@ -15,6 +16,8 @@ export interface TableOptions {
   /** It must exist. Default: by the connection's `search_path`. */
   readonly schema?: string;
 }
+
+export const TABLE_OPTIONS: OptionNames<TableOptions> = { table: "tableName", schema: "schemaName" };
 
 /** PostgreSQL truncates longer names, which could make two of them one. */
 const MOST_IDENTIFIER_BYTES = 63;
@@ -35,7 +38,9 @@ export class TableNames {
   readonly #table: string;
   readonly #prefix: string;
 
-  constructor(standard: string, { table = standard, schema }: TableOptions) {
+  constructor(standard: string, options: TableOptions) {
+    checkOptions(options, TABLE_OPTIONS);
+    const { table = standard, schema } = options;
     checkName("table", table, MOST_TABLE_BYTES);
     if (schema !== undefined) checkName("schema", schema, MOST_IDENTIFIER_BYTES);
     if (table.includes("."))
