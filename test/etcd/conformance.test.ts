@@ -37,6 +37,16 @@ describe.skipIf(lacks("etcd")).each(["raft", "etcd"] as const)("%s", (replicatio
     expect((await b.flags.getEntry("mode"))!.version).toBeGreaterThan(second.version);
   });
 
+  test("concurrent updates each count once, keep the lifetime, and delete", async () => {
+    const flags = (i: number) => sites[replication][i % 2]!.db.flags;
+    await flags(0).update("updated", () => "", { expiresIn: 600_000 });
+    await Promise.all(numbers(6).map((i) => flags(i).update("updated", (text) => `${text}x`)));
+    expect(await flags(1).get("updated")).toBe("xxxxxx");
+    expect(await flags(1).expiresIn("updated")).toBeGreaterThan(0);
+    await flags(1).update("updated", () => undefined);
+    expect(await flags(0).exists("updated")).toBe(false);
+  });
+
   test("concurrent increments each count once", async () => {
     const counts = await Promise.all(
       numbers(400).map((i) => sites[replication][i % 2]!.db.ids.increment("n")),
