@@ -15,6 +15,7 @@ async function story() {
     fields: map<number>(),
     inbox: list<string>(),
     boards: sortedSet({ codec: text() }),
+    dated: sortedSet({ codec: kvorum.richJson<string>() }),
     events: stream<string>(),
     books: ledger<string>(),
     locks: lock(),
@@ -31,6 +32,8 @@ async function story() {
 }
 
 type Use = (db: Awaited<ReturnType<typeof story>>["db"], given: never) => unknown;
+
+const surplus = (method: unknown) => method as (...args: unknown[]) => unknown;
 
 const warn = vi.spyOn(console, "warn").mockImplementation(() => undefined);
 afterEach(() => void warn.mockClear());
@@ -81,6 +84,12 @@ describe("names", () => {
     expect(cluster.seen).toEqual([]);
   });
 
+  test("that programs may have used on purpose are refused with the way to their data", async () => {
+    const { db } = await story();
+    for (const name of [true, ["a", 1], new Date(0)])
+      await expect(db.userProfiles.get(name as never)).rejects.toThrow("by String() of it");
+  });
+
   test("stand for their text where they have one of their own", async () => {
     const { cluster, db } = await story();
     for (const name of [
@@ -99,7 +108,8 @@ describe("names", () => {
   test("and members that are text are no exception", async () => {
     const { db } = await story();
     await expect(db.tags.add("k", undefined as never)).rejects.toMatchObject({ code: "invalid-value" });
-    expect(() => kvorum.bytes().encode(new ArrayBuffer(2) as never)).toThrow("not a Uint8Array");
+    for (const value of [new ArrayBuffer(2), new DataView(new ArrayBuffer(2))])
+      expect(() => kvorum.bytes().encode(value as never)).toThrow("not a Uint8Array");
   });
 
   test("of keyspaces lose their capitals in the cluster, also in transactions", async () => {
@@ -117,6 +127,11 @@ describe("names", () => {
   });
 });
 
+test("members in richJson have no order as text", async () => {
+  const { db } = await story();
+  await expect(db.dated.rangeByText("k", { prefix: "a" })).rejects.toMatchObject({ code: "contradiction" });
+});
+
 describe("options", () => {
   const setting: Use = (db, options) => db.userProfiles.set("k", "v", options);
   const NEAR_MISSES: readonly (readonly [given: string, meant: string, Use])[] = [
@@ -131,6 +146,9 @@ describe("options", () => {
     ["ttl", "expiresIn", (db, options) => db.userProfiles.batch((at) => [at.set("k", "v", options)])],
     ["ttl", "expiresIn", (db, options) => db.transaction((tx) => tx.userProfiles.set("k", "v", options))],
     ["ttl", "expire()", (db, options) => db.hits.increment("k", 1, options)],
+    ["ttl", "expire()", (db, options) => db.transaction((tx) => tx.inbox.push("k", "v", options))],
+    ["ttl", "expire()", (db, options) => db.transaction((tx) => surplus(tx.hits.set)("k", 1, options))],
+    ["from", "min", (db, options) => db.boards.removeRange("k", { max: 5, ...(options as object) })],
     ["timeoutMs", "timeout", (db, options) => db.userProfiles.getMany(["k"], options)],
     ["ifVersion", "ifVersions", (db, options) => db.hits.batch((at) => [at.get("k")], options)],
     ["match", "prefix", (db, options) => db.hits.keys(options).next()],
@@ -179,6 +197,22 @@ describe("options", () => {
     }
     const names = warn.mock.calls.map(([message]) => /"(\w+)"/.exec(String(message))![1]);
     expect(names).toEqual(["requestId", "deadline", "expiresIn"]);
+  });
+
+  test("that several calls share go on working", async () => {
+    const { cluster, db } = await story();
+    const shared = { timeout: 500, expiresIn: 1000, wait: 0, from: "head" } as const;
+    const calls = async (): Promise<void> => {
+      await db.inbox.push("k", "v", shared);
+      expect(await db.inbox.move("k", "k", shared)).toBe("v");
+      await db.userProfiles.set("k", "v", false as never);
+      const own = { timeout: 500, ttlMs: 1000 };
+      expect(await db.userProfiles.get("k", own)).toBe("v");
+      expect(await db.userProfiles.delete("k", own)).toBe(true);
+      await (await db.locks.acquire("k", shared)).release();
+    };
+    await passing(cluster, calls());
+    expect(warn.mock.calls.join()).toContain('no option "from", and ignores it. Did you mean at?');
   });
 
   test("that calls pass on to each other raise no warning", async () => {

@@ -20,19 +20,46 @@ const warned = new Set<string>();
 const meanings = new WeakMap<AnyOptionNames, Map<string, string | null>>();
 
 /**
+ * Options of some calls that are near misses in others. Not `ttl`, which locks have: a write that ignored it would
+ * store a value for ever.
+ */
+const OF_OTHER_CALLS = new Set(
+  `after before concurrency conflict count end expiresIn from id lease limit max offset pageSize schema share shared
+  start to wait weight weights`.split(/\s+/),
+);
+
+/**
  * Throws a definite `bad-request` for an option that is a near miss of one in `known` or `alsoKnown`. Other unknown
- * options may be the program's own, in an object that it uses elsewhere too: each gets one warning.
+ * options may be the program's own, in an object that it uses elsewhere too: each gets one warning. So does an option
+ * of another call beside one of this call, since that is how an object looks that several calls share.
  */
 export function checkOptions(options: unknown, known: AnyOptionNames, alsoKnown = known): void {
-  if (options === undefined) return;
+  // Also `false` and 0, as of `isTemporary && { expiresIn }`.
+  if (options) check(options, known, alsoKnown, true);
+}
+
+/** Of what is to be removed. Refuses every near miss: without one of its bounds a range would cover more. */
+export function checkRange(range: unknown, known: AnyOptionNames): void {
+  if (range) check(range, known, known, false);
+}
+
+function check(
+  options: unknown,
+  known: AnyOptionNames,
+  alsoKnown: AnyOptionNames,
+  mayBeShared: boolean,
+): void {
   if (typeof options !== "object")
     throw new KvorumError("bad-request", `Options are an object, not a ${typeof options}.`);
   const given = options as Record<string, unknown>;
   for (const name in given) {
-    if (typeof known[name] === "string" || typeof alsoKnown[name] === "string") continue;
-    if (given[name] === undefined) continue;
+    if (isKnown(name, known, alsoKnown) || given[name] === undefined) continue;
+    const isShared =
+      mayBeShared &&
+      OF_OTHER_CALLS.has(name) &&
+      Object.keys(given).some((each) => isKnown(each, known, alsoKnown));
     const meant = meaningOf(name, known) ?? meaningOf(name, alsoKnown);
-    if (meant !== null && given[meant] === undefined) {
+    if (meant !== null && given[meant] === undefined && !isShared) {
       const unit = /(sec|second|minute)s?$|^ex$/i.test(name) ? " Durations are milliseconds." : "";
       throw new KvorumError(
         "bad-request",
@@ -41,12 +68,19 @@ export function checkOptions(options: unknown, known: AnyOptionNames, alsoKnown 
     }
     if (warned.has(name) || warned.size >= MAX_REMEMBERED_NAMES) continue;
     warned.add(name);
+    const hint = meant === null ? "" : ` Did you mean ${meant}?`;
     // With a stack, which shows the call.
     console.warn(
-      new Error(`kvorum: this call has no option "${name}", and ignores it.`).stack?.replace(/^Error: /, ""),
+      new Error(`kvorum: this call has no option "${name}", and ignores it.${hint}`).stack?.replace(
+        /^Error: /,
+        "",
+      ),
     );
   }
 }
+
+const isKnown = (name: string, known: AnyOptionNames, alsoKnown: AnyOptionNames): boolean =>
+  typeof known[name] === "string" || typeof alsoKnown[name] === "string";
 
 /** Remembered, since a program that was only warned goes on passing the option with every call. */
 function meaningOf(name: string, known: AnyOptionNames): string | null {

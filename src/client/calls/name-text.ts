@@ -8,7 +8,14 @@ import { KvorumError } from "../../core/errors.ts";
 export function nameText(name: unknown, what = "A key"): string {
   if (typeof name === "string") return name;
   if (Number.isFinite(name) || typeof name === "bigint" || hasOwnText(name)) return String(name);
-  throw new KvorumError("bad-request", `${what} must be a string or a number, not ${described(name)}.`);
+  // Programs may have used these on purpose, and have data under their text.
+  const hint = /^(Boolean|Array|Date)$/.test(tagOf(name))
+    ? " What earlier versions stored under it is found by String() of it."
+    : "";
+  throw new KvorumError(
+    "bad-request",
+    `${what} must be a string or a number, not ${described(name)}.${hint}`,
+  );
 }
 
 /** The same of a name that may be left out. */

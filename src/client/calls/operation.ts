@@ -4,9 +4,12 @@ import { KvorumError } from "../../core/errors.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { CommandName, ReadName, WriteName } from "../../data/command-ids.ts";
 import type { ClientCommand } from "../transport.ts";
-import type { AnyOptionNames, OptionNames } from "./check-options.ts";
+import { type AnyOptionNames, checkOptions, type OptionNames } from "./check-options.ts";
+import { NO_LIFETIME } from "./options.ts";
 
 const NO_OPTIONS = {};
+/** Writes that store no value, so that a lifetime among their options cannot have been meant for them. */
+const STORES_NOTHING = /del|rem|pop|trim|ack|claim|pexpire|persist/;
 
 /** `R` is what it results in. Made by a keyspace's operations, and only good in that keyspace. */
 export class Operation<R> {
@@ -37,11 +40,20 @@ export class Operation<R> {
     this.decode = decode;
   }
 
-  /** Notes its options for whoever runs it to check: a single call knows more of them than a batch or a transaction. */
+  /** Notes its options for whoever runs it to check: a single call knows more of them than a batch does. */
   taking<T extends object>(options: T, known: OptionNames<NoInfer<T>>): this {
     this.options = options;
     this.known = known;
     return this;
+  }
+
+  get stores(): boolean {
+    return this.write && !STORES_NOTHING.test(this.name);
+  }
+
+  /** As a part of a batch or a transaction, where it has no options but its own. */
+  checkAsPart(): void {
+    if (this.options) checkOptions(this.options, this.known, this.stores ? NO_LIFETIME : NO_OPTIONS);
   }
 }
 

@@ -126,3 +126,6 @@ export const WRITE_OPTIONS: OptionNames<WriteOptions & OfQuorum & OfAck> = {
 /** What other libraries call the time after which something is gone. */
 export const LIFETIME_WORDS =
   "ttl ex px exAt pxAt expire expires expiry expiration expirationTtl expireAt expiresAt expireAfter maxAge lifetime";
+
+/** Of a write that stores a value and takes no lifetime. */
+export const NO_LIFETIME = { "expire()": LIFETIME_WORDS };

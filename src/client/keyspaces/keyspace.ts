@@ -10,7 +10,7 @@ import { InvalidValueError } from "../errors.ts";
 import { type Args, commandsOf, Operation, word } from "../calls/operation.ts";
 import {
   type ConditionalWriteOptions,
-  LIFETIME_WORDS,
+  NO_LIFETIME,
   READ_OPTIONS,
   type ReadOptions,
   WRITE_OPTIONS,
@@ -91,7 +91,7 @@ export const KEY_READS = ["exists", "expiresIn"] as const;
 export const KEY_WRITES = ["expire", "persist"] as const;
 
 /** Of a write that takes no lifetime. */
-export const KEY_WRITE_OPTIONS = { ...WRITE_OPTIONS, "expire()": LIFETIME_WORDS };
+export const KEY_WRITE_OPTIONS = { ...WRITE_OPTIONS, ...NO_LIFETIME };
 
 const BATCH_OPTIONS: OptionNames<BatchOptions> = { ifVersions: "versions watch" };
 
@@ -225,7 +225,7 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
   ): Promise<BatchResults<Batch> | null> {
     checkOptions(options, BATCH_OPTIONS, KEY_WRITE_OPTIONS);
     const operations = build(this.#operations);
-    for (const operation of operations) checkOptions(operation.options, operation.known);
+    for (const operation of operations) operation.checkAsPart();
     if (operations.length === 0) return batchResults(operations, []);
     const watched = await watchedBy(this.#caller, this.#operations.names, ifVersions, options);
     if (watched === null) return null;
@@ -290,7 +290,7 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
     options?: WriteOptions,
     kind: WriteKind = "plain",
   ): Promise<R> {
-    return this.#single(make, options, KEY_WRITE_OPTIONS, (target, command) =>
+    return this.#single(make, options, WRITE_OPTIONS, (target, command) =>
       this.#caller.write(target, command, kind, options),
     );
   }
@@ -304,7 +304,7 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
   ): Promise<R> {
     try {
       const operation = make(this.#operations);
-      checkOptions(options, operation.known, known);
+      if (options) checkOptions(options, operation.known, operation.stores ? KEY_WRITE_OPTIONS : known);
       const { key, name, rest, decode } = operation;
       const target: KeyTarget = { kind: "keys", keyspace: this.name, keys: [key] };
       const sent =

@@ -140,8 +140,8 @@ export class MapKeyspace<In, Out = In, Choices = unknown> extends Keyspace<MapOp
   } {
     const at = this.operations;
     return Object.assign(scoped(at, scope, READS, WRITES), {
-      add: (key: string, field: string, value: In) =>
-        addWithin(scope, at.has(key, field), at.add(key, field, value)),
+      add: (key: string, field: string, value: In, surplus: object = {}) =>
+        addWithin(scope, at.has(key, field), at.add(key, field, value).taking(surplus, {})),
     });
   }
 

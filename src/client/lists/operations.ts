@@ -7,7 +7,7 @@ import { encodedAll } from "../keyspaces/encoded.ts";
 import { KeyOperations } from "../keyspaces/keyspace.ts";
 import type { Names } from "../keyspaces/names.ts";
 import type { Values } from "../schema/values.ts";
-import { checkOptions, type OptionNames } from "../calls/check-options.ts";
+import { checkRange, type OptionNames } from "../calls/check-options.ts";
 
 export interface ListEnd {
   /** Default: values are pushed at the `tail` and popped from the `head`, first in, first out. */
@@ -71,7 +71,7 @@ export class ListOperations<In, Out> extends KeyOperations {
   }
 
   trim(key: string, range: ListRange): Operation<void> {
-    checkOptions(range, RANGE_OPTIONS);
+    checkRange(range, RANGE_OPTIONS);
     return this.write("ltrim", key, boundsOf(range), (reply) => void accepted(reply));
   }
 

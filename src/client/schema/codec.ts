@@ -59,8 +59,9 @@ export function bytes(): Codec<Uint8Array> {
   return {
     name: "bytes",
     encode: (value) => {
-      // Of a string, an ArrayBuffer or any other object, `from` would make zeros or nothing.
-      if (!ArrayBuffer.isView(value) && !Array.isArray(value)) throw new TypeError("it is not a Uint8Array");
+      // Of a string, an ArrayBuffer, a DataView or any other object, `from` would make zeros or nothing.
+      if (!(ArrayBuffer.isView(value) && "length" in value) && !Array.isArray(value))
+        throw new TypeError("it is not a Uint8Array");
       return Uint8Array.from(value);
     },
     decode: (given) => Uint8Array.from(given),

@@ -11,7 +11,7 @@ import { lexBounds } from "../../core/lex-bounds.ts";
 import { encodeText } from "../schema/codec.ts";
 import { type Area, type Nearby, type Place, placeOf, searchOf } from "./places.ts";
 import type { Combination } from "../keyspaces/algebra.ts";
-import { checkOptions, type OptionNames } from "../calls/check-options.ts";
+import { checkOptions, checkRange, type OptionNames } from "../calls/check-options.ts";
 import { nameText } from "../calls/name-text.ts";
 
 export interface Scored<T> {
@@ -119,7 +119,7 @@ export class SortedSetOperations<In, Out> extends KeyOperations {
   }
 
   removeRange(key: string, range: ScoreRange): Operation<number> {
-    checkOptions(range, SCORE_RANGE);
+    checkRange(range, SCORE_RANGE);
     return this.write("zremrangebyscore", key, boundsOf(range).map(word), numberOf);
   }
 
@@ -185,7 +185,7 @@ export class SortedSetOperations<In, Out> extends KeyOperations {
   }
 
   removeByText(key: string, range: TextRange): Operation<number> {
-    checkOptions(range, TEXT_RANGE);
+    checkRange(range, TEXT_RANGE);
     return this.write("zremrangebylex", key, this.#textBounds(range), numberOf);
   }
 
@@ -227,7 +227,7 @@ export class SortedSetOperations<In, Out> extends KeyOperations {
   }
 
   #textBounds(range: TextRange): Args {
-    if (this.#values.codecName !== "json")
+    if (this.#values.codecName !== "json" && this.#values.codecName !== "richJson")
       return lexBounds(range, (bound) => encodeText(nameText(bound, "A bound")));
     throw new KvorumError(
       "contradiction",

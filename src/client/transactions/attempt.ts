@@ -11,7 +11,6 @@ import type { ClientCommand } from "../transport.ts";
 import { type Fence, fenceCheck } from "./fence.ts";
 import type { TransactionScope } from "./scope.ts";
 import type { Turns } from "./turns.ts";
-import { checkOptions } from "../calls/check-options.ts";
 
 /** Replies to reads, all of one moment, by `nameOf` their commands. */
 export type Snapshot = ReadonlyMap<string, Reply>;
@@ -57,7 +56,7 @@ export class Attempt {
     return {
       read: (operation) => this.#read(keyspace, operation),
       write: (operation) => {
-        checkOptions(operation.options, operation.known);
+        operation.checkAsPart();
         // What a schema has against the value is thrown by the commit.
         if (operation.rest instanceof Promise) operation.rest.catch(() => undefined);
         this.#touch(keyspace, operation.key).writes.push(operation);
@@ -76,7 +75,7 @@ export class Attempt {
   }
 
   async #read<R>(keyspace: string | null, operation: Operation<R>): Promise<R> {
-    checkOptions(operation.options, operation.known);
+    operation.checkAsPart();
     const touched = this.#touch(keyspace, operation.key);
     const [version, reply, contended] = await (touched.writes.length === 0
       ? this.#readStored(touched, operation)

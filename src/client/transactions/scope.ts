@@ -1,5 +1,6 @@
 /** How a keyspace takes part in transactions. */
 import type { Operation } from "../calls/operation.ts";
+import { isPlain } from "../schema/canonical-json.ts";
 
 /** One run of a transaction's function. */
 export interface TransactionScope {
@@ -29,8 +30,14 @@ export function scoped<Ops, Reads extends keyof Ops, Writes extends keyof Ops>(
   reads: readonly Reads[],
   writes: readonly Writes[],
 ): Scoped<Ops, Reads, Writes> {
-  const make = (name: keyof Ops, args: unknown[]): Operation<unknown> =>
-    (operations[name] as (...args: unknown[]) => Operation<unknown>)(...args);
+  const make = (name: keyof Ops, args: unknown[]): Operation<unknown> => {
+    const method = operations[name] as (...args: unknown[]) => Operation<unknown>;
+    const operation = method.apply(operations, args);
+    // Outside a transaction the same method takes options after its arguments: they must not pass unnoticed here.
+    const last = args.length > method.length ? args.at(-1) : undefined;
+    if (typeof last === "object" && last !== null && isPlain(last)) operation.options ??= last;
+    return operation;
+  };
   const view: Partial<Record<keyof Ops, unknown>> = {};
   for (const name of reads) view[name] = async (...args: unknown[]) => scope.read(make(name, args));
   for (const name of writes) view[name] = (...args: unknown[]) => scope.write(make(name, args));
