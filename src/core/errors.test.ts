@@ -15,3 +15,9 @@ it("takes the hint that an error reply brings, unless an older node has just app
   expect(hintOf("Choose a shorter key.")).toBe("Choose a shorter key.");
   expect(hintOf(ERRORS["too-large"].hint)).toBe("");
 });
+
+it("does not advise to repeat what may have been done, although it quotes a refusal that does", () => {
+  const refusal = "OVERLOADED Too many requests wait. It was not done. Try again later.";
+  const error = new KvorumError("unknown", `The first 2 of 3 jobs were enqueued. Then: ${refusal}`);
+  expect(error.hint).toBe(ERRORS.unknown.generalHint);
+});

@@ -427,6 +427,8 @@ export function hintFor(
   return message.includes(sentence) ? hint : generalHint;
 }
 
+const NOT_DONE = "It was not done.";
+
 /** An error reply of Kvorum ends with whether it was done, and then its hint. `hint` is null for any other text. */
 export function splitHint(reply: string): { readonly text: string; readonly hint: string | null } {
   const parts = /^(.* It (?:was not|may have been) done\.) ?(.*)$/s.exec(reply);
@@ -435,9 +437,12 @@ export function splitHint(reply: string): { readonly text: string; readonly hint
 
 /** The hint of an error whose message may be an error reply, which brings its own. */
 export function hintOf(code: ErrorCode, message: string): string {
+  const row = ERRORS[code];
   const { text, hint } = splitHint(message);
   // Older nodes, and replies that shards remember, end with the row's hint whatever the cause is.
-  return hint === null || hint === ERRORS[code].hint ? hintFor(ERRORS[code], text) : hint;
+  if (hint === null || hint === row.hint) return hintFor(row, text);
+  // An indefinite error may quote the refusal of one attempt, whose "try again" would have the work done twice.
+  return !row.definite && text.endsWith(NOT_DONE) ? hintFor(row, text) : hint;
 }
 
 /** An outcome that is an error. `message` says what was wrong and where; the table gives the rest. */

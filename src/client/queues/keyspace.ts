@@ -1,5 +1,5 @@
 /** A queue as its users have it. docs/QUEUES.md is the manual. */
-import { KvorumError } from "../../core/errors.ts";
+import { ERRORS, KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import {
   type JobOptions,
@@ -160,7 +160,12 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
     if (job === null)
       throw new KvorumError("unknown-job", `${named} was never added, was removed, or is no longer kept.`);
     if (job.state === "dead")
-      throw new KvorumError("job-dead", `${named} is dead: ${job.error ?? "it failed"}`);
+      // The job's error may be an error reply, whose hint is not about the job.
+      throw new KvorumError(
+        "job-dead",
+        `${named} is dead: ${job.error ?? "it failed"}`,
+        ERRORS["job-dead"].hint,
+      );
     return job.result === null ? (undefined as Result) : this.#declared.results.decode(job.result);
   }
 
