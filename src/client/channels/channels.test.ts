@@ -1,6 +1,7 @@
 /** Channels of the typed client in a simulated cluster. At real nodes: test/console/typed-channels.test.ts. */
 import { describe, expect, expectTypeOf, test } from "vitest";
 import { z } from "zod";
+import { soakTest } from "../../../test/soak.testkit.ts";
 import { nodeId } from "../../core/ids.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 import { ChannelSession } from "../../server/wire/channel-session.ts";
@@ -213,6 +214,24 @@ describe("after a change of its node", () => {
     expect(heard).toEqual([1, "interrupted", 2]);
   });
 
+  test("the order is given up, and the caller told, after 30 s at one node that stays behind", async () => {
+    const { story, run, pass, record } = scene();
+    const { db, moveTo } = await clientAt(story, "n1");
+    const heard = await record((await clientAt(story, "n2")).db.chat.subscribe());
+    story.cluster.network.block(partitions.isolate(HOSTS, "n2"));
+    await run(db.chat.publish(1));
+    moveTo("n2");
+    await expect(run(db.chat.publish(2, { timeout: 330 }))).rejects.toMatchObject({ code: "behind" });
+    await pass(2000);
+    moveTo("n2");
+    const began = story.cluster.scheduler.now();
+    await expect(run(db.chat.publish(3, { timeout: 40_000 }))).rejects.toThrow("That order is given up");
+    expect(story.cluster.scheduler.now() - began).toBeGreaterThanOrEqual(30_000);
+    await run(db.chat.publish(4));
+    await pass(10);
+    expect(heard).toEqual([4]);
+  });
+
   test("a publication without an answer is unknown and not repeated, unless the node has said goodbye", async () => {
     const { story, run, pass, record } = scene();
     const { db, way, moveTo } = await clientAt(story, "n1");
@@ -225,6 +244,7 @@ describe("after a change of its node", () => {
     way.answers = true;
     moveTo("n2");
     expect(await unanswered).toMatchObject({ code: "unknown", definite: false });
+    expect(await unanswered).toHaveProperty("hint", expect.stringContaining("Publish it again only if"));
     await run(queued);
     way.host = "n1";
     way.shutDown();
@@ -248,6 +268,22 @@ test("a slow reader and a slow connection get gaps, and the newest messages", as
   await run(db.plain.publish(52));
   await pass(10);
   expect(heard).toEqual(["overflow", 49, 50, "overflow", 52]);
+});
+
+soakTest("waiting messages and subscriptions are limited, and the client goes on", async () => {
+  const { story, run } = scene();
+  const { db } = await clientAt(story, "n1");
+  const controller = new AbortController();
+  const waiting = upTo(16_384).map((n) => db.plain.publish(n, { signal: controller.signal }).catch(() => n));
+  const refused = db.plain.publish(0);
+  controller.abort();
+  await expect(refused).rejects.toMatchObject({ code: "overloaded", definite: true });
+  await Promise.all(waiting);
+  const all = upTo(10_000).map(() => db.plain.subscribe());
+  await expect(run(db.plain.subscribe().started())).rejects.toThrow("at most 10000 subscriptions");
+  all[0]!.close();
+  await run(db.plain.subscribe().started());
+  expect(await run(db.plain.publish(1))).toBe(10_000);
 });
 
 test("a signal, leaving the loop and closing the client end subscriptions at the node too", async () => {
@@ -276,4 +312,16 @@ test("nothing is sent to a cluster of an older version, until it is upgraded", a
   expect(story.host("n1").node!.channels.describe().epoch).toBe(0);
   way.clusterVersion = 5;
   expect(await run(db.plain.publish(1))).toBe(0);
+});
+
+test("a new cluster gets time to commit to its version, each time that the client meets one", async () => {
+  const { story, run, pass } = scene();
+  const { db, way, moveTo } = await clientAt(story, "n1", 4);
+  for (const next of ["n2", "n3"]) {
+    story.cluster.scheduler.after(1000, () => (way.clusterVersion = 5));
+    expect(await run(db.plain.publish(1))).toBe(0);
+    await pass(2000);
+    way.clusterVersion = 4;
+    moveTo(next);
+  }
 });

@@ -147,6 +147,7 @@ export class ChannelConnection {
 
   #onOpen(link: ChannelLink): void {
     this.#link = link;
+    this.#tooOldSince = null;
     for (const user of this.#present()) user.onOpen();
   }
 

@@ -5,7 +5,7 @@
  * After a change of node, the batch names the last messages that the client has published and heard. The new node
  * refuses it as `behind` until it would come after them everywhere (R11 of src/protocols/broadcast/SPEC.md).
  */
-import { KvorumError } from "../../core/errors.ts";
+import { type ErrorCode, KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import { MAX_LIST_LENGTH, type MessagePosition, type Refusal } from "../../wire/channel-messages.ts";
@@ -53,7 +53,8 @@ class Publisher implements ConnectionUser {
   #cluster: number | undefined;
   /** The generation of the connection whose node is known to follow them. */
   #followedIn: number | null = null;
-  #behindSince: Millis | null = null;
+  /** Since when the node of that generation has answered `behind`. */
+  #behind: { readonly generation: number; readonly since: Millis } | null = null;
   /** Why the node has refused the last batch, if it has. */
   #refusal: Refusal | null = null;
 
@@ -119,13 +120,13 @@ class Publisher implements ConnectionUser {
     const lastAccepted = outcomes.findLastIndex((outcome) => typeof outcome === "number");
     if (lastAccepted >= 0) {
       this.#followedIn = this.#connection.generation;
-      this.#behindSince = null;
+      this.#behind = null;
     }
     let refusal: Refusal | null = null;
     for (const [at, outcome] of outcomes.entries()) {
       if (typeof outcome === "number") batch[at]?.settle(outcome);
       else if (at > lastAccepted && RETRIED.has(outcome.code)) refusal = outcome;
-      else batch[at]?.settle(new KvorumError(outcome.code, outcome.detail));
+      else batch[at]?.settle(publishError(outcome.code, outcome.detail));
     }
     this.#endBatch();
     this.#refusal = refusal;
@@ -139,7 +140,7 @@ class Publisher implements ConnectionUser {
 
   onLost(isOrderly: boolean): void {
     const lost = "The connection was lost: the message may have been published, and is not sent again.";
-    if (!isOrderly) for (const pending of this.#batch ?? []) pending.settle(new KvorumError("unknown", lost));
+    if (!isOrderly) for (const pending of this.#batch ?? []) pending.settle(publishError("unknown", lost));
     this.#endBatch();
     this.#send();
   }
@@ -160,13 +161,13 @@ class Publisher implements ConnectionUser {
         `A timeout must be above 0 and at most ${LONGEST_TIMEOUT_MS} ms.`,
       );
     if (this.#pending.size < MAX_PENDING && this.#bytes < MAX_PENDING_BYTES) return null;
-    return new KvorumError("overloaded", `${MAX_PENDING} messages, or 64 MiB, wait to be published already.`);
+    return publishError("overloaded", `${MAX_PENDING} messages, or 64 MiB, wait to be published already.`);
   }
 
   #fill(pending: Pending, message: Uint8Array): void {
     if (!this.#pending.has(pending)) return;
     if (pending.channel.length + message.length > MAX_MESSAGE_BYTES) {
-      pending.settle(new KvorumError("too-large", "A message with its channel's name has at most 1 MiB."));
+      pending.settle(publishError("too-large", "A message with its channel's name has at most 1 MiB."));
       return;
     }
     pending.message = message;
@@ -177,17 +178,15 @@ class Publisher implements ConnectionUser {
 
   #cancel(pending: Pending, error: KvorumError): void {
     const isSent = this.#batch?.includes(pending) === true;
-    pending.settle(
-      isSent ? new KvorumError("unknown", `${error.message} The message had been sent.`) : error,
-    );
+    pending.settle(isSent ? publishError("unknown", `${error.message} The message had been sent.`) : error);
   }
 
   #timedOut(pending: Pending): KvorumError {
     if (this.#batch?.includes(pending) === true)
-      return new KvorumError("timeout", "The node has not answered: the message may have been published.");
-    if (this.#refusal === null) return new KvorumError("unreachable", "No node took the message in time.");
+      return publishError("timeout", "The node has not answered: the message may have been published.");
+    if (this.#refusal === null) return publishError("unreachable", "No node took the message in time.");
     const { code, detail } = this.#refusal;
-    return new KvorumError(code, code === "behind" ? BEHIND : detail);
+    return publishError(code, code === "behind" ? BEHIND : detail);
   }
 
   #send(): void {
@@ -228,17 +227,25 @@ class Publisher implements ConnectionUser {
 
   #retryLater({ code }: Refusal): void {
     const { clock } = this.#connection.driver;
-    if (code === "behind" && clock.now() - (this.#behindSince ??= clock.now()) >= MAX_BEHIND_MS) {
-      this.#behindSince = null;
-      // Only a caller who is told can know that the order is no longer kept.
-      if (this.#pending.size > 0) this.#positions.clear();
-      for (const pending of this.#pending) pending.settle(new KvorumError("behind", `${BEHIND} ${GIVEN_UP}`));
+    // Only a caller who is told can know that the order is no longer kept.
+    if (code === "behind" && this.#behindFor() >= MAX_BEHIND_MS && this.#pending.size > 0) {
+      this.#behind = null;
+      this.#positions.clear();
+      for (const pending of this.#pending) pending.settle(publishError("behind", `${BEHIND} ${GIVEN_UP}`));
     }
     this.#id = this.#connection.register(this);
     this.#retry = clock.setTimer(RETRY_MS, () => {
       this.#retry = null;
       this.#send();
     });
+  }
+
+  /** Counted for each node anew: a refusal of long ago must not give up the order at the next change of node. */
+  #behindFor(): Millis {
+    const { generation, driver } = this.#connection;
+    const now = driver.clock.now();
+    if (this.#behind?.generation !== generation) this.#behind = { generation, since: now };
+    return now - this.#behind.since;
   }
 
   #forgetOtherCluster(): void {
@@ -254,5 +261,17 @@ const RETRIED: ReadonlySet<string> = new Set(["behind", "overloaded", "closing",
 const BEHIND =
   "The message would have overtaken what this client has published or heard at the node that it has lost.";
 const GIVEN_UP = "That order is given up: further messages do not wait for those.";
+
+const MAY_BE_HEARD = "Publish it again only if subscribers can bear hearing it twice.";
+/** The table's hints for these codes speak of keys, keyspaces and sessions. */
+const HINTS: Partial<Record<ErrorCode, string>> = {
+  unknown: MAY_BE_HEARD,
+  timeout: MAY_BE_HEARD,
+  behind: "Publish it again: nobody has heard it.",
+  "too-large": "Store the content under a key, and publish the key.",
+};
+
+const publishError = (code: ErrorCode, detail: string): KvorumError =>
+  new KvorumError(code, detail, HINTS[code]);
 
 const bytesOf = ({ channel, message }: Pending): number => channel.length + message!.length;

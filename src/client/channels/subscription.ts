@@ -120,7 +120,10 @@ export class Subscription<T> implements AsyncIterableIterator<ChannelEvent<T>, u
     }
   }
 
-  /** Resolves once a node has confirmed the subscription: what is published after that is heard, or a gap is told. */
+  /**
+   * Resolves once a node has confirmed the subscription: what that node delivers from then on is heard, or a gap is
+   * told. No gap is told for a message that never reaches the node: docs/CHANNELS.md says when that happens.
+   */
   started(): Promise<void> {
     return new Promise((resolve, reject) => {
       if (this.#state === "starting") this.#starters.push({ resolve, reject });
