@@ -48,7 +48,8 @@ function open(socket: WebSocket, owner: ChannelOwner): ReturnType<Dial> {
       );
   });
   return {
-    send: (frame) => socket.send(frame),
+    // The types of the DOM refuse shared memory, in which no frame lies.
+    send: (frame) => socket.send(frame as Uint8Array<ArrayBuffer>),
     close: () => {
       closed = true;
       socket.close();
