@@ -34,16 +34,15 @@ const { values: flags } = parseArgs({
 
 /** By the nearest frame of our own: the end of its folder or file, and what is done there. The first that fits. */
 const PLACES = [
-  ["data/history", "remembering changes for watchers"],
+  ["data/engine/history", "remembering changes for watchers"],
   ["data/", "commands and state"],
-  ["storage/state", "commands and state"],
+  ["io/storage/state", "commands and state"],
   ["protocols/", "protocol"],
-  ["storage/", "log"],
-  ["transport/frugal-socket", "requests and replies"],
-  ["transport/", "messages between nodes"],
+  ["io/storage/", "log"],
+  ["io/transport/frugal-socket", "requests and replies"],
+  ["io/transport/", "messages between nodes"],
   ["server/", "requests and replies"],
-  ["placement/", "node: routing, turns, batches"],
-  ["replication/", "node: routing, turns, batches"],
+  ["core/placement/", "node: routing, turns, batches"],
   ["node/", "node: routing, turns, batches"],
 ];
 const SYSTEM_CALLS = {

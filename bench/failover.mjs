@@ -9,7 +9,7 @@
 import { parseArgs } from "node:util";
 import { Redis } from "ioredis";
 import { promisesOf } from "../dist/core/replications.js";
-import { hashSlot, shardOfSlot } from "../dist/placement/hash-slot.js";
+import { hashSlot, shardOfSlot } from "../dist/core/placement/hash-slot.js";
 import { Cluster, sleep } from "./lib/cluster.mjs";
 
 const { values, positionals } = parseArgs({

@@ -5,7 +5,7 @@
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { REPLICATIONS } from "../dist/core/replications.js";
-import { Playground } from "../dist/playground/playground.js";
+import { Playground } from "../dist/sim/playground/playground.js";
 import { unlessSmoke } from "./lib/smoke.mjs";
 
 const FRAMES = unlessSmoke(600, 20);

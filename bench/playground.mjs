@@ -12,7 +12,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
 import { chromium } from "playwright-core";
 import { REPLICATIONS } from "../dist/core/replications.js";
-import { encodeHistory } from "../dist/playground/link.js";
+import { encodeHistory } from "../dist/sim/playground/link.js";
 import { temporaryFolder } from "./lib/cleanup.mjs";
 import { table } from "./lib/table.mjs";
 

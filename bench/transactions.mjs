@@ -7,7 +7,7 @@
 import { once } from "node:events";
 import { parseArgs } from "node:util";
 import { connect, counter } from "../dist/client/index.js";
-import { hashSlot, shardOfSlot } from "../dist/placement/hash-slot.js";
+import { hashSlot, shardOfSlot } from "../dist/core/placement/hash-slot.js";
 import { Cluster, sleep } from "./lib/cluster.mjs";
 import { Histogram } from "./lib/histogram.mjs";
 import { median } from "./lib/micro.mjs";

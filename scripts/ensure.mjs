@@ -4,7 +4,7 @@
  */
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { chmodSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { npmCommand, toolCommand } from "./programs.mjs";
@@ -123,6 +123,9 @@ export function build(root) {
     return false;
   if (!run([process.execPath, ["console/build.mjs"]])) return false;
   if (!run([process.execPath, ["scripts/commonjs.mjs"]])) return false;
+  // Programs may import `kvorum/postgres` by the path that it has in the released package.
+  mkdirSync(join(root, "dist/postgres"), { recursive: true });
+  writeFileSync(join(root, "dist/postgres/index.js"), 'export * from "../client/postgres/index.js";\n');
   // npx does this only when it first links a folder, so not for a `dist` that is made anew.
   chmodSync(join(root, "dist/cli/main.js"), 0o755);
   writeFileSync(join(root, STAMP), `${JSON.stringify({ inputs }, null, 2)}\n`);

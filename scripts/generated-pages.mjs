@@ -13,11 +13,11 @@ async function load(path) {
 }
 
 for (const [file, source, make] of [
-  ["src/data/command-ids.ts", "data/command-pages.ts", "clientTable"],
-  ["docs/COMMANDS.md", "data/command-pages.ts", "commandPage"],
+  ["src/api/command-ids.ts", "data/commands/command-pages.ts", "clientTable"],
+  ["docs/COMMANDS.md", "data/commands/command-pages.ts", "commandPage"],
   ["docs/ERRORS.md", "core/error-page.ts", "errorPage"],
   ["docs/CONFIGURATION.md", "cli/options/page.ts", "configurationPage"],
-  ["src/embedded/settings.ts", "embedded/settings-source.ts", "settingsSource"],
+  ["src/server/embedded/settings.ts", "server/embedded/settings-source.ts", "settingsSource"],
 ]) {
   writeFileSync(join(ROOT, file), (await load(source))[make]());
   console.log(`written: ${file}`);

@@ -2,7 +2,7 @@
  * Runs checks and tests (docs/TESTING.md). Every step runs, also after one that failed.
  *
  *   npm test                      the gate: the checks, all unit tests, and a sample of each other kind
- *   npm test -- src/storage       with any argument for vitest: the checks, and all files that match
+ *   npm test -- src/io/storage    with any argument for vitest: the checks, and all files that match
  *   npm test -- --ci              the checks, nearly every file, and the commit's share of the soak; a missing program is a failure
  *   npm run soak                  every file, each with all its cases; arguments go to vitest
  *   npm run soak -- --share 7     one share of it

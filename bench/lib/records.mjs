@@ -1,6 +1,6 @@
 import { part } from "./micro.mjs";
 
-const { Layer } = await part("storage/state/layer.js");
+const { Layer } = await part("io/storage/state/layer.js");
 
 /** What the overlay of a shard does, without the store below it. */
 export class Records {

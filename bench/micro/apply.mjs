@@ -14,9 +14,9 @@
 import { measure, part, pool, report } from "../lib/micro.mjs";
 import { Records } from "../lib/records.mjs";
 
-const { ShardMachine } = await part("data/apply.js");
-const { BatchBuilder, decodeBatch } = await part("data/batch.js");
-const { findCommand } = await part("data/commands.js");
+const { ShardMachine } = await part("data/shard/apply.js");
+const { BatchBuilder, decodeBatch } = await part("data/shard/batch.js");
+const { findCommand } = await part("data/commands/commands.js");
 
 const BATCH = 30;
 const KEYS = 1000;

@@ -14,10 +14,10 @@
 import { measure, part, report } from "../lib/micro.mjs";
 
 const frames = await part("node/requests/frames.js");
-const { FrameQueue, longestPacket } = await part("transport/frame-queue.js");
-const { PacketDecoder } = await part("transport/packet-decoder.js");
-const { PREFACE, splitFrames } = await part("transport/packet.js");
-const { findCommand } = await part("data/commands.js");
+const { FrameQueue, longestPacket } = await part("io/transport/frame-queue.js");
+const { PacketDecoder } = await part("io/transport/packet-decoder.js");
+const { PREFACE, splitFrames } = await part("io/transport/packet.js");
+const { findCommand } = await part("data/commands/commands.js");
 const { OK } = await part("core/reply.js");
 
 let read = 0;

@@ -17,9 +17,9 @@ import { temporaryFolder } from "../lib/cleanup.mjs";
 import { unlessSmoke } from "../lib/smoke.mjs";
 
 const dist = process.env["KVORUM_DIST"] ?? new URL("../../dist", import.meta.url).pathname;
-const { NodeDisk } = await import(join(dist, "storage/disk/node-disk.js"));
-const { openLog } = await import(join(dist, "storage/log/write-ahead-log.js"));
-const { NodeClock } = await import(join(dist, "world/node-clock.js"));
+const { NodeDisk } = await import(join(dist, "io/storage/disk/node-disk.js"));
+const { openLog } = await import(join(dist, "io/storage/log/write-ahead-log.js"));
+const { NodeClock } = await import(join(dist, "io/world/node-clock.js"));
 
 const json = process.argv.includes("--json");
 const [parent = tmpdir(), seconds = unlessSmoke("2", "0.01")] = process.argv

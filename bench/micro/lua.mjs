@@ -15,7 +15,7 @@ import process from "node:process";
 import { measure, part } from "../lib/micro.mjs";
 import { table, times } from "../lib/table.mjs";
 
-const { call, compile, createGlobals, LuaTable, run, stepsLeft } = await part("lua/index.js");
+const { call, compile, createGlobals, LuaTable, run, stepsLeft } = await part("data/lua/index.js");
 
 const LUA = "/usr/bin/lua5.1";
 const STEPS = 1e9;

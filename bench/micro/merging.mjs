@@ -19,10 +19,10 @@ import { unlessSmoke } from "../lib/smoke.mjs";
 const dist = process.env["KVORUM_DIST"] ?? new URL("../../dist", import.meta.url).pathname;
 const load = (file) => import(join(dist, file));
 const { MergingShard } = await load("data/merging/index.js");
-const { BatchBuilder, decodeBatch } = await load("data/batch.js");
-const { findCommand } = await load("data/commands.js");
+const { BatchBuilder, decodeBatch } = await load("data/shard/batch.js");
+const { findCommand } = await load("data/commands/commands.js");
 const { nodeId, replicaOf } = await load("core/ids.js");
-const { Layer } = await load("storage/state/layer.js");
+const { Layer } = await load("io/storage/state/layer.js");
 
 const rounds = Number(process.argv[2] ?? 7);
 const parts = process.argv[3] === undefined ? ["state", "replicas"] : [process.argv[3]];
@@ -146,8 +146,8 @@ if (parts.includes("state")) {
 }
 
 async function group(protocol) {
-  const { MergingReplica } = await load("replication/merging/merging-replica.js");
-  const { sharedPulses } = await load("replication/hosting/pulse.js");
+  const { MergingReplica } = await load("node/replication/merging/merging-replica.js");
+  const { sharedPulses } = await load("node/replication/hosting/pulse.js");
   const { born, recover } = await load("protocols/merging/index.js");
   const gossip = await load("protocols/gossip/index.js");
   const quorum = await load("protocols/quorum/index.js");
@@ -178,7 +178,7 @@ async function group(protocol) {
 }
 
 async function measureReplicas(protocol, next) {
-  const { Request } = await load("replication/request.js");
+  const { Request } = await load("node/replication/request.js");
   const { nodes, pass, counts } = await group(protocol);
   const { replica } = nodes[0];
   let answered = 0;

@@ -9,14 +9,14 @@
 import { temporaryFolder } from "../lib/cleanup.mjs";
 import { measure, part, report } from "../lib/micro.mjs";
 
-const { BatchBuilder, decodeBatch } = await part("data/batch.js");
-const { findCommand } = await part("data/commands.js");
+const { BatchBuilder, decodeBatch } = await part("data/shard/batch.js");
+const { findCommand } = await part("data/commands/commands.js");
 const { EMPTY_CATALOG } = await part("node/catalog/state.js");
 const { DEFAULT_QUARANTINE } = await part("node/quarantine/black-box.js");
 const { identify } = await part("node/quarantine/operations.js");
 const { Quarantine } = await part("node/quarantine/quarantine.js");
 const { ProcessBox } = await part("server/process-box.js");
-const { NodeClock } = await part("world/node-clock.js");
+const { NodeClock } = await part("io/world/node-clock.js");
 
 const BATCH = 30;
 const DONE = { type: "done" };

@@ -16,15 +16,15 @@ import { unlessSmoke } from "../lib/smoke.mjs";
 
 const dist = process.env["KVORUM_DIST"] ?? new URL("../../dist", import.meta.url).pathname;
 const load = (file) => import(join(dist, file));
-const { OrderedReplica } = await load("replication/log/ordered-replica.js");
-const { Request } = await load("replication/request.js");
-const { sharedPulses } = await load("replication/hosting/pulse.js");
+const { OrderedReplica } = await load("node/replication/log/ordered-replica.js");
+const { Request } = await load("node/replication/request.js");
+const { sharedPulses } = await load("node/replication/hosting/pulse.js");
 const { Raft } = await load("protocols/raft/raft.js");
 const { configuration } = await load("protocols/raft/configuration.js");
 const { DEFAULT_RAFT_OPTIONS } = await load("protocols/raft/options.js");
 const { hosted } = await load("protocols/raft/hosted.js");
 const { bootstrap, recover } = await load("protocols/raft/recovery.js");
-const { findCommand } = await load("data/commands.js");
+const { findCommand } = await load("data/commands/commands.js");
 const { OK } = await load("core/reply.js");
 
 const json = process.argv.includes("--json");

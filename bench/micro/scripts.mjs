@@ -15,9 +15,9 @@ import { Records } from "../lib/records.mjs";
 import { unlessSmoke } from "../lib/smoke.mjs";
 import { table } from "../lib/table.mjs";
 
-const { ShardMachine } = await part("data/apply.js");
-const { BatchBuilder, decodeBatch } = await part("data/batch.js");
-const { findCommand } = await part("data/commands.js");
+const { ShardMachine } = await part("data/shard/apply.js");
+const { BatchBuilder, decodeBatch } = await part("data/shard/batch.js");
+const { findCommand } = await part("data/commands/commands.js");
 const { encodeScope } = await part("data/scripts/scope.js");
 
 const BATCH = 30;

@@ -5,7 +5,7 @@
  *   node bench/micro/sockets.mjs [SECONDS] [--json]
  *
  *   node's sockets    as `net.createServer` hands them out: memory of its own for each read
- *   frugal sockets    src/transport/frugal-socket.ts: all read into one buffer
+ *   frugal sockets    src/io/transport/frugal-socket.ts: all read into one buffer
  *
  * Processor time of the server for each request, the median of rounds in which the two take turns.
  *
@@ -26,7 +26,7 @@ const KINDS = ["node's sockets", "frugal sockets"];
 
 /** Tells its port, and its processor time whenever it is asked. */
 async function serve(kind) {
-  const { frugal } = await part("transport/frugal-socket.js");
+  const { frugal } = await part("io/transport/frugal-socket.js");
   const isFrugal = kind === KINDS[1];
   const server = createServer({ noDelay: true, pauseOnConnect: isFrugal }, (accepted) => {
     const socket = isFrugal ? frugal(accepted) : accepted;

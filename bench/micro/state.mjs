@@ -17,15 +17,15 @@ import { temporaryFolder } from "../lib/cleanup.mjs";
 import { part, report } from "../lib/micro.mjs";
 import { unlessSmoke } from "../lib/smoke.mjs";
 
-const { ShardMachine } = await part("data/apply.js");
-const { BatchBuilder, decodeBatch } = await part("data/batch.js");
-const { findCommand } = await part("data/commands.js");
-const { isKeySpace } = await part("data/header.js");
-const { NodeDisk } = await part("storage/disk/node-disk.js");
-const { openLevelStore } = await part("storage/state/level-store.js");
-const { StateStore } = await part("storage/state/state-store.js");
-const { NodeClock } = await part("world/node-clock.js");
-const { createNodeRandom } = await part("world/node-random.js");
+const { ShardMachine } = await part("data/shard/apply.js");
+const { BatchBuilder, decodeBatch } = await part("data/shard/batch.js");
+const { findCommand } = await part("data/commands/commands.js");
+const { isKeySpace } = await part("data/engine/header.js");
+const { NodeDisk } = await part("io/storage/disk/node-disk.js");
+const { openLevelStore } = await part("io/storage/state/level-store.js");
+const { StateStore } = await part("io/storage/state/state-store.js");
+const { NodeClock } = await part("io/world/node-clock.js");
+const { createNodeRandom } = await part("io/world/node-random.js");
 
 const [KEYS = unlessSmoke(10_000, 300), OPERATIONS = unlessSmoke(600_000, 300)] = process.argv
   .slice(2)

@@ -9,7 +9,7 @@
  *   O_DSYNC, in place   a synchronous call: the event loop waits for the disk, and nobody has to be woken
  *
  * With an idle event loop, and with one whose turns take 0.3 ms, so that whoever answers also waits for a turn. CPU is that of the whole
- * process, for each write. What a node does: src/storage/disk/write-pace.ts.
+ * process, for each write. What a node does: src/io/storage/disk/write-pace.ts.
  *
  * `--smoke` only shows that the program works: see ../lib/smoke.mjs.
  */

@@ -4,9 +4,9 @@ import { fileURLToPath } from "node:url";
 import type { CliContext } from "./context.ts";
 import { standardError, standardOutput } from "./process-output.ts";
 import { runCli } from "./program.ts";
-import { packageVersion } from "../version.ts";
-import { obeyParent } from "../world/platform/children.ts";
-import { onStopSignal } from "../world/platform/signals.ts";
+import { packageVersion } from "../io/package-version.ts";
+import { obeyParent } from "../io/world/platform/children.ts";
+import { onStopSignal } from "../io/world/platform/signals.ts";
 import { createStyle, wantsColour } from "./text/style.ts";
 
 function onSignal(handle: (signal: NodeJS.Signals) => void): () => void {

@@ -1,9 +1,9 @@
 /** Settings of the whole process, for one that is a node and nothing else. `createNode` leaves them to its host. */
 import type { ServerOptions } from "../server/options.ts";
 import { memoryShare } from "../server/options/memory.ts";
-import { optimiseEarly } from "../world/early-optimising.ts";
-import { keepGarbageRoom } from "../world/garbage-room.ts";
-import { IS_BUN } from "../world/platform/system.ts";
+import { optimiseEarly } from "../io/world/early-optimising.ts";
+import { keepGarbageRoom } from "../io/world/garbage-room.ts";
+import { IS_BUN } from "../io/world/platform/system.ts";
 
 export function dedicateProcess(options: ServerOptions): void {
   // Also for what libraries write into the data directory.

@@ -1,6 +1,6 @@
 /** The client's requests, by the names of commands, as what nodes understand. */
-import type { NumberedCall } from "../data/batch.ts";
-import type { CommandName } from "../data/command-ids.ts";
+import type { NumberedCall } from "../data/shard/batch.ts";
+import type { CommandName } from "../api/command-ids.ts";
 import type { ClientRequest as NodeRequest } from "../node/requests/client-request.ts";
 import type { ClientRequest } from "./transport.ts";
 

@@ -1,4 +1,4 @@
-import type { WireTopology } from "../wire/messages.ts";
+import type { WireTopology } from "../api/wire/messages.ts";
 import type { Topology } from "./transport.ts";
 
 /** What a node has told, as the machine wants it. */

@@ -8,9 +8,9 @@ import type { GroupId, NodeId } from "../core/ids.ts";
 import type { Ack, Millis } from "../core/machine.ts";
 import type { Site } from "../core/mesh.ts";
 import type { Reply } from "../core/reply.ts";
-import type { CommandName } from "../data/command-ids.ts";
+import type { CommandName } from "../api/command-ids.ts";
 import type { Seen } from "../core/seen.ts";
-import type { Envelope } from "../data/delivery.ts";
+import type { Envelope } from "../data/shard/delivery.ts";
 import type {
   AdminResult,
   KeyspaceDeclaration,
@@ -19,7 +19,7 @@ import type {
   WatchListener,
   WatchOptions,
 } from "../node/api.ts";
-import type { TransactionMode } from "../data/batch.ts";
+import type { TransactionMode } from "../data/shard/batch.ts";
 
 /** A command by its name in `src/data`, with its arguments. */
 export interface ClientCommand {
@@ -94,7 +94,7 @@ export interface TransportListener {
   subset?(): readonly NodeId[] | null;
 }
 
-/** Carries the messages of `wire/channel-messages.ts` to one process of one node, in order and at most once. */
+/** Carries the messages of `api/wire/channel-messages.ts` to one process of one node, in order and at most once. */
 export interface ChannelLink {
   send(request: Uint8Array): void;
   /** The listener is not called any more. */

@@ -1,4 +1,4 @@
-/** How watchers keep the changes of a key in order when it moves to another shard (src/data/ranges/SPEC.md, M8). */
+/** How watchers keep the changes of a key in order when it moves to another shard (src/data/shard/ranges/SPEC.md, M8). */
 import type { GroupId } from "./ids.ts";
 
 /** An event without changes: keys have left the shard, or have arrived. */

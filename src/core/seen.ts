@@ -2,7 +2,7 @@
  * What a session has seen of one shard, so that it reads its own writes and never goes back at any replica. In an ordered keyspace: a position
  * of the log; 0: nothing. In a merging one: the events that were in the state, as bytes that only nodes understand; empty: nothing.
  *
- * A position is the log index plus the floor of the shard's history (data/new-history.ts). So a former primary, whose
+ * A position is the log index plus the floor of the shard's history (data/shard/new-history.ts). So a former primary, whose
  * log is long with writes that are lost, is behind every position of the history that has replaced its own.
  */
 import type { ByteReader, ByteWriter } from "./bytes.ts";

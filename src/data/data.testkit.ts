@@ -3,12 +3,12 @@ import { binaryBytes, binaryString } from "../core/bytes.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../core/records.ts";
 import { Double, Failure, MapReply, NullArray, SetReply, Status, type Reply } from "../core/reply.ts";
 import { PEER_VERSION } from "../core/world.ts";
-import { ShardMachine, type ReadStep, type RunStep } from "./apply.ts";
-import { BatchBuilder, decodeBatch, type Operation } from "./batch.ts";
-import { findCommand } from "./commands.ts";
-import type { CommandCall, WatchedKey } from "./contract.ts";
-import type { Envelope } from "./delivery.ts";
-import { DEFAULT_HISTORY_LIMITS, type HistoryLimits } from "./history.ts";
+import { ShardMachine, type ReadStep, type RunStep } from "./shard/apply.ts";
+import { BatchBuilder, decodeBatch, type Operation } from "./shard/batch.ts";
+import { findCommand } from "./commands/commands.ts";
+import type { CommandCall, WatchedKey } from "./engine/contract.ts";
+import type { Envelope } from "./shard/delivery.ts";
+import { DEFAULT_HISTORY_LIMITS, type HistoryLimits } from "./engine/history.ts";
 
 /** Throws on whatever the contract of `RecordWriter` forbids. */
 export class MapRecords implements RecordWriter {

@@ -8,20 +8,20 @@ import type { TimeAlone } from "../core/ordered.ts";
 import type { Consistency, MinInSync, QuorumSpec, ReplicationChoice } from "../core/replications.ts";
 import type { Failure, Reply } from "../core/reply.ts";
 import type { Seen } from "../core/seen.ts";
-import type { CommandCall, WatchedKey } from "../data/contract.ts";
-import type { Envelope } from "../data/delivery.ts";
-import type { SeatReason } from "../placement/leader-seat.ts";
+import type { CommandCall, WatchedKey } from "../data/engine/contract.ts";
+import type { Envelope } from "../data/shard/delivery.ts";
+import type { SeatReason } from "../core/placement/leader-seat.ts";
 import type { BackupAccess } from "./backup-access.ts";
 import type { ReplicaDescription } from "../core/replica-description.ts";
 import type { MeasuredLegs } from "./report/explain.ts";
 import type { LostFiles } from "./storage/lost-files.ts";
 import type { CatalogUser, UserDelete, UserSet } from "./catalog/users.ts";
-import type { TransactionMode } from "../data/batch.ts";
-import type { Finding } from "../quarantine/cases.ts";
+import type { TransactionMode } from "../data/shard/batch.ts";
+import type { Finding } from "./quarantine/judging/cases.ts";
 import type { QuarantineOrder } from "./catalog/quarantine.ts";
 import type { QuarantineInfo } from "./quarantine/describe.ts";
 import type { Crossing } from "../core/crossings.ts";
-import type { Layout } from "../placement/layout.ts";
+import type { Layout } from "../core/placement/layout.ts";
 import type { RangeRequest } from "./catalog/ranges.ts";
 import type { Inquiries } from "./report/inquiries.ts";
 import type { SeenPositions } from "./requests/seen-positions.ts";
@@ -544,7 +544,7 @@ export interface KvorumNode {
     done: ReplyCallback,
   ): void;
   /**
-   * Like `execute`, but a command that asks to wait (`data/blocking.ts`) does so, also through failovers; `timeout` bounds each
+   * Like `execute`, but a command that asks to wait (`data/engine/blocking.ts`) does so, also through failovers; `timeout` bounds each
    * attempt. Returns the function that ends the wait when the caller has left. Calls back exactly once, also then.
    */
   block(call: CommandCall, options: BlockOptions, done: (reply: Reply) => void): () => void;

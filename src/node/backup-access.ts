@@ -1,9 +1,9 @@
-/** What backup and restore (`src/server/backup`) need of a node's insides. */
+/** What backup and restore (`src/server/backup/source`) need of a node's insides. */
 import type { GroupId } from "../core/ids.ts";
 import type { LoadedRange, RangeRequest, RecordTap } from "../core/records.ts";
 import type { Reply } from "../core/reply.ts";
 import type { Done } from "../core/world.ts";
-import type { CommandCall } from "../data/contract.ts";
+import type { CommandCall } from "../data/engine/contract.ts";
 import type { Catalog } from "./catalog/state.ts";
 import type { WritePause } from "./requests/write-pause.ts";
 

@@ -1,8 +1,8 @@
-/** How a node reaches the engine that stores its `external` keyspaces (src/etcd). They have no replicas: every node asks the engine itself. */
+/** How a node reaches the engine that stores its `external` keyspaces (src/server/etcd). They have no replicas: every node asks the engine itself. */
 import type { GroupId } from "../core/ids.ts";
-import type { History } from "../data/history.ts";
-import type { Sentry } from "../replication/hosting/sentry.ts";
-import type { Request } from "../replication/request.ts";
+import type { History } from "../data/engine/history.ts";
+import type { Sentry } from "./replication/hosting/sentry.ts";
+import type { Request } from "./replication/request.ts";
 import type { ExternalStatus } from "./api.ts";
 import type { RoutingTable } from "./requests/routing-table.ts";
 

@@ -4,8 +4,8 @@
  * gained nothing.
  */
 import type { Clock, Transport } from "../core/world.ts";
-import type { Persister } from "../replication/hosting/persister.ts";
-import type { Replica } from "../replication/replica.ts";
+import type { Persister } from "./replication/hosting/persister.ts";
+import type { Replica } from "./replication/replica.ts";
 import type { Router } from "./requests/router.ts";
 
 export class TurnLoop {

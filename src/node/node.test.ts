@@ -5,8 +5,8 @@ import { SYSTEM_GROUP } from "../core/ids.ts";
 import type { SimulatedHost } from "../sim/simulated-host.ts";
 import { plain, Story } from "../sim/stories.testkit.ts";
 import { commandCall } from "../sim/workloads/workload.ts";
-import { ShardRecords } from "../storage/state/records.ts";
-import { partitions } from "../transport/network-faults.ts";
+import { ShardRecords } from "../io/storage/state/records.ts";
+import { partitions } from "../io/transport/network-faults.ts";
 
 describe("founding and joining", () => {
   test("three empty nodes found a cluster together, whatever node answers", () => {

@@ -3,7 +3,7 @@ import { invariant } from "../core/assert.ts";
 import type { GroupId, NodeId } from "../core/ids.ts";
 import type { TimeAlone } from "../core/ordered.ts";
 import type { World } from "../core/world.ts";
-import type { CommandCall, WatchedKey } from "../data/contract.ts";
+import type { CommandCall, WatchedKey } from "../data/engine/contract.ts";
 import { runsAsScript } from "../data/scripts/scope.ts";
 import type {
   AdminRequest,

@@ -3,15 +3,15 @@ import type { Tracer } from "./requests/tracer.ts";
 import type { GroupId, NodeId } from "../core/ids.ts";
 import type { LogIndex, Millis } from "../core/machine.ts";
 import type { Address } from "../core/world.ts";
-import { DEFAULT_SWIM_OPTIONS } from "../membership/index.ts";
-import type { SwimOptions } from "../membership/index.ts";
-import { SEAT_RULES, type SeatRules } from "../placement/leader-seat.ts";
+import { DEFAULT_SWIM_OPTIONS } from "../protocols/swim/index.ts";
+import type { SwimOptions } from "../protocols/swim/index.ts";
+import { SEAT_RULES, type SeatRules } from "../core/placement/leader-seat.ts";
 import type { LogView } from "../core/ordered.ts";
 import type { KeyspaceDeclaration } from "./api.ts";
 import type { NodeAddresses } from "./catalog/state.ts";
 import type { ExternalEngine, ExternalHost } from "./external.ts";
 import type { InitialMember } from "./cluster/formation.ts";
-import type { MergingTuning, RaftTimings } from "../replication/replica.ts";
+import type { MergingTuning, RaftTimings } from "./replication/replica.ts";
 import type { BlackBox, QuarantineOptions } from "./quarantine/black-box.ts";
 
 /** Peer-to-peer membership; the same on every node of a cluster. The rest of SWIM's options is not to be chosen. */

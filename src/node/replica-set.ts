@@ -9,15 +9,15 @@ import { type GroupId, type NodeId, SYSTEM_GROUP, writeId } from "../core/ids.ts
 import type { GroupMembers } from "../core/merging.ts";
 import { promisesOf } from "../core/replications.ts";
 import { DiskError, type Logger } from "../core/world.ts";
-import type { ShardRecords } from "../storage/state/records.ts";
-import type { StateStore } from "../storage/state/state-store.ts";
-import type { WriteAheadLog } from "../storage/log/write-ahead-log.ts";
+import type { ShardRecords } from "../io/storage/state/records.ts";
+import type { StateStore } from "../io/storage/state/state-store.ts";
+import type { WriteAheadLog } from "../io/storage/log/write-ahead-log.ts";
 import type { Catalog, CatalogGroup, CatalogKeyspace } from "./catalog/state.ts";
-import type { MergingReplica } from "../replication/merging/merging-replica.ts";
-import { invitesStandIn, type Opening, type Protocol, PROTOCOLS } from "../replication/protocols.ts";
-import type { OrderedReplica } from "../replication/log/ordered-replica.ts";
-import type { RecoveredLog } from "../replication/recovered-log.ts";
-import type { OpeningHost, Replica } from "../replication/replica.ts";
+import type { MergingReplica } from "./replication/merging/merging-replica.ts";
+import { invitesStandIn, type Opening, type Protocol, PROTOCOLS } from "./replication/protocols.ts";
+import type { OrderedReplica } from "./replication/log/ordered-replica.ts";
+import type { RecoveredLog } from "./replication/recovered-log.ts";
+import type { OpeningHost, Replica } from "./replication/replica.ts";
 
 /** A checkpoint without content: the group was deleted here. */
 const DELETED = new Uint8Array(0);

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { BatchBuilder } from "../data/batch.ts";
+import { BatchBuilder } from "../data/shard/batch.ts";
 import { MapRecords, call } from "../data/data.testkit.ts";
-import { DEFAULT_HISTORY_LIMITS } from "../data/history.ts";
+import { DEFAULT_HISTORY_LIMITS } from "../data/engine/history.ts";
 import { Scheduler } from "../sim/scheduler.ts";
 import { SimulatedClock } from "../sim/simulated-clock.ts";
-import type { ShardRecords } from "../storage/state/records.ts";
+import type { ShardRecords } from "../io/storage/state/records.ts";
 import { ShardApplier } from "./shard-applier.ts";
 
 test("a replica that becomes the leader while a batch waits for the disk orders what expires later", () => {

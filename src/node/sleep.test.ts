@@ -1,7 +1,7 @@
 /** Groups that nobody asks fall asleep: stories of whole clusters, in virtual time. */
 import { expect, test, vi } from "vitest";
 import { PEER_VERSION } from "../core/world.ts";
-import { link } from "../transport/network-faults.ts";
+import { link } from "../io/transport/network-faults.ts";
 import { Story } from "../sim/stories.testkit.ts";
 
 const awake = (story: Story): number =>

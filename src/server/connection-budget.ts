@@ -7,9 +7,9 @@
  * health. The oldest one there makes way for a new one, so silent connections cannot keep a health probe out.
  */
 import type { Socket } from "node:net";
-import { descriptorLimit } from "../storage/descriptors.ts";
-import { tableDescriptors } from "../storage/leveldb/open-tables.ts";
-import { DEFAULT_TCP_OPTIONS } from "../transport/options.ts";
+import { descriptorLimit } from "../io/storage/descriptors.ts";
+import { tableDescriptors } from "../io/storage/leveldb/open-tables.ts";
+import { DEFAULT_TCP_OPTIONS } from "../io/transport/options.ts";
 
 export type ClientKind = "resp" | "http";
 

@@ -1,8 +1,8 @@
 /** A node's end of the channel to the `kvorum dev` that started it. */
 import type { KvorumNode } from "../node/api.ts";
 import type { CatalogUser } from "../node/catalog/users.ts";
-import { Cable } from "../transport/cable.ts";
-import { obeyParent } from "../world/platform/children.ts";
+import { Cable } from "../io/transport/cable.ts";
+import { obeyParent } from "../io/world/platform/children.ts";
 import { type Ticket, Tickets } from "./http/console/tickets.ts";
 
 export type ToDevNode = { readonly isCut: boolean } | { readonly tickets: readonly Ticket[] };

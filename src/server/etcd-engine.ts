@@ -27,7 +27,7 @@ export async function etcdEngine(
     maxWaiting: Math.ceil(limits.maxInFlight / 4),
     history: { bytes: limits.watchHistoryBytes, changes: limits.watchHistoryChanges },
   };
-  const { EtcdEngine } = await import("../etcd/engine.ts");
+  const { EtcdEngine } = await import("./etcd/engine.ts");
   return { openExternal: (host) => new EtcdEngine(host, settings, log) };
 }
 

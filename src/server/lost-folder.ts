@@ -1,6 +1,6 @@
 import { DiskError, type Done } from "../core/world.ts";
 import { LostFiles } from "../node/storage/lost-files.ts";
-import { NodeDisk } from "../storage/disk/node-disk.ts";
+import { NodeDisk } from "../io/storage/disk/node-disk.ts";
 
 /** The lost writes in the data directory of a node, which may be running. The path is absolute. */
 export const lostFilesIn = (directory: string): LostFiles =>

@@ -5,7 +5,7 @@
 import { isIP } from "node:net";
 import { homedir } from "node:os";
 import type { Address } from "../core/world.ts";
-import { IS_WINDOWS } from "../world/platform/system.ts";
+import { IS_WINDOWS } from "../io/world/platform/system.ts";
 
 /** `host:port`, with an IPv6 host in brackets, also as a URL; null when it is not that. Port 0 is refused: nobody can call it. */
 export function parseAddress(text: string): Address | null {

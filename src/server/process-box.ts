@@ -14,11 +14,11 @@ import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { DiskError, type Logger } from "../core/world.ts";
 import type { BlackBox, Interrupts } from "../node/quarantine/black-box.ts";
-import { diskError } from "../storage/disk/disk-errors.ts";
-import { PRIVATE_FILE } from "../storage/private.ts";
-import { syncFolderSync } from "../world/platform/files.ts";
-import { watchdog } from "../world/watchdog.ts";
-import { renameSync } from "../world/platform/rename.ts";
+import { diskError } from "../io/storage/disk/disk-errors.ts";
+import { PRIVATE_FILE } from "../io/storage/private.ts";
+import { syncFolderSync } from "../io/world/platform/files.ts";
+import { watchdog } from "../io/world/watchdog.ts";
+import { renameSync } from "../io/world/platform/rename.ts";
 
 /** One line, after its checksum. What follows it in a file is left from longer ones. */
 const seal = (text: string): string => `${crc32(text)} ${text}\n`;

@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { NodeDisk } from "../storage/disk/node-disk.ts";
+import { NodeDisk } from "../io/storage/disk/node-disk.ts";
 import { defaultOptions } from "./options.ts";
 import { memoryLog, TestClient } from "./resp/client.testkit.ts";
 import { METRIC_HELP } from "./http/metric-help.ts";

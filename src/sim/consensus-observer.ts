@@ -1,7 +1,7 @@
 /** Turns what the replicas of a simulated cluster report into the events that the checkers of consensus understand. */
 import type { ReplicaEvent } from "../node/options.ts";
 import type { LogEntry as Entry } from "../core/ordered.ts";
-import { crc32 } from "../storage/platform.ts";
+import { crc32 } from "../io/storage/platform.ts";
 import { electionSafety } from "./checkers/election-safety.ts";
 import { leaderCompleteness } from "./checkers/leader-completeness.ts";
 import { logMatching } from "./checkers/log-matching.ts";

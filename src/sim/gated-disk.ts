@@ -1,6 +1,6 @@
 /** A disk as one process sees it: while the process is paused it hears nothing, once it is killed it hears nothing more. */
 import type { Disk, DiskFile, Done, Store } from "../core/world.ts";
-import { type DurableFile, writeDurably } from "../storage/disk/durable-file.ts";
+import { type DurableFile, writeDurably } from "../io/storage/disk/durable-file.ts";
 import type { SimulatedClock } from "./simulated-clock.ts";
 
 /** Passes a result on through the process' gate; what is opened gets a gate too. */

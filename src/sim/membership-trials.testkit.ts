@@ -4,7 +4,7 @@
  */
 import type { MemberInfo } from "../node/api.ts";
 import { DEFAULT_MEMBERSHIP } from "../node/options.ts";
-import { link } from "../transport/network-faults.ts";
+import { link } from "../io/transport/network-faults.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 import type { SimulatedHost } from "./simulated-host.ts";
 

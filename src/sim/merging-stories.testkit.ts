@@ -7,7 +7,7 @@ import { MapReply, SetReply } from "../core/reply.ts";
 import type { KeyspaceDeclaration, ReplicaStatus } from "../node/api.ts";
 import { DEFAULT_GOSSIP_OPTIONS } from "../protocols/gossip/index.ts";
 import { DEFAULT_QUORUM_OPTIONS } from "../protocols/quorum/index.ts";
-import { partitions } from "../transport/network-faults.ts";
+import { partitions } from "../io/transport/network-faults.ts";
 import type { Seen } from "../core/seen.ts";
 import type { SimulatedHost } from "./simulated-host.ts";
 import type { ClusterOptions } from "./simulated-cluster.ts";

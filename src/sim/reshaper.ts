@@ -1,7 +1,7 @@
 /** An operator who never rests: splits, merges and moves the ranges of a keyspace, at the keys that clients use. */
 import type { RangeRequest } from "../node/catalog/ranges.ts";
-import type { Layout } from "../placement/layout.ts";
-import { unitOf } from "../placement/spans.ts";
+import type { Layout } from "../core/placement/layout.ts";
+import { unitOf } from "../core/placement/spans.ts";
 import type { SimulatedCluster } from "./simulated-cluster.ts";
 import type { SimulatedRandom } from "./simulated-random.ts";
 import { binaryString } from "../core/bytes.ts";

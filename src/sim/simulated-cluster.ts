@@ -1,12 +1,12 @@
 /** A cluster in virtual time: `src/node` unchanged on simulated machines. Everything follows from the seed. */
-import type { RaftTimings } from "../replication/replica.ts";
+import type { RaftTimings } from "../node/replication/replica.ts";
 import type { ReachOptions } from "../client/machine/reach.ts";
 import type { Site } from "../core/mesh.ts";
 import type { Address, Logger } from "../core/world.ts";
 import type { IntegrityOptions, MembershipOptions, NodeLimits, PlacementOptions } from "../node/options.ts";
 import type { DiskFaults } from "./world/disk-faults.ts";
-import type { NetworkFaults } from "../transport/network-faults.ts";
-import type { TcpOptions } from "../transport/options.ts";
+import type { NetworkFaults } from "../io/transport/network-faults.ts";
+import type { TcpOptions } from "../io/transport/options.ts";
 import { SimulatedNetwork } from "./world/simulated-network.ts";
 import type { ReplicaEvent } from "../node/options.ts";
 import { formatVerdict } from "./checkers/verdict.ts";

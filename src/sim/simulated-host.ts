@@ -1,5 +1,5 @@
 /** One machine of the simulated world: a disk that outlives processes, and at most one process with a node in it. */
-import type { RaftTimings } from "../replication/replica.ts";
+import type { RaftTimings } from "../node/replication/replica.ts";
 import type { Address, Logger, World } from "../core/world.ts";
 import type { NodeAddresses } from "../node/catalog/state.ts";
 import type { InitialMember } from "../node/cluster/formation.ts";

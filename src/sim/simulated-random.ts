@@ -1,5 +1,5 @@
 import type { Random } from "../core/world.ts";
-import { Sfc32 } from "../world/sfc32.ts";
+import { Sfc32 } from "../io/world/sfc32.ts";
 
 /**
  * Chance from a seed. Streams of their own for parts of a simulation (`fork`) keep a draw more in one part from changing

@@ -1,16 +1,16 @@
 /** Backups of real processes while money moves between shards of all ordered protocols, ranges move, and nodes are killed. */
 import { expect, onTestFinished, test } from "vitest";
-import { decodeChunk } from "../../src/backup/chunks.ts";
-import { digestOf } from "../../src/backup/digest.ts";
-import { Follower } from "../../src/backup/follower.ts";
-import type { Manifest } from "../../src/backup/manifest.ts";
-import { Repository, type Sink } from "../../src/backup/repository.ts";
-import { Restore } from "../../src/backup/restore.ts";
-import { takeBackup } from "../../src/backup/take.ts";
+import { decodeChunk } from "../../src/server/backup/chunks.ts";
+import { digestOf } from "../../src/server/backup/digest.ts";
+import { Follower } from "../../src/server/backup/follower.ts";
+import type { Manifest } from "../../src/server/backup/manifest.ts";
+import { Repository, type Sink } from "../../src/server/backup/repository.ts";
+import { Restore } from "../../src/server/backup/restore.ts";
+import { takeBackup } from "../../src/server/backup/take.ts";
 import { withPoint } from "../../src/cli/backup/choose.ts";
 import { withCluster } from "../../src/cli/backup/remote.ts";
 import { binaryString } from "../../src/core/bytes.ts";
-import { stringValue } from "../../src/data/header.ts";
+import { stringValue } from "../../src/data/engine/header.ts";
 import type { KeyspaceDeclaration } from "../../src/node/api.ts";
 import { sleep, TestCluster, type TestNode } from "../cluster/cluster.testkit.ts";
 import { extent } from "../extent.ts";

@@ -13,18 +13,18 @@ import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { encodeChunk } from "../../src/backup/chunks.ts";
-import { emptyTally } from "../../src/backup/endpoint.ts";
-import { BackupError } from "../../src/backup/errors.ts";
-import type { Manifest } from "../../src/backup/manifest.ts";
-import { Repository } from "../../src/backup/repository.ts";
+import { encodeChunk } from "../../src/server/backup/chunks.ts";
+import { emptyTally } from "../../src/server/backup/endpoint.ts";
+import { BackupError } from "../../src/server/backup/errors.ts";
+import type { Manifest } from "../../src/server/backup/manifest.ts";
+import { Repository } from "../../src/server/backup/repository.ts";
 import { choosePoint, withPoint } from "../../src/cli/backup/choose.ts";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { RECOVERY_LEAP } from "../../src/core/recovery-leap.ts";
-import { linkTo, type Piece } from "../../src/data/backup/pieces.ts";
-import { newCollectionHeader, SET } from "../../src/data/header.ts";
-import { createNode } from "../../src/embedded/create-node.ts";
-import { Restores } from "../../src/server/backup/restores.ts";
+import { linkTo, type Piece } from "../../src/data/shard/backup/pieces.ts";
+import { newCollectionHeader, SET } from "../../src/data/engine/header.ts";
+import { createNode } from "../../src/server/embedded/create-node.ts";
+import { Restores } from "../../src/server/backup/source/restores.ts";
 
 const page = readFileSync(new URL("../../docs/BACKUP.md", import.meta.url), "utf8");
 const [taking, restoring, streaming, scheduling, inUse, following] = [

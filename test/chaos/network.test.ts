@@ -6,10 +6,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 import { WAIT_LIMIT_MS } from "../timeout.ts";
-import { NodeNetwork, whyNoNamespaces } from "../../src/chaos/network.ts";
+import { NodeNetwork, whyNoNamespaces } from "../../src/cli/chaos/network.ts";
 import { missing } from "../requirements.ts";
 
-const COMPILED = new URL("../../dist/chaos/network.js", import.meta.url).href;
+const COMPILED = new URL("../../dist/cli/chaos/network.js", import.meta.url).href;
 const PORT = 7410;
 
 /** Variants that `partition` takes: both directions, what it sends, what it is sent. */

@@ -1,7 +1,7 @@
 /** Real processes in network namespaces: needs Linux, root and `ip`. */
 import { existsSync } from "node:fs";
 import { expect, test } from "vitest";
-import { whyNoNamespaces } from "../../src/chaos/network.ts";
+import { whyNoNamespaces } from "../../src/cli/chaos/network.ts";
 import type { Replication } from "../../src/core/replications.ts";
 import { extent } from "../extent.ts";
 import { missing } from "../requirements.ts";

@@ -2,7 +2,7 @@
 import { closeSync, existsSync, fsyncSync, openSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { Volume, whyNoVolumes } from "../../src/chaos/volumes.ts";
+import { Volume, whyNoVolumes } from "../../src/cli/chaos/volumes.ts";
 import type { Replication } from "../../src/core/replications.ts";
 import { extent } from "../extent.ts";
 import { missing } from "../requirements.ts";

@@ -1,6 +1,6 @@
 /** Primary-backup and chain replication on real processes that are killed, stopped and restarted. */
 import { expect, test } from "vitest";
-import type { ChaosOptions } from "../../src/chaos/run.ts";
+import type { ChaosOptions } from "../../src/cli/chaos/run.ts";
 import { extent, seeds } from "../extent.ts";
 import { chaos, expectConclusive, problemsOf } from "./chaos.testkit.ts";
 

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { WebSocket } from "ws";
-import { freePorts } from "../../src/chaos/free-ports.ts";
+import { freePorts } from "../../src/cli/chaos/free-ports.ts";
 import { connect as connectByWeb } from "../../src/client/browser.ts";
 import { connect } from "../../src/client/index.ts";
 import { defaultOptions, type ServerOptions } from "../../src/server/options.ts";

@@ -1,7 +1,7 @@
 /** Something else in a node's process takes all file descriptors, as an application that embeds the node may. */
 import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
-import { descriptorLimit } from "../../src/storage/descriptors.ts";
+import { descriptorLimit } from "../../src/io/storage/descriptors.ts";
 import { missing } from "../requirements.ts";
 import { soakTest } from "../soak.testkit.ts";
 import { TestCluster, until } from "./cluster.testkit.ts";

@@ -4,8 +4,8 @@ import { appendFileSync, mkdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Store } from "../../src/core/world.ts";
-import { openLevelStore } from "../../src/storage/state/level-store.ts";
-import { call } from "../../src/storage/state/world.testkit.ts";
+import { openLevelStore } from "../../src/io/storage/state/level-store.ts";
+import { call } from "../../src/io/storage/state/world.testkit.ts";
 import { TestCluster, type TestNode, until } from "./cluster.testkit.ts";
 import { missing } from "../requirements.ts";
 

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { extent } from "../extent.ts";
 import { sleep, TestCluster, type TestNode, until } from "./cluster.testkit.ts";
-import { Witness } from "../../src/quarantine/witness.ts";
+import { Witness } from "../../src/node/quarantine/judging/witness.ts";
 import { UNBUNDLED_MAIN } from "../runner/bundle.ts";
 
 let cluster: TestCluster;

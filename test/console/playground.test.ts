@@ -6,8 +6,8 @@ import { join } from "node:path";
 import type { Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import type { OwnReplication } from "../../src/core/replications.ts";
-import { LESSONS } from "../../src/playground/lessons/lessons.ts";
-import { encodeHistory } from "../../src/playground/link.ts";
+import { LESSONS } from "../../src/sim/playground/lessons/lessons.ts";
+import { encodeHistory } from "../../src/sim/playground/link.ts";
 import { accessibilityProblems, useBrowser } from "./browser.testkit.ts";
 import { serveNode } from "./node.testkit.ts";
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import * as fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createNode, type EmbeddedNode } from "../../src/index.ts";
-import { hashSlot, shardOfSlot } from "../../src/placement/hash-slot.ts";
+import { hashSlot, shardOfSlot } from "../../src/core/placement/hash-slot.ts";
 import { TestClient } from "../../src/server/resp/client.testkit.ts";
 import { tries } from "../extent.ts";
 import { CHANGES, entangled, KEYS, sequences, stateOf } from "./commands.testkit.ts";

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { map, queue, register, set } from "../../src/client/index.ts";
-import { within } from "../../src/etcd/messages.ts";
+import { within } from "../../src/server/etcd/messages.ts";
 import { type EtcdMember, Scene, type Site, take } from "./etcd.testkit.ts";
 import { lacks } from "../requirements.ts";
 

@@ -1,7 +1,7 @@
 /** Generated scripts on our engine and on Debian's lua5.1 or redis-server: results and error messages must be the same. */
 import { execFileSync } from "node:child_process";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { evaluate } from "../../src/lua/lua.testkit.ts";
+import { evaluate } from "../../src/data/lua/lua.testkit.ts";
 import { type RunningRedis, startRedis } from "../differential/redis.testkit.ts";
 import { extent, seeds } from "../extent.ts";
 import { elementary, type Generator, OF_REDIS, STANDARD } from "./calls.testkit.ts";

@@ -1,5 +1,5 @@
 /*
- * The hand-over of ranges (src/data/ranges/SPEC.md): two keys move from shard 0 to shard 1 and back, slice by slice,
+ * The hand-over of ranges (src/data/shard/ranges/SPEC.md): two keys move from shard 0 to shard 1 and back, slice by slice,
  * while a client writes, deletes and prepares transactions at either shard.
  *
  * A shard and the catalog are replicated logs, so each command is one atomic step. Two movers work from what they have

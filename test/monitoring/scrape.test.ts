@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { freePorts } from "../../src/chaos/free-ports.ts";
+import { freePorts } from "../../src/cli/chaos/free-ports.ts";
 import { TestAuthority } from "../../src/cli/certs/certs.testkit.ts";
 import { Failure } from "../../src/core/reply.ts";
 import { metricsPage } from "../../src/server/http/metrics.ts";

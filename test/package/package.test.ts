@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { freePorts } from "../../src/chaos/free-ports.ts";
+import { freePorts } from "../../src/cli/chaos/free-ports.ts";
 import { defaultOptions } from "../../src/server/options.ts";
 import { memoryLog } from "../../src/server/resp/client.testkit.ts";
 import { startServer } from "../../src/server/start-server.ts";

@@ -6,7 +6,7 @@ import { FuzzCluster as ActiveFuzz } from "../../src/protocols/active/fuzz.testk
 import { FuzzCluster as ChainFuzz } from "../../src/protocols/chain/fuzz.testkit.ts";
 import { FuzzCluster as PrimaryFuzz } from "../../src/protocols/primary/fuzz.testkit.ts";
 import { FuzzCluster as RaftFuzz } from "../../src/protocols/raft/fuzz.testkit.ts";
-import { ProofFuzz } from "../../src/data/ledger/fuzz.testkit.ts";
+import { ProofFuzz } from "../../src/data/types/ledger/fuzz.testkit.ts";
 import { drawSchedule, type Strike } from "../../src/sim/faults/schedule.ts";
 import { DAMAGE_STORIES, type DamageStory, tryDamageStory } from "../../src/sim/damage-stories.testkit.ts";
 import type { FaultName } from "../../src/sim/faults/table.ts";

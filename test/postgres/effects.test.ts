@@ -6,7 +6,7 @@ import type { PoolClient } from "pg";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { lock as locks, queue } from "../../src/client/index.ts";
 import { deferred } from "../../src/client/queues/gathered.ts";
-import { Fences, Inbox, Outbox } from "../../src/postgres/index.ts";
+import { Fences, Inbox, Outbox } from "../../src/client/postgres/index.ts";
 import { extent } from "../extent.ts";
 import { lacksPostgres, range, useStores } from "./stores.testkit.ts";
 

@@ -1,6 +1,6 @@
 import { Pool } from "pg";
 import { expect, test } from "vitest";
-import { Fences, Inbox, Outbox } from "../../src/postgres/index.ts";
+import { Fences, Inbox, Outbox } from "../../src/client/postgres/index.ts";
 
 test("near misses of options are refused before anything connects", () => {
   const pool = new Pool();

@@ -5,8 +5,8 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
 import { queue } from "../../src/client/index.ts";
 import { deferred } from "../../src/client/queues/gathered.ts";
-import type { Destination } from "../../src/postgres/delivery.ts";
-import { Fences, Inbox, Outbox, type RelayOptions } from "../../src/postgres/index.ts";
+import type { Destination } from "../../src/client/postgres/delivery.ts";
+import { Fences, Inbox, Outbox, type RelayOptions } from "../../src/client/postgres/index.ts";
 import { extent } from "../extent.ts";
 import { lacksPostgres, range, useStores } from "./stores.testkit.ts";
 

@@ -1,7 +1,7 @@
 /** A relay or a worker that kills itself with -9 at a given step. There is one before and one after each SQL statement. */
 import { Pool } from "pg";
 import { connect, queue } from "../../dist/client/index.js";
-import { Inbox, Outbox } from "../../dist/postgres/index.js";
+import { Inbox, Outbox } from "../../dist/client/postgres/index.js";
 
 const [role, url, sqlUrl, name, fatalStep] = process.argv.slice(2);
 process.once("disconnect", () => process.exit(0));

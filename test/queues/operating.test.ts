@@ -1,6 +1,6 @@
 /** `kvorum queue` and the metrics of queues. The tests build on each other. */
 import { expect, test } from "vitest";
-import { failureReply } from "../../src/data/failures.ts";
+import { failureReply } from "../../src/data/engine/failures.ts";
 import { QUEUES, survey } from "../../src/server/http/survey.ts";
 import { WAIT_LIMIT_MS } from "../timeout.ts";
 import { as, served } from "./served.testkit.ts";

@@ -1,7 +1,7 @@
 /** The changes of the keys that fit the search, as they happen. */
 import { type ReactNode, useEffect, useMemo, useRef, useState } from "react";
 import { isReplication, hasRevisions } from "../../../src/core/replications.ts";
-import { compileGlob } from "../../../src/data/glob.ts";
+import { compileGlob } from "../../../src/data/engine/glob.ts";
 import { type Output, useEvents } from "../api/index.ts";
 import { Badge, Button, Card, ErrorNotice, formatCount, formatTime, Notice, Table } from "../ui/index.ts";
 import { dataHref, useDataPlace } from "./place.ts";

@@ -1,5 +1,5 @@
 import type { ReactNode } from "react";
-import { headText } from "../../../src/data/ledger/verify.ts";
+import { headText } from "../../../src/data/types/ledger/verify.ts";
 import { call, type Output, useApi } from "../api/index.ts";
 import {
   asking,

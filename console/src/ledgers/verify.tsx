@@ -1,7 +1,7 @@
 /** A replica recomputes its own hashes. Proofs are checked here, by the code of the typed client. */
 import { type ReactNode, useEffect, useMemo, useState } from "react";
 import { verifyReceipt } from "../../../src/client/ledger/receipts.ts";
-import { headText, parseHead, verifyConsistency } from "../../../src/data/ledger/verify.ts";
+import { headText, parseHead, verifyConsistency } from "../../../src/data/types/ledger/verify.ts";
 import { call, useApi } from "../api/index.ts";
 import { asking, Block, type Keyed, lineOf, Lookup } from "../listing/index.ts";
 import {

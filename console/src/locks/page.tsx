@@ -1,5 +1,5 @@
 import type { ReactNode } from "react";
-import { MOST_HOLDERS } from "../../../src/data/locks/limits.ts";
+import { MOST_HOLDERS } from "../../../src/data/types/lock/limits.ts";
 import { call, type Output, useApi } from "../api/index.ts";
 import {
   counted,

@@ -1,6 +1,6 @@
 /** Native controls: the console's component library would not fit into the page's size limit beside the nodes. */
 import { type ReactNode, useId } from "react";
-import type { Facts } from "../../../src/playground/frame.ts";
+import type { Facts } from "../../../src/sim/playground/frame.ts";
 
 interface ChoiceProps<T> {
   readonly label: string;

@@ -1,6 +1,6 @@
 import type { ReactNode } from "react";
 import { type OwnReplication, REPLICATIONS } from "../../../src/core/replications.ts";
-import { LESSONS } from "../../../src/playground/lessons/lessons.ts";
+import { LESSONS } from "../../../src/sim/playground/lessons/lessons.ts";
 import { Prose } from "./controls.tsx";
 import { freePlayLink, lessonLink } from "./route.ts";
 

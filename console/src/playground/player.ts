@@ -1,18 +1,18 @@
 /** Plays a history against the wall clock, and publishes its state field by field, so that a frame redraws only what has changed. */
 import { useSyncExternalStore } from "react";
-import { type Frame, isBackground, type Judgement } from "../../../src/playground/frame.ts";
+import { type Frame, isBackground, type Judgement } from "../../../src/sim/playground/frame.ts";
 import {
   type Action,
   LIMITS,
   PlaygroundError,
   type Setup,
   type TimedAction,
-} from "../../../src/playground/history.ts";
-import { LESSONS } from "../../../src/playground/lessons/lessons.ts";
-import { fulfils } from "../../../src/playground/lessons/tasks.ts";
-import { rewind, Tutor } from "../../../src/playground/lessons/tutor.ts";
-import type { LessonInfo, LessonView, Mark } from "../../../src/playground/lessons/view.ts";
-import { Playground } from "../../../src/playground/playground.ts";
+} from "../../../src/sim/playground/history.ts";
+import { LESSONS } from "../../../src/sim/playground/lessons/lessons.ts";
+import { fulfils } from "../../../src/sim/playground/lessons/tasks.ts";
+import { rewind, Tutor } from "../../../src/sim/playground/lessons/tutor.ts";
+import type { LessonInfo, LessonView, Mark } from "../../../src/sim/playground/lessons/view.ts";
+import { Playground } from "../../../src/sim/playground/playground.ts";
 import { linkTo, type Route } from "./route.ts";
 import { explain, shorten } from "./words.ts";
 

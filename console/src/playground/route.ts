@@ -5,8 +5,8 @@ import {
   LIMITS,
   PlaygroundError,
   type Setup,
-} from "../../../src/playground/history.ts";
-import { decodeHistory, encodeHistory } from "../../../src/playground/link.ts";
+} from "../../../src/sim/playground/history.ts";
+import { decodeHistory, encodeHistory } from "../../../src/sim/playground/link.ts";
 
 /** Has a lesson, a history, or both. */
 export interface Route {

@@ -5,8 +5,8 @@ import type {
   NodeView,
   OperationView,
   ReplicaView,
-} from "../../../src/playground/frame.ts";
-import { PlaygroundError } from "../../../src/playground/history.ts";
+} from "../../../src/sim/playground/frame.ts";
+import { PlaygroundError } from "../../../src/sim/playground/history.ts";
 
 export const seconds = (ms: number): string => `${(ms / 1000).toFixed(3)} s`;
 

@@ -1,5 +1,5 @@
 import type { ReactNode } from "react";
-import { deedsOf, type Incident } from "../../../src/quarantine/cases.ts";
+import { deedsOf, type Incident } from "../../../src/node/quarantine/judging/cases.ts";
 import { call, hasRole, type Output, useApi, useSession } from "../api/index.ts";
 import {
   DetailPage,

@@ -1,5 +1,5 @@
 import type { ReactNode } from "react";
-import type { JobState } from "../../../src/data/queues/limits.ts";
+import type { JobState } from "../../../src/data/types/queue/limits.ts";
 import { call, type Output, useApi } from "../api/index.ts";
 import {
   asking,

@@ -1,5 +1,5 @@
 import type { ReactNode } from "react";
-import { JOB_STATES } from "../../../src/data/queues/limits.ts";
+import { JOB_STATES } from "../../../src/data/types/queue/limits.ts";
 import { call, type Output, useApi } from "../api/index.ts";
 import {
   counted,

@@ -1,9 +1,9 @@
 /** Which backup of a directory is meant, and which moment after it. */
-import type { Supervision } from "../../backup/attempts.ts";
-import { unlessMissing } from "../../backup/errors.ts";
-import { type Manifest, stampOf } from "../../backup/manifest.ts";
-import type { Pin } from "../../backup/pins.ts";
-import { Repository } from "../../backup/repository.ts";
+import type { Supervision } from "../../server/backup/attempts.ts";
+import { unlessMissing } from "../../server/backup/errors.ts";
+import { type Manifest, stampOf } from "../../server/backup/manifest.ts";
+import type { Pin } from "../../server/backup/pins.ts";
+import { Repository } from "../../server/backup/repository.ts";
 import { CliError } from "../failure.ts";
 import { timeOf, timeText } from "./times.ts";
 

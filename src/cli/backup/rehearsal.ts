@@ -1,21 +1,21 @@
 /** A test restore: into a temporary node that serves no clients, whose own backup then has to hold the same. */
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import type { Supervision } from "../../backup/attempts.ts";
-import { digestOf } from "../../backup/digest.ts";
-import { BackupError } from "../../backup/errors.ts";
-import type { Manifest } from "../../backup/manifest.ts";
-import { Repository } from "../../backup/repository.ts";
-import { Restore, type Transfer } from "../../backup/restore.ts";
-import { takeBackup } from "../../backup/take.ts";
-import { SILENT } from "../../embedded/create-node.ts";
-import { readSettings } from "../../embedded/node-settings.ts";
+import type { Supervision } from "../../server/backup/attempts.ts";
+import { digestOf } from "../../server/backup/digest.ts";
+import { BackupError } from "../../server/backup/errors.ts";
+import type { Manifest } from "../../server/backup/manifest.ts";
+import { Repository } from "../../server/backup/repository.ts";
+import { Restore, type Transfer } from "../../server/backup/restore.ts";
+import { takeBackup } from "../../server/backup/take.ts";
+import { SILENT } from "../../server/embedded/create-node.ts";
+import { readSettings } from "../../server/embedded/node-settings.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
-import { Backups } from "../../server/backup/backups.ts";
-import { Holder } from "../../server/backup/holder.ts";
-import { Restores } from "../../server/backup/restores.ts";
+import { Backups } from "../../server/backup/source/backups.ts";
+import { Holder } from "../../server/backup/source/holder.ts";
+import { Restores } from "../../server/backup/source/restores.ts";
 import { startServer } from "../../server/start-server.ts";
-import { packageVersion } from "../../version.ts";
+import { packageVersion } from "../../io/package-version.ts";
 import { plural } from "../text/units.ts";
 
 const differs = (what: string): BackupError =>

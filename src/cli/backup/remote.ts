@@ -1,9 +1,9 @@
 /** A cluster's backup routes. When its node is lost, another node of the same cluster is asked. */
 import { Agent } from "node:http";
 import { Agent as SecureAgent } from "node:https";
-import { inParallel } from "../../backup/attempts.ts";
-import type { BackupEndpoint, RestoreEndpoint } from "../../backup/endpoint.ts";
-import { BackupError, Interruption } from "../../backup/errors.ts";
+import { inParallel } from "../../server/backup/attempts.ts";
+import type { BackupEndpoint, RestoreEndpoint } from "../../server/backup/endpoint.ts";
+import { BackupError, Interruption } from "../../server/backup/errors.ts";
 import { whyUnreachable } from "../door.ts";
 import { fetchStatus, reachNode, urlOfHost, countKeys } from "../http-client.ts";
 import { requestJson } from "../http-request.ts";

@@ -1,9 +1,9 @@
 /** Backups until a signal comes. If the first one fails, so does the command: it is probably set up wrongly, and must not look healthy. */
-import { rest } from "../../backup/attempts.ts";
-import type { BackupEndpoint, Cut } from "../../backup/endpoint.ts";
-import { Follower } from "../../backup/follower.ts";
-import type { Manifest } from "../../backup/manifest.ts";
-import type { Repository } from "../../backup/repository.ts";
+import { rest } from "../../server/backup/attempts.ts";
+import type { BackupEndpoint, Cut } from "../../server/backup/endpoint.ts";
+import { Follower } from "../../server/backup/follower.ts";
+import type { Manifest } from "../../server/backup/manifest.ts";
+import type { Repository } from "../../server/backup/repository.ts";
 import { failureOf, type Session } from "./session.ts";
 import { timeText } from "./times.ts";
 

@@ -1,7 +1,7 @@
 /** The cluster that is loaded: its nodes, and what the keyspace is. */
 import { type Replication, isMerging } from "../../core/replications.ts";
-import type { NodeVersion } from "../../bench/summary.ts";
-import type { BenchSettings } from "../../bench/settings.ts";
+import type { NodeVersion } from "./generator/summary.ts";
+import type { BenchSettings } from "./generator/settings.ts";
 import { Failure } from "../../core/reply.ts";
 import type { Address } from "../../core/world.ts";
 import { type NodeInfo } from "../../node/api.ts";

@@ -1,7 +1,7 @@
 /** Operations as RESP, made of pieces that are put together once. */
-import { keyNames, memberName, valuesOf } from "../../bench/names.ts";
-import type { OperationKind, PlannedOperation } from "../../bench/plan.ts";
-import type { BenchSettings } from "../../bench/settings.ts";
+import { keyNames, memberName, valuesOf } from "./generator/names.ts";
+import type { OperationKind, PlannedOperation } from "./generator/plan.ts";
+import type { BenchSettings } from "./generator/settings.ts";
 
 /** In any other keyspace than the default one, keys begin with its name. */
 export function encoderFor(settings: BenchSettings): (operation: PlannedOperation) => string {

@@ -1,5 +1,5 @@
 /** The options of `kvorum bench`: what they may be, and what is said about those that are wrong. */
-import { MOST_KEYS } from "../../bench/keys.ts";
+import { MOST_KEYS } from "./generator/keys.ts";
 import {
   ARRIVALS,
   type BenchSettings,
@@ -8,7 +8,7 @@ import {
   DISTRIBUTIONS,
   PROTOCOLS,
   WORKLOAD_NAMES,
-} from "../../bench/settings.ts";
+} from "./generator/settings.ts";
 import { ambiguity, parseBytes } from "../../server/notation.ts";
 import { durationOf } from "../duration-flag.ts";
 import { usage } from "../failure.ts";

@@ -3,10 +3,10 @@
  * that sleeps exactly so long (to about a tenth of a millisecond) and costs next to nothing.
  */
 import { Worker } from "node:worker_threads";
-import type { LoadClock } from "../../bench/generator.ts";
+import type { LoadClock } from "./generator/generator.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
-import { NodeClock } from "../../world/node-clock.ts";
+import { NodeClock } from "../../io/world/node-clock.ts";
 
 /**
  * `memory`: 4 bytes with the number of the latest alarm, 8 bytes with the time at which it is to ring, in milliseconds of `hrtime`, which is the

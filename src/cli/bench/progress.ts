@@ -1,5 +1,5 @@
 /** How the run is doing: on a terminal one line that is written again and again, elsewhere a line now and then. */
-import type { Interval } from "../../bench/recorder.ts";
+import type { Interval } from "./generator/recorder.ts";
 import type { Output } from "../context.ts";
 import type { Style } from "../text/style.ts";
 import { duration } from "../text/units.ts";

@@ -1,5 +1,5 @@
 /** The command that does the same again, seed and all. */
-import { type BenchSettings, DEFAULT_SETTINGS } from "../../bench/settings.ts";
+import { type BenchSettings, DEFAULT_SETTINGS } from "./generator/settings.ts";
 
 /** How the run was told which nodes to load: `--url …`, `--resp …`, or nothing. */
 export type Whereabouts = readonly string[];

@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { afterEach, expect, test } from "vitest";
-import type { OperationFailure } from "../../bench/generator.ts";
-import { DEFAULT_SETTINGS } from "../../bench/settings.ts";
+import type { OperationFailure } from "./generator/generator.ts";
+import { DEFAULT_SETTINGS } from "./generator/settings.ts";
 import { encoderFor } from "./encode.ts";
 import { RespLane } from "./resp-lane.ts";
 

@@ -1,9 +1,9 @@
 /** A plain Redis client that pipelines: what it is given in one turn of the event loop leaves in one write. */
 import type { Socket } from "node:net";
-import type { Lane, OperationFailure } from "../../bench/generator.ts";
-import type { PlannedOperation } from "../../bench/plan.ts";
-import { ReplyScanner } from "../../bench/reply-scanner.ts";
-import { meaningOf } from "../../chaos/failures.ts";
+import type { Lane, OperationFailure } from "./generator/generator.ts";
+import type { PlannedOperation } from "./generator/plan.ts";
+import { ReplyScanner } from "./generator/reply-scanner.ts";
+import { meaningOf } from "../chaos/failures.ts";
 import { Failure } from "../../core/reply.ts";
 import type { Address } from "../../core/world.ts";
 import { formatAddress } from "../../server/notation.ts";

@@ -1,19 +1,19 @@
 /** One run from the first connection to the last deleted key. */
 import { isMerging } from "../../core/replications.ts";
 import { performance } from "node:perf_hooks";
-import { arrivalsOf } from "../../bench/arrivals.ts";
-import { chanceFor } from "../../bench/chance.ts";
+import { arrivalsOf } from "./generator/arrivals.ts";
+import { chanceFor } from "./generator/chance.ts";
 import {
   type Load,
   type LoadEnd,
   LoadGenerator,
   type Observer,
   type OperationFailure,
-} from "../../bench/generator.ts";
-import { EachKeyPlan, everyKey, KeySet, WorkloadPlan } from "../../bench/plan.ts";
-import { Recorder } from "../../bench/recorder.ts";
-import type { BenchSettings } from "../../bench/settings.ts";
-import { type BenchSummary, type RunFacts, summarise } from "../../bench/summary.ts";
+} from "./generator/generator.ts";
+import { EachKeyPlan, everyKey, KeySet, WorkloadPlan } from "./generator/plan.ts";
+import { Recorder } from "./generator/recorder.ts";
+import type { BenchSettings } from "./generator/settings.ts";
+import { type BenchSummary, type RunFacts, summarise } from "./generator/summary.ts";
 import type { Millis } from "../../core/machine.ts";
 import { CliError } from "../failure.ts";
 import { countText } from "./figures.ts";

@@ -1,8 +1,8 @@
 /** The end of a run, for a terminal. */
-import type { Comparison } from "../../bench/compare.ts";
-import { wholeIntervals } from "../../bench/recorder.ts";
-import { type BenchSettings, WORKLOADS } from "../../bench/settings.ts";
-import { type BenchSummary, type LatencySummary, PERCENTILES } from "../../bench/summary.ts";
+import type { Comparison } from "./generator/compare.ts";
+import { wholeIntervals } from "./generator/recorder.ts";
+import { type BenchSettings, WORKLOADS } from "./generator/settings.ts";
+import { type BenchSummary, type LatencySummary, PERCENTILES } from "./generator/summary.ts";
 import type { Style } from "../text/style.ts";
 import { table } from "../text/table.ts";
 import { bytes, duration, plural } from "../text/units.ts";

@@ -1,5 +1,5 @@
 /** Plots of block characters. */
-import type { CurvePoint } from "../../bench/summary.ts";
+import type { CurvePoint } from "./generator/summary.ts";
 import { latencyText } from "./figures.ts";
 
 const EIGHTHS = [" ", "▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"] as const;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { fakeRun } from "../../bench/load.testkit.ts";
-import { DEFAULT_SETTINGS } from "../../bench/settings.ts";
+import { fakeRun } from "./generator/load.testkit.ts";
+import { DEFAULT_SETTINGS } from "./generator/settings.ts";
 import { createStyle, width } from "../text/style.ts";
 import { countText, latencyText } from "./figures.ts";
 import { type BenchFlags, settingsOf } from "./flags.ts";

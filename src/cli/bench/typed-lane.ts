@@ -1,9 +1,9 @@
 /** The typed client, as an application uses it: one for many callers. */
 import type { Replication } from "../../core/replications.ts";
-import type { Lane, OperationFailure } from "../../bench/generator.ts";
-import { keyNames, memberName, valuesOf } from "../../bench/names.ts";
-import type { PlannedOperation } from "../../bench/plan.ts";
-import type { BenchSettings } from "../../bench/settings.ts";
+import type { Lane, OperationFailure } from "./generator/generator.ts";
+import { keyNames, memberName, valuesOf } from "./generator/names.ts";
+import type { PlannedOperation } from "./generator/plan.ts";
+import type { BenchSettings } from "./generator/settings.ts";
 import { type Codec, connect, counter, register, set, text } from "../../client/index.ts";
 import { ERRORS, KvorumError } from "../../core/errors.ts";
 import { formatAddress } from "../../server/notation.ts";

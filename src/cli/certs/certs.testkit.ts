@@ -1,6 +1,6 @@
 /** Certificates for tests. */
 import { createPrivateKey } from "node:crypto";
-import { NODE_NAME, type TlsIdentity, type TlsMaterial } from "../../transport/tls-sockets.ts";
+import { NODE_NAME, type TlsIdentity, type TlsMaterial } from "../../io/transport/tls-sockets.ts";
 import { type Authority, issueAuthority, issueCertificate, type Validity } from "./certificate.ts";
 
 const VALIDITY: Validity = { from: new Date(Date.now() - 60_000), days: 1 };

@@ -1,11 +1,11 @@
 /** `kvorum backup`: takes, lists, verifies and prunes backups. */
 import type { Command } from "commander";
-import type { BackupEndpoint, Cut } from "../../backup/endpoint.ts";
-import { BackupError } from "../../backup/errors.ts";
-import { chunksOf, type Manifest } from "../../backup/manifest.ts";
-import { Repository, type Sink } from "../../backup/repository.ts";
-import { streamSink } from "../../backup/stream.ts";
-import { takeBackup } from "../../backup/take.ts";
+import type { BackupEndpoint, Cut } from "../../server/backup/endpoint.ts";
+import { BackupError } from "../../server/backup/errors.ts";
+import { chunksOf, type Manifest } from "../../server/backup/manifest.ts";
+import { Repository, type Sink } from "../../server/backup/repository.ts";
+import { streamSink } from "../../server/backup/stream.ts";
+import { takeBackup } from "../../server/backup/take.ts";
 import { parseNumber } from "../../server/notation.ts";
 import { choosePinned, choosePoint, withPoint } from "../backup/choose.ts";
 import { follow, repeat } from "../backup/schedule.ts";

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import type { BenchSummary } from "../../bench/summary.ts";
+import type { BenchSummary } from "../bench/generator/summary.ts";
 import { counter, createNode, type EmbeddedNode, register } from "../../index.ts";
 import { fakeProcess } from "../context.testkit.ts";
 

@@ -1,12 +1,12 @@
 /** `kvorum bench`: how fast a running cluster is. docs/BENCH.md says what the figures mean. */
 import { writeFileSync } from "node:fs";
 import type { Command } from "commander";
-import { type Baseline, compare, parseBaseline } from "../../bench/compare.ts";
-import { keyPrefix } from "../../bench/names.ts";
-import { reportPage } from "../../bench/report-page.ts";
-import { reportSvg } from "../../bench/report-plots.ts";
-import { DEFAULT_SETTINGS, WORKLOAD_NAMES } from "../../bench/settings.ts";
-import type { BenchSummary } from "../../bench/summary.ts";
+import { type Baseline, compare, parseBaseline } from "../bench/generator/compare.ts";
+import { keyPrefix } from "../bench/generator/names.ts";
+import { reportPage } from "../bench/generator/report-page.ts";
+import { reportSvg } from "../bench/generator/report-plots.ts";
+import { DEFAULT_SETTINGS, WORKLOAD_NAMES } from "../bench/generator/settings.ts";
+import type { BenchSummary } from "../bench/generator/summary.ts";
 import { clusterAt, respTargets, serversAt } from "../bench/cluster.ts";
 import { countText } from "../bench/figures.ts";
 import { type BenchFlags, settingsOf } from "../bench/flags.ts";

@@ -12,7 +12,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
-import { NODE_NAME } from "../../transport/tls-sockets.ts";
+import { NODE_NAME } from "../../io/transport/tls-sockets.ts";
 import {
   type Authority,
   issueAuthority,

@@ -11,11 +11,11 @@ import {
   isChaosFault,
   type Need,
   needsOf,
-} from "../../chaos/faults.ts";
-import { whyNoNamespaces, whyNoNetem } from "../../chaos/network.ts";
-import { type ChaosOptions, type ChaosResult, runChaos } from "../../chaos/run.ts";
-import { summaryOf } from "../../chaos/summary.ts";
-import { whyNoVolumes } from "../../chaos/volumes.ts";
+} from "../chaos/faults.ts";
+import { whyNoNamespaces, whyNoNetem } from "../chaos/network.ts";
+import { type ChaosOptions, type ChaosResult, runChaos } from "../chaos/run.ts";
+import { summaryOf } from "../chaos/summary.ts";
+import { whyNoVolumes } from "../chaos/volumes.ts";
 import { WORKLOADS, WORKLOAD_NAMES, isWorkloadName } from "../../sim/workloads/workloads.ts";
 import type { CliContext } from "../context.ts";
 import { isEmpty } from "../dev/directory.ts";

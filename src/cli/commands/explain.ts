@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import type { KeyspaceInfo } from "../../node/api.ts";
 import { summaryOf } from "../../node/catalog/keyspace.ts";
-import { shardOfKey } from "../../placement/layout.ts";
+import { shardOfKey } from "../../core/placement/layout.ts";
 import type { CliContext } from "../context.ts";
 import { addHelp, URL_OPTION } from "../help.ts";
 import { type ExplainedKeyspace, fetchExplanation, nodeUrls, reachNode } from "../http-client.ts";

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
 import type { Done } from "../../core/world.ts";
-import type { LostWrite } from "../../replication/log/lost-writes.ts";
+import type { LostWrite } from "../../node/replication/log/lost-writes.ts";
 import type { ListedLostFile } from "../../server/http/lost-writes.ts";
 import { lostFilesIn } from "../../server/lost-folder.ts";
 import type { CliContext } from "../context.ts";

@@ -2,8 +2,8 @@
 import type { Command } from "commander";
 import { KvorumError } from "../../core/errors.ts";
 import type { Logger } from "../../core/world.ts";
-import { MOST_NAME_BYTES } from "../../data/directory/limits.ts";
-import { ReverseProxy } from "../../proxy/proxy.ts";
+import { MOST_NAME_BYTES } from "../../data/types/directory/limits.ts";
+import { ReverseProxy } from "../proxy/proxy.ts";
 import { formatAddress } from "../../server/notation.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT, messageOf, usage } from "../failure.ts";

@@ -1,11 +1,11 @@
 /** `kvorum restore`: a backup, or a part of it, into a running cluster. */
 import { resolve } from "node:path";
 import type { Command } from "commander";
-import { persist } from "../../backup/attempts.ts";
-import { floorAbove, floorOf } from "../../backup/fencing.ts";
-import type { Manifest } from "../../backup/manifest.ts";
-import type { Repository } from "../../backup/repository.ts";
-import { keyPrefixOf, Restore, type Restored, type Transfer } from "../../backup/restore.ts";
+import { persist } from "../../server/backup/attempts.ts";
+import { floorAbove, floorOf } from "../../server/backup/fencing.ts";
+import type { Manifest } from "../../server/backup/manifest.ts";
+import type { Repository } from "../../server/backup/repository.ts";
+import { keyPrefixOf, Restore, type Restored, type Transfer } from "../../server/backup/restore.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
 import { parseNumber } from "../../server/notation.ts";
 import { Bookmark } from "../backup/bookmark.ts";

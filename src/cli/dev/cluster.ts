@@ -4,7 +4,7 @@ import { CliError, EXIT, usage } from "../failure.ts";
 import { whyUnreachable } from "../door.ts";
 import { fetchMembers, fetchStatus } from "../http-client.ts";
 import type { NodeStatus } from "../../node/api.ts";
-import { HAS_SIGNALS } from "../../world/platform/signals.ts";
+import { HAS_SIGNALS } from "../../io/world/platform/signals.ts";
 import { isEmpty, lastWords, nextNumber, writeMarker, type Marker } from "./directory.ts";
 import { devNode, HOST, nodeNumber, portsFit, type DevNode, type Entry } from "./layout.ts";
 import { NodeProcess, type ExitInfo, type NodeProcessSettings, type ProcessState } from "./node-process.ts";

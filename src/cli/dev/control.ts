@@ -8,7 +8,11 @@ import { chmodSync, existsSync, mkdirSync, realpathSync, rmSync } from "node:fs"
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { filelessSocket, HAS_SOCKET_FILES, REFUSES_TAKEN_ADDRESSES } from "../../world/platform/sockets.ts";
+import {
+  filelessSocket,
+  HAS_SOCKET_FILES,
+  REFUSES_TAKEN_ADDRESSES,
+} from "../../io/world/platform/sockets.ts";
 import { CliError, codeOf, EXIT, messageOf } from "../failure.ts";
 import { SOCKET } from "./directory.ts";
 

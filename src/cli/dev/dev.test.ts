@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { freePorts } from "../../chaos/free-ports.ts";
+import { freePorts } from "../chaos/free-ports.ts";
 import { fakeProcess, type FakeProcess } from "../context.testkit.ts";
 import { socketPath } from "./control.ts";
 import { readMarker } from "./directory.ts";

@@ -13,7 +13,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { renameSync } from "../../world/platform/rename.ts";
+import { renameSync } from "../../io/world/platform/rename.ts";
 import { CliError, messageOf, usage } from "../failure.ts";
 import { plural } from "../text/units.ts";
 

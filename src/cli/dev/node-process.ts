@@ -3,7 +3,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
 import type { FromDevNode, ToDevNode } from "../../server/dev-link.ts";
 import { RESTART_EXIT_CODE, SUPERVISED_VARIABLE } from "../../server/restart.ts";
-import { askToStop, PAUSE_STDIO, pauseChild, resumeChild } from "../../world/platform/children.ts";
+import { askToStop, PAUSE_STDIO, pauseChild, resumeChild } from "../../io/world/platform/children.ts";
 import { rotateLog } from "./directory.ts";
 import { nodeEnvironment } from "./environment.ts";
 import { serveArguments, type DevNode, type Entry } from "./layout.ts";

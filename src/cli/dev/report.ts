@@ -1,6 +1,6 @@
 /** What `kvorum dev` prints. */
 import { leadership, type ClusterView } from "../../node/report/cluster-view.ts";
-import { FOLLOW_FILE } from "../../world/platform/files.ts";
+import { FOLLOW_FILE } from "../../io/world/platform/files.ts";
 import type { Style } from "../text/style.ts";
 import { table } from "../text/table.ts";
 import { duration, plural } from "../text/units.ts";

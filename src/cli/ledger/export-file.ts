@@ -1,5 +1,5 @@
 /** An export: one JSON object with the head, then one for each entry. */
-import { MOST_ENTRY_BYTES } from "../../data/ledger/limits.ts";
+import { MOST_ENTRY_BYTES } from "../../data/types/ledger/limits.ts";
 
 export const FORMAT = "kvorum-ledger-1";
 

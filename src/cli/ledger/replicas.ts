@@ -1,7 +1,7 @@
 /** Which replica of a ledger is damaged, and where: each checks its own copy, and their roots are compared. */
 import type { GroupId } from "../../core/ids.ts";
-import type { CheckStep } from "../../data/ledger/replies.ts";
-import { sameHead } from "../../data/ledger/verify.ts";
+import type { CheckStep } from "../../data/types/ledger/replies.ts";
+import { sameHead } from "../../data/types/ledger/verify.ts";
 import type { NodeStatus } from "../../node/api.ts";
 import { CliError } from "../failure.ts";
 import { lookUp, urlOfHost, verifyShard } from "../http-client.ts";

@@ -2,9 +2,9 @@
 import { directories } from "../../client/directory/directory.ts";
 import { Remote } from "../../client/directory/remote.ts";
 import { connect } from "../../client/index.ts";
-import type { Docket } from "../../proxy/court.ts";
-import type { ProxyCluster } from "../../proxy/proxy.ts";
-import type { Case } from "../../quarantine/cases.ts";
+import type { Docket } from "./court.ts";
+import type { ProxyCluster } from "./proxy.ts";
+import type { Case } from "../../node/quarantine/judging/cases.ts";
 import { reachNode, urlOfHost } from "../http-client.ts";
 import { requestJson } from "../http-request.ts";
 import { remote, type Remote as Access } from "../login.ts";

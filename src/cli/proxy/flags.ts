@@ -3,9 +3,9 @@ import { X509Certificate } from "node:crypto";
 import { createSecureContext } from "node:tls";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { Address } from "../../core/world.ts";
-import { parseKeySource } from "../../proxy/keys.ts";
-import { type Backend, type Certificate, DEFAULT_TIMES, type ProxyOptions } from "../../proxy/options.ts";
-import { parseServerUrl } from "../../proxy/upstream.ts";
+import { parseKeySource } from "./keys.ts";
+import { type Backend, type Certificate, DEFAULT_TIMES, type ProxyOptions } from "./options.ts";
+import { parseServerUrl } from "./upstream.ts";
 import { LOG_LEVELS, type LogLevel } from "../../server/log-levels.ts";
 import {
   formatAddress,

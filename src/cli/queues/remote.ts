@@ -1,8 +1,8 @@
 /** The queues of a cluster, by the names that people give them. */
 import { promisesOf } from "../../core/replications.ts";
-import { DEFAULT_QUEUE } from "../../data/queues/calls.ts";
-import { type JobState, MOST_AT_ONCE } from "../../data/queues/limits.ts";
-import type { QueueStats, Round } from "../../data/queues/replies.ts";
+import { DEFAULT_QUEUE } from "../../data/types/queue/calls.ts";
+import { type JobState, MOST_AT_ONCE } from "../../data/types/queue/limits.ts";
+import type { QueueStats, Round } from "../../data/types/queue/replies.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
 import type { ListedQueue } from "../../server/http/data/queues/queues.ts";
 import type { JsonJob } from "../../server/http/data/queues/schemas.ts";

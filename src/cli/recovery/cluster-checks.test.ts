@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { groupId, nodeId } from "../../core/ids.ts";
 import { type Replication, REPLICATIONS } from "../../core/replications.ts";
 import { assembleView } from "../../node/report/cluster-view.ts";
-import { Disaster } from "../../recovery/recovery.testkit.ts";
+import { Disaster } from "../../node/recovery/recovery.testkit.ts";
 import { growthProblems, type Probe, probeProblems, replicaProblems } from "./cluster-checks.ts";
 
 const DAY = 86_400_000;

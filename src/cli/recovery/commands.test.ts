@@ -16,9 +16,9 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { freePorts } from "../../chaos/free-ports.ts";
+import { freePorts } from "../chaos/free-ports.ts";
 import { startServer } from "../../server/start-server.ts";
-import { encodeChecked } from "../../storage/checked-json.ts";
+import { encodeChecked } from "../../io/storage/checked-json.ts";
 import { fakeProcess } from "../context.testkit.ts";
 
 const root = mkdtempSync(join(tmpdir(), "kvorum-doctor-"));

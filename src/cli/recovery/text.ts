@@ -1,7 +1,7 @@
 /** What `kvorum doctor` and `kvorum recover` both print. */
 import type { Problem } from "../../node/report/diagnosis.ts";
 import { alike, listOf } from "../../node/report/phrases.ts";
-import type { ShardReport } from "../../recovery/examine.ts";
+import type { ShardReport } from "../../node/recovery/examine.ts";
 import type { CliContext } from "../context.ts";
 import { printable } from "../text/printable.ts";
 import type { Style } from "../text/style.ts";

@@ -7,7 +7,7 @@ import { execFile, spawn } from "node:child_process";
 import type { ServerOptions } from "../../server/options.ts";
 import type { FromProcess } from "../../server/processes/channel.ts";
 import { RESTART_EXIT_CODE, SUPERVISED_VARIABLE } from "../../server/restart.ts";
-import { askToStop } from "../../world/platform/children.ts";
+import { askToStop } from "../../io/world/platform/children.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, messageOf } from "../failure.ts";
 

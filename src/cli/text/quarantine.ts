@@ -1,5 +1,5 @@
 /** Quarantine on a terminal, for `kvorum quarantine` and `kvorum status`. */
-import { deedsOf } from "../../quarantine/cases.ts";
+import { deedsOf } from "../../node/quarantine/judging/cases.ts";
 import type { HeldWrite, QuarantineInfo } from "../../node/quarantine/describe.ts";
 import { printable } from "./printable.ts";
 import type { Style } from "./style.ts";

@@ -1,7 +1,7 @@
 /** Compares keys by digests of their contents, whatever the encoding and however they were cut into pieces. */
 import { binaryBytes } from "../../core/bytes.ts";
 import { avalanche, hash64 } from "../../core/hash64.ts";
-import { encodeId } from "../../data/streams/ids.ts";
+import { encodeId } from "../../data/types/stream/ids.ts";
 import { ahead, BATCH_KEYS, type Items, type Piece } from "./items.ts";
 import { pairsOf } from "./link.ts";
 import { NameSet } from "./name-set.ts";

@@ -6,7 +6,7 @@ import { addAbortSignal, type Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
-import { rename } from "../../world/platform/rename.ts";
+import { rename } from "../../io/world/platform/rename.ts";
 import type { Output } from "../context.ts";
 import { CliError, codeOf, messageOf, usage } from "../failure.ts";
 import { typedPath } from "../text-file.ts";

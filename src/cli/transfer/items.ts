@@ -1,7 +1,7 @@
 /** What travels from a source to a target. Keys are binary strings. */
 import type { Amount } from "../../core/amount.ts";
-import type { StreamValue, Value } from "../../data/rdb/value.ts";
-import { stringsOf } from "../../data/whole-values.ts";
+import type { StreamValue, Value } from "../../data/commands/rdb/value.ts";
+import { stringsOf } from "../../data/commands/whole-values.ts";
 import { printable } from "../text/printable.ts";
 
 /** A key's value, or a part of a large one. The pieces of a key follow each other. */

@@ -2,7 +2,7 @@
 import { statSync } from "node:fs";
 import { Readable } from "node:stream";
 import { binaryString, CodecError } from "../../core/bytes.ts";
-import { check, type Value } from "../../data/rdb/value.ts";
+import { check, type Value } from "../../data/commands/rdb/value.ts";
 import { CliError } from "../failure.ts";
 import { textPieces } from "../text-stream.ts";
 import { countOf, type Piece, quoted, type Source } from "./items.ts";

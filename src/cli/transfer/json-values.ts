@@ -1,8 +1,8 @@
 /** Values out of JSON whose numbers have been kept as text. Throws `CodecError` with what is wrong. */
 import { CodecError } from "../../core/bytes.ts";
-import { check, type GroupValue, type StreamValue, type Value } from "../../data/rdb/value.ts";
-import { nearestDouble } from "../../data/sorted-sets/scores.ts";
-import { parseId } from "../../data/streams/ids.ts";
+import { check, type GroupValue, type StreamValue, type Value } from "../../data/commands/rdb/value.ts";
+import { nearestDouble } from "../../data/types/sorted-set/scores.ts";
+import { parseId } from "../../data/types/stream/ids.ts";
 
 const TOKENS = /\\.|"|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/g;
 

@@ -1,14 +1,14 @@
-/** Reads an RDB file of any size: "REDIS" | version | opcodes and keys | end | CRC-64. The encodings of values are in data/rdb. */
+/** Reads an RDB file of any size: "REDIS" | version | opcodes and keys | end | CRC-64. The encodings of values are in data/commands/rdb. */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { binaryString, ByteReader, CodecError } from "../../core/bytes.ts";
-import { unsigned } from "../../data/rdb/packed.ts";
-import { advanceCrc, CRC_BYTES, NEWEST_VERSION } from "../../data/rdb/payload.ts";
-import { COLLECTIONS, STREAMS, UNSUPPORTED } from "../../data/rdb/reader.ts";
-import { StreamReader } from "../../data/rdb/stream-reader.ts";
-import { RdbReader } from "../../data/rdb/strings.ts";
-import { check, type Input, type Value } from "../../data/rdb/value.ts";
-import { nearestDouble } from "../../data/sorted-sets/scores.ts";
-import { atOnce } from "../../data/work.ts";
+import { unsigned } from "../../data/commands/rdb/packed.ts";
+import { advanceCrc, CRC_BYTES, NEWEST_VERSION } from "../../data/commands/rdb/payload.ts";
+import { COLLECTIONS, STREAMS, UNSUPPORTED } from "../../data/commands/rdb/reader.ts";
+import { StreamReader } from "../../data/commands/rdb/stream-reader.ts";
+import { RdbReader } from "../../data/commands/rdb/strings.ts";
+import { check, type Input, type Value } from "../../data/commands/rdb/value.ts";
+import { nearestDouble } from "../../data/types/sorted-set/scores.ts";
+import { atOnce } from "../../data/engine/work.ts";
 import { CliError } from "../failure.ts";
 import {
   asBuffer,

@@ -2,10 +2,10 @@
 import { ByteReader, CodecError } from "../../core/bytes.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { MAX_VALUE_BYTES } from "../../core/sizes.ts";
-import { unseal } from "../../data/rdb/payload.ts";
-import { readValue } from "../../data/rdb/reader.ts";
-import { UnsupportedValue, type Value } from "../../data/rdb/value.ts";
-import { atOnce } from "../../data/work.ts";
+import { unseal } from "../../data/commands/rdb/payload.ts";
+import { readValue } from "../../data/commands/rdb/reader.ts";
+import { UnsupportedValue, type Value } from "../../data/commands/rdb/value.ts";
+import { atOnce } from "../../data/engine/work.ts";
 import type { Words } from "../resp/connection.ts";
 import { BATCH_BYTES, BATCH_KEYS, countOf, type Item, PIECE_BYTES, quoted } from "./items.ts";
 import { listOf, textOf } from "./link.ts";

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { Failure } from "../../core/reply.ts";
-import { compileGlob } from "../../data/glob.ts";
+import { compileGlob } from "../../data/engine/glob.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, usage } from "../failure.ts";
 import { respAddresses } from "../resp/resp-client.ts";

@@ -2,7 +2,7 @@
 import { isMerging, isMonotonic, promisesOf } from "../../core/replications.ts";
 import { Failure } from "../../core/reply.ts";
 import type { Address } from "../../core/world.ts";
-import { nearestDouble } from "../../data/sorted-sets/scores.ts";
+import { nearestDouble } from "../../data/types/sorted-set/scores.ts";
 import type { KeyspaceInfo } from "../../node/api.ts";
 import { formatAddress, parseAddress } from "../../server/notation.ts";
 import { whyUnreachable } from "../door.ts";

@@ -18,9 +18,9 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { renameSync } from "../../world/platform/rename.ts";
-import { type FolderLock, tryLockFolder } from "../../world/platform/folder-lock.ts";
-import { isAnotherProcess } from "../../world/platform/process-ids.ts";
+import { renameSync } from "../../io/world/platform/rename.ts";
+import { type FolderLock, tryLockFolder } from "../../io/world/platform/folder-lock.ts";
+import { isAnotherProcess } from "../../io/world/platform/process-ids.ts";
 import { CliError, codeOf, messageOf, usage } from "../failure.ts";
 import { BATCH_KEYS } from "./items.ts";
 import { linesOf } from "./json-file.ts";

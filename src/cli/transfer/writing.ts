@@ -2,11 +2,11 @@
 import { ByteWriter } from "../../core/bytes.ts";
 import { doubleText } from "../../core/double-text.ts";
 import { Failure } from "../../core/reply.ts";
-import { seal } from "../../data/rdb/payload.ts";
-import type { StreamValue, Value } from "../../data/rdb/value.ts";
-import { writeValue } from "../../data/rdb/writer.ts";
-import { idReply } from "../../data/streams/ids.ts";
-import { atOnce } from "../../data/work.ts";
+import { seal } from "../../data/commands/rdb/payload.ts";
+import type { StreamValue, Value } from "../../data/commands/rdb/value.ts";
+import { writeValue } from "../../data/commands/rdb/writer.ts";
+import { idReply } from "../../data/types/stream/ids.ts";
+import { atOnce } from "../../data/engine/work.ts";
 import type { Words } from "../resp/connection.ts";
 import { BATCH_BYTES, bytesOf, PIECE_ELEMENTS, type Piece, quoted } from "./items.ts";
 import { listOf } from "./link.ts";

@@ -20,7 +20,7 @@ import {
   type ChannelRequest,
   decodeChannelNotice,
   encodeChannelRequest,
-} from "../../wire/channel-messages.ts";
+} from "../../api/wire/channel-messages.ts";
 import type { ClientDriver } from "../driver.ts";
 import { type Backoff, pauseAfter } from "../machine/backoff.ts";
 import type { ChannelLink } from "../transport.ts";

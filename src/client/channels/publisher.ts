@@ -8,7 +8,7 @@
 import { type ErrorCode, KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
-import { MAX_LIST_LENGTH, type MessagePosition, type Refusal } from "../../wire/channel-messages.ts";
+import { MAX_LIST_LENGTH, type MessagePosition, type Refusal } from "../../api/wire/channel-messages.ts";
 import { abortReason, type AbortSignalLike, onAbort } from "../calls/abort-signal.ts";
 import { LONGEST_TIMEOUT_MS } from "../calls/caller.ts";
 import { type Answer, type ChannelConnection, closedError, type ConnectionUser } from "./connection.ts";

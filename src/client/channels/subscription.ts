@@ -1,7 +1,7 @@
 /** The messages of a channel as an async iterator: bounded, at whichever node the client has, and with gaps told. */
 import { KvorumError, mayPass } from "../../core/errors.ts";
 import type { TimerHandle } from "../../core/world.ts";
-import type { MessagePosition, Publication, Refusal } from "../../wire/channel-messages.ts";
+import type { MessagePosition, Publication, Refusal } from "../../api/wire/channel-messages.ts";
 import { abortReason, type AbortSignalLike, onAbort } from "../calls/abort-signal.ts";
 import { InvalidValueError } from "../errors.ts";
 import { pauseAfter } from "../machine/backoff.ts";

@@ -1,7 +1,7 @@
 /** The owners of the keys that a client has looked up, kept current by the directory's changes. While those do not come, it stays as it is. */
 import type { Millis } from "../../core/machine.ts";
-import { directoryCalls } from "../../data/directory/calls.ts";
-import type { Changes, DirectoryServer, Owner } from "../../data/directory/replies.ts";
+import { directoryCalls } from "../../data/types/directory/calls.ts";
+import type { Changes, DirectoryServer, Owner } from "../../data/types/directory/replies.ts";
 import { checkKey, type Found, Lookups } from "./lookups.ts";
 import { Poller } from "./poller.ts";
 import type { Remote } from "./remote.ts";

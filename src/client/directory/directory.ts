@@ -1,15 +1,15 @@
 /** A directory as the application has it: docs/DIRECTORY.md. */
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
-import { type DirectoryCall, directoryCalls } from "../../data/directory/calls.ts";
-import type { DirectorySettings } from "../../data/directory/limits.ts";
+import { type DirectoryCall, directoryCalls } from "../../data/types/directory/calls.ts";
+import type { DirectorySettings } from "../../data/types/directory/limits.ts";
 import type {
   DirectoryInfo,
   DirectoryServer,
   Owner,
   Placement,
   ServerInfo,
-} from "../../data/directory/replies.ts";
+} from "../../data/types/directory/replies.ts";
 import type { Caller } from "../calls/caller.ts";
 import { type Bounds, BOUNDS } from "../calls/options.ts";
 import { isPassing, waitFor } from "../watch/waiting.ts";

@@ -1,5 +1,5 @@
 import { KvorumError } from "../../core/errors.ts";
-import type { Owner } from "../../data/directory/replies.ts";
+import type { Owner } from "../../data/types/directory/replies.ts";
 
 /** `not-mine`: definite. The request was not begun. */
 export class NotMineError extends KvorumError {

@@ -1,8 +1,8 @@
 /** Asks the directory for owners: all keys of one turn together, by a read, and by a write only for those that have none. */
 import { KvorumError } from "../../core/errors.ts";
-import { directoryCalls } from "../../data/directory/calls.ts";
-import { BATCH, MOST_KEY_BYTES } from "../../data/directory/limits.ts";
-import type { Owner } from "../../data/directory/replies.ts";
+import { directoryCalls } from "../../data/types/directory/calls.ts";
+import { BATCH, MOST_KEY_BYTES } from "../../data/types/directory/limits.ts";
+import type { Owner } from "../../data/types/directory/replies.ts";
 import { encodeText } from "../schema/codec.ts";
 import { isPassing } from "../watch/waiting.ts";
 import type { Remote } from "./remote.ts";

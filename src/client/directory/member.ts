@@ -11,9 +11,9 @@
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
-import { directoryCalls, type Joining } from "../../data/directory/calls.ts";
-import { BATCH, type ServerStatus } from "../../data/directory/limits.ts";
-import type { Lease, Order } from "../../data/directory/replies.ts";
+import { directoryCalls, type Joining } from "../../data/types/directory/calls.ts";
+import { BATCH, type ServerStatus } from "../../data/types/directory/limits.ts";
+import type { Lease, Order } from "../../data/types/directory/replies.ts";
 import { isPassing, STOP_WAIT_MS } from "../watch/waiting.ts";
 import { type Holding, Holdings, type Service } from "./holdings.ts";
 import { type Remote, RETRY_MS } from "./remote.ts";

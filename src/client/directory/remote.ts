@@ -1,7 +1,7 @@
-/** One directory in the cluster: sends the calls of `data/directory/calls.ts` to its key. With callbacks, as the simulator needs them. */
+/** One directory in the cluster: sends the calls of `data/types/directory/calls.ts` to its key. With callbacks, as the simulator needs them. */
 import type { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
-import type { DirectoryCall } from "../../data/directory/calls.ts";
+import type { DirectoryCall } from "../../data/types/directory/calls.ts";
 import type { ClientDriver } from "../driver.ts";
 import { encodeText } from "../schema/codec.ts";
 

@@ -5,12 +5,12 @@
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
-import type { Renewal } from "../../data/directory/arguments.ts";
-import { type DirectoryCall, directoryCalls } from "../../data/directory/calls.ts";
-import { BATCH, BATCH_BYTES, MOST_BACKLOG } from "../../data/directory/limits.ts";
-import type { Lease, Orders } from "../../data/directory/replies.ts";
-import type { Release } from "../../data/directory/tenures.ts";
-import { renewalPeriod } from "../../data/locks/limits.ts";
+import type { Renewal } from "../../data/types/directory/arguments.ts";
+import { type DirectoryCall, directoryCalls } from "../../data/types/directory/calls.ts";
+import { BATCH, BATCH_BYTES, MOST_BACKLOG } from "../../data/types/directory/limits.ts";
+import type { Lease, Orders } from "../../data/types/directory/replies.ts";
+import type { Release } from "../../data/types/directory/tenures.ts";
+import { renewalPeriod } from "../../data/types/lock/limits.ts";
 import { isPassing } from "../watch/waiting.ts";
 import { PACE_MS, Poller } from "./poller.ts";
 import { type Remote, RETRY_MS } from "./remote.ts";

@@ -1,7 +1,7 @@
 /** Counts a server's requests by key, for its load, its hot keys, and how many owners they need. */
 import type { Millis } from "../../core/machine.ts";
-import { MOST_HOT_KEYS, MOST_OWNERS } from "../../data/directory/limits.ts";
-import type { HotKey } from "../../data/directory/records.ts";
+import { MOST_HOT_KEYS, MOST_OWNERS } from "../../data/types/directory/limits.ts";
+import type { HotKey } from "../../data/types/directory/records.ts";
 import type { Holding } from "./holdings.ts";
 
 export interface Period {

@@ -1,7 +1,7 @@
 /** What goes into an atomic batch, and what comes out of it. */
 import { KvorumError } from "../../core/errors.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import type { WatchedKey } from "../../data/contract.ts";
+import type { WatchedKey } from "../../data/engine/contract.ts";
 import type { Caller } from "../calls/caller.ts";
 import type { Operation } from "../calls/operation.ts";
 import type { WriteOptions } from "../calls/options.ts";

@@ -2,7 +2,7 @@
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Reply } from "../../core/reply.ts";
-import { shardOfKey } from "../../placement/layout.ts";
+import { shardOfKey } from "../../core/placement/layout.ts";
 import type { Caller } from "../calls/caller.ts";
 import { type Args, type Operation, word } from "../calls/operation.ts";
 import {

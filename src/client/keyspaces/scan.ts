@@ -8,8 +8,8 @@ import type { ReadOptions } from "../calls/options.ts";
 import { arrayOf, bytesOf, bytesOrNull } from "../calls/replies.ts";
 import type { StoredType } from "./keyspace.ts";
 import type { Names } from "./names.ts";
-import { scanArgs, type ScanPage } from "../../data/ranges/scan-call.ts";
-import { intersection, restOf, spanOfPrefix } from "../../placement/spans.ts";
+import { scanArgs, type ScanPage } from "../../data/shard/ranges/scan-call.ts";
+import { intersection, restOf, spanOfPrefix } from "../../core/placement/spans.ts";
 import type { OptionNames } from "../calls/check-options.ts";
 
 export type ScanOptions = ReadOptions & {

@@ -3,9 +3,9 @@
  * hands out only entries that an inclusion proof ties to it. Its first head is trusted on first use.
  */
 import { KvorumError } from "../../core/errors.ts";
-import { sameBytes } from "../../data/ledger/hashes.ts";
-import { MOST_ENTRIES } from "../../data/ledger/limits.ts";
-import type { Inclusion } from "../../data/ledger/replies.ts";
+import { sameBytes } from "../../data/types/ledger/hashes.ts";
+import { MOST_ENTRIES } from "../../data/types/ledger/limits.ts";
+import type { Inclusion } from "../../data/types/ledger/replies.ts";
 import {
   Audit,
   type EntryFacts,
@@ -16,7 +16,7 @@ import {
   type RawEntry,
   sameHead,
   verifyConsistency,
-} from "../../data/ledger/verify.ts";
+} from "../../data/types/ledger/verify.ts";
 import type { Caller } from "../calls/caller.ts";
 import { type Args, checkedCount, type Operation } from "../calls/operation.ts";
 import { type Bounds, BOUNDS, type ConditionalWriteOptions } from "../calls/options.ts";

@@ -1,8 +1,8 @@
-/** Waiting in a list's line, as nodes do for Redis clients (`data/pops/SPEC.md`). */
+/** Waiting in a list's line, as nodes do for Redis clients (`data/commands/pops/SPEC.md`). */
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Reply } from "../../core/reply.ts";
-import { notYetOf, waiterNames } from "../../data/pops/turns.ts";
+import { notYetOf, waiterNames } from "../../data/commands/pops/turns.ts";
 import { KEEPS_OUTCOME } from "../calls/abort-signal.ts";
 import type { Caller } from "../calls/caller.ts";
 import { word } from "../calls/operation.ts";

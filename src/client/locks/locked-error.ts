@@ -1,5 +1,5 @@
 import { KvorumError } from "../../core/errors.ts";
-import { heldBy, type Standing } from "../../data/locks/replies.ts";
+import { heldBy, type Standing } from "../../data/types/lock/replies.ts";
 
 /** For people to read: what is not UTF-8 is replaced. */
 export const readable = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);

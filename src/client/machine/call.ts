@@ -3,7 +3,7 @@ import type { Consistency } from "../../core/replications.ts";
 import type { ErrorCode, KvorumError } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Ack, Millis } from "../../core/machine.ts";
-import type { Envelope, IdempotencyEnvelope } from "../../data/delivery.ts";
+import type { Envelope, IdempotencyEnvelope } from "../../data/shard/delivery.ts";
 import type { ClientOperation } from "../transport.ts";
 import type { Sleeper } from "./alarms.ts";
 import type { Lane } from "./lane.ts";

@@ -1,8 +1,8 @@
 /** One attempt at a job: from its take until it has an outcome and its handler, if any, has ended. */
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
-import { type Ack, type FailOptions, type QueueCall, queueCalls } from "../../data/queues/calls.ts";
-import type { Child, TakenJob } from "../../data/queues/replies.ts";
+import { type Ack, type FailOptions, type QueueCall, queueCalls } from "../../data/types/queue/calls.ts";
+import type { Child, TakenJob } from "../../data/types/queue/replies.ts";
 import type { RealAbortSignal } from "../calls/abort-signal.ts";
 import type { TransactionOptions } from "../transactions/transact.ts";
 import { isPassing } from "../watch/waiting.ts";

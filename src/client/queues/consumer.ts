@@ -9,8 +9,8 @@
 import { KvorumError } from "../../core/errors.ts";
 import type { NotYet } from "../../core/key-waits.ts";
 import type { Millis } from "../../core/machine.ts";
-import { type QueueCall, queueCalls } from "../../data/queues/calls.ts";
-import { DEFAULT_LEASE_MS, LONGEST_LEASE_MS, MOST_AT_ONCE } from "../../data/queues/limits.ts";
+import { type QueueCall, queueCalls } from "../../data/types/queue/calls.ts";
+import { DEFAULT_LEASE_MS, LONGEST_LEASE_MS, MOST_AT_ONCE } from "../../data/types/queue/limits.ts";
 import { type AbortSignalLike, KEEPS_OUTCOME, onAbort } from "../calls/abort-signal.ts";
 import type { ClientDriver } from "../driver.ts";
 import { isPassing, STOP_WAIT_MS, waitFor } from "../watch/waiting.ts";

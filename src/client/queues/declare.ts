@@ -1,5 +1,5 @@
 /** `jobs: queue<T>()` among the keyspaces of a client. */
-import { DEFAULT_QUEUE, type JobSettings } from "../../data/queues/calls.ts";
+import { DEFAULT_QUEUE, type JobSettings } from "../../data/types/queue/calls.ts";
 import type { Codec } from "../schema/codec.ts";
 import type {
   CheckedOptions,

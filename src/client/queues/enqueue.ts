@@ -1,8 +1,8 @@
 /** From the jobs that an application gives to the commands that add them. */
 import { KvorumError } from "../../core/errors.ts";
-import { type JobOptions, type NewJob, queueCalls } from "../../data/queues/calls.ts";
-import { MOST_AT_ONCE } from "../../data/queues/limits.ts";
-import type { Enqueued } from "../../data/queues/replies.ts";
+import { type JobOptions, type NewJob, queueCalls } from "../../data/types/queue/calls.ts";
+import { MOST_AT_ONCE } from "../../data/types/queue/limits.ts";
+import type { Enqueued } from "../../data/types/queue/replies.ts";
 import type { WriteOptions } from "../calls/options.ts";
 import type { TransactionScope } from "../transactions/scope.ts";
 import { type Declared, Remote } from "./remote.ts";

@@ -1,5 +1,5 @@
 /** What a handler has thrown, as the text that its job keeps. */
-import { MOST_NOTE_BYTES } from "../../data/queues/limits.ts";
+import { MOST_NOTE_BYTES } from "../../data/types/queue/limits.ts";
 
 /** So many of the errors within an error are told. */
 const MAX_ERRORS = 12;

@@ -1,5 +1,5 @@
 /** What is asked for in one turn of the event loop leaves as one command. */
-import { MOST_AT_ONCE } from "../../data/queues/limits.ts";
+import { MOST_AT_ONCE } from "../../data/types/queue/limits.ts";
 import type { ClientRuntime } from "../driver.ts";
 
 type Clock = ClientRuntime["clock"];

@@ -1,7 +1,7 @@
 /** A job as a worker has it. */
 import type { Millis } from "../../core/machine.ts";
-import type { FailOptions } from "../../data/queues/calls.ts";
-import type { Child } from "../../data/queues/replies.ts";
+import type { FailOptions } from "../../data/types/queue/calls.ts";
+import type { Child } from "../../data/types/queue/replies.ts";
 import type { RealAbortSignal } from "../calls/abort-signal.ts";
 import { valuesOf } from "../schema/values.ts";
 import type { TransactionOptions } from "../transactions/transact.ts";

@@ -1,4 +1,4 @@
-/** What a link needs of whatever carries it: frames (src/wire) to one node and back. TCP and TLS do, and a browser's WebSocket. */
+/** What a link needs of whatever carries it: frames (src/api/wire) to one node and back. TCP and TLS do, and a browser's WebSocket. */
 import type { ErrorCode } from "../../core/errors.ts";
 
 export interface SocketAddress {

@@ -4,7 +4,7 @@ import { ERRORS } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";
 import type { AdminResult, WatchHandle, WatchListener, WatchOptions } from "../../node/api.ts";
-import type { NumberedCall } from "../../data/batch.ts";
+import type { NumberedCall } from "../../data/shard/batch.ts";
 import type { ClientRequest } from "../../node/requests/client-request.ts";
 import {
   type ClientMessage,
@@ -12,7 +12,7 @@ import {
   encodeClientMessage,
   type NodeMessage,
   type WireTopology,
-} from "../../wire/messages.ts";
+} from "../../api/wire/messages.ts";
 import { MAX_FRAME_BYTES } from "../../core/sizes.ts";
 import type { ChannelLinkListener, ReplyListener } from "../transport.ts";
 import type { Channel, Dial, LinkError, SocketAddress } from "./channel.ts";

@@ -1,6 +1,6 @@
 /** What every way of connecting has in common. */
 import { KvorumError } from "../../core/errors.ts";
-import { NodeClock } from "../../world/node-clock.ts";
+import { NodeClock } from "../../io/world/node-clock.ts";
 import { type ClientOptions, type Database, type Keyspaces, openClient } from "../connect.ts";
 import type { Target } from "./address.ts";
 import { type SocketOptions, SocketTransport } from "./socket-transport.ts";

@@ -6,10 +6,10 @@ import { ERRORS, type ErrorCode, KvorumError } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";
 import type { AdminResult, WatchHandle, WatchListener, WatchOptions } from "../../node/api.ts";
-import { COMMAND_IDS, type CommandName } from "../../data/command-ids.ts";
+import { COMMAND_IDS, type CommandName } from "../../api/command-ids.ts";
 import { toForwarded } from "../operations.ts";
 import { topologyFrom } from "../topology.ts";
-import type { WireTopology } from "../../wire/messages.ts";
+import type { WireTopology } from "../../api/wire/messages.ts";
 import type {
   ChannelLinkListener,
   ClientRequest,

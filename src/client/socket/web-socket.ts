@@ -1,6 +1,6 @@
 /** A channel over a WebSocket, to the HTTP port. */
 import { KvorumError } from "../../core/errors.ts";
-import { CLOSE_CODES, WEB_PATH, webProtocols } from "../../wire/web.ts";
+import { CLOSE_CODES, WEB_PATH, webProtocols } from "../../api/wire/web.ts";
 import type { ChannelOwner, Dial, LinkError } from "./channel.ts";
 
 interface WebLogin {

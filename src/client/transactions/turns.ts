@@ -1,8 +1,8 @@
-/** The turns of one transaction at the keys where it has met others (`data/transactions/SPEC.md`). */
+/** The turns of one transaction at the keys where it has met others (`data/shard/transactions/SPEC.md`). */
 import { binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
-import { notYetOf, waiterNames } from "../../data/pops/turns.ts";
+import { notYetOf, waiterNames } from "../../data/commands/pops/turns.ts";
 import type { Caller } from "../calls/caller.ts";
 import { word } from "../calls/operation.ts";
 import type { Bounds } from "../calls/options.ts";

@@ -19,7 +19,7 @@ import type { WatchEvent, WatchHandle } from "../../node/api.ts";
 import type { ClientDriver } from "../driver.ts";
 import { type Backoff, pauseAfter } from "../machine/backoff.ts";
 import { CROSSING_RETRY_MS, tellableUpTo } from "../../core/crossings.ts";
-import { rangedShards } from "../../placement/layout.ts";
+import { rangedShards } from "../../core/placement/layout.ts";
 
 export interface ShardWatchListener {
   /** It begins after `position`; told once, also where it is what was asked for. */

@@ -5,7 +5,7 @@ import type { Millis } from "../../core/machine.ts";
 import { abortReason, type AbortSignalLike, onAbort } from "../calls/abort-signal.ts";
 import type { ClientDriver } from "../driver.ts";
 import { ShardWatch } from "./shard-watch.ts";
-import { rangedShards } from "../../placement/layout.ts";
+import { rangedShards } from "../../core/placement/layout.ts";
 
 /** Not a field of the driver: programs that never wait do not bundle this. */
 const WAITS = new WeakMap<ClientDriver, KeyWaits>();

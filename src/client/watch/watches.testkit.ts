@@ -1,7 +1,7 @@
 /** The nodes' own watches (`src/node/requests/watches.ts`) on fake nodes that crash: what they have told and is on its way is lost then. */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Reply } from "../../core/reply.ts";
-import type { History } from "../../data/history.ts";
+import type { History } from "../../data/engine/history.ts";
 import type { WatchHandle, WatchListener, WatchOptions } from "../../node/api.ts";
 import { Watches } from "../../node/requests/watches.ts";
 import type { Scheduler } from "../../sim/scheduler.ts";

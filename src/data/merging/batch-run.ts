@@ -2,8 +2,8 @@
 import { invariant } from "../../core/assert.ts";
 import type { RangeRequest } from "../../core/records.ts";
 import type { Reply } from "../../core/reply.ts";
-import type { Batch, BatchObserver, Operation } from "../batch.ts";
-import { isWork } from "../work.ts";
+import type { Batch, BatchObserver, Operation } from "../shard/batch.ts";
+import { isWork } from "../engine/work.ts";
 import { mergingCommand } from "./commands.ts";
 import type { BatchDone } from "./contract.ts";
 import { TOO_MANY_BYTES, type Writing } from "./look.ts";

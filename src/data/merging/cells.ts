@@ -25,8 +25,8 @@ import {
   stamps,
   type Subtotal,
   sumOf,
-} from "../lattices/index.ts";
-import { parseInteger } from "../numbers.ts";
+} from "./lattices/index.ts";
+import { parseInteger } from "../engine/numbers.ts";
 import { replicaId } from "../../core/ids.ts";
 
 export interface Write {

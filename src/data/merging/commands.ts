@@ -1,7 +1,7 @@
 /** Which commands merge, by the names that they have in ordered keyspaces, and why the others do not. */
 import { Failure } from "../../core/reply.ts";
-import { CANNOT_MERGE } from "../cannot-merge.ts";
-import type { CommandCall } from "../contract.ts";
+import { CANNOT_MERGE } from "../engine/cannot-merge.ts";
+import type { CommandCall } from "../engine/contract.ts";
 import { expiringCommands } from "./expiring.ts";
 import { hashCommands } from "./hashes.ts";
 import { keyCommands } from "./keys.ts";

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { CONFLICTS, type Conflicts } from "../../core/replications.ts";
-import { causal, dotMap } from "../lattices/causal.testkit.ts";
+import { causal, dotMap } from "./lattices/causal.testkit.ts";
 import {
   knows,
   lwwAdd,
@@ -10,9 +10,9 @@ import {
   lwwRemove,
   maxRegisters,
   minRegisters,
-} from "../lattices/index.ts";
+} from "./lattices/index.ts";
 import { call, plain } from "../data.testkit.ts";
-import { atOnce } from "../work.ts";
+import { atOnce } from "../engine/work.ts";
 import { splitAddress } from "./address.ts";
 import { decodeDelta, type Store, storesOf } from "./delta.ts";
 import { type Replica, threeReplicas } from "./merging.testkit.ts";

@@ -24,8 +24,8 @@ import {
   fromBytes,
   knows,
   texts,
-} from "../lattices/index.ts";
-import { PIECE } from "../work.ts";
+} from "./lattices/index.ts";
+import { PIECE } from "../engine/work.ts";
 import { type Kind, MEMBER, type Span, splitAddress } from "./address.ts";
 import { type Cell, cells } from "./cells.ts";
 

@@ -4,8 +4,8 @@
  */
 import { ByteWriter } from "../../core/bytes.ts";
 import { LONGEST_SHORT_DELTA, type OwnDelta, type ShortDelta } from "../../core/merging.ts";
-import { causalContexts, changed, contextOf, type Dot, type DotFun } from "../lattices/index.ts";
-import { atOnce, PIECE } from "../work.ts";
+import { causalContexts, changed, contextOf, type Dot, type DotFun } from "./lattices/index.ts";
+import { atOnce, PIECE } from "../engine/work.ts";
 import { type Cell, changedCell, SMALL_BYTES } from "./cells.ts";
 import { byAddress, encodeDelta, type Item, type Store } from "./delta.ts";
 

@@ -4,10 +4,10 @@
  */
 import { isMonotonic } from "../../core/replications.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import { keyArg } from "../arguments.ts";
-import type { Args } from "../contract.ts";
-import { expireMoment, EXPIRY_UNITS, type ExpiryUnit } from "../expiry-time.ts";
-import { parseConditions, permits } from "../expiring.ts";
+import { keyArg } from "../engine/arguments.ts";
+import type { Args } from "../engine/contract.ts";
+import { expireMoment, EXPIRY_UNITS, type ExpiryUnit } from "../engine/expiry-time.ts";
+import { parseConditions, permits } from "../commands/expiring.ts";
 import { STRING } from "./address.ts";
 import { expiring, expiryOf } from "./cells.ts";
 import type { MergingCommand, Writing } from "./look.ts";

@@ -2,12 +2,12 @@
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { isMonotonic } from "../../core/replications.ts";
 import { Failure, MapReply, OK, type Reply } from "../../core/reply.ts";
-import { integerArg, keyArg } from "../arguments.ts";
-import type { Args } from "../contract.ts";
-import { VALUE_TOO_LARGE, WOULD_OVERFLOW, wrongArity } from "../failures.ts";
-import { fromBytes } from "../lattices/index.ts";
-import { addIntegers } from "../numbers.ts";
-import { inPieces, mapped, valuesOf, type Work } from "../work.ts";
+import { integerArg, keyArg } from "../engine/arguments.ts";
+import type { Args } from "../engine/contract.ts";
+import { VALUE_TOO_LARGE, WOULD_OVERFLOW, wrongArity } from "../engine/failures.ts";
+import { fromBytes } from "./lattices/index.ts";
+import { addIntegers } from "../engine/numbers.ts";
+import { inPieces, mapped, valuesOf, type Work } from "../engine/work.ts";
 import { FIELD, type SCORE, splitAddress } from "./address.ts";
 import { adding, cells, numberOf } from "./cells.ts";
 import type { Entries, Look, MergingCommand, Writing } from "./look.ts";

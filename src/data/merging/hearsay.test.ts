@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { call } from "../data.testkit.ts";
 import { Replica } from "./merging.testkit.ts";
 import { Hearsay, MAX_SAID, MAX_SCOPES } from "./hearsay.ts";
-import { contextOf } from "../lattices/index.ts";
+import { contextOf } from "./lattices/index.ts";
 import { binaryString } from "../../core/bytes.ts";
 import { replicaId } from "../../core/ids.ts";
 import { SetReply } from "../../core/reply.ts";

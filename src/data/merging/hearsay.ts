@@ -18,7 +18,7 @@ import {
   type Dot,
   knows,
   withoutCloud,
-} from "../lattices/index.ts";
+} from "./lattices/index.ts";
 import { decodeScopes, encodeScopes, type Scope } from "./delta.ts";
 import { indexId } from "./items.ts";
 

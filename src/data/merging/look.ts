@@ -5,8 +5,8 @@ import type { OwnDelta } from "../../core/merging.ts";
 import type { LoadedRange, RangeRequest, RecordReader } from "../../core/records.ts";
 import type { Conflicts } from "../../core/replications.ts";
 import { Failure } from "../../core/reply.ts";
-import type { Args } from "../contract.ts";
-import { WRONG_TYPE } from "../failures.ts";
+import type { Args } from "../engine/contract.ts";
+import { WRONG_TYPE } from "../engine/failures.ts";
 import {
   causalContexts,
   contextOf,
@@ -17,9 +17,9 @@ import {
   nextDot,
   type Stamp,
   type Written,
-} from "../lattices/index.ts";
-import { SeededRandom } from "../random.ts";
-import type { Work } from "../work.ts";
+} from "./lattices/index.ts";
+import { SeededRandom } from "../engine/random.ts";
+import type { Work } from "../engine/work.ts";
 import {
   type Address,
   addressOf,

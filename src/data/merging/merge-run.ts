@@ -7,8 +7,8 @@ import {
   type Dot,
   includesDot,
   knows,
-} from "../lattices/index.ts";
-import { inPieces } from "../work.ts";
+} from "./lattices/index.ts";
+import { inPieces } from "../engine/work.ts";
 import { splitAddress } from "./address.ts";
 import type { MergeDone } from "./contract.ts";
 import { type Delta, type Item, type Scope, storesOf } from "./delta.ts";

@@ -14,7 +14,7 @@ import {
   stamps,
   tick,
   toBytes,
-} from "../lattices/index.ts";
+} from "./lattices/index.ts";
 import { Hearsay } from "./hearsay.ts";
 
 const FORMAT = 2;

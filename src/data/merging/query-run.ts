@@ -3,7 +3,7 @@ import { ByteWriter } from "../../core/bytes.ts";
 import { hash64, type Hash64 } from "../../core/hash64.ts";
 import type { StateAnswer, StateQuery } from "../../core/merging.ts";
 import type { LoadedRange } from "../../core/records.ts";
-import { atOnce, inPieces, mapped, PIECE } from "../work.ts";
+import { atOnce, inPieces, mapped, PIECE } from "../engine/work.ts";
 import { splitAddress } from "./address.ts";
 import type { Description, LoadStep, QueryRun } from "./contract.ts";
 import { byAddress, encodeDelta, type Item, type Scope } from "./delta.ts";

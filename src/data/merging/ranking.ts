@@ -1,9 +1,9 @@
 /** A sorted set in order, for one command. Members are stored by name, so all of them are loaded and sorted. */
 import { binaryString } from "../../core/bytes.ts";
 import { Failure } from "../../core/reply.ts";
-import { counterValue, fromBytes } from "../lattices/index.ts";
-import type { Ranked, Span } from "../sorted-sets/spans.ts";
-import { mapped, sorted, type Work } from "../work.ts";
+import { counterValue, fromBytes } from "./lattices/index.ts";
+import type { Ranked, Span } from "../types/sorted-set/spans.ts";
+import { mapped, sorted, type Work } from "../engine/work.ts";
 import { SCORE, splitAddress } from "./address.ts";
 import { type Cell, cells } from "./cells.ts";
 import type { Look } from "./look.ts";

@@ -1,13 +1,13 @@
 /** A command that reads. Most need neither ranges nor pauses, and are done without a generator. */
 import type { LoadedRange, RecordWriter } from "../../core/records.ts";
 import type { Reply } from "../../core/reply.ts";
-import type { Args } from "../contract.ts";
-import { isWork, PAUSE, type PauseStep, type Work } from "../work.ts";
+import type { Args } from "../engine/contract.ts";
+import { isWork, PAUSE, type PauseStep, type Work } from "../engine/work.ts";
 import type { LoadStep, ReadDone, ReadRun } from "./contract.ts";
 import type { Look, ReadCommand } from "./look.ts";
 import type { Trace } from "./reading.ts";
-import { Meter, type Metered } from "../meter.ts";
-import type { Cost } from "../cost.ts";
+import { Meter, type Metered } from "../engine/meter.ts";
+import type { Cost } from "../engine/cost.ts";
 
 export class CommandRead implements ReadRun {
   readonly #command: Metered<Look>;

@@ -2,8 +2,8 @@
 import { expect } from "vitest";
 import { ByteWriter, binaryBytes, binaryString } from "../../core/bytes.ts";
 import { MerkleTree } from "../../core/merkle-tree.ts";
-import { u64 } from "../header.ts";
-import { fromBytes, knows, toBytes } from "../lattices/index.ts";
+import { u64 } from "../engine/header.ts";
+import { fromBytes, knows, toBytes } from "./lattices/index.ts";
 import { type Kind, KINDS, MEMBER, splitAddress, STAMPED, STRING } from "./address.ts";
 import { type Cell, expiryOf } from "./cells.ts";
 import { storesOf } from "./delta.ts";

@@ -5,9 +5,9 @@
 import { binaryBytes } from "../../core/bytes.ts";
 import { isMonotonic } from "../../core/replications.ts";
 import { Failure } from "../../core/reply.ts";
-import type { Mutation } from "../lattices/index.ts";
-import { parseInteger } from "../numbers.ts";
-import { parseDouble } from "../sorted-sets/scores.ts";
+import type { Mutation } from "./lattices/index.ts";
+import { parseInteger } from "../engine/numbers.ts";
+import { parseDouble } from "../types/sorted-set/scores.ts";
 import type { CellKind } from "./address.ts";
 import { type Cell, own, textOf, writing } from "./cells.ts";
 import type { Look, Writing } from "./look.ts";

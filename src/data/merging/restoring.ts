@@ -2,9 +2,9 @@
 import { binaryBytes, CodecError } from "../../core/bytes.ts";
 import type { LoadedRecord } from "../../core/records.ts";
 import { Failure } from "../../core/reply.ts";
-import { FATE, piecesOf } from "../backup/pieces.ts";
-import { compareStamps, fromBytes, type Stamp } from "../lattices/index.ts";
-import { PIECE, type Work } from "../work.ts";
+import { FATE, piecesOf } from "../shard/backup/pieces.ts";
+import { compareStamps, fromBytes, type Stamp } from "./lattices/index.ts";
+import { PIECE, type Work } from "../engine/work.ts";
 import { type Kind, KINDS, MEMBER, SCORE, splitAddress, STAMPED } from "./address.ts";
 import { type Cell, cells, expiryOf, shown, textOf, type Write, writing } from "./cells.ts";
 import type { MergingCommand, Writing } from "./look.ts";

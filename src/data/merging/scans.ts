@@ -2,10 +2,10 @@
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { LoadedRange, RangeRequest } from "../../core/records.ts";
 import { Failure, OK, type Reply } from "../../core/reply.ts";
-import { keyArg } from "../arguments.ts";
-import type { Args } from "../contract.ts";
-import { COUNT_TOO_LARGE } from "../failures.ts";
-import { sampleCount } from "../random-members.ts";
+import { keyArg } from "../engine/arguments.ts";
+import type { Args } from "../engine/contract.ts";
+import { COUNT_TOO_LARGE } from "../engine/failures.ts";
+import { sampleCount } from "../types/set/random-members.ts";
 import {
   chooseDistinct,
   chooseOne,
@@ -13,8 +13,8 @@ import {
   repliesOfChosen,
   sampleOf,
   sampleRanges,
-} from "../sampling.ts";
-import { matcher, matching, parseStep, stepSize } from "../scans.ts";
+} from "../engine/sampling.ts";
+import { matcher, matching, parseStep, stepSize } from "../commands/scans.ts";
 import {
   addressOf,
   type ElementKind,
@@ -29,7 +29,7 @@ import { fieldOf, valueOf } from "./hashes.ts";
 import { ITEMS, KEYS, spaceOf } from "./items.ts";
 import { typeOf } from "./keys.ts";
 import { type Entries, type Look, type MergingCommand, MOST_ELEMENTS } from "./look.ts";
-import type { Work } from "../work.ts";
+import type { Work } from "../engine/work.ts";
 
 const NOTHING_FOUND: Reply = [null, []];
 

@@ -2,11 +2,11 @@
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { RangeRequest } from "../../core/records.ts";
 import { Failure, SetReply } from "../../core/reply.ts";
-import type { Args } from "../contract.ts";
-import { parseSintercard } from "../set-algebra.ts";
+import type { Args } from "../engine/contract.ts";
+import { parseSintercard } from "../types/set/set-algebra.ts";
 import { type Look, type MergingCommand, MOST_ELEMENTS, TOO_LARGE } from "./look.ts";
 import { membersOf } from "./sets.ts";
-import { filteredByAll, mapped, sorted, type Work } from "../work.ts";
+import { filteredByAll, mapped, sorted, type Work } from "../engine/work.ts";
 
 interface Operation {
   /** Those of the keys whose sets have to be loaded. */

@@ -1,12 +1,12 @@
 /** Sets: every member is an item. An addition is an event also where the member is there, so that it wins over a concurrent removal, or with timestamps over an earlier one. */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { Failure, SetReply } from "../../core/reply.ts";
-import { keyArg } from "../arguments.ts";
-import type { Args } from "../contract.ts";
-import { VALUE_TOO_LARGE } from "../failures.ts";
-import type { Mutation } from "../lattices/index.ts";
-import type { DotFun } from "../lattices/index.ts";
-import { inPieces, mapped, type Work } from "../work.ts";
+import { keyArg } from "../engine/arguments.ts";
+import type { Args } from "../engine/contract.ts";
+import { VALUE_TOO_LARGE } from "../engine/failures.ts";
+import type { Mutation } from "./lattices/index.ts";
+import type { DotFun } from "./lattices/index.ts";
+import { inPieces, mapped, type Work } from "../engine/work.ts";
 import { MEMBER, splitAddress, STAMPED } from "./address.ts";
 import type { Entries, Look, MergingCommand, Writing } from "./look.ts";
 import { stampedAddition } from "./stamped.ts";

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { binaryString, CodecError } from "../../core/bytes.ts";
 import { OK } from "../../core/reply.ts";
 import { call } from "../data.testkit.ts";
-import { atOnce, PIECE } from "../work.ts";
+import { atOnce, PIECE } from "../engine/work.ts";
 import { refusalOf } from "./commands.ts";
 import { decodeDelta } from "./delta.ts";
 import { Replica } from "./merging.testkit.ts";

@@ -6,11 +6,11 @@
  * could hide events to come would let a client make writes of others disappear.
  */
 import { Failure, OK, type Reply } from "../../core/reply.ts";
-import { keyArg } from "../arguments.ts";
-import type { Args } from "../contract.ts";
-import { SYNTAX_ERROR, VALUE_TOO_LARGE } from "../failures.ts";
-import { causalContexts, compareStamps, contextOf, knows, toBytes } from "../lattices/index.ts";
-import { parseToken } from "../siblings.ts";
+import { keyArg } from "../engine/arguments.ts";
+import type { Args } from "../engine/contract.ts";
+import { SYNTAX_ERROR, VALUE_TOO_LARGE } from "../engine/failures.ts";
+import { causalContexts, compareStamps, contextOf, knows, toBytes } from "./lattices/index.ts";
+import { parseToken } from "../commands/siblings.ts";
 import { FIELD, STRING } from "./address.ts";
 import { type Cell, cells, resolving, textOf } from "./cells.ts";
 import type { Look, MergingCommand, Writing } from "./look.ts";

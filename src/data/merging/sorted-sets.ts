@@ -4,20 +4,20 @@ import { doubleText } from "../../core/double-text.ts";
 import type { RangeRequest } from "../../core/records.ts";
 import { isMonotonic } from "../../core/replications.ts";
 import { Failure } from "../../core/reply.ts";
-import { keyArg } from "../arguments.ts";
-import type { Args } from "../contract.ts";
-import { VALUE_TOO_LARGE } from "../failures.ts";
-import { fromBytes } from "../lattices/index.ts";
+import { keyArg } from "../engine/arguments.ts";
+import type { Args } from "../engine/contract.ts";
+import { VALUE_TOO_LARGE } from "../engine/failures.ts";
+import { fromBytes } from "./lattices/index.ts";
 import {
   parseAddition,
   parseQuery,
   parseRange,
   type QueryForm,
   type Range,
-} from "../sorted-sets/arguments.ts";
-import { entriesReply, scoreReply } from "../sorted-sets/replies.ts";
-import { spanOfQuery, spanOfRange } from "../sorted-sets/spans.ts";
-import { filtered, inPieces, mapped, type Work } from "../work.ts";
+} from "../types/sorted-set/arguments.ts";
+import { entriesReply, scoreReply } from "../types/sorted-set/replies.ts";
+import { spanOfQuery, spanOfRange } from "../types/sorted-set/spans.ts";
+import { filtered, inPieces, mapped, type Work } from "../engine/work.ts";
 import { SCORE } from "./address.ts";
 import { adding, cells } from "./cells.ts";
 import { fieldOf, removeCells } from "./hashes.ts";

@@ -4,7 +4,7 @@
  * A removal has to outlast the earlier additions that are still on their way, so it stays as a tombstone: a write that expires.
  * What it has met by then goes with it, and the causal context keeps that from returning.
  */
-import type { Mutation, Stamp } from "../lattices/index.ts";
+import type { Mutation, Stamp } from "./lattices/index.ts";
 import { type Cell, shown, writing } from "./cells.ts";
 
 export const TOMBSTONE_MS = 24 * 60 * 60 * 1000;

@@ -1,7 +1,7 @@
 /** Work on a merging shard that goes on in later turns: written as a generator, seen as a run of steps. */
 import { invariant } from "../../core/assert.ts";
 import type { LoadedRange, RangeRequest } from "../../core/records.ts";
-import { PAUSE, type PauseStep } from "../work.ts";
+import { PAUSE, type PauseStep } from "../engine/work.ts";
 import type { LoadStep } from "./contract.ts";
 
 /** Yields ranges, and is given what they loaded; or nothing, for a pause. */

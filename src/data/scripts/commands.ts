@@ -2,15 +2,15 @@
 import { binaryString } from "../../core/bytes.ts";
 import type { RecordWriter } from "../../core/records.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import { LuaLimit } from "../../lua/index.ts";
-import { failureOrNull } from "../arguments.ts";
-import { because } from "../cannot-merge.ts";
-import type { Args, CommandCall, CommandSpec, ScriptNaming } from "../contract.ts";
-import { firstKey, readCommand, writeCommand } from "../define.ts";
-import { NOT_AN_INTEGER, SYNTAX_ERROR } from "../failures.ts";
-import { parseInteger } from "../numbers.ts";
-import type { ShardContext } from "../shard-state.ts";
-import { isWork, PAUSE, type Task } from "../work.ts";
+import { LuaLimit } from "../lua/index.ts";
+import { failureOrNull } from "../engine/arguments.ts";
+import { because } from "../engine/cannot-merge.ts";
+import type { Args, CommandCall, CommandSpec, ScriptNaming } from "../engine/contract.ts";
+import { firstKey, readCommand, writeCommand } from "../engine/define.ts";
+import { NOT_AN_INTEGER, SYNTAX_ERROR } from "../engine/failures.ts";
+import { parseInteger } from "../engine/numbers.ts";
+import type { ShardContext } from "../engine/shard-state.ts";
+import { isWork, PAUSE, type Task } from "../engine/work.ts";
 import { Dispatcher, type FindCommand } from "./dispatcher.ts";
 import { Workspace } from "./workspace.ts";
 import { Execution, type Invocation, NO_FUNCTION } from "./execution.ts";
@@ -21,7 +21,7 @@ import { libraries, refuseLongSource, scripts } from "./programs.ts";
 import { decodeScope, type Scope } from "./scope.ts";
 import { sha1 } from "./sha1.ts";
 import { hasSource, sourceOf, storeSource } from "./sources.ts";
-import { OperationContext } from "../operation-context.ts";
+import { OperationContext } from "../shard/operation-context.ts";
 
 /** What `.script` answers once it has found the code. */
 export type Outcome = readonly [

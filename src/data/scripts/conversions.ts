@@ -11,9 +11,9 @@ import {
   SetReply,
   Status,
 } from "../../core/reply.ts";
-import { allocate, charge, formatNumber, LuaError, LuaTable, typeOf, type Value } from "../../lua/index.ts";
-import { quoted, quotedAtEnd } from "../failures.ts";
-import { LONG_MIN } from "../numbers.ts";
+import { allocate, charge, formatNumber, LuaError, LuaTable, typeOf, type Value } from "../lua/index.ts";
+import { quoted, quotedAtEnd } from "../engine/failures.ts";
+import { LONG_MIN } from "../engine/numbers.ts";
 import { MOST_OUTPUT_BYTES, MOST_REPLY_DEPTH, ScriptLimit } from "./limits.ts";
 
 /** As `redis.setresp` chooses it. */

@@ -1,12 +1,12 @@
 /** What `redis.call` does with its words: finds the command, checks it against the script's scope, and starts it. */
 import { binaryBytes } from "../../core/bytes.ts";
 import { Failure, flattened, type Reply } from "../../core/reply.ts";
-import { formatNumber, type Value } from "../../lua/index.ts";
-import { admitsArguments, optionName } from "../arguments.ts";
-import type { Args, CommandSpec } from "../contract.ts";
-import { VALUE_TOO_LARGE } from "../failures.ts";
-import { parseInteger } from "../numbers.ts";
-import type { Task } from "../work.ts";
+import { formatNumber, type Value } from "../lua/index.ts";
+import { admitsArguments, optionName } from "../engine/arguments.ts";
+import type { Args, CommandSpec } from "../engine/contract.ts";
+import { VALUE_TOO_LARGE } from "../engine/failures.ts";
+import { parseInteger } from "../engine/numbers.ts";
+import type { Task } from "../engine/work.ts";
 import type { Protocol } from "./conversions.ts";
 import type { Workspace } from "./workspace.ts";
 import { MOST_OUTPUT_BYTES, ScriptLimit, SCRIPTS_VERSION } from "./limits.ts";

@@ -1,11 +1,11 @@
 /** The payload of FUNCTION DUMP and RESTORE, in the format of Redis 7.0: each library's source behind a marker. */
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import { Failure } from "../../core/reply.ts";
-import type { Args } from "../contract.ts";
-import { seal, unseal } from "../rdb/payload.ts";
-import { RdbReader, writeString } from "../rdb/strings.ts";
-import { UnsupportedValue } from "../rdb/value.ts";
-import { atOnce, type Work } from "../work.ts";
+import type { Args } from "../engine/contract.ts";
+import { seal, unseal } from "../commands/rdb/payload.ts";
+import { RdbReader, writeString } from "../commands/rdb/strings.ts";
+import { UnsupportedValue } from "../commands/rdb/value.ts";
+import { atOnce, type Work } from "../engine/work.ts";
 import { MOST_BYTES, MOST_FUNCTIONS, TOO_MANY } from "./libraries.ts";
 
 const LIBRARY = 0xf5;

@@ -15,9 +15,9 @@ import {
   stepsLeft,
   useGlobals,
   type Value,
-} from "../../lua/index.ts";
-import type { Args } from "../contract.ts";
-import { type LoadStep, PAUSE, type PauseStep, type Task } from "../work.ts";
+} from "../lua/index.ts";
+import type { Args } from "../engine/contract.ts";
+import { type LoadStep, PAUSE, type PauseStep, type Task } from "../engine/work.ts";
 import { luaString, messageOf, type Protocol, toReply } from "./conversions.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { MOST_MEMORY_BYTES, MOST_REPLAYED_STEPS, MOST_STEPS, ScriptLimit } from "./limits.ts";

@@ -5,8 +5,8 @@
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { LoadedRange, RecordReader, RecordWriter } from "../../core/records.ts";
-import { MOST_ORDERED_FIELDS, nameHash, orderOf } from "../field-order.ts";
-import { elementCount, elementSpace, type Header } from "../header.ts";
+import { MOST_ORDERED_FIELDS, nameHash, orderOf } from "../types/hash/field-order.ts";
+import { elementCount, elementSpace, type Header } from "../engine/header.ts";
 
 const SPACE = "f";
 const LONGEST_NAME = 64;

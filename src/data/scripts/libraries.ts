@@ -2,9 +2,9 @@
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
 import { Failure } from "../../core/reply.ts";
-import { LuaError, LuaLimit, run } from "../../lua/index.ts";
-import type { Args } from "../contract.ts";
-import { copyOf } from "../header.ts";
+import { LuaError, LuaLimit, run } from "../lua/index.ts";
+import type { Args } from "../engine/contract.ts";
+import { copyOf } from "../engine/header.ts";
 import { messageOf } from "./conversions.ts";
 import { MOST_MEMORY_BYTES, MOST_STEPS } from "./limits.ts";
 import { libraries, refuseLongSource } from "./programs.ts";

@@ -3,7 +3,7 @@
  * a log entry means: changing a bound or a price needs a new cluster version.
  */
 import type { Failure } from "../../core/reply.ts";
-import { failureReply } from "../failures.ts";
+import { failureReply } from "../engine/failures.ts";
 
 const MIB = 1024 * 1024;
 

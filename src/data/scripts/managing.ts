@@ -2,12 +2,12 @@
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { RecordReader } from "../../core/records.ts";
 import { Failure, MapReply, OK, type Reply, SetReply, Status } from "../../core/reply.ts";
-import { keyArg, optionName } from "../arguments.ts";
-import type { Args, CommandSpec } from "../contract.ts";
-import { type CommandFacts, noKeys, readCommand, writeCommand } from "../define.ts";
-import { quotedAtEnd } from "../failures.ts";
-import { compileGlob, refuseGlobs } from "../glob.ts";
-import { mapped } from "../work.ts";
+import { keyArg, optionName } from "../engine/arguments.ts";
+import type { Args, CommandSpec } from "../engine/contract.ts";
+import { type CommandFacts, noKeys, readCommand, writeCommand } from "../engine/define.ts";
+import { quotedAtEnd } from "../engine/failures.ts";
+import { compileGlob, refuseGlobs } from "../engine/glob.ts";
+import { mapped } from "../engine/work.ts";
 import { dumpOf } from "./dump.ts";
 import { allLibraries, keepOnly, librarySource, libraryWith, loadLibraries } from "./libraries.ts";
 import { SCRIPTS_VERSION } from "./limits.ts";

@@ -1,8 +1,8 @@
 /** From source text to a chunk: the `#!` line, and a cache whose contents change nothing but speed. */
 import { binaryString } from "../../core/bytes.ts";
 import { Failure } from "../../core/reply.ts";
-import { compile, LuaError, type LuaFunction } from "../../lua/index.ts";
-import { failureReply } from "../failures.ts";
+import { compile, LuaError, type LuaFunction } from "../lua/index.ts";
+import { failureReply } from "../engine/failures.ts";
 import { MOST_SOURCE_BYTES } from "./limits.ts";
 
 /** In the order in which FUNCTION LIST shows them. Only `no-writes` has an effect. */

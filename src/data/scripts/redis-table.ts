@@ -1,7 +1,7 @@
 /** The `redis` table of scripts and functions. */
 import { binaryBytes } from "../../core/bytes.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import { allocate, charge, LuaError, LuaTable, toNumber, type Value } from "../../lua/index.ts";
+import { allocate, charge, LuaError, LuaTable, toNumber, type Value } from "../lua/index.ts";
 import { type Protocol, raise, tableWith, textOf, toLua } from "./conversions.ts";
 import { sha1 } from "./sha1.ts";
 

@@ -7,7 +7,7 @@ import {
   protectGlobals,
   useGlobals,
   type Value,
-} from "../../lua/index.ts";
+} from "../lua/index.ts";
 import { entriesOf, raise, textOf } from "./conversions.ts";
 import { BAD_NAME, FLAGS, isName } from "./programs.ts";
 import { basicFields } from "./redis-table.ts";

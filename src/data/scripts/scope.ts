@@ -1,11 +1,11 @@
 /** What a script may touch. A replica's catalog may be of any age, so these facts come with the log entry. */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { Failure } from "../../core/reply.ts";
-import { hashSlot, shardOfSlot } from "../../placement/hash-slot.ts";
-import type { Args, CommandCall, CommandSpec } from "../contract.ts";
-import { textOfKey } from "../failures.ts";
-import type { Prefixes } from "../prefixes/prefixes.ts";
-import { unitOf } from "../../placement/spans.ts";
+import { hashSlot, shardOfSlot } from "../../core/placement/hash-slot.ts";
+import type { Args, CommandCall, CommandSpec } from "../engine/contract.ts";
+import { textOfKey } from "../engine/failures.ts";
+import type { Prefixes } from "../shard/prefixes/prefixes.ts";
+import { unitOf } from "../../core/placement/spans.ts";
 
 export interface Scope {
   /** Empty for the default keyspace. */

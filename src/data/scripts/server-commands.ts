@@ -2,15 +2,15 @@
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { RecordWriter } from "../../core/records.ts";
 import { Failure, OK, type Reply, Status } from "../../core/reply.ts";
-import { formatNumber } from "../../lua/index.ts";
-import type { Args } from "../contract.ts";
-import { firstKey, noKeys } from "../define.ts";
-import { NOT_AN_INTEGER, wrongArity } from "../failures.ts";
-import { EMPTY } from "../keys.ts";
-import { parseInteger } from "../numbers.ts";
-import { parseScanOptions } from "../scan-options.ts";
-import type { Task } from "../work.ts";
-import { shardChannel } from "../shard-channels.ts";
+import { formatNumber } from "../lua/index.ts";
+import type { Args } from "../engine/contract.ts";
+import { firstKey, noKeys } from "../engine/define.ts";
+import { NOT_AN_INTEGER, wrongArity } from "../engine/failures.ts";
+import { EMPTY } from "../engine/keys.ts";
+import { parseInteger } from "../engine/numbers.ts";
+import { parseScanOptions } from "../engine/scan-options.ts";
+import type { Task } from "../engine/work.ts";
+import { shardChannel } from "../commands/shard-channels.ts";
 import { tellTime } from "./told-time.ts";
 
 export interface Server {

@@ -2,9 +2,9 @@
 import { binaryBytes, binaryString, ByteReader, ByteWriter } from "../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
 import { OK } from "../../core/reply.ts";
-import { copyOf, u64 } from "../header.ts";
-import { EMPTY } from "../keys.ts";
-import { PIECE, type Work } from "../work.ts";
+import { copyOf, u64 } from "../engine/header.ts";
+import { EMPTY } from "../engine/keys.ts";
+import { PIECE, type Work } from "../engine/work.ts";
 
 export const SPACE = "l";
 

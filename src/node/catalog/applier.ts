@@ -3,7 +3,7 @@ import type { LogIndex } from "../../core/machine.ts";
 import type { RecordWriter } from "../../core/records.ts";
 import type { Reply } from "../../core/reply.ts";
 import { InvariantError } from "../../core/assert.ts";
-import type { Applier, Run } from "../../replication/hosting/applier.ts";
+import type { Applier, Run } from "../replication/hosting/applier.ts";
 import { type CatalogCommand, applyCatalogCommand } from "./commands.ts";
 import { type Catalog, EMPTY_CATALOG, decodeCatalog, encodeCatalog } from "./state.ts";
 

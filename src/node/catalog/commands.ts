@@ -9,7 +9,7 @@ import { type GroupId, type NodeId, groupId, nodeId } from "../../core/ids.ts";
 import { firstAcceptors } from "../../core/per-key.ts";
 import { IN_SYNC_VERSION } from "../../core/in-sync.ts";
 import { isExternal, type MinInSync, promisesOf } from "../../core/replications.ts";
-import type { Load } from "../../placement/spread.ts";
+import type { Load } from "../../core/placement/spread.ts";
 import type { KeyspaceDeclaration, KeyspaceLimits } from "../api.ts";
 import { type AcceptorsMoved, withMoveEnded, withMovesBegun } from "./acceptors.ts";
 import { type ChannelCommand, changeChannels, withMembersOnly } from "./channels.ts";

@@ -1,9 +1,9 @@
-/** The catalog's part in handing a prefix over between `default` and a keyspace (src/data/prefixes/SPEC.md). */
+/** The catalog's part in handing a prefix over between `default` and a keyspace (src/data/shard/prefixes/SPEC.md). */
 import { unreachable } from "../../core/assert.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
 import { promisesOf } from "../../core/replications.ts";
-import { PREFIXES_VERSION, type PrefixState } from "../../data/prefixes/prefixes.ts";
+import { PREFIXES_VERSION, type PrefixState } from "../../data/shard/prefixes/prefixes.ts";
 import type { KeyspaceDeclaration, KeyspaceSpec } from "../api.ts";
 import type { CatalogChange, CatalogResult } from "./commands.ts";
 import { withFloor } from "./numbers.ts";

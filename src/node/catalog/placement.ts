@@ -1,12 +1,12 @@
 /** Which nodes hold which shard: pure functions of the nodes and of what they hold already. */
 import { ByteWriter } from "../../core/bytes.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
-import { rendezvousOrder } from "../../placement/rendezvous.ts";
-import { rebalance } from "../../placement/rebalance.ts";
-import { type Ring, buildRing, keyPosition, ringOrder } from "../../placement/ring.ts";
-import { type Load, placeShard, substitute } from "../../placement/spread.ts";
-import { chooseVoters } from "../../placement/voters.ts";
-import { chooseReplicas } from "../../placement/zones.ts";
+import { rendezvousOrder } from "../../core/placement/rendezvous.ts";
+import { rebalance } from "../../core/placement/rebalance.ts";
+import { type Ring, buildRing, keyPosition, ringOrder } from "../../core/placement/ring.ts";
+import { type Load, placeShard, substitute } from "../../core/placement/spread.ts";
+import { chooseVoters } from "../../core/placement/voters.ts";
+import { chooseReplicas } from "../../core/placement/zones.ts";
 import type { Placement } from "../api.ts";
 import {
   type Catalog,

@@ -7,8 +7,8 @@
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
-import { type Case, type Finding, release, withFinding } from "../../quarantine/cases.ts";
-import type { Fingerprint } from "../../quarantine/fingerprint.ts";
+import { type Case, type Finding, release, withFinding } from "../quarantine/judging/cases.ts";
+import type { Fingerprint } from "../quarantine/judging/fingerprint.ts";
 import type { Catalog } from "./state.ts";
 
 /** A write at its place in a log. */

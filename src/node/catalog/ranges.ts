@@ -1,10 +1,10 @@
-/** How the catalog's commands change the layout of a keyspace that is placed by range (src/data/ranges/SPEC.md). */
+/** How the catalog's commands change the layout of a keyspace that is placed by range (src/data/shard/ranges/SPEC.md). */
 import { unreachable } from "../../core/assert.ts";
 import type { ErrorCode } from "../../core/errors.ts";
-import { textOfKey } from "../../data/failures.ts";
-import { type KeyRange, type Layout, type RangeFigures, spanOfRange } from "../../placement/layout.ts";
-import { rangeOf } from "../../placement/ranges.ts";
-import { spanOfKeyspace, unitOf } from "../../placement/spans.ts";
+import { textOfKey } from "../../data/engine/failures.ts";
+import { type KeyRange, type Layout, type RangeFigures, spanOfRange } from "../../core/placement/layout.ts";
+import { rangeOf } from "../../core/placement/ranges.ts";
+import { spanOfKeyspace, unitOf } from "../../core/placement/spans.ts";
 import type { CatalogKeyspace } from "./state.ts";
 
 export const MOST_RANGES = 1024;

@@ -1,7 +1,7 @@
 /** Channels of a node that is alone, in real time: for tests of the doors. */
 import { nodeId } from "../../core/ids.ts";
 import { changeChannels, NO_CHANNEL_MEMBERS } from "../catalog/channels.ts";
-import { NodeClock } from "../../world/node-clock.ts";
+import { NodeClock } from "../../io/world/node-clock.ts";
 import { Channels } from "./channels.ts";
 
 /** `delay`: milliseconds until the system group has ordered a change; 0: at once. */

@@ -10,7 +10,7 @@
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Clock, TimerHandle } from "../../core/world.ts";
-import { compileChannelPattern } from "../../data/shard-channels.ts";
+import { compileChannelPattern } from "../../data/commands/shard-channels.ts";
 import type { NodeListeners } from "../api.ts";
 import type { Subscriptions } from "./subscriptions.ts";
 

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
 import { agreement, causal, fifo, integrity, total, validity } from "../../protocols/broadcast/index.ts";
 import { Story } from "../../sim/stories.testkit.ts";
-import { partitions } from "../../transport/network-faults.ts";
+import { partitions } from "../../io/transport/network-faults.ts";
 import { nodeId } from "../../core/ids.ts";
 import type { ChannelListener, NodeListeners } from "../api.ts";
 import type { ChannelCommand } from "../catalog/channels.ts";

@@ -21,14 +21,14 @@ import type {
   PublishOutcome,
 } from "../api.ts";
 import { type ChannelCommand, type ChannelMembership, NO_CHANNEL_MEMBERS } from "../catalog/channels.ts";
-import { failureReply } from "../../data/failures.ts";
+import { failureReply } from "../../data/engine/failures.ts";
 import { encodeChannelFrame } from "../requests/frames.ts";
 import { Census } from "./census.ts";
 import { ChannelGroup } from "./group.ts";
 import { GUARANTEES, type Guarantee, guaranteeOf, isBestEffort, optionsOf } from "./guarantees.ts";
 import { ChannelRumors } from "./rumors.ts";
 import { Subscriptions } from "./subscriptions.ts";
-import { refuseLongChannel } from "../../data/shard-channels.ts";
+import { refuseLongChannel } from "../../data/commands/shard-channels.ts";
 
 /** What there is once the node knows who it is. */
 export interface ChannelsProcess {

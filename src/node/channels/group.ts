@@ -19,7 +19,7 @@ import {
   type Position,
   type View,
 } from "../../protocols/broadcast/index.ts";
-import { failureReply } from "../../data/failures.ts";
+import { failureReply } from "../../data/engine/failures.ts";
 import { type Guarantee, optionsOf } from "./guarantees.ts";
 
 export interface GroupHost {

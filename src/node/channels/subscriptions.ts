@@ -1,6 +1,6 @@
 /** Who at this node listens to which channels. */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
-import { compileChannelPattern } from "../../data/shard-channels.ts";
+import { compileChannelPattern } from "../../data/commands/shard-channels.ts";
 import type { Position } from "../../protocols/broadcast/index.ts";
 import type { ChannelListener } from "../api.ts";
 

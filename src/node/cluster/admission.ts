@@ -1,5 +1,5 @@
 /** How a member answers a node that wants to join, or to give up its damaged directory and join again. */
-import { formatAddress } from "../../transport/address.ts";
+import { formatAddress } from "../../io/transport/address.ts";
 import type { NodeState } from "../node-state.ts";
 import type { Running } from "../running.ts";
 import type { TellHoldings, JoinDecision } from "./formation.ts";

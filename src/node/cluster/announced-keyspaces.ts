@@ -4,9 +4,9 @@
  * Only until all nodes are upgraded: from then on the log of the default keyspace refuses them.
  */
 import type { Failure } from "../../core/reply.ts";
-import type { Operation } from "../../data/batch.ts";
-import { failureReply } from "../../data/failures.ts";
-import { namedKeys } from "../../data/transactions/holds.ts";
+import type { Operation } from "../../data/shard/batch.ts";
+import { failureReply } from "../../data/engine/failures.ts";
+import { namedKeys } from "../../data/shard/transactions/holds.ts";
 import type { AdministrationHost } from "./administration.ts";
 
 const RETRY_MS = 250;

@@ -1,7 +1,7 @@
 /** A transfer of leadership that an operator asks for, at the leader's node. */
 import type { NodeId } from "../../core/ids.ts";
-import { isCaughtUp } from "../../replication/log/heir.ts";
-import type { OrderedReplica } from "../../replication/log/ordered-replica.ts";
+import { isCaughtUp } from "../replication/log/heir.ts";
+import type { OrderedReplica } from "../replication/log/ordered-replica.ts";
 import type { CatalogResult } from "../catalog/commands.ts";
 
 /** The group takes no writes during an attempt, so there are few, and only for a node that may have been slow just then. */

@@ -24,14 +24,14 @@ import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
 import { type Clock, DiskError, type Done, type TimerHandle } from "../../core/world.ts";
 import { RecordCheck } from "../../data/merging/index.ts";
-import type { SnapshotHandle } from "../../storage/state/snapshot-export.ts";
+import type { SnapshotHandle } from "../../io/storage/state/snapshot-export.ts";
 import { LEADER_CHANGED, type Verification } from "../api.ts";
 import { encodeJsonFrame } from "../requests/frames.ts";
 import { askEach, Questions } from "../requests/questions.ts";
-import { SlotCheck } from "../../replication/per-key/slot-store.ts";
-import type { OrderedReplica } from "../../replication/log/ordered-replica.ts";
+import { SlotCheck } from "../replication/per-key/slot-store.ts";
+import type { OrderedReplica } from "../replication/log/ordered-replica.ts";
 import { RecordDigest } from "./record-digest.ts";
-import type { Replica } from "../../replication/replica.ts";
+import type { Replica } from "../replication/replica.ts";
 
 export interface ComparisonHost {
   readonly clock: Clock;

@@ -12,10 +12,10 @@ import type { Clock, Logger, TimerHandle } from "../../core/world.ts";
 import { type CatalogCommand, holdsAnything } from "../catalog/commands.ts";
 import { dueReport } from "../catalog/numbers.ts";
 import { type Catalog, type CatalogGroup, type CatalogNode, DEFAULT_KEYSPACE } from "../catalog/state.ts";
-import { fittestHeir, isCaughtUp } from "../../replication/log/heir.ts";
+import { fittestHeir, isCaughtUp } from "../replication/log/heir.ts";
 import type { Leaderships } from "./leaderships.ts";
-import type { OrderedReplica } from "../../replication/log/ordered-replica.ts";
-import type { Replica } from "../../replication/replica.ts";
+import type { OrderedReplica } from "../replication/log/ordered-replica.ts";
+import type { Replica } from "../replication/replica.ts";
 
 export interface ControllerHost {
   readonly clock: Clock;

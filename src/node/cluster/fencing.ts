@@ -3,8 +3,8 @@
  * would serve its clients again. So new nodes tell every old node that connects to them, and look for the others where they were.
  */
 import type { Address, Transport, World } from "../../core/world.ts";
-import { FencedError, writeFence } from "../../storage/fence.ts";
-import { isSameAddress } from "../../transport/whereabouts.ts";
+import { FencedError, writeFence } from "../../io/storage/fence.ts";
+import { isSameAddress } from "../../io/transport/whereabouts.ts";
 import type { Catalog } from "../catalog/state.ts";
 
 export interface FenceCall {

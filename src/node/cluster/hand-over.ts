@@ -2,8 +2,8 @@
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Clock } from "../../core/world.ts";
-import { fittestHeir } from "../../replication/log/heir.ts";
-import type { Replica } from "../../replication/replica.ts";
+import { fittestHeir } from "../replication/log/heir.ts";
+import type { Replica } from "../replication/replica.ts";
 import { leaveViews } from "../views/stepping-down.ts";
 import type { Views } from "../views/views.ts";
 

@@ -1,6 +1,6 @@
 /** The identity file of a data directory, with what this layer adds to it: the members known when it was written. */
 import { DiskError, type Disk, type Done, type Random } from "../../core/world.ts";
-import { checkIdentity, readIdentity, writeIdentity } from "../../storage/identity.ts";
+import { checkIdentity, readIdentity, writeIdentity } from "../../io/storage/identity.ts";
 import type { CatalogNode } from "../catalog/state.ts";
 import { type Identity, isEstablished } from "./formation.ts";
 

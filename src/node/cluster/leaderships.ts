@@ -1,14 +1,14 @@
 /**
  * The leaderships of this node: for each shard that it leads, whether it should go on, and to whom it is handed over otherwise. Which node
- * that is, and when, is decided in src/placement; here is what that needs to know, and the hand-over.
+ * that is, and when, is decided in src/core/placement; here is what that needs to know, and the hand-over.
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Clock, Logger } from "../../core/world.ts";
-import type { Distance, LeaderCandidate } from "../../placement/leader-choice.ts";
-import { LeaderSeat, type SeatDecision, type SeatRules } from "../../placement/leader-seat.ts";
+import type { Distance, LeaderCandidate } from "../../core/placement/leader-choice.ts";
+import { LeaderSeat, type SeatDecision, type SeatRules } from "../../core/placement/leader-seat.ts";
 import type { LeadershipInfo } from "../api.ts";
-import { isCaughtUp } from "../../replication/log/heir.ts";
-import type { OrderedReplica } from "../../replication/log/ordered-replica.ts";
+import { isCaughtUp } from "../replication/log/heir.ts";
+import type { OrderedReplica } from "../replication/log/ordered-replica.ts";
 
 export interface LeadershipsHost {
   readonly clock: Clock;

@@ -2,9 +2,9 @@
 import { expect, test, vi } from "vitest";
 import { CodecError } from "../../core/bytes.ts";
 import { nodeId } from "../../core/ids.ts";
-import { encodeSwimMessage } from "../../membership/index.ts";
+import { encodeSwimMessage } from "../../protocols/swim/index.ts";
 import { Story } from "../../sim/stories.testkit.ts";
-import { NodeClock } from "../../world/node-clock.ts";
+import { NodeClock } from "../../io/world/node-clock.ts";
 import { Members } from "./members.ts";
 import { DEFAULT_MEMBERSHIP } from "../options.ts";
 

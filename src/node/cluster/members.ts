@@ -8,8 +8,19 @@ import type { NodeId } from "../../core/ids.ts";
 import { untilNextPeriod } from "../../core/periods.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Address, Clock, Logger, Random, TimerHandle } from "../../core/world.ts";
-import { DEFAULT_SWIM_OPTIONS, decodeSwimMessage, encodeSwimMessage, Swim } from "../../membership/index.ts";
-import type { MemberStatus, SwimEffect, SwimEvent, SwimInput, SwimTimer } from "../../membership/index.ts";
+import {
+  DEFAULT_SWIM_OPTIONS,
+  decodeSwimMessage,
+  encodeSwimMessage,
+  Swim,
+} from "../../protocols/swim/index.ts";
+import type {
+  MemberStatus,
+  SwimEffect,
+  SwimEvent,
+  SwimInput,
+  SwimTimer,
+} from "../../protocols/swim/index.ts";
 import type { MemberInfo, MembershipInfo } from "../api.ts";
 import type { CatalogNode } from "../catalog/state.ts";
 import { encodeMembershipFrame } from "../requests/frames.ts";

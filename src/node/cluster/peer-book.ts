@@ -6,7 +6,7 @@
 import type { NodeId } from "../../core/ids.ts";
 import type { Address, Peer } from "../../core/world.ts";
 import type { MeshTransport } from "../mesh/mesh-transport.ts";
-import { isSameAddress } from "../../transport/whereabouts.ts";
+import { isSameAddress } from "../../io/transport/whereabouts.ts";
 import type { Catalog, CatalogNode } from "../catalog/state.ts";
 import type { EstablishedIdentity, Formation, FormationOptions, KnownMembers } from "./formation.ts";
 

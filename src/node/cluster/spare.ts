@@ -7,7 +7,7 @@ import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import { electorates } from "../../core/per-key.ts";
 import { isVoter } from "../../protocols/raft/configuration.ts";
 import type { Catalog } from "../catalog/state.ts";
-import type { Replica } from "../../replication/replica.ts";
+import type { Replica } from "../replication/replica.ts";
 import { plural } from "../../core/plural.ts";
 
 /** One shard of those that the damaged node has a replica of, as one other member sees it. */

@@ -10,9 +10,9 @@
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Failure } from "../../core/reply.ts";
-import { callsOf, type Operation } from "../../data/batch.ts";
+import { callsOf, type Operation } from "../../data/shard/batch.ts";
 import { type Catalog, type CatalogNode, committedVersion } from "../catalog/state.ts";
-import { failureReply } from "../../data/failures.ts";
+import { failureReply } from "../../data/engine/failures.ts";
 
 /** What a node speaks at the moment; 0: it cannot be reached. */
 type VersionOf = (node: NodeId) => number;

@@ -1,8 +1,8 @@
 /** Whom a node connects to, and to whom it hands a frame for any other: a function of the catalog. */
 import type { NodeId } from "../../core/ids.ts";
 import { MESH_SINCE } from "../../core/mesh.ts";
-import { type Fingers, fingersOf, resolve } from "../../placement/fingers.ts";
-import { buildRing } from "../../placement/ring.ts";
+import { type Fingers, fingersOf, resolve } from "../../core/placement/fingers.ts";
+import { buildRing } from "../../core/placement/ring.ts";
 import { type Catalog, committedVersion } from "../catalog/state.ts";
 
 export class Layout {

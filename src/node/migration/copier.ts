@@ -2,11 +2,11 @@
 import { binaryBytes } from "../../core/bytes.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
-import type { History } from "../../data/history.ts";
-import { EMPTY } from "../../data/keys.ts";
-import type { OrderedReplica } from "../../replication/log/ordered-replica.ts";
-import type { MergingReplica } from "../../replication/merging/merging-replica.ts";
-import { Request } from "../../replication/request.ts";
+import type { History } from "../../data/engine/history.ts";
+import { EMPTY } from "../../data/engine/keys.ts";
+import type { OrderedReplica } from "../replication/log/ordered-replica.ts";
+import type { MergingReplica } from "../replication/merging/merging-replica.ts";
+import { Request } from "../replication/request.ts";
 import type { ShardApplier } from "../shard-applier.ts";
 import { copyKeys, type Job, PAGE, scanKeys, type Side } from "./copy-keys.ts";
 

@@ -2,10 +2,10 @@
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { doubleText } from "../../core/double-text.ts";
 import { Double, Failure, type Reply } from "../../core/reply.ts";
-import type { Args, CommandCall } from "../../data/contract.ts";
-import { textOfKey } from "../../data/failures.ts";
-import { internalCall } from "../../data/internal-call.ts";
-import { EMPTY } from "../../data/keys.ts";
+import type { Args, CommandCall } from "../../data/engine/contract.ts";
+import { textOfKey } from "../../data/engine/failures.ts";
+import { internalCall } from "../../data/shard/internal-call.ts";
+import { EMPTY } from "../../data/engine/keys.ts";
 
 export type Side = "source" | "target";
 

@@ -5,7 +5,7 @@ import { PEER_VERSION } from "../../core/world.ts";
 import { type Asked, Story } from "../../sim/stories.testkit.ts";
 import type { AdminResult, KeyspaceDeclaration, KeyspaceInfo } from "../api.ts";
 import { type GroupId, SYSTEM_GROUP } from "../../core/ids.ts";
-import type { OrderedReplica } from "../../replication/log/ordered-replica.ts";
+import type { OrderedReplica } from "../replication/log/ordered-replica.ts";
 import type { ClusterOptions } from "../../sim/simulated-cluster.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
 import type { Catalog } from "../catalog/state.ts";

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { extent } from "../../../test/extent.ts";
 import { isUnderWay } from "../../core/migration.ts";
 import { SYSTEM_GROUP } from "../../core/ids.ts";
-import { internalCall } from "../../data/internal-call.ts";
+import { internalCall } from "../../data/shard/internal-call.ts";
 import type { Asked } from "../../sim/stories.testkit.ts";
 import { MigrationStory, refusal, words } from "./migration.testkit.ts";
 

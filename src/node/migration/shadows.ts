@@ -1,8 +1,8 @@
 /** A node's replicas of a keyspace's shadow (SPEC.md). The first holder of each shard copies; the others wait until they have what it has. */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
-import type { Replica } from "../../replication/replica.ts";
-import type { MergingReplica } from "../../replication/merging/merging-replica.ts";
+import type { Replica } from "../replication/replica.ts";
+import type { MergingReplica } from "../replication/merging/merging-replica.ts";
 import type { Finding } from "../catalog/migration.ts";
 import { shadowOf } from "../catalog/shadow.ts";
 import type { CatalogGroup } from "../catalog/state.ts";

@@ -1,13 +1,13 @@
-/** Whole nodes, by the invariants of src/data/prefixes/SPEC.md. */
+/** Whole nodes, by the invariants of src/data/shard/prefixes/SPEC.md. */
 import { describe, expect, test, vi } from "vitest";
 import { extent } from "../../../test/extent.ts";
 import { binaryBytes, ByteWriter } from "../../core/bytes.ts";
 import { SYSTEM_GROUP } from "../../core/ids.ts";
 import type { Reply } from "../../core/reply.ts";
 import { PEER_VERSION } from "../../core/world.ts";
-import { writePiece } from "../../data/backup/pieces.ts";
-import { bodyOffset, newHeader, STRING } from "../../data/header.ts";
-import { internalCall } from "../../data/internal-call.ts";
+import { writePiece } from "../../data/shard/backup/pieces.ts";
+import { bodyOffset, newHeader, STRING } from "../../data/engine/header.ts";
+import { internalCall } from "../../data/shard/internal-call.ts";
 import { healthReports } from "../../sim/oracle/health.ts";
 import { plain, Story } from "../../sim/stories.testkit.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";

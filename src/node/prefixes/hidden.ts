@@ -2,10 +2,10 @@
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import type { Args, CommandCall } from "../../data/contract.ts";
-import { internalCall } from "../../data/internal-call.ts";
-import { EMPTY } from "../../data/keys.ts";
-import { spanOfKeyspace } from "../../placement/spans.ts";
+import type { Args, CommandCall } from "../../data/engine/contract.ts";
+import { internalCall } from "../../data/shard/internal-call.ts";
+import { EMPTY } from "../../data/engine/keys.ts";
+import { spanOfKeyspace } from "../../core/placement/spans.ts";
 import type { CallOptions, KvorumNode } from "../api.ts";
 import { handoverOf } from "../catalog/handovers.ts";
 import { DEFAULT_KEYSPACE } from "../catalog/state.ts";

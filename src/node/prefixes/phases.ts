@@ -1,9 +1,9 @@
-/** What the keeper does in each phase of a hand-over (src/data/prefixes/SPEC.md). Safe beside another keeper. */
+/** What the keeper does in each phase of a hand-over (src/data/shard/prefixes/SPEC.md). Safe beside another keeper. */
 import type { GroupId } from "../../core/ids.ts";
 import { isExternal, promisesOf } from "../../core/replications.ts";
 import { indexOf } from "../../core/seen.ts";
-import { textOfKey } from "../../data/failures.ts";
-import type { Standing } from "../../data/prefixes/commands.ts";
+import { textOfKey } from "../../data/engine/failures.ts";
+import type { Standing } from "../../data/shard/prefixes/commands.ts";
 import type { CatalogResult } from "../catalog/commands.ts";
 import {
   type Handover,

@@ -1,5 +1,5 @@
 /**
- * Requests whose prefix changes its keyspace (src/data/prefixes/SPEC.md). A shard refuses keys that are no longer its
+ * Requests whose prefix changes its keyspace (src/data/shard/prefixes/SPEC.md). A shard refuses keys that are no longer its
  * own; the request then waits here for a catalog that says where they are.
  */
 import { binaryBytes } from "../../core/bytes.ts";
@@ -7,14 +7,14 @@ import type { GroupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
-import type { Operation } from "../../data/batch.ts";
-import type { CommandCall, WatchedKey } from "../../data/contract.ts";
-import { digestOf } from "../../data/digest.ts";
-import { failureReply } from "../../data/failures.ts";
-import { compileGlob } from "../../data/glob.ts";
-import { internalCall } from "../../data/internal-call.ts";
-import { prefixOf, PREFIXES_VERSION } from "../../data/prefixes/prefixes.ts";
-import { NOT_HERE } from "../../data/ranges/ownership.ts";
+import type { Operation } from "../../data/shard/batch.ts";
+import type { CommandCall, WatchedKey } from "../../data/engine/contract.ts";
+import { digestOf } from "../../data/shard/digest.ts";
+import { failureReply } from "../../data/engine/failures.ts";
+import { compileGlob } from "../../data/engine/glob.ts";
+import { internalCall } from "../../data/shard/internal-call.ts";
+import { prefixOf, PREFIXES_VERSION } from "../../data/shard/prefixes/prefixes.ts";
+import { NOT_HERE } from "../../data/shard/ranges/ownership.ts";
 import type { CallOptions, KvorumNode, ReplyCallback } from "../api.ts";
 import { openHandovers } from "../catalog/handovers.ts";
 import { DEFAULT_KEYSPACE } from "../catalog/state.ts";

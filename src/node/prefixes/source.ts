@@ -2,10 +2,10 @@
 import { binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { LoadedRecord } from "../../core/records.ts";
-import { linkTo, type Piece } from "../../data/backup/pieces.ts";
-import { isCollection } from "../../data/header.ts";
-import { EMPTY } from "../../data/keys.ts";
-import { PAGE_BYTES, type RecordPage } from "../../data/prefixes/commands.ts";
+import { linkTo, type Piece } from "../../data/shard/backup/pieces.ts";
+import { isCollection } from "../../data/engine/header.ts";
+import { EMPTY } from "../../data/engine/keys.ts";
+import { PAGE_BYTES, type RecordPage } from "../../data/shard/prefixes/commands.ts";
 import type { Errand } from "../ranges/errand.ts";
 import { askOne, type Asking, type HandoverHost, question } from "./asking.ts";
 

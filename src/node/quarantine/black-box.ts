@@ -1,7 +1,7 @@
 /** What quarantine needs of its process. All of it is synchronous: the process may have no next turn. */
 import type { Millis } from "../../core/machine.ts";
-import { DEFAULT_RELEASE_AFTER } from "../../quarantine/cases.ts";
-import type { Operation } from "../../data/batch.ts";
+import { DEFAULT_RELEASE_AFTER } from "./judging/cases.ts";
+import type { Operation } from "../../data/shard/batch.ts";
 
 /** Is called in the middle of the operation that runs. */
 export interface Interrupts {

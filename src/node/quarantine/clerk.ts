@@ -4,7 +4,7 @@
  */
 import { parseStored } from "../../core/formats.ts";
 import type { Millis } from "../../core/machine.ts";
-import { type Case, MOST_CASES, openCases } from "../../quarantine/cases.ts";
+import { type Case, MOST_CASES, openCases } from "./judging/cases.ts";
 import type { Clock } from "../../core/world.ts";
 import { type Docket, EMPTY_DOCKET, type Testimony, withTestimony } from "../catalog/quarantine.ts";
 import type { Catalog } from "../catalog/state.ts";

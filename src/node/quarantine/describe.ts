@@ -1,8 +1,8 @@
 /** Quarantine for operators. */
 import type { GroupId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
-import { type Case, openCases } from "../../quarantine/cases.ts";
-import type { Fingerprint } from "../../quarantine/fingerprint.ts";
+import { type Case, openCases } from "./judging/cases.ts";
+import type { Fingerprint } from "./judging/fingerprint.ts";
 import { awaitedBy, type Docket, isMoot } from "../catalog/quarantine.ts";
 import type { Catalog } from "../catalog/state.ts";
 

@@ -5,11 +5,11 @@
 import { CodecError } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
-import type { Accusation, Incident } from "../../quarantine/cases.ts";
-import type { Fingerprint } from "../../quarantine/fingerprint.ts";
-import { Recent } from "../../quarantine/recent.ts";
+import type { Accusation, Incident } from "./judging/cases.ts";
+import type { Fingerprint } from "./judging/fingerprint.ts";
+import { Recent } from "./judging/recent.ts";
 import { type Clock, DiskError, type Logger } from "../../core/world.ts";
-import type { Operation } from "../../data/batch.ts";
+import type { Operation } from "../../data/shard/batch.ts";
 import type { Testimony } from "../catalog/quarantine.ts";
 import type { BlackBox, Interrupts, QuarantineOptions, Stage } from "./black-box.ts";
 import type { Clerk } from "./clerk.ts";

@@ -1,6 +1,6 @@
 /** What nodes tell each other directly, as JSON: a killer goes around faster than the catalog changes. */
-import type { Incident } from "../../quarantine/cases.ts";
-import type { Fingerprint } from "../../quarantine/fingerprint.ts";
+import type { Incident } from "./judging/cases.ts";
+import type { Fingerprint } from "./judging/fingerprint.ts";
 import type { Testimony } from "../catalog/quarantine.ts";
 import type { Trial } from "./suspicions.ts";
 

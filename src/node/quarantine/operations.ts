@@ -1,10 +1,10 @@
 /** How quarantine recognizes and names operations: by their commands, without session, watched versions or step of two-phase commit. */
 import { binaryString } from "../../core/bytes.ts";
-import { MOST_REQUEST_CHARACTERS } from "../../quarantine/cases.ts";
-import { type Fingerprint, fingerprintOf, outlineIn, outlineOf } from "../../quarantine/fingerprint.ts";
-import { callsOf, type Operation } from "../../data/batch.ts";
-import type { CommandCall } from "../../data/contract.ts";
-import { admitsArguments } from "../../data/arguments.ts";
+import { MOST_REQUEST_CHARACTERS } from "./judging/cases.ts";
+import { type Fingerprint, fingerprintOf, outlineIn, outlineOf } from "./judging/fingerprint.ts";
+import { callsOf, type Operation } from "../../data/shard/batch.ts";
+import type { CommandCall } from "../../data/engine/contract.ts";
+import { admitsArguments } from "../../data/engine/arguments.ts";
 
 /** A shard cannot do without the others: expiry, sessions, the end of a transaction that is decided. */
 export const isRefusable = (operation: Operation): boolean =>

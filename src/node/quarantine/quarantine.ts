@@ -3,13 +3,13 @@
  * the clerk knows the verdicts, the router refuses, and a sentry at each replica deals with what is in a log already.
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
-import { type Incident, refusalOf } from "../../quarantine/cases.ts";
+import { type Incident, refusalOf } from "./judging/cases.ts";
 import type { Logger, Transport } from "../../core/world.ts";
 import type { Failure } from "../../core/reply.ts";
-import type { CommandCall } from "../../data/contract.ts";
-import type { Operation } from "../../data/batch.ts";
-import type { Replica } from "../../replication/replica.ts";
-import type { Request } from "../../replication/request.ts";
+import type { CommandCall } from "../../data/engine/contract.ts";
+import type { Operation } from "../../data/shard/batch.ts";
+import type { Replica } from "../replication/replica.ts";
+import type { Request } from "../replication/request.ts";
 import type { Testimony } from "../catalog/quarantine.ts";
 import { type Catalog, clusterVersion } from "../catalog/state.ts";
 import { encodeJsonFrame } from "../requests/frames.ts";
@@ -22,7 +22,7 @@ import { identify, isRefusable } from "./operations.ts";
 import { type SentryHost, ShardSentry } from "./shard-sentry.ts";
 import { Suspicions } from "./suspicions.ts";
 import { watchedCheck } from "./watched-runs.ts";
-import { failureReply } from "../../data/failures.ts";
+import { failureReply } from "../../data/engine/failures.ts";
 
 export interface QuarantineHost extends Omit<ClerkHost, "onChange"> {
   readonly logger: Logger;

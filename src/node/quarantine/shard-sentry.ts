@@ -1,12 +1,12 @@
 /** Quarantine at one replica: stops it before a quarantined write in its log, by the rules of `catalog/quarantine.ts`. */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
-import type { Fingerprint } from "../../quarantine/fingerprint.ts";
+import type { Fingerprint } from "./judging/fingerprint.ts";
 import type { Failure } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
-import { type Batch, decodeBatch, type Operation } from "../../data/batch.ts";
-import type { AnyStep, BatchState, Sentry, Stepped } from "../../replication/hosting/sentry.ts";
-import type { Replica } from "../../replication/replica.ts";
+import { type Batch, decodeBatch, type Operation } from "../../data/shard/batch.ts";
+import type { AnyStep, BatchState, Sentry, Stepped } from "../replication/hosting/sentry.ts";
+import type { Replica } from "../replication/replica.ts";
 import { type Hold, holdOf, type LoggedWrite, type Testimony } from "../catalog/quarantine.ts";
 import type { Clerk } from "./clerk.ts";
 import type { Applying, Site } from "./lookout.ts";

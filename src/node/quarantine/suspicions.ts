@@ -4,11 +4,11 @@
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
-import type { Incident } from "../../quarantine/cases.ts";
-import type { Fingerprint } from "../../quarantine/fingerprint.ts";
-import { Recent } from "../../quarantine/recent.ts";
+import type { Incident } from "./judging/cases.ts";
+import type { Fingerprint } from "./judging/fingerprint.ts";
+import { Recent } from "./judging/recent.ts";
 import type { Clock } from "../../core/world.ts";
-import type { Operation } from "../../data/batch.ts";
+import type { Operation } from "../../data/shard/batch.ts";
 import { kindOf, WatchList } from "./operations.ts";
 import type { Stage } from "./black-box.ts";
 

@@ -1,16 +1,16 @@
 /** Checks, reads and batches that tell the lookout which operation runs. */
 import { InvariantError } from "../../core/assert.ts";
-import { type Accusation, refusalOf } from "../../quarantine/cases.ts";
-import type { Fingerprint } from "../../quarantine/fingerprint.ts";
+import { type Accusation, refusalOf } from "./judging/cases.ts";
+import type { Fingerprint } from "./judging/fingerprint.ts";
 import type { LoadedRange } from "../../core/records.ts";
 import type { Failure } from "../../core/reply.ts";
-import type { Batch, BatchObserver, Operation } from "../../data/batch.ts";
-import { failureReply } from "../../data/failures.ts";
-import type { AnyStep, BatchState, Stepped } from "../../replication/hosting/sentry.ts";
+import type { Batch, BatchObserver, Operation } from "../../data/shard/batch.ts";
+import { failureReply } from "../../data/engine/failures.ts";
+import type { AnyStep, BatchState, Stepped } from "../replication/hosting/sentry.ts";
 import type { Clerk } from "./clerk.ts";
 import type { Applying, Lookout } from "./lookout.ts";
 import { identify } from "./operations.ts";
-import type { CommandCall } from "../../data/contract.ts";
+import type { CommandCall } from "../../data/engine/contract.ts";
 import { refuseMalformed } from "../requests/commands.ts";
 
 export interface RunsHost {

@@ -1,9 +1,9 @@
-/** Measures the ranges of one keyspace, and asks the catalog for the splits, merges and moves that `placement/ranges.ts` decides on. */
+/** Measures the ranges of one keyspace, and asks the catalog for the splits, merges and moves that `core/placement/ranges.ts` decides on. */
 import type { Millis } from "../../core/machine.ts";
 import type { Clock } from "../../core/world.ts";
-import { type KeyRange, type RangeFigures, spanOfRange } from "../../placement/layout.ts";
-import { chooseMove, decideRanges, rangeOf } from "../../placement/ranges.ts";
-import type { Span } from "../../placement/spans.ts";
+import { type KeyRange, type RangeFigures, spanOfRange } from "../../core/placement/layout.ts";
+import { chooseMove, decideRanges, rangeOf } from "../../core/placement/ranges.ts";
+import type { Span } from "../../core/placement/spans.ts";
 import {
   MOST_BOUNDARY_BYTES,
   MOST_RANGES,

@@ -1,6 +1,6 @@
 /** The background work for keyspaces that are placed by range. Every node reports its traffic; the leader of the system group does the rest. */
 import type { GroupId } from "../../core/ids.ts";
-import type { Layout } from "../../placement/layout.ts";
+import type { Layout } from "../../core/placement/layout.ts";
 import { isRanged, type RangedKeyspace } from "../catalog/ranges.ts";
 import type { RoutingTable } from "../requests/routing-table.ts";
 import { Balancer } from "./balancer.ts";

@@ -1,8 +1,8 @@
 /** How large keys and ranges are. Shards keep no such figures, as every write would pay for them: headers are read, and collections sampled. */
 import { binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
-import type { Sizes } from "../../data/ranges/scans.ts";
-import { type Span, unitOf } from "../../placement/spans.ts";
+import type { Sizes } from "../../data/shard/ranges/scans.ts";
+import { type Span, unitOf } from "../../core/placement/spans.ts";
 import { type Errand, insist, rest } from "./errand.ts";
 
 const PAGE_KEYS = 1000;

@@ -1,14 +1,14 @@
-/** One step of a keyspace's layout: a slice of a move, or a flush (src/data/ranges/SPEC.md). Safe at any time, also beside another mover. */
+/** One step of a keyspace's layout: a slice of a move, or a flush (src/data/shard/ranges/SPEC.md). Safe at any time, also beside another mover. */
 import { binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";
 import { indexOf } from "../../core/seen.ts";
-import type { Args } from "../../data/contract.ts";
-import { EMPTY } from "../../data/keys.ts";
-import { NO_KEYS } from "../../data/ranges/ownership.ts";
-import type { ExportedElements, ExportedKeys } from "../../data/ranges/transfer.ts";
-import type { Move } from "../../placement/layout.ts";
-import { isEmpty, type Span, unitOf } from "../../placement/spans.ts";
+import type { Args } from "../../data/engine/contract.ts";
+import { EMPTY } from "../../data/engine/keys.ts";
+import { NO_KEYS } from "../../data/shard/ranges/ownership.ts";
+import type { ExportedElements, ExportedKeys } from "../../data/shard/ranges/transfer.ts";
+import type { Move } from "../../core/placement/layout.ts";
+import { isEmpty, type Span, unitOf } from "../../core/placement/spans.ts";
 import type { RangedKeyspace } from "../catalog/ranges.ts";
 import { ask, change, type Errand, insist, rest } from "./errand.ts";
 import { lastKeys } from "./measure.ts";

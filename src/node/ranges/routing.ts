@@ -1,5 +1,5 @@
 /**
- * Requests with keys that may move (src/data/ranges/SPEC.md). A shard refuses what it does not own; then the request waits here for a newer
+ * Requests with keys that may move (src/data/shard/ranges/SPEC.md). A shard refuses what it does not own; then the request waits here for a newer
  * layout, so that no client ever has to know where a key is.
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
@@ -8,10 +8,10 @@ import type { GroupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
-import type { CommandCall, WatchedKey } from "../../data/contract.ts";
-import { failureReply } from "../../data/failures.ts";
-import { hashSlot, shardOfSlot } from "../../placement/hash-slot.ts";
-import { commonUnit } from "../../placement/spans.ts";
+import type { CommandCall, WatchedKey } from "../../data/engine/contract.ts";
+import { failureReply } from "../../data/engine/failures.ts";
+import { hashSlot, shardOfSlot } from "../../core/placement/hash-slot.ts";
+import { commonUnit } from "../../core/placement/spans.ts";
 import type { CallOptions, KvorumNode, ReplyCallback } from "../api.ts";
 import { isRanged } from "../catalog/ranges.ts";
 import { deciderOf, mergeReplies, type Part, splitByShard } from "../requests/commands.ts";

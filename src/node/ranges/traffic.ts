@@ -1,7 +1,7 @@
 /** What clients ask of a keyspace: each node samples it, and the balancer adds up the samples of all. */
 import type { Millis } from "../../core/machine.ts";
-import { rangeOf } from "../../placement/ranges.ts";
-import { includes, type Span, unitOf } from "../../placement/spans.ts";
+import { rangeOf } from "../../core/placement/ranges.ts";
+import { includes, type Span, unitOf } from "../../core/placement/spans.ts";
 import { MOST_BOUNDARY_BYTES, type RangedKeyspace } from "../catalog/ranges.ts";
 
 const SAMPLES = 64;

@@ -1,7 +1,7 @@
 /** What is wrong with a cluster, and what to do about it. Needs only what the nodes that answer say, and so no majority. */
 import { SYSTEM_GROUP } from "../../core/ids.ts";
 import { isExternal } from "../../core/replications.ts";
-import { MAX_LEAD_MS } from "../../data/rewinds.ts";
+import { MAX_LEAD_MS } from "../../data/engine/rewinds.ts";
 import type { NodeStatus } from "../api.ts";
 import { MAX_SKEW_MS } from "../cluster/cluster-clock.ts";
 import { type Outage, outagesOf, presentNodes, worksAt } from "./availability.ts";

@@ -1,5 +1,5 @@
 /** The ranges of a keyspace in words, for `explain` and `status`. */
-import type { Layout } from "../../placement/layout.ts";
+import type { Layout } from "../../core/placement/layout.ts";
 import type { KeyspaceSpec } from "../api.ts";
 import { plural } from "../../core/plural.ts";
 

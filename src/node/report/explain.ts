@@ -12,7 +12,7 @@ import {
 import { majorityOf, minInSyncOf, promisedDisks } from "../../core/in-sync.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { TimeAlone } from "../../core/ordered.ts";
-import { SeededRandom } from "../../data/random.ts";
+import { SeededRandom } from "../../data/engine/random.ts";
 import { type Legs, drawFrom, estimateStaleness } from "../../protocols/quorum/staleness.ts";
 import { type KeyspaceSpec } from "../api.ts";
 import { DEFAULT_TIMINGS } from "../options.ts";

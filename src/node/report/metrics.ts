@@ -5,7 +5,7 @@ import type { PaxosCounts } from "../../protocols/paxos/site.ts";
 import type { MembershipInfo, NodeMetrics } from "../api.ts";
 import { membershipMetrics } from "../cluster/members.ts";
 import { ShardApplier } from "../shard-applier.ts";
-import type { Replica } from "../../replication/replica.ts";
+import type { Replica } from "../replication/replica.ts";
 
 interface MetricsParts {
   /** 0 while the node has no id, and no replicas either. */

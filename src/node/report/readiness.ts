@@ -2,7 +2,7 @@
 import { SYSTEM_GROUP } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Obstacle } from "../api.ts";
-import type { Replica } from "../../replication/replica.ts";
+import type { Replica } from "../replication/replica.ts";
 import { plural } from "../../core/plural.ts";
 
 type Found = Pick<Obstacle, "problem" | "reason">;

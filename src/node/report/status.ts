@@ -16,7 +16,7 @@ import type {
 import type { CatalogGroup, CatalogKeyspace, CatalogNode } from "../catalog/state.ts";
 import { type GroupView, isShort } from "../catalog/views.ts";
 import type { Identity } from "../cluster/formation.ts";
-import type { Replica } from "../../replication/replica.ts";
+import type { Replica } from "../replication/replica.ts";
 import { isShadow } from "../catalog/shadow.ts";
 import type { RoutingTable } from "../requests/routing-table.ts";
 

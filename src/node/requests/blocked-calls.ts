@@ -3,16 +3,16 @@ import { mayPass } from "../../core/errors.ts";
 import { KeyWaits, SOON, type WaitEnd } from "../../core/key-waits.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
-import type { Blocking, NamedCall } from "../../data/blocking.ts";
-import { commandNamed } from "../../data/commands.ts";
-import type { CommandCall } from "../../data/contract.ts";
-import { waiterNames } from "../../data/pops/turns.ts";
+import type { Blocking, NamedCall } from "../../data/engine/blocking.ts";
+import { commandNamed } from "../../data/commands/commands.ts";
+import type { CommandCall } from "../../data/engine/contract.ts";
+import { waiterNames } from "../../data/commands/pops/turns.ts";
 import type { BlockOptions, KvorumNode } from "../api.ts";
 import { refuseMalformed } from "./commands.ts";
-import { failureReply } from "../../data/failures.ts";
+import { failureReply } from "../../data/engine/failures.ts";
 import { isDefinite, OwnSessions, type SessionHost } from "./own-sessions.ts";
 import { WokenPops } from "./woken-pops.ts";
-import { rangedShards } from "../../placement/layout.ts";
+import { rangedShards } from "../../core/placement/layout.ts";
 
 type Host = SessionHost & Pick<KvorumNode, "watch" | "keyspaces">;
 

@@ -1,4 +1,4 @@
-/** The invariants of src/data/pops/SPEC.md, in virtual time. */
+/** The invariants of src/data/commands/pops/SPEC.md, in virtual time. */
 import { expect, test } from "vitest";
 import { extent } from "../../../test/extent.ts";
 import { Story } from "../../sim/stories.testkit.ts";

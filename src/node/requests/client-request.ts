@@ -4,12 +4,12 @@
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Failure } from "../../core/reply.ts";
-import { callOfWrongArity, callsOf, type NumberedCall } from "../../data/batch.ts";
-import type { CommandCall } from "../../data/contract.ts";
+import { callOfWrongArity, callsOf, type NumberedCall } from "../../data/shard/batch.ts";
+import type { CommandCall } from "../../data/engine/contract.ts";
 import type { CallOptions, KvorumNode, ReplyCallback } from "../api.ts";
-import { failureReply, wrongArity } from "../../data/failures.ts";
+import { failureReply, wrongArity } from "../../data/engine/failures.ts";
 import type { ForwardedRequest } from "./frames.ts";
-import { isAllOrNothing } from "../../data/transactions/perform.ts";
+import { isAllOrNothing } from "../../data/shard/transactions/perform.ts";
 
 export type ClientRequest<Call extends NumberedCall = CommandCall> = Omit<ForwardedRequest<Call>, "id">;
 

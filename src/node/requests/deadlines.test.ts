@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { groupId } from "../../core/ids.ts";
 import type { Clock } from "../../core/world.ts";
-import type { Operation } from "../../data/batch.ts";
+import type { Operation } from "../../data/shard/batch.ts";
 import { Deadlines } from "./deadlines.ts";
-import { Request } from "../../replication/request.ts";
+import { Request } from "../replication/request.ts";
 
 const NOTHING: Operation = { kind: "transaction", watched: [], calls: [] };
 

@@ -4,7 +4,7 @@
  */
 import type { Millis } from "../../core/machine.ts";
 import type { Clock } from "../../core/world.ts";
-import type { Request } from "../../replication/request.ts";
+import type { Request } from "../replication/request.ts";
 
 const SWEEP_INTERVAL_MS = 25;
 const MOST_IDLE_QUEUES = 4;

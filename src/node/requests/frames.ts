@@ -4,7 +4,7 @@
  *   requests   operations forwarded to where they are decided, all that one turn has for that peer
  *   responses  their outcomes, likewise
  *   admin, admin-result   catalog requests, as JSON: rare, and easier to read in a capture
- *   membership what members tell each other about who is alive: a message of src/membership
+ *   membership what members tell each other about who is alive: a message of src/protocols/swim
  *   channel    publish/subscribe: a message of src/protocols/broadcast, and which guarantee it is of
  *   load       how late the event loop of the sender runs
  *   clock      what the clocks show (cluster/cluster-clock.ts), as JSON; from version 5 on
@@ -23,8 +23,13 @@ import type { Ack, Millis } from "../../core/machine.ts";
 import { decodeReply, encodeReply } from "../../core/reply-codec.ts";
 import type { Reply } from "../../core/reply.ts";
 import { decodeSeen, encodeSeen, type Seen } from "../../core/seen.ts";
-import { type NumberedCall, type Operation, decodeOperation, encodeOperation } from "../../data/batch.ts";
-import type { CommandCall } from "../../data/contract.ts";
+import {
+  type NumberedCall,
+  type Operation,
+  decodeOperation,
+  encodeOperation,
+} from "../../data/shard/batch.ts";
+import type { CommandCall } from "../../data/engine/contract.ts";
 import type { RoomReport } from "../storage/peer-room.ts";
 
 const KIND = {

@@ -1,13 +1,13 @@
-/** The node's own sessions (`data/delivery.ts`), in which it can repeat a write until it knows the outcome. */
+/** The node's own sessions (`data/shard/delivery.ts`), in which it can repeat a write until it knows the outcome. */
 import { ERRORS, mayPass } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { SOON } from "../../core/key-waits.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
-import type { CommandCall } from "../../data/contract.ts";
-import { SESSION_WINDOW } from "../../data/delivery.ts";
-import { failureReply } from "../../data/failures.ts";
-import { internalCall } from "../../data/internal-call.ts";
+import type { CommandCall } from "../../data/engine/contract.ts";
+import { SESSION_WINDOW } from "../../data/shard/delivery.ts";
+import { failureReply } from "../../data/engine/failures.ts";
+import { internalCall } from "../../data/shard/internal-call.ts";
 import type { CallOptions, KvorumNode } from "../api.ts";
 import { keysOf } from "../transactions/rounds.ts";
 

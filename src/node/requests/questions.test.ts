@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { nodeId } from "../../core/ids.ts";
 import type { NodeId } from "../../core/ids.ts";
-import { VirtualClock } from "../../storage/state/world.testkit.ts";
+import { VirtualClock } from "../../io/storage/state/world.testkit.ts";
 import { askEach, Questions } from "./questions.ts";
 
 const [N1, N2] = [nodeId(1), nodeId(2)];

@@ -8,9 +8,9 @@ import type { Millis } from "../../core/machine.ts";
 import { Failure, NullArray, type Reply } from "../../core/reply.ts";
 import type { Seen } from "../../core/seen.ts";
 import type { Clock } from "../../core/world.ts";
-import { inEnvelope, isLasting, opensSession, type Operation } from "../../data/batch.ts";
-import type { CommandCall, WatchedKey } from "../../data/contract.ts";
-import { isAbsentVersion } from "../../data/keys.ts";
+import { inEnvelope, isLasting, opensSession, type Operation } from "../../data/shard/batch.ts";
+import type { CommandCall, WatchedKey } from "../../data/engine/contract.ts";
+import { isAbsentVersion } from "../../data/engine/keys.ts";
 import type { CallOptions, ReplyCallback } from "../api.ts";
 import {
   groupOfOneKey,
@@ -26,13 +26,13 @@ import {
   splitByShard,
 } from "./commands.ts";
 import { Deadlines } from "./deadlines.ts";
-import { failureReply } from "../../data/failures.ts";
-import { heldSentence } from "../../data/transactions/holds.ts";
+import { failureReply } from "../../data/engine/failures.ts";
+import { heldSentence } from "../../data/shard/transactions/holds.ts";
 import { WritePause } from "./write-pause.ts";
-import { stepOf } from "../../replication/log/admission.ts";
-import { internalCall } from "../../data/internal-call.ts";
-import type { Replica } from "../../replication/replica.ts";
-import { Request, type RequestSpec } from "../../replication/request.ts";
+import { stepOf } from "../replication/log/admission.ts";
+import { internalCall } from "../../data/shard/internal-call.ts";
+import type { Replica } from "../replication/replica.ts";
+import { Request, type RequestSpec } from "../replication/request.ts";
 import type { Router } from "./router.ts";
 import type { RoutingTable } from "./routing-table.ts";
 import { SeenPositions } from "./seen-positions.ts";
@@ -45,8 +45,8 @@ import type { ErrandHost } from "../ranges/errand.ts";
 import { RangeRouting, type RoutingHost } from "../ranges/routing.ts";
 import { WholeKeyspace } from "../ranges/whole-keyspace.ts";
 import { Meter } from "../report/meter.ts";
-import { REPLY_TOO_LARGE, sizeOfReply } from "../../data/meter.ts";
-import { MAX_REPLY_BYTES } from "../../data/cost.ts";
+import { REPLY_TOO_LARGE, sizeOfReply } from "../../data/engine/meter.ts";
+import { MAX_REPLY_BYTES } from "../../data/engine/cost.ts";
 
 export interface RequestsHost {
   readonly clock: Clock;

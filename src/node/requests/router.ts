@@ -4,7 +4,7 @@
  * numbered writes are also repeated when their outcome is unknown.
  */
 import { ERRORS, type ErrorCode, mayPass } from "../../core/errors.ts";
-import { type Operation, opensSession, withSerial } from "../../data/batch.ts";
+import { type Operation, opensSession, withSerial } from "../../data/shard/batch.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Seen } from "../../core/seen.ts";
@@ -17,8 +17,8 @@ import {
   type ForwardedResponse,
   RequestFrameBuilder,
 } from "./frames.ts";
-import type { Replica } from "../../replication/replica.ts";
-import { Request, type RequestSpec, type RetryPolicy } from "../../replication/request.ts";
+import type { Replica } from "../replication/replica.ts";
+import { Request, type RequestSpec, type RetryPolicy } from "../replication/request.ts";
 import type { ExternalEngine } from "../external.ts";
 import { Answers } from "./answers.ts";
 import { NumberedWrites } from "./numbered-writes.ts";

@@ -2,8 +2,8 @@
 import { isExternal, isMerging, promisesOf } from "../../core/replications.ts";
 import { binaryString } from "../../core/bytes.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
-import { shardOfKey } from "../../placement/layout.ts";
-import type { Request } from "../../replication/request.ts";
+import { shardOfKey } from "../../core/placement/layout.ts";
+import type { Request } from "../replication/request.ts";
 import {
   type Catalog,
   type CatalogGroup,

@@ -7,9 +7,9 @@ import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Logger } from "../../core/world.ts";
-import type { CommandCall, WatchedKey } from "../../data/contract.ts";
-import { internalCall } from "../../data/internal-call.ts";
-import { EMPTY } from "../../data/keys.ts";
+import type { CommandCall, WatchedKey } from "../../data/engine/contract.ts";
+import { internalCall } from "../../data/shard/internal-call.ts";
+import { EMPTY } from "../../data/engine/keys.ts";
 import { NO_SCRIPT, type Outcome } from "../../data/scripts/commands.ts";
 import { encodeScope, flagsOf, HOME_KEY, routingKeyOf, runsAsScript } from "../../data/scripts/scope.ts";
 import type { CallOptions, Channels, ReplyCallback } from "../api.ts";
@@ -19,9 +19,9 @@ import { onEach } from "./on-each.ts";
 import type { Requests } from "./requests.ts";
 import type { RoutingTable } from "./routing-table.ts";
 import { isRanged } from "../catalog/ranges.ts";
-import { commonUnit } from "../../placement/spans.ts";
+import { commonUnit } from "../../core/placement/spans.ts";
 import { keysOf } from "../transactions/rounds.ts";
-import { failureReply } from "../../data/failures.ts";
+import { failureReply } from "../../data/engine/failures.ts";
 
 export interface ScriptsHost {
   readonly requests: Requests;

@@ -1,6 +1,6 @@
 /** What a node needs for tracing. src/server/tracing implements it, and is loaded only when that is on. */
-import type { CommandCall } from "../../data/contract.ts";
-import type { Request, RequestTrace } from "../../replication/request.ts";
+import type { CommandCall } from "../../data/engine/contract.ts";
+import type { Request, RequestTrace } from "../replication/request.ts";
 import type { CallOptions, ReplyCallback } from "../api.ts";
 import type { RoutingTable } from "./routing-table.ts";
 

@@ -5,9 +5,9 @@
  */
 import { binaryString } from "../../core/bytes.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import { changesOf } from "../../data/changes.ts";
-import type { WatchedKey } from "../../data/contract.ts";
-import { isAbsentVersion, revisionOf } from "../../data/keys.ts";
+import { changesOf } from "../../data/shard/changes.ts";
+import type { WatchedKey } from "../../data/engine/contract.ts";
+import { isAbsentVersion, revisionOf } from "../../data/engine/keys.ts";
 
 export interface Shard {
   /** `.version` of the key, linearizable. */

@@ -15,9 +15,9 @@ import type { GroupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
-import { CHANGES_PAGE_BYTES, changesOf, type ChangesPage } from "../../data/changes.ts";
-import { commandById } from "../../data/commands.ts";
-import type { ChangeEvent, History } from "../../data/history.ts";
+import { CHANGES_PAGE_BYTES, changesOf, type ChangesPage } from "../../data/shard/changes.ts";
+import { commandById } from "../../data/commands/commands.ts";
+import type { ChangeEvent, History } from "../../data/engine/history.ts";
 import type { WatchEvent, WatchHandle, WatchListener, WatchOptions } from "../api.ts";
 import { MERGES_NOW } from "../../core/migration.ts";
 

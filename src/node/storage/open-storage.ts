@@ -2,13 +2,13 @@
 import { type GroupId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
 import { DiskError, type Done, type Store, type World } from "../../core/world.ts";
-import { isKeySpace } from "../../data/header.ts";
-import { type WriteAheadLog, openLog } from "../../storage/log/write-ahead-log.ts";
-import { StateStore } from "../../storage/state/state-store.ts";
+import { isKeySpace } from "../../data/engine/header.ts";
+import { type WriteAheadLog, openLog } from "../../io/storage/log/write-ahead-log.ts";
+import { StateStore } from "../../io/storage/state/state-store.ts";
 import { CatalogApplier } from "../catalog/applier.ts";
 import type { NodeLimits } from "../options.ts";
-import { RecoveredLog } from "../../replication/recovered-log.ts";
-import { checkLeft, checkTogether } from "../../replication/storage-check.ts";
+import { RecoveredLog } from "../replication/recovered-log.ts";
+import { checkLeft, checkTogether } from "../replication/storage-check.ts";
 import { fitToVolume, type StorageSizes } from "./volume.ts";
 import type { Catalog } from "../catalog/state.ts";
 

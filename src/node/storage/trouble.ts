@@ -2,7 +2,7 @@
 import type { Millis } from "../../core/machine.ts";
 import type { Clock, Logger } from "../../core/world.ts";
 import { DiskError } from "../../core/world.ts";
-import type { Replica } from "../../replication/replica.ts";
+import type { Replica } from "../replication/replica.ts";
 import { type Identity, othersOf } from "../cluster/formation.ts";
 import type { Healing } from "../cluster/healing.ts";
 import type { NodeOptions } from "../options.ts";

@@ -1,5 +1,5 @@
 /** On a small volume the log and what is kept free take a share of it, so that most of it holds data. */
-import { STATE_LIMITS, type StateLimits } from "../../storage/state/state-store.ts";
+import { STATE_LIMITS, type StateLimits } from "../../io/storage/state/state-store.ts";
 import type { NodeLimits } from "../options.ts";
 
 type Fitted = "logSegmentBytes" | "logRetainBytes" | "compactAtBytes" | "compactForcedAtBytes";

@@ -1,5 +1,5 @@
 /**
- * One attempt to commit a transaction over several shards (src/data/transactions/SPEC.md).
+ * One attempt to commit a transaction over several shards (src/data/shard/transactions/SPEC.md).
  *
  * ```
  *  prepare ──▶ extend* ──▶ decide ──────────────▶ committed: finish everywhere
@@ -14,20 +14,20 @@ import type { Ack, Millis } from "../../core/machine.ts";
 import { Failure, NULL_ARRAY, type Reply } from "../../core/reply.ts";
 import type { Seen } from "../../core/seen.ts";
 import { MAX_OPERATION_BYTES } from "../../core/sizes.ts";
-import type { Transaction } from "../../data/batch.ts";
-import type { CommandCall, WatchedKey } from "../../data/contract.ts";
-import { digestOf } from "../../data/digest.ts";
-import { failureReply } from "../../data/failures.ts";
-import { decodeKept, encodeKept } from "../../data/remembered.ts";
-import { completed } from "../../data/transactions/decider.ts";
-import { isAllOrNothing, isChangedKey } from "../../data/transactions/perform.ts";
+import type { Transaction } from "../../data/shard/batch.ts";
+import type { CommandCall, WatchedKey } from "../../data/engine/contract.ts";
+import { digestOf } from "../../data/shard/digest.ts";
+import { failureReply } from "../../data/engine/failures.ts";
+import { decodeKept, encodeKept } from "../../data/engine/remembered.ts";
+import { completed } from "../../data/shard/transactions/decider.ts";
+import { isAllOrNothing, isChangedKey } from "../../data/shard/transactions/perform.ts";
 import {
   type AttemptId,
   type Receipt,
   type Step,
   VERDICT,
   type Verdict,
-} from "../../data/transactions/steps.ts";
+} from "../../data/shard/transactions/steps.ts";
 import { type GroupOf, type Hand, keysOf, Rounds, spansShards } from "./rounds.ts";
 import { finishAt, insist, type Shards, type StepCallback } from "./shards.ts";
 

@@ -1,6 +1,6 @@
 /** Commits the transactions over several shards that come in at this node. It keeps nothing that must outlive the process. */
 import type { GroupId, NodeId } from "../../core/ids.ts";
-import { type AttemptId, attemptId } from "../../data/transactions/steps.ts";
+import { type AttemptId, attemptId } from "../../data/shard/transactions/steps.ts";
 import type { ReplyCallback } from "../api.ts";
 import { Attempt, type Commit, type Tactics } from "./attempt.ts";
 import { finishAt, insist, type Shards } from "./shards.ts";

@@ -2,8 +2,8 @@
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { Failure } from "../../core/reply.ts";
-import type { OpenTransactions } from "../../data/transactions/open.ts";
-import { type AttemptId, coordinatorOf, VERDICT } from "../../data/transactions/steps.ts";
+import type { OpenTransactions } from "../../data/shard/transactions/open.ts";
+import { type AttemptId, coordinatorOf, VERDICT } from "../../data/shard/transactions/steps.ts";
 import { PATIENCE_MS } from "./coordinator.ts";
 import { finishAt, insist, type Shards } from "./shards.ts";
 

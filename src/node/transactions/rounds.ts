@@ -5,10 +5,10 @@
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import { commandNamed } from "../../data/commands.ts";
-import type { CommandCall } from "../../data/contract.ts";
-import { type Acts, answering, type Plan, type Words } from "../../data/transactions/plans.ts";
-import { withoutPause } from "../../data/meter.ts";
+import { commandNamed } from "../../data/commands/commands.ts";
+import type { CommandCall } from "../../data/engine/contract.ts";
+import { type Acts, answering, type Plan, type Words } from "../../data/shard/transactions/plans.ts";
+import { withoutPause } from "../../data/engine/meter.ts";
 
 export type GroupOf = (key: Uint8Array) => GroupId;
 

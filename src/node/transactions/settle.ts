@@ -2,9 +2,9 @@
 import { binaryBytes } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";
-import { internalCall } from "../../data/internal-call.ts";
-import { preparedOf, type PreparedPart } from "../../data/transactions/in-doubt.ts";
-import { type AttemptId, VERDICT } from "../../data/transactions/steps.ts";
+import { internalCall } from "../../data/shard/internal-call.ts";
+import { preparedOf, type PreparedPart } from "../../data/shard/transactions/in-doubt.ts";
+import { type AttemptId, VERDICT } from "../../data/shard/transactions/steps.ts";
 import type { AdminResult, KvorumNode } from "../api.ts";
 import { finishAt, insist, type Shards } from "./shards.ts";
 

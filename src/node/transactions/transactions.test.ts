@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { extent } from "../../../test/extent.ts";
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { NULL_ARRAY } from "../../core/reply.ts";
-import { preparedOf, type PreparedPart } from "../../data/transactions/in-doubt.ts";
+import { preparedOf, type PreparedPart } from "../../data/shard/transactions/in-doubt.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";
 import { TransactionStory } from "./transactions.testkit.ts";
 

@@ -5,7 +5,7 @@ import { type Answer, ANSWERS, type Ordering, ORDERINGS } from "../../core/repli
 import { call } from "../../data/data.testkit.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
 import { type Asked, Story } from "../../sim/stories.testkit.ts";
-import { link } from "../../transport/network-faults.ts";
+import { link } from "../../io/transport/network-faults.ts";
 import { TransactionStory } from "../transactions/transactions.testkit.ts";
 
 class ActiveStory extends Story {

@@ -4,7 +4,7 @@ import { extent, seeds } from "../../../test/extent.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
 import { Story } from "../../sim/stories.testkit.ts";
-import { partitions } from "../../transport/network-faults.ts";
+import { partitions } from "../../io/transport/network-faults.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";
 
 const PROTOCOLS = ["primary", "chain", "active"] as const;

@@ -5,8 +5,8 @@
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Clock } from "../../core/world.ts";
-import type { AdminOutcome, OrderedReplica } from "../../replication/log/ordered-replica.ts";
-import type { Replica } from "../../replication/replica.ts";
+import type { AdminOutcome, OrderedReplica } from "../replication/log/ordered-replica.ts";
+import type { Replica } from "../replication/replica.ts";
 import type { Views } from "./views.ts";
 
 /** So long writes may be under way; then the replica goes on as it was, or, if its node stops, the views are left all the same. */

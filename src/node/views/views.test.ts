@@ -6,7 +6,7 @@ import { call } from "../../data/data.testkit.ts";
 import type { ClusterOptions } from "../../sim/simulated-cluster.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
 import { Story } from "../../sim/stories.testkit.ts";
-import { link } from "../../transport/network-faults.ts";
+import { link } from "../../io/transport/network-faults.ts";
 
 function withPrimary(ack: Ack, nodes = 3, node: ClusterOptions["node"] = {}): Story {
   const story = new Story({ nodes, node });

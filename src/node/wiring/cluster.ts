@@ -1,7 +1,7 @@
 /** Connects the parts that manage the cluster. Parts refer to each other lazily: some do not exist yet. */
 import { type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
-import { zoneDistance } from "../../placement/zone-distance.ts";
-import type { OrderedReplica } from "../../replication/log/ordered-replica.ts";
+import { zoneDistance } from "../../core/placement/zone-distance.ts";
+import type { OrderedReplica } from "../replication/log/ordered-replica.ts";
 import { committedVersion, SHARDS_OF_DEFAULT_KEYSPACE } from "../catalog/state.ts";
 import { Administration } from "../cluster/administration.ts";
 import type { ClockPeers } from "../cluster/cluster-clock.ts";

@@ -2,7 +2,7 @@
 import type { ErrorCode } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { World } from "../../core/world.ts";
-import type { History } from "../../data/history.ts";
+import type { History } from "../../data/engine/history.ts";
 import { committedVersion, DEFAULT_KEYSPACE } from "../catalog/state.ts";
 import { noveltyOf, refuseNovelty } from "../cluster/upgrade.ts";
 import type { NodeState } from "../node-state.ts";

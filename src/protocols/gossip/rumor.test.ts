@@ -8,7 +8,7 @@ import type { RumorOptions } from "./options.ts";
 import { RumorMonger } from "./rumor.ts";
 import { sampleBelow } from "./sampling.ts";
 import { Village } from "./rumor.testkit.ts";
-import { Sfc32 } from "../../world/sfc32.ts";
+import { Sfc32 } from "../../io/world/sfc32.ts";
 import { tries } from "../../../test/extent.ts";
 
 const chanceOf = (seed: number) => {

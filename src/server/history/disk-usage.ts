@@ -2,8 +2,8 @@
 import { lstat, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { Logger } from "../../core/world.ts";
-import { isHeldByOthers } from "../../world/platform/files.ts";
-import { volumeOf } from "../../world/platform/volume.ts";
+import { isHeldByOthers } from "../../io/world/platform/files.ts";
+import { volumeOf } from "../../io/world/platform/volume.ts";
 
 const LEAST_PAUSE_MS = 20_000;
 /** So that walking takes the same small share of a core in a directory of any size. */

@@ -1,7 +1,7 @@
 /** Takes a sample every second, when the process wakes anyway, and answers other nodes' inquiries about them. */
 import type { Node } from "../../node/node.ts";
-import { inPeriods } from "../../world/in-periods.ts";
-import type { LoopLag } from "../../world/loop-lag.ts";
+import { inPeriods } from "../../io/world/in-periods.ts";
+import type { LoopLag } from "../../io/world/loop-lag.ts";
 import { Archive, type Window } from "./archive.ts";
 import { RESOLUTIONS } from "./series.ts";
 

@@ -1,8 +1,8 @@
 /** What people and tools ask a node about itself and its cluster, and what they tell it to change. */
 import type { FastifyInstance, FastifyReply } from "fastify";
 import type { AdminResult, KvorumNode } from "../../node/api.ts";
-import type { TlsIdentity } from "../../transport/tls-sockets.ts";
-import type { LoopDelays } from "../../world/loop-lag.ts";
+import type { TlsIdentity } from "../../io/transport/tls-sockets.ts";
+import type { LoopDelays } from "../../io/world/loop-lag.ts";
 import type { Restarter } from "../restart.ts";
 import { FULL_ACCESS } from "../security/access.ts";
 import { administer } from "../security/administer.ts";

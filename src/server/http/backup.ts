@@ -2,7 +2,7 @@
 import type { IncomingMessage } from "node:http";
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { z } from "zod";
-import { MOST_CHUNK_BYTES } from "../../backup/chunks.ts";
+import { MOST_CHUNK_BYTES } from "../backup/chunks.ts";
 import {
   changesSchema,
   cutRequestSchema,
@@ -10,13 +10,13 @@ import {
   destinationSchema,
   tallySchema,
   targetSchema,
-} from "../../backup/endpoint.ts";
-import { BackupError, Interruption } from "../../backup/errors.ts";
-import { specSchema, usersSchema } from "../../backup/manifest.ts";
+} from "../backup/endpoint.ts";
+import { BackupError, Interruption } from "../backup/errors.ts";
+import { specSchema, usersSchema } from "../backup/manifest.ts";
 import { CodecError } from "../../core/bytes.ts";
-import { Backups } from "../backup/backups.ts";
-import type { Holder } from "../backup/holder.ts";
-import { Restores } from "../backup/restores.ts";
+import { Backups } from "../backup/source/backups.ts";
+import type { Holder } from "../backup/source/holder.ts";
+import { Restores } from "../backup/source/restores.ts";
 import type { Security } from "../security/security.ts";
 import type { Authentication } from "./authentication.ts";
 import { parseJson, readBody } from "./body.ts";

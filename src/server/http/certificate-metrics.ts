@@ -1,7 +1,7 @@
 /** The part of `/metrics` that is about TLS. */
 import { X509Certificate } from "node:crypto";
 import { Gauge, type Registry } from "prom-client";
-import type { TlsIdentity } from "../../transport/tls-sockets.ts";
+import type { TlsIdentity } from "../../io/transport/tls-sockets.ts";
 
 export function certificateMetrics(registry: Registry, tls: TlsIdentity): void {
   registry.registerMetric(

@@ -28,7 +28,7 @@ import type { IncomingMessage } from "node:http";
 import Fastify, { type FastifyHttpsOptions, type FastifyInstance, type FastifyRequest } from "fastify";
 import type { Address, Logger } from "../../core/world.ts";
 import type { KvorumNode } from "../../node/api.ts";
-import { TLS_HANDSHAKE_MS, type TlsIdentity } from "../../transport/tls-sockets.ts";
+import { TLS_HANDSHAKE_MS, type TlsIdentity } from "../../io/transport/tls-sockets.ts";
 import type { ConnectionBudget } from "../connection-budget.ts";
 import { formatAddress } from "../notation.ts";
 import { Security } from "../security/security.ts";
@@ -37,7 +37,7 @@ import { type AdministrationOptions, serveAdministration } from "./administratio
 import { authenticate } from "./authentication.ts";
 import { serveCluster } from "./cluster/serve.ts";
 import { type CommandOptions, serveCommands } from "./commands/routes.ts";
-import { Holder } from "../backup/holder.ts";
+import { Holder } from "../backup/source/holder.ts";
 import { serveBackups } from "./backup.ts";
 import { serveConsoleFiles } from "./console/files.ts";
 import { serveSessions } from "./console/session-routes.ts";

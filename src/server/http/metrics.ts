@@ -1,9 +1,9 @@
 /** `/metrics` in Prometheus' text format. Nothing is counted here: the node's own numbers are read when somebody asks. */
 import { Counter, Gauge, Registry } from "prom-client";
 import { promisesOf } from "../../core/replications.ts";
-import type { TlsIdentity } from "../../transport/tls-sockets.ts";
+import type { TlsIdentity } from "../../io/transport/tls-sockets.ts";
 import type { KvorumNode, NodeMetrics } from "../../node/api.ts";
-import type { LoopDelays } from "../../world/loop-lag.ts";
+import type { LoopDelays } from "../../io/world/loop-lag.ts";
 import type { Access } from "../security/access.ts";
 import { visibleStatus } from "../security/visible.ts";
 import { METRIC_HELP } from "./metric-help.ts";

@@ -1,8 +1,8 @@
 /** Keys that keyspaces hide in `default`, for `kvorum doctor`. */
 import type { FastifyInstance } from "fastify";
 import { Failure } from "../../core/reply.ts";
-import { textOfKey } from "../../data/failures.ts";
-import { EMPTY } from "../../data/keys.ts";
+import { textOfKey } from "../../data/engine/failures.ts";
+import { EMPTY } from "../../data/engine/keys.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import { type HiddenKeys, hiddenKeysAt } from "../../node/prefixes/hidden.ts";
 import { problem } from "./problems.ts";

@@ -1,7 +1,12 @@
 /** Quarantine over HTTP: what `GET /v1/quarantine` answers, and what `POST /v1/admin` takes. */
 import { z } from "zod";
-import { EVIDENCE, HARMS, MOST_INCIDENTS, MOST_REQUEST_CHARACTERS } from "../../quarantine/cases.ts";
-import { FINGERPRINT } from "../../quarantine/fingerprint.ts";
+import {
+  EVIDENCE,
+  HARMS,
+  MOST_INCIDENTS,
+  MOST_REQUEST_CHARACTERS,
+} from "../../node/quarantine/judging/cases.ts";
+import { FINGERPRINT } from "../../node/quarantine/judging/fingerprint.ts";
 
 const fingerprint = z.string().toLowerCase().regex(FINGERPRINT, "must be 20 hexadecimal digits");
 const name = z.string().min(1).max(256);

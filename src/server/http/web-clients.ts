@@ -1,5 +1,5 @@
 /**
- * Typed clients in web pages: the frames of `KVORUM ATTACH` over a WebSocket (`src/wire/web.ts`). For them hold the rules of requests:
+ * Typed clients in web pages: the frames of `KVORUM ATTACH` over a WebSocket (`src/api/wire/web.ts`). For them hold the rules of requests:
  * who may call the node by which name, from which origin, and who has to log in.
  */
 import type { IncomingMessage } from "node:http";
@@ -9,8 +9,8 @@ import { type WebSocket, WebSocketServer } from "ws";
 import type { Logger } from "../../core/world.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import { MAX_FRAME_BYTES } from "../../core/sizes.ts";
-import type { FrameStreamOwner } from "../../wire/stream.ts";
-import { CLOSE_CODES, loginOf, WEB_PATH, WEB_PROTOCOL } from "../../wire/web.ts";
+import type { FrameStreamOwner } from "../../api/wire/stream.ts";
+import { CLOSE_CODES, loginOf, WEB_PATH, WEB_PROTOCOL } from "../../api/wire/web.ts";
 import type { ConnectionBudget } from "../connection-budget.ts";
 import { DEFAULT_OPTIONS } from "../resp/options.ts";
 import type { LoginOutcome, Principal, Security } from "../security/security.ts";

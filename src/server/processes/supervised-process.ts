@@ -9,7 +9,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import type { Socket } from "node:net";
 import type { Logger } from "../../core/world.ts";
 import type { Millis } from "../../core/machine.ts";
-import { askToStop, detachedStderr } from "../../world/platform/children.ts";
+import { askToStop, detachedStderr } from "../../io/world/platform/children.ts";
 import type { ServerOptions } from "../options.ts";
 import { RESTART_EXIT_CODE } from "../restart.ts";
 import type { RunningServer } from "../start-server.ts";

@@ -1,6 +1,6 @@
 /** The other end of the channel: a process learns from its supervisor what to run, gets clients from it, and tells it how it is. */
 import type { Socket } from "node:net";
-import { obeyParent } from "../../world/platform/children.ts";
+import { obeyParent } from "../../io/world/platform/children.ts";
 import type { ServerOptions } from "../options.ts";
 import type { RunningServer } from "../start-server.ts";
 import type { FromProcess, ToProcess } from "./channel.ts";

@@ -2,9 +2,9 @@
 import type { GroupId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";
 import { promisesOf } from "../../core/replications.ts";
-import type { Operation } from "../../data/batch.ts";
-import type { Args } from "../../data/contract.ts";
-import { failureReply } from "../../data/failures.ts";
+import type { Operation } from "../../data/shard/batch.ts";
+import type { Args } from "../../data/engine/contract.ts";
+import { failureReply } from "../../data/engine/failures.ts";
 import { HOME_KEY } from "../../data/scripts/scope.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";

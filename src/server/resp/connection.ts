@@ -15,7 +15,7 @@ import type { Ack } from "../../core/machine.ts";
 import type { Consistency } from "../../core/replications.ts";
 import type { Socket } from "node:net";
 import { Failure, type Reply } from "../../core/reply.ts";
-import type { Args } from "../../data/contract.ts";
+import type { Args } from "../../data/engine/contract.ts";
 import type { Access as Rights } from "../security/access.ts";
 import type { Principal } from "../security/security.ts";
 import { mayListen, refusalOf } from "./authorise.ts";
@@ -62,11 +62,11 @@ import {
 } from "./writer.ts";
 import { ScriptCalls } from "./script-calls.ts";
 import { runsAsScript } from "../../data/scripts/scope.ts";
-import { DirectWriter } from "../../transport/direct-writer.ts";
+import { DirectWriter } from "../../io/transport/direct-writer.ts";
 import { ClientLimits } from "./client-limits.ts";
 import { optionsByConsistency } from "./session/call-options.ts";
 import { SeenPositions } from "../../node/requests/seen-positions.ts";
-import { failureReply } from "../../data/failures.ts";
+import { failureReply } from "../../data/engine/failures.ts";
 
 /** What a connection needs from its server beyond what commands may see. */
 export interface ConnectionHost extends ServerContext {

@@ -1,13 +1,13 @@
 /** A node in memory: the real commands over the real shard machines, with replication played by delays. */
 import type { Replication } from "../../core/replications.ts";
-import { hashSlot, shardOfSlot } from "../../placement/hash-slot.ts";
+import { hashSlot, shardOfSlot } from "../../core/placement/hash-slot.ts";
 import { groupId, nodeId, type GroupId, type NodeId } from "../../core/ids.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { PEER_VERSION } from "../../core/world.ts";
-import { BatchBuilder } from "../../data/batch.ts";
-import type { CommandCall, WatchedKey } from "../../data/contract.ts";
+import { BatchBuilder } from "../../data/shard/batch.ts";
+import type { CommandCall, WatchedKey } from "../../data/engine/contract.ts";
 import { call, Shard } from "../../data/data.testkit.ts";
-import { DEFAULT_HISTORY_LIMITS, type HistoryLimits } from "../../data/history.ts";
+import { DEFAULT_HISTORY_LIMITS, type HistoryLimits } from "../../data/engine/history.ts";
 import type {
   AdminRequest,
   AdminResult,
@@ -41,7 +41,7 @@ import { noMembership } from "../../node/cluster/members.ts";
 import { RoutingTable } from "../../node/requests/routing-table.ts";
 import { BlockedCalls } from "../../node/requests/blocked-calls.ts";
 import { Watches } from "../../node/requests/watches.ts";
-import { NodeClock } from "../../world/node-clock.ts";
+import { NodeClock } from "../../io/world/node-clock.ts";
 import { Inquiries } from "../../node/report/inquiries.ts";
 
 /** Transactions over several shards take a real node. */

@@ -1,9 +1,9 @@
 /** LOCK.KEEP: locks that the node renews for a connection while it is open, and releases when it closes. */
 import { binaryString } from "../../core/bytes.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import type { Args } from "../../data/contract.ts";
-import { internalCall } from "../../data/internal-call.ts";
-import { renewalPeriod } from "../../data/locks/limits.ts";
+import type { Args } from "../../data/engine/contract.ts";
+import { internalCall } from "../../data/shard/internal-call.ts";
+import { renewalPeriod } from "../../data/types/lock/limits.ts";
 import type { CallOptions, KvorumNode } from "../../node/api.ts";
 
 const MOST_KEPT = 1000;

@@ -1,7 +1,7 @@
 /** MULTI, EXEC, DISCARD and WATCH of one client. */
 import { binaryString } from "../../core/bytes.ts";
 import { Failure, OK, QUEUED, type Reply } from "../../core/reply.ts";
-import type { Args } from "../../data/contract.ts";
+import type { Args } from "../../data/engine/contract.ts";
 import { crossSlotOfTransaction } from "./cluster/cross-slot.ts";
 import { redirection } from "./cluster/redirect.ts";
 import { ExecOperation, type OperationClient, type Running, WatchOperation } from "./operations.ts";

@@ -2,7 +2,7 @@
 import { performance } from "node:perf_hooks";
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { Failure, flattened, OK, type Reply } from "../../core/reply.ts";
-import type { Args, CommandCall, CommandSpec } from "../../data/contract.ts";
+import type { Args, CommandCall, CommandSpec } from "../../data/engine/contract.ts";
 import type { CallOptions } from "../../node/api.ts";
 import { type Access, Operation } from "./order.ts";
 import type {
@@ -18,7 +18,7 @@ import type { ScriptCalls } from "./script-calls.ts";
 import type { Slot } from "./slots.ts";
 import type { Transaction, Watches } from "./transaction.ts";
 import { type RespVersion } from "./writer.ts";
-import { commonUnit } from "../../placement/spans.ts";
+import { commonUnit } from "../../core/placement/spans.ts";
 import { keysOf } from "../../node/transactions/rounds.ts";
 
 /** The connection, as its operations see it. */

@@ -1,6 +1,6 @@
 /** Which of a connection's scripts can go to their shard at once. The others may have to fetch their code first, and nothing may overtake them. */
 import { binaryString } from "../../core/bytes.ts";
-import type { CommandCall } from "../../data/contract.ts";
+import type { CommandCall } from "../../data/engine/contract.ts";
 import { HOME_KEY, routingKeyOf } from "../../data/scripts/scope.ts";
 import type { KvorumNode } from "../../node/api.ts";
 

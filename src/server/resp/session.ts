@@ -4,7 +4,13 @@ import type { Consistency } from "../../core/replications.ts";
 import { binaryString } from "../../core/bytes.ts";
 import type { Failure, Reply } from "../../core/reply.ts";
 import type { Logger } from "../../core/world.ts";
-import type { Args, CommandCall, CommandSpec, KeyFlags, SubcommandFacts } from "../../data/contract.ts";
+import type {
+  Args,
+  CommandCall,
+  CommandSpec,
+  KeyFlags,
+  SubcommandFacts,
+} from "../../data/engine/contract.ts";
 import type { CallOptions, KvorumNode } from "../../node/api.ts";
 import type { Role } from "../../node/catalog/users.ts";
 import type { Access } from "../security/access.ts";
@@ -80,7 +86,7 @@ export interface Session {
   readonly blocked: { readonly waits: boolean; unblock(reply: Reply): boolean };
   /** Disconnects at once. */
   kill(reason: string): void;
-  /** Sends what is owed, this command's reply included; from then on the connection speaks as `src/wire` says. */
+  /** Sends what is owed, this command's reply included; from then on the connection speaks as `src/api/wire` says. */
   attach(): void;
 }
 

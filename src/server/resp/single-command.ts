@@ -1,8 +1,8 @@
 /** A client without a socket, for one command that came over HTTP: it meets the same dispatch, roles, limits and statistics as any other. */
 import { Socket } from "node:net";
 import type { Reply } from "../../core/reply.ts";
-import type { Args } from "../../data/contract.ts";
-import { failureReply } from "../../data/failures.ts";
+import type { Args } from "../../data/engine/contract.ts";
+import { failureReply } from "../../data/engine/failures.ts";
 import type { Principal } from "../security/security.ts";
 import type { Connection } from "./connection.ts";
 import { type Output, Pushes, ReplyWriter } from "./writer.ts";

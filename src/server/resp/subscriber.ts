@@ -2,7 +2,7 @@
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { ChannelListener, Channels } from "../../node/api.ts";
-import { shardChannel, shardChannelName } from "../../data/shard-channels.ts";
+import { shardChannel, shardChannelName } from "../../data/commands/shard-channels.ts";
 import type { Command } from "./session.ts";
 import { bulk } from "./values.ts";
 import { Pushes } from "./writer.ts";

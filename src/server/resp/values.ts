@@ -1,10 +1,10 @@
 /** Small helpers to read arguments and to make replies. */
 import { InvariantError } from "../../core/assert.ts";
 import { Failure, Status, type Reply } from "../../core/reply.ts";
-import type { Args, SubcommandFacts } from "../../data/contract.ts";
+import type { Args, SubcommandFacts } from "../../data/engine/contract.ts";
 import { printable, textOf, unknownSubcommand, wrongArity } from "./failures.ts";
 import type { ImmediateCommand, Session } from "./session.ts";
-import { HELP, helpHeading } from "../../data/subcommands.ts";
+import { HELP, helpHeading } from "../../data/engine/subcommands.ts";
 
 /** A bulk string. */
 export const bulk = (text: string): Uint8Array => Buffer.from(text, "utf8");

@@ -1,5 +1,5 @@
 /** What somebody may do: the roles that grants give in each keyspace. */
-import { compileGlob } from "../../data/glob.ts";
+import { compileGlob } from "../../data/engine/glob.ts";
 import { EVERY_KEYSPACE, type Grant, type Role } from "../../node/catalog/users.ts";
 
 const RANK: Readonly<Record<Role, number>> = { read: 1, write: 2, admin: 3 };

@@ -7,7 +7,7 @@ import { X509Certificate } from "node:crypto";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { TestAuthority } from "../../cli/certs/certs.testkit.ts";
 import { memoryLog } from "../resp/client.testkit.ts";
-import type { TlsMaterial } from "../../transport/tls-sockets.ts";
+import type { TlsMaterial } from "../../io/transport/tls-sockets.ts";
 import { TlsFilesIdentity } from "./tls-files.ts";
 
 const authority = new TestAuthority();

@@ -4,7 +4,7 @@ import { readFileSync, statSync } from "node:fs";
 import type { Server } from "node:tls";
 import { decodeText } from "../../core/text.ts";
 import type { Logger } from "../../core/world.ts";
-import { NODE_NAME, type TlsIdentity, type TlsMaterial } from "../../transport/tls-sockets.ts";
+import { NODE_NAME, type TlsIdentity, type TlsMaterial } from "../../io/transport/tls-sockets.ts";
 
 export interface TlsFiles {
   readonly cert: string;

@@ -5,7 +5,7 @@ import type { Millis } from "../../core/machine.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { RoutingTable } from "../../node/requests/routing-table.ts";
 import type { Tracer } from "../../node/requests/tracer.ts";
-import type { Request, RequestFailure, RequestTrace, Stage } from "../../replication/request.ts";
+import type { Request, RequestFailure, RequestTrace, Stage } from "../../node/replication/request.ts";
 import {
   type Attributes,
   type Context,

@@ -3,15 +3,15 @@ import { connect, type Socket } from "node:net";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { Failure } from "../../core/reply.ts";
 import type { GroupId } from "../../core/ids.ts";
-import type { Operation } from "../../data/batch.ts";
+import type { Operation } from "../../data/shard/batch.ts";
 import { call } from "../../data/data.testkit.ts";
 import {
   type ClientMessage,
   decodeNodeMessage,
   encodeClientMessage,
   type NodeMessage,
-} from "../../wire/messages.ts";
-import { FrameStream } from "../../wire/stream.ts";
+} from "../../api/wire/messages.ts";
+import { FrameStream } from "../../api/wire/stream.ts";
 import { FakeNode } from "../resp/fake-node.testkit.ts";
 import { memoryLog, type RunningServer, startServer } from "../resp/client.testkit.ts";
 import { quickPasswords, makeUser } from "../security/security.testkit.ts";

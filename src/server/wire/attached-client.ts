@@ -9,15 +9,15 @@ import type { Failure } from "../../core/reply.ts";
 import type { Logger } from "../../core/world.ts";
 import type { AdminResult, KvorumNode } from "../../node/api.ts";
 import { nextToAsk } from "../../node/requests/client-request.ts";
-import { failureReply } from "../../data/failures.ts";
+import { failureReply } from "../../data/engine/failures.ts";
 import type { ForwardedRequest } from "../../node/requests/frames.ts";
 import {
   type ClientMessage,
   decodeClientMessage,
   encodeNodeMessage,
   type NodeMessage,
-} from "../../wire/messages.ts";
-import type { FrameStreamOwner } from "../../wire/stream.ts";
+} from "../../api/wire/messages.ts";
+import type { FrameStreamOwner } from "../../api/wire/stream.ts";
 import { MAX_FRAME_BYTES } from "../../core/sizes.ts";
 import { parseAdminRequest } from "../http/admin-schema.ts";
 import type { Access, Need } from "../security/access.ts";

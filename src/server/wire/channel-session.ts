@@ -1,7 +1,7 @@
 /** The publications and subscriptions of one typed client at this node, whatever carries its messages. */
 import { ERRORS, type ErrorCode } from "../../core/errors.ts";
 import { Failure } from "../../core/reply.ts";
-import { refuseGlobs } from "../../data/glob.ts";
+import { refuseGlobs } from "../../data/engine/glob.ts";
 import type { ChannelListener, Channels } from "../../node/api.ts";
 import { GUARANTEES, guaranteeOf, isBestEffort } from "../../node/channels/guarantees.ts";
 import {
@@ -12,7 +12,7 @@ import {
   type MessagePosition,
   type PublicationOutcome,
   type Refusal,
-} from "../../wire/channel-messages.ts";
+} from "../../api/wire/channel-messages.ts";
 
 export interface ChannelSessionHost {
   readonly channels: Channels;

@@ -2,7 +2,7 @@
 import { clusterTag } from "../../core/ids.ts";
 import { siteOf } from "../../core/mesh.ts";
 import type { KvorumNode } from "../../node/api.ts";
-import type { WireTopology } from "../../wire/messages.ts";
+import type { WireTopology } from "../../api/wire/messages.ts";
 import type { Access } from "../security/access.ts";
 import { visibleKeyspaces } from "../security/visible.ts";
 

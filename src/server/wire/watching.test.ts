@@ -9,7 +9,7 @@ import {
   encodeClientMessage,
   encodeNodeMessage,
   type NodeMessage,
-} from "../../wire/messages.ts";
+} from "../../api/wire/messages.ts";
 import { FakeNode, type FakeNodeOptions } from "../resp/fake-node.testkit.ts";
 import { AttachedWatches } from "./watching.ts";
 

@@ -8,7 +8,7 @@
  */
 import { ERRORS, type ErrorCode } from "../../core/errors.ts";
 import type { KvorumNode, WatchHandle } from "../../node/api.ts";
-import type { ClientMessage, NodeMessage } from "../../wire/messages.ts";
+import type { ClientMessage, NodeMessage } from "../../api/wire/messages.ts";
 
 type WatchRequest = Extract<ClientMessage, { readonly type: "watch" }>;
 

@@ -1,5 +1,5 @@
 /**
- * What directories promise (src/data/directory/SPEC.md). To its owners a key is a lock, so beliefs and fenced writes are judged as those of
+ * What directories promise (src/data/types/directory/SPEC.md). To its owners a key is a lock, so beliefs and fenced writes are judged as those of
  * leases are.
  *
  * | `f` | argument | result |

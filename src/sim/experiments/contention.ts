@@ -1,5 +1,5 @@
 /** The page docs/experiments/contention.md and its plot: what rival proposers cost in CASPaxos, and what a failure does not. */
-import { linePlots } from "../../plot/line-plot.ts";
+import { linePlots } from "../../cli/bench/plot/line-plot.ts";
 import { type Contention, runContentionTrial } from "./contention-trial.ts";
 import { quantile, sample } from "./statistics.ts";
 import { percent, table } from "./table.ts";

@@ -1,8 +1,8 @@
 /** The page docs/experiments/mesh.md and its plot: connections, hops and the time to notice a death, by the size of the cluster. */
 import { type NodeId, nodeId } from "../../core/ids.ts";
 import { type Mesh, MESHES } from "../../core/mesh.ts";
-import { subsetOrder } from "../../placement/subsets.ts";
-import { linePlots } from "../../plot/line-plot.ts";
+import { subsetOrder } from "../../core/placement/subsets.ts";
+import { linePlots } from "../../cli/bench/plot/line-plot.ts";
 import { SimulatedRandom } from "../simulated-random.ts";
 import { ClientTrial, keysOf } from "./client-trial.ts";
 import { MeshTrial } from "./mesh-trial.ts";

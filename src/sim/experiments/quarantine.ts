@@ -1,6 +1,6 @@
 /** The page docs/experiments/quarantine.md and its plot: how many of 30 nodes a query of death takes down. */
 import { MESHES } from "../../core/mesh.ts";
-import { type Line, linePlots } from "../../plot/line-plot.ts";
+import { type Line, linePlots } from "../../cli/bench/plot/line-plot.ts";
 import {
   OUTBREAK_SECONDS,
   PROXY_EVERY,

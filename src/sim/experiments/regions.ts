@@ -2,7 +2,7 @@
 import type { ReachOptions } from "../../client/machine/reach.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Replication } from "../../core/replications.ts";
-import { linePlots } from "../../plot/line-plot.ts";
+import { linePlots } from "../../cli/bench/plot/line-plot.ts";
 import { type Access, ClientTrial, keysOf, type TrialClient } from "./client-trial.ts";
 import { sample } from "./statistics.ts";
 import { table } from "./table.ts";

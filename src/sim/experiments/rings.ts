@@ -1,10 +1,10 @@
 /** The page docs/experiments/rings.md and its plot: how even the placements are, and what moves when a node joins. */
 import { ByteWriter } from "../../core/bytes.ts";
 import { nodeId, type NodeId } from "../../core/ids.ts";
-import { fingersOf, resolve } from "../../placement/fingers.ts";
-import { rendezvousOwners } from "../../placement/rendezvous.ts";
-import { buildRing, keyPosition, ringOwners, ringShares, type Weighted } from "../../placement/ring.ts";
-import { linePlots } from "../../plot/line-plot.ts";
+import { fingersOf, resolve } from "../../core/placement/fingers.ts";
+import { rendezvousOwners } from "../../core/placement/rendezvous.ts";
+import { buildRing, keyPosition, ringOwners, ringShares, type Weighted } from "../../core/placement/ring.ts";
+import { linePlots } from "../../cli/bench/plot/line-plot.ts";
 import { percent, table } from "./table.ts";
 
 /** Lamping and Veach 2014: the ring of Karger et al. beside their jump hash. */
@@ -175,7 +175,7 @@ function ringsPage(balance: readonly Row[], movement: readonly Row[], hops: read
 
 <!-- Written by \`npm run experiments rings\`. The text is in src/sim/experiments/rings.ts. -->
 
-\`npm run experiments rings\` regenerates this page, in a minute or two on two slow, shared cores. The placements of \`src/placement\`. All hashes come from seeds that are numbered from 1: every digit is the same on every machine.
+\`npm run experiments rings\` regenerates this page, in a minute or two on two slow, shared cores. The placements of \`src/core/placement\`. All hashes come from seeds that are numbered from 1: every digit is the same on every machine.
 
 ## Balance
 

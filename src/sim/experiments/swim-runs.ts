@@ -1,5 +1,5 @@
 /** What is measured of SWIM: when a crash is first noticed, who is wrongly declared dead, and what it costs. */
-import { DEFAULT_SWIM_OPTIONS, PLAIN_SWIM } from "../../membership/options.ts";
+import { DEFAULT_SWIM_OPTIONS, PLAIN_SWIM } from "../../protocols/swim/options.ts";
 import { sample } from "./statistics.ts";
 import type { Sample } from "./statistics.ts";
 import { SwimTrial } from "./swim-trial.ts";

@@ -7,11 +7,17 @@ import { unreachable } from "../../core/assert.ts";
 import { nodeId } from "../../core/ids.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
-import { encodeSwimMessage } from "../../membership/codec.ts";
-import type { MemberRecord, SwimEffect, SwimEvent, SwimInput, SwimTimer } from "../../membership/messages.ts";
-import { DEFAULT_SWIM_OPTIONS } from "../../membership/options.ts";
-import type { SwimOptions } from "../../membership/options.ts";
-import { Swim } from "../../membership/swim.ts";
+import { encodeSwimMessage } from "../../protocols/swim/codec.ts";
+import type {
+  MemberRecord,
+  SwimEffect,
+  SwimEvent,
+  SwimInput,
+  SwimTimer,
+} from "../../protocols/swim/messages.ts";
+import { DEFAULT_SWIM_OPTIONS } from "../../protocols/swim/options.ts";
+import type { SwimOptions } from "../../protocols/swim/options.ts";
+import { Swim } from "../../protocols/swim/swim.ts";
 import { Scheduler } from "../scheduler.ts";
 import type { ScheduledEvent } from "../scheduler.ts";
 import { SimulatedRandom } from "../simulated-random.ts";

@@ -1,5 +1,5 @@
 /** The page docs/experiments/swim.md and its plot: everything is measured anew, and the seed decides every digit. */
-import { PLAIN_SWIM } from "../../membership/options.ts";
+import { PLAIN_SWIM } from "../../protocols/swim/options.ts";
 import { quantile } from "./statistics.ts";
 import {
   declarationTimes,
@@ -103,7 +103,7 @@ function page(detection: Rows, slow: Rows, declared: Rows, loads: Rows): string 
 
 \`npm run experiments swim\` regenerates this page, in about two minutes on two slow, shared cores.
 
-**Our own SWIM** (\`src/membership\`) on the simulator's virtual clock, beside what Das, Gupta and Motivala derive for it ("SWIM: Scalable
+**Our own SWIM** (\`src/protocols/swim\`) on the simulator's virtual clock, beside what Das, Gupta and Motivala derive for it ("SWIM: Scalable
 Weakly-consistent Infection-style Process Group Membership Protocol", DSN 2002), and with and without Lifeguard (Dadgar, Phillips and Currey, "Lifeguard: Local Health
 Awareness for More Accurate Failure Detection", arXiv:1707.00788, 2017). Messages take 1 ms and none is lost; the period is a second; every option is the
 default. "SWIM" alone means that ${off} are off. All randomness comes from the seed \`${SEED}\`: every digit is the same on every machine.

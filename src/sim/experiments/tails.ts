@@ -1,5 +1,5 @@
 /** The page docs/experiments/tails.md and its plot: the latency of writes while one replica is slow, with active replication and with Raft. */
-import { linePlots } from "../../plot/line-plot.ts";
+import { linePlots } from "../../cli/bench/plot/line-plot.ts";
 import { quantile, type Sample } from "./statistics.ts";
 import { table } from "./table.ts";
 import { type Protocol, runTailTrial, SETTINGS, type Trouble } from "./tails-trial.ts";

@@ -5,7 +5,7 @@ import {
   NO_NETWORK_FAULTS,
   type NetworkFaults,
   partitions,
-} from "../../transport/network-faults.ts";
+} from "../../io/transport/network-faults.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedRandom } from "../simulated-random.ts";
 import type { Strike } from "./schedule.ts";

@@ -1,7 +1,7 @@
 /**
  * Everything that can happen to a simulated cluster while clients work on it, as data: one row for each fault, with the
  * ranges that a simulation draws from. What a network or a disk does all the time, in small, stands in
- * `transport/network-faults.ts` and `sim/world/disk-faults.ts`.
+ * `io/transport/network-faults.ts` and `sim/world/disk-faults.ts`.
  */
 
 /** Uniform in [from, to]. */

@@ -6,7 +6,7 @@
 import type { Millis } from "../../core/machine.ts";
 import { isMonotonic, promisesOf, type ReplicationChoice } from "../../core/replications.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import type { CommandCall } from "../../data/contract.ts";
+import type { CommandCall } from "../../data/engine/contract.ts";
 import { ACCEPTED, refused, type Verdict } from "../checkers/verdict.ts";
 import { textOf } from "../workloads/workload.ts";
 

@@ -5,7 +5,7 @@ import { majorityOf } from "../../core/in-sync.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Catalog } from "../../node/catalog/state.ts";
 import type { Running } from "../../node/running.ts";
-import { type DirectedLink, link } from "../../transport/network-faults.ts";
+import { type DirectedLink, link } from "../../io/transport/network-faults.ts";
 import type { Nemesis } from "../nemesis.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedHost } from "../simulated-host.ts";

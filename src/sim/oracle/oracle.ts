@@ -8,7 +8,7 @@ import type { Node } from "../../node/node.ts";
 import type { Outcome } from "../carry-out.ts";
 import type { Verdict } from "../checkers/verdict.ts";
 import { binaryString } from "../../core/bytes.ts";
-import type { CommandCall } from "../../data/contract.ts";
+import type { CommandCall } from "../../data/engine/contract.ts";
 import { keysOf } from "../../node/transactions/rounds.ts";
 import type { Nemesis } from "../nemesis.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";

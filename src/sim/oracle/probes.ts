@@ -5,7 +5,7 @@ import { type GroupId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { Ack, Millis } from "../../core/machine.ts";
 import { promisesOf, type Replication } from "../../core/replications.ts";
 import { Failure } from "../../core/reply.ts";
-import type { CommandCall } from "../../data/contract.ts";
+import type { CommandCall } from "../../data/engine/contract.ts";
 import type { Node } from "../../node/node.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import { commandCall } from "../workloads/workload.ts";

@@ -1,6 +1,6 @@
 /** The process of an application that holds leases: a typed client with a clock that drifts, over a network with faults. */
 import { ClientDriver } from "../../client/driver.ts";
-import type { CommandName } from "../../data/command-ids.ts";
+import type { CommandName } from "../../api/command-ids.ts";
 import type { Stage } from "../actor.ts";
 import type { PlannedOperation } from "../workloads/workload.ts";
 import { ClientClock } from "./client-clock.ts";

@@ -6,7 +6,7 @@ import { binaryBytes } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import { LeaseKeeper } from "../../client/locks/lease-keeper.ts";
-import { MOST_HOLDERS } from "../../data/locks/limits.ts";
+import { MOST_HOLDERS } from "../../data/types/lock/limits.ts";
 import type { Actor, Stage } from "../actor.ts";
 import { SHORTEST_TTL_MS } from "../checkers/leases.ts";
 import { commandCall, type PlannedOperation } from "../workloads/workload.ts";

@@ -1,7 +1,7 @@
 /** A Redis client that blocks, at any node. If its node dies, it never learns the outcome. */
 import { ERRORS } from "../../core/errors.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import type { CommandCall } from "../../data/contract.ts";
+import type { CommandCall } from "../../data/engine/contract.ts";
 import type { Actor, Stage } from "../actor.ts";
 import type { HistoryValue } from "../history/event.ts";
 

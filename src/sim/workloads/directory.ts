@@ -2,9 +2,9 @@
  * Keys of a directory are looked up, moved and shared, and servers drained and reported. These clients also join as servers that never renew, and
  * write with tokens long after their end; in a simulation, servers with the typed client's real logic join them.
  */
-import { commandNamed } from "../../data/commands.ts";
+import { commandNamed } from "../../data/commands/commands.ts";
 import { binaryBytes } from "../../core/bytes.ts";
-import { type DirectoryCall, directoryCalls } from "../../data/directory/calls.ts";
+import { type DirectoryCall, directoryCalls } from "../../data/types/directory/calls.ts";
 import { SHORTEST_TTL_MS } from "../checkers/leases.ts";
 import { checkOwners } from "../checkers/owners.ts";
 import type { HistoryValue } from "../history/event.ts";

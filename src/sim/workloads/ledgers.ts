@@ -1,7 +1,13 @@
 /** Unique entries are appended to ledgers, alone, several at once, at a given size and in transactions, while others ask for proofs. */
 import type { Reply } from "../../core/reply.ts";
-import { appendedOf, checkStepOf, entriesOf, extensionOf, inclusionOf } from "../../data/ledger/replies.ts";
-import type { RawEntry } from "../../data/ledger/verify.ts";
+import {
+  appendedOf,
+  checkStepOf,
+  entriesOf,
+  extensionOf,
+  inclusionOf,
+} from "../../data/types/ledger/replies.ts";
+import type { RawEntry } from "../../data/types/ledger/verify.ts";
 import { checkLedgers, type SeenEntry } from "../checkers/ledgers.ts";
 import type { HistoryValue } from "../history/event.ts";
 import {

@@ -1,6 +1,6 @@
 /** Commands whose own keys lie in several shards make tokens and move them about: strings between slots, members between sets. */
 import type { Reply } from "../../core/reply.ts";
-import type { CommandCall } from "../../data/contract.ts";
+import type { CommandCall } from "../../data/engine/contract.ts";
 import { checkTokens } from "../checkers/conservation.ts";
 import {
   commandCall,

@@ -4,12 +4,12 @@
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { MapReply, type Reply } from "../../core/reply.ts";
-import type { CommandCall } from "../../data/contract.ts";
-import { internalCall } from "../../data/internal-call.ts";
-import { type QueueCall, queueCalls } from "../../data/queues/calls.ts";
-import { JOB_STATES, MOST_AT_ONCE, MOST_COUNTED } from "../../data/queues/limits.ts";
-import { jobOf, pageOf, takenOf } from "../../data/queues/replies.ts";
-import { MAX_LEAD_MS } from "../../data/rewinds.ts";
+import type { CommandCall } from "../../data/engine/contract.ts";
+import { internalCall } from "../../data/shard/internal-call.ts";
+import { type QueueCall, queueCalls } from "../../data/types/queue/calls.ts";
+import { JOB_STATES, MOST_AT_ONCE, MOST_COUNTED } from "../../data/types/queue/limits.ts";
+import { jobOf, pageOf, takenOf } from "../../data/types/queue/replies.ts";
+import { MAX_LEAD_MS } from "../../data/engine/rewinds.ts";
 import { type Audit, checkJobs, type Lease, type OpenJob } from "../checkers/jobs.ts";
 import {
   commandCall,

@@ -1,10 +1,10 @@
 /** Keys that are only ever added, while others page through them in both directions, and count them. */
 import { binaryString } from "../../core/bytes.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import type { CommandCall } from "../../data/contract.ts";
-import { internalCall } from "../../data/internal-call.ts";
-import { scanArgs, type ScanPage } from "../../data/ranges/scan-call.ts";
-import { restOf, type Span } from "../../placement/spans.ts";
+import type { CommandCall } from "../../data/engine/contract.ts";
+import { internalCall } from "../../data/shard/internal-call.ts";
+import { scanArgs, type ScanPage } from "../../data/shard/ranges/scan-call.ts";
+import { restOf, type Span } from "../../core/placement/spans.ts";
 import type { Actor, Stage } from "../actor.ts";
 import { checkScans } from "../checkers/scans.ts";
 import { readCounter } from "./counters.ts";

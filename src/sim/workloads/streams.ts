@@ -1,6 +1,6 @@
 /** Unique entries are added to streams and delivered to a group. In a simulation others wait for them, follow along and acknowledge. */
 import { NestedMap, type Reply } from "../../core/reply.ts";
-import type { CommandCall } from "../../data/contract.ts";
+import type { CommandCall } from "../../data/engine/contract.ts";
 import type { Actor, Stage } from "../actor.ts";
 import { checkStreams } from "../checkers/streams.ts";
 import { blockingClient, type BlockingStep } from "./blocking-client.ts";

@@ -1,5 +1,5 @@
 /** The black box of a simulated machine, and the place where killers are planted: requests that harm the process that runs them. */
-import type { Operation } from "../../data/batch.ts";
+import type { Operation } from "../../data/shard/batch.ts";
 import type { BlackBox, Interrupts, Stage } from "../../node/quarantine/black-box.ts";
 import { PlantedException, type SimulatedClock, Unwinding } from "../simulated-clock.ts";
 

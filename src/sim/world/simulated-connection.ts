@@ -1,5 +1,5 @@
 import type { Millis } from "../../core/machine.ts";
-import type { NetworkFaults } from "../../transport/network-faults.ts";
+import type { NetworkFaults } from "../../io/transport/network-faults.ts";
 import type { Receiver } from "../scheduler.ts";
 
 /** Virtual time, as the simulated network needs it; the simulator's `Scheduler` is one. */

@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
 import type { DiskFile } from "../../core/world.ts";
-import { writeDurably } from "../../storage/disk/durable-file.ts";
-import { describeDisk } from "../../storage/disk/disk.testkit.ts";
+import { writeDurably } from "../../io/storage/disk/durable-file.ts";
+import { describeDisk } from "../../io/storage/disk/disk.testkit.ts";
 import type { Boundary } from "./simulated-disk.ts";
-import { simulatedWorld } from "../../storage/disk/test-world.testkit.ts";
-import type { SimulatedWorld } from "../../storage/disk/test-world.testkit.ts";
+import { simulatedWorld } from "../../io/storage/disk/test-world.testkit.ts";
+import type { SimulatedWorld } from "../../io/storage/disk/test-world.testkit.ts";
 
 describeDisk("simulated disk", () => simulatedWorld(1, { capacity: 10_000_000 }));
 describeDisk("simulated disk, slow and stalling", () =>

@@ -7,7 +7,7 @@ import { DiskError } from "../../core/world.ts";
 import type { Clock, Disk, DiskFile, Done, NewFile, Random, Store } from "../../core/world.ts";
 import { NO_DISK_FAULTS } from "./disk-faults.ts";
 import type { DiskFaults } from "./disk-faults.ts";
-import { checkPath } from "../../storage/disk/paths.ts";
+import { checkPath } from "../../io/storage/disk/paths.ts";
 import { SimulatedContent, tear } from "./simulated-content.ts";
 import type { Change, DurableListener } from "./simulated-content.ts";
 import { SimulatedDevice } from "./simulated-device.ts";

@@ -2,8 +2,8 @@
 import { DiskError } from "../../core/world.ts";
 import { Slabs } from "../../core/slabs.ts";
 import type { Done } from "../../core/world.ts";
-import type { DurableFile } from "../../storage/disk/durable-file.ts";
-import { OperationQueue } from "../../storage/disk/operation-queue.ts";
+import type { DurableFile } from "../../io/storage/disk/durable-file.ts";
+import { OperationQueue } from "../../io/storage/disk/operation-queue.ts";
 import { tear } from "./simulated-content.ts";
 import type { Change, SimulatedContent } from "./simulated-content.ts";
 import type { CrashKind, SimulatedDevice, Underway } from "./simulated-device.ts";

@@ -1,4 +1,4 @@
 import { SimulatedWorld } from "./simulated-network.testkit.ts";
-import { transportAcceptance } from "../../transport/transport.testkit.ts";
+import { transportAcceptance } from "../../io/transport/transport.testkit.ts";
 
 transportAcceptance("simulated", () => Promise.resolve(new SimulatedWorld()));

@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
 import { nodeId } from "../../core/ids.ts";
 import { Scheduler } from "../scheduler.ts";
-import { NETWORK_FAULTS, NO_NETWORK_FAULTS, partitions } from "../../transport/network-faults.ts";
+import { NETWORK_FAULTS, NO_NETWORK_FAULTS, partitions } from "../../io/transport/network-faults.ts";
 import { SimulatedConnection, type EndOwner, type Wire } from "./simulated-connection.ts";
 import { SimulatedWorld, type SimulatedEndpoint } from "./simulated-network.testkit.ts";
-import { bytes, CLUSTER, identifyAll, N1, N2, N3 } from "../../transport/transport.testkit.ts";
+import { bytes, CLUSTER, identifyAll, N1, N2, N3 } from "../../io/transport/transport.testkit.ts";
 
 type Setup = ConstructorParameters<typeof SimulatedWorld>[0];
 

@@ -4,7 +4,7 @@ import { SimulatedClock } from "../simulated-clock.ts";
 import { SimulatedRandom } from "../simulated-random.ts";
 import { SimulatedNetwork, type SimulatedNetworkSetup } from "./simulated-network.ts";
 import type { NetworkEvent } from "./simulated-transport.ts";
-import { Recorder, type Endpoint, type TransportFixture } from "../../transport/transport.testkit.ts";
+import { Recorder, type Endpoint, type TransportFixture } from "../../io/transport/transport.testkit.ts";
 
 export interface SimulatedEndpoint extends Endpoint {
   readonly clock: SimulatedClock;

@@ -6,15 +6,15 @@
 import { invariant } from "../../core/assert.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Address, Network, Random } from "../../core/world.ts";
-import { describeListenError, formatAddress } from "../../transport/address.ts";
+import { describeListenError, formatAddress } from "../../io/transport/address.ts";
 import {
   link,
   NO_NETWORK_FAULTS,
   type DirectedLink,
   type LinkDelay,
   type NetworkFaults,
-} from "../../transport/network-faults.ts";
-import { DEFAULT_TCP_OPTIONS } from "../../transport/options.ts";
+} from "../../io/transport/network-faults.ts";
+import { DEFAULT_TCP_OPTIONS } from "../../io/transport/options.ts";
 import type {
   ProcessGate,
   SimulatedConnection,

@@ -16,9 +16,9 @@ import type {
   StoreSnapshot,
 } from "../../core/world.ts";
 import type { Millis } from "../../core/machine.ts";
-import { groupRecordsRange, type KeyRange, successor } from "../../storage/state/keys.ts";
-import { SortedMap } from "../../storage/state/sorted-map.ts";
-import type { SortedView } from "../../storage/state/sorted-map.ts";
+import { groupRecordsRange, type KeyRange, successor } from "../../io/storage/state/keys.ts";
+import { SortedMap } from "../../io/storage/state/sorted-map.ts";
+import type { SortedView } from "../../io/storage/state/sorted-map.ts";
 
 /** A uniform delay of every asynchronous operation. */
 export interface Latency {

@@ -9,16 +9,16 @@ import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { type Bytes, joined } from "../../core/pieces.ts";
 import type { Address, Peer, Random, Transport, TransportHandlers } from "../../core/world.ts";
-import { formatAddress } from "../../transport/address.ts";
+import { formatAddress } from "../../io/transport/address.ts";
 import {
   describeRefusal,
   judge,
   type Hello,
   type Incarnation,
   type Refusal,
-} from "../../transport/handshake.ts";
-import type { TcpOptions } from "../../transport/options.ts";
-import { PeerTransport } from "../../transport/peer-transport.ts";
+} from "../../io/transport/handshake.ts";
+import type { TcpOptions } from "../../io/transport/options.ts";
+import { PeerTransport } from "../../io/transport/peer-transport.ts";
 import {
   SimulatedConnection,
   type EndOwner,
@@ -26,7 +26,7 @@ import {
   type SimulatedProcess,
   type Wire,
 } from "./simulated-connection.ts";
-import { Whereabouts } from "../../transport/whereabouts.ts";
+import { Whereabouts } from "../../io/transport/whereabouts.ts";
 
 /** What of the TCP transport's options means something here. */
 export type SimulatedOptions = Pick<

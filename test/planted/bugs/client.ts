@@ -6,7 +6,7 @@ export const CLIENT_BUGS: readonly PlantedBug[] = [
     name: "read-ignores-the-session",
     breaks:
       "A sequential read is served by whatever the replica has applied, though the client has seen more.",
-    file: "replication/request.ts",
+    file: "node/replication/request.ts",
     find: `this.atLeast = wanted.atLeast ?? 0;`,
     replace: `this.atLeast = 0;`,
     scenarios: ["stale-reads"],

@@ -1,4 +1,4 @@
-/** Bugs of hand-overs, by the invariants of src/data/prefixes/SPEC.md. */
+/** Bugs of hand-overs, by the invariants of src/data/shard/prefixes/SPEC.md. */
 import type { PlantedBug } from "../bug.ts";
 
 export const PREFIX_BUGS: readonly PlantedBug[] = [

@@ -1,4 +1,4 @@
-/** Bugs of moves, by the invariants of src/data/ranges/SPEC.md. */
+/** Bugs of moves, by the invariants of src/data/shard/ranges/SPEC.md. */
 import type { PlantedBug } from "../bug.ts";
 
 export const RANGE_BUGS: readonly PlantedBug[] = [

@@ -1,4 +1,4 @@
-/** Bugs of two-phase commit, by the invariants of src/data/transactions/SPEC.md. */
+/** Bugs of two-phase commit, by the invariants of src/data/shard/transactions/SPEC.md. */
 import type { PlantedBug } from "../bug.ts";
 
 export const TRANSACTION_BUGS: readonly PlantedBug[] = [

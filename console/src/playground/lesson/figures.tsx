@@ -1,6 +1,6 @@
 /** What a lesson shows beside the stage: a table, a hash ring, or a walk down a hash tree. */
 import type { ReactNode } from "react";
-import type { RingFigure, TableFigure, TreeFigure } from "../../../../src/playground/lessons/view.ts";
+import type { RingFigure, TableFigure, TreeFigure } from "../../../../src/sim/playground/lessons/view.ts";
 import { Prose } from "../controls.tsx";
 import { type PlayerProps, usePlayer } from "../player.ts";
 import { onCircle, translate } from "../stage/geometry.ts";

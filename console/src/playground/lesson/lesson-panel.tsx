@@ -1,7 +1,7 @@
 /** A lesson's question, its steps so far, and one button that always leads on. */
 import { type ReactNode, useEffect, useRef, useState } from "react";
-import { LESSONS } from "../../../../src/playground/lessons/lessons.ts";
-import type { Conclusion, LessonInfo, LessonView } from "../../../../src/playground/lessons/view.ts";
+import { LESSONS } from "../../../../src/sim/playground/lessons/lessons.ts";
+import type { Conclusion, LessonInfo, LessonView } from "../../../../src/sim/playground/lessons/view.ts";
 import { Prose } from "../controls.tsx";
 import { type Player, type PlayerProps, usePlayer } from "../player.ts";
 import { go, lessonLink } from "../route.ts";

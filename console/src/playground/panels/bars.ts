@@ -1,4 +1,4 @@
-import type { OperationView } from "../../../../src/playground/frame.ts";
+import type { OperationView } from "../../../../src/sim/playground/frame.ts";
 
 type Timed = Pick<OperationView, "invokedAt" | "completedAt" | "state">;
 

@@ -1,6 +1,6 @@
 /** The history in sentences. Screen readers announce each as it is added. */
 import { memo, type ReactNode, useLayoutEffect, useRef } from "react";
-import type { Narration } from "../../../../src/playground/frame.ts";
+import type { Narration } from "../../../../src/sim/playground/frame.ts";
 import { Panel } from "../controls.tsx";
 import { type PlayerProps, usePlayer } from "../player.ts";
 import { seconds } from "../words.ts";

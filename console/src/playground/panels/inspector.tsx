@@ -1,7 +1,7 @@
 /** What is selected on the stage, and what can be done to it. */
 import { type ReactNode, useEffect, useRef, useState } from "react";
-import type { Facts, MessageView, NodeView } from "../../../../src/playground/frame.ts";
-import type { Action } from "../../../../src/playground/history.ts";
+import type { Facts, MessageView, NodeView } from "../../../../src/sim/playground/frame.ts";
+import type { Action } from "../../../../src/sim/playground/history.ts";
 import { Choice, FactList } from "../controls.tsx";
 import { type Player, usePlayer } from "../player.ts";
 import { useShortcuts } from "../shortcuts.ts";

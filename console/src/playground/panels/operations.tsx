@@ -1,6 +1,6 @@
 /** What the clients saw, as bars from invocation to completion, and the checker's verdict on it. */
 import { memo, type ReactNode, useEffect, useRef } from "react";
-import type { Judgement, OperationView } from "../../../../src/playground/frame.ts";
+import type { Judgement, OperationView } from "../../../../src/sim/playground/frame.ts";
 import { Panel } from "../controls.tsx";
 import { type PlayerProps, usePlayer } from "../player.ts";
 import { classes, outcomeOf, seconds } from "../words.ts";

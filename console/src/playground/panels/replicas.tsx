@@ -1,6 +1,6 @@
 /** What every node holds. Logs are aligned by index, so that a divergence is a column that differs. */
 import { memo, type ReactNode, useLayoutEffect, useRef, useState } from "react";
-import type { EntryView, Facts, NodeView, ReplicaView } from "../../../../src/playground/frame.ts";
+import type { EntryView, Facts, NodeView, ReplicaView } from "../../../../src/sim/playground/frame.ts";
 import { Choice, FactList, Panel } from "../controls.tsx";
 import { type PlayerProps, usePlayer } from "../player.ts";
 import { classes, hue, shorten } from "../words.ts";

@@ -1,6 +1,6 @@
 import { type ReactNode, useState } from "react";
 import { type Consistency, promisesOf } from "../../../../src/core/replications.ts";
-import { LIMITS } from "../../../../src/playground/history.ts";
+import { LIMITS } from "../../../../src/sim/playground/history.ts";
 import { Choice, Panel, Toggle, upTo } from "../controls.tsx";
 import { type PlayerProps, usePlayer } from "../player.ts";
 

@@ -1,6 +1,6 @@
 /** Nodes and clients on the stage. */
 import { memo, type ReactNode } from "react";
-import type { NodeView, OperationView } from "../../../../src/playground/frame.ts";
+import type { NodeView, OperationView } from "../../../../src/sim/playground/frame.ts";
 import { classes, outcomeOf, shorten, statusOf, valuesOf } from "../words.ts";
 import { type Place, translate } from "./geometry.ts";
 import { asButton, type Select } from "./selection.ts";

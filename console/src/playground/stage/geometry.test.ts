@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { LIMITS } from "../../../../src/playground/history.ts";
+import { LIMITS } from "../../../../src/sim/playground/history.ts";
 import { findRoom, type Label, lane, layOut } from "./geometry.ts";
 
 const named = (prefix: string, count: number): string[] =>

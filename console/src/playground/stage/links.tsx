@@ -1,6 +1,6 @@
 /** The network: a line for a healthy link, and an arrow for each direction of one with a fault. */
 import { memo, type ReactNode } from "react";
-import type { LinkView, OperationView } from "../../../../src/playground/frame.ts";
+import type { LinkView, OperationView } from "../../../../src/sim/playground/frame.ts";
 import { classes, faultOf } from "../words.ts";
 import { along, heading, lane, type Layout, pathOf, type Segment, translate } from "./geometry.ts";
 import type { Select, Selection } from "./selection.ts";

@@ -1,6 +1,6 @@
 /** Messages in flight: the only part of the stage that is drawn in every frame. */
 import type { ReactNode } from "react";
-import { isBackground, type MessageView } from "../../../../src/playground/frame.ts";
+import { isBackground, type MessageView } from "../../../../src/sim/playground/frame.ts";
 import { reducedMotion } from "../player.ts";
 import { classes, shorten } from "../words.ts";
 import {

@@ -1,5 +1,5 @@
 import type { KeyboardEvent, SVGProps } from "react";
-import type { MessageView } from "../../../../src/playground/frame.ts";
+import type { MessageView } from "../../../../src/sim/playground/frame.ts";
 
 export type Selection =
   | { readonly kind: "node" | "client"; readonly name: string }

@@ -1,6 +1,6 @@
 import { type ReactNode, useLayoutEffect, useMemo, useRef, useState } from "react";
-import type { Action } from "../../../../src/playground/history.ts";
-import type { LessonView } from "../../../../src/playground/lessons/view.ts";
+import type { Action } from "../../../../src/sim/playground/history.ts";
+import type { LessonView } from "../../../../src/sim/playground/lessons/view.ts";
 import { type Player, usePlayer } from "../player.ts";
 import { ClientShape, NodeShape, TimerRing } from "./actors.tsx";
 import { type Layout, layOut, type Size } from "./geometry.ts";

@@ -13,7 +13,7 @@ import { beginStream, EVENT_STREAM } from "../event-stream.ts";
 import { problem } from "../problems.ts";
 import { Listening, messageEvent } from "./listening.ts";
 import { pageOfSubscriptions, subscriptionsPage, subscriptionsQuery } from "./subscriptions.ts";
-import { refuseGlobs } from "../../../data/glob.ts";
+import { refuseGlobs } from "../../../data/engine/glob.ts";
 
 const MOST_STREAMS = 256;
 /** The largest message fits in base64. */

@@ -1,7 +1,7 @@
 /** The channels and patterns that somebody listens to, over all nodes. */
 import { z } from "zod";
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
-import { isShardChannel } from "../../../data/shard-channels.ts";
+import { isShardChannel } from "../../../data/commands/shard-channels.ts";
 import type { NodeListeners } from "../../../node/api.ts";
 import { bytesOut, cursorOut, jsonOf, PAGING } from "../data/inputs.ts";
 import { cursorOf, fromCursor } from "../data/pages.ts";

@@ -3,7 +3,7 @@ import type { FastifyInstance } from "fastify";
 import { z } from "zod";
 import { Failure } from "../../../core/reply.ts";
 import { splitLine } from "../../../core/split-line.ts";
-import type { Args } from "../../../data/contract.ts";
+import type { Args } from "../../../data/engine/contract.ts";
 import { commandTable, type RespServer } from "../../resp/server.ts";
 import { fullName } from "../../resp/session.ts";
 import type { Authentication } from "../authentication.ts";

@@ -3,7 +3,7 @@ import { connect } from "node:net";
 import { gzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { binaryBytes } from "../../../core/bytes.ts";
-import { failureReply } from "../../../data/failures.ts";
+import { failureReply } from "../../../data/engine/failures.ts";
 import { FakeNode } from "../../resp/fake-node.testkit.ts";
 import { Door } from "./door.testkit.ts";
 

@@ -1,8 +1,8 @@
 /** Transactions that hold keys of a keyspace while their outcome is not known there. */
 import { z } from "zod";
 import { promisesOf } from "../../../core/replications.ts";
-import { preparedOf, type PreparedPart, SHOWN } from "../../../data/transactions/in-doubt.ts";
-import { type AttemptId, coordinatorOf, stampOf } from "../../../data/transactions/steps.ts";
+import { preparedOf, type PreparedPart, SHOWN } from "../../../data/shard/transactions/in-doubt.ts";
+import { type AttemptId, coordinatorOf, stampOf } from "../../../data/shard/transactions/steps.ts";
 import { HttpProblem } from "../problems.ts";
 import { readShard } from "./calls.ts";
 import { bytesOut, COMMON, cursorOut, duration, jsonOf, PAGING } from "./inputs.ts";

@@ -5,7 +5,7 @@ import { block, commandCall, malformed, read, write, type WriteRequest } from ".
 import { bytes, bytesOut, jsonOf, PAGING, READING, wait, WRITING } from "./inputs.ts";
 import { operationKind, type OperationKind, operationRoutes, REMOVED } from "./operation-kind.ts";
 import { type DataRoute, route } from "./route.ts";
-import type { CommandCall } from "../../../data/contract.ts";
+import type { CommandCall } from "../../../data/engine/contract.ts";
 
 const GROUP = "Lists";
 

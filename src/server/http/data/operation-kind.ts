@@ -1,7 +1,7 @@
 /** How a family of routes describes an operation that batches and transactions can contain (`operations.ts`). */
 import { z } from "zod";
 import type { Reply } from "../../../core/reply.ts";
-import type { CommandCall } from "../../../data/contract.ts";
+import type { CommandCall } from "../../../data/engine/contract.ts";
 import { write } from "./calls.ts";
 import { WRITING } from "./inputs.ts";
 import { type DataRoute, route } from "./route.ts";

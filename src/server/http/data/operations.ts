@@ -1,8 +1,8 @@
 /** The operations of batches and transactions. Each is one command on one key; a new kind is one more entry of `KINDS`. */
 import { z } from "zod";
 import type { Reply } from "../../../core/reply.ts";
-import type { CommandCall } from "../../../data/contract.ts";
-import { isAbsentVersion } from "../../../data/keys.ts";
+import type { CommandCall } from "../../../data/engine/contract.ts";
+import { isAbsentVersion } from "../../../data/engine/keys.ts";
 import { commandCall } from "./calls.ts";
 import { countOf } from "./counters.ts";
 import { bytes, bytesOut, integer, integerOut, jsonDuration, jsonOf } from "./inputs.ts";

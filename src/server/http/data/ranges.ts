@@ -1,10 +1,10 @@
 /** Keyspaces that are placed by range: their keys in order, and their ranges. */
 import { z } from "zod";
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
-import { scanArgs, type ScanPage } from "../../../data/ranges/scan-call.ts";
+import { scanArgs, type ScanPage } from "../../../data/shard/ranges/scan-call.ts";
 import { notRanged } from "../../../node/catalog/ranges.ts";
-import { type Layout, spanOfRange } from "../../../placement/layout.ts";
-import { intersection, restOf, spanOfKeyspace, spanOfPrefix } from "../../../placement/spans.ts";
+import { type Layout, spanOfRange } from "../../../core/placement/layout.ts";
+import { intersection, restOf, spanOfKeyspace, spanOfPrefix } from "../../../core/placement/spans.ts";
 import { problem } from "../problems.ts";
 import { malformed, readShard } from "./calls.ts";
 import { bytesOut, COMMON, cursorOut, type JsonBytes, jsonOf } from "./inputs.ts";

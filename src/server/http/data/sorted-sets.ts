@@ -1,8 +1,8 @@
 /** Members in the order of their scores. */
 import { z } from "zod";
 import type { Double, Reply } from "../../../core/reply.ts";
-import { entriesOf } from "../../../data/sorted-sets/replies.ts";
-import { parseDouble } from "../../../data/sorted-sets/scores.ts";
+import { entriesOf } from "../../../data/types/sorted-set/replies.ts";
+import { parseDouble } from "../../../data/types/sorted-set/scores.ts";
 import { commandCall, read } from "./calls.ts";
 import { bytes, bytesOut, jsonOf, PAGING, READING } from "./inputs.ts";
 import { operationKind, type OperationKind, operationRoutes, REMOVED } from "./operation-kind.ts";

@@ -1,8 +1,8 @@
 /** Operations on any ordered keyspaces, all or none. */
 import { z } from "zod";
 import { invariant } from "../../../core/assert.ts";
-import type { WatchedKey } from "../../../data/contract.ts";
-import { isAbsentVersion } from "../../../data/keys.ts";
+import type { WatchedKey } from "../../../data/engine/contract.ts";
+import { isAbsentVersion } from "../../../data/engine/keys.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { transact } from "./calls.ts";
 import { fence } from "./fences.ts";

@@ -14,7 +14,7 @@ import { formatPositions, parsePositions, type Positions } from "./positions.ts"
 import { check, type RouteInfo } from "./route.ts";
 import { CROSSING_RETRY_MS, tellableUpTo } from "../../../core/crossings.ts";
 import { Failure } from "../../../core/reply.ts";
-import { internalCall } from "../../../data/internal-call.ts";
+import { internalCall } from "../../../data/shard/internal-call.ts";
 import { block, EVENT_STREAM, HEARTBEAT_MS, RETRY_MS } from "../event-stream.ts";
 
 /** The stream begins within this time, or with an error. */

@@ -6,7 +6,7 @@ import type { Writable } from "node:stream";
 import { ERRORS, type ErrorCode } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/machine.ts";
 import type { Logger } from "../../../core/world.ts";
-import { inPeriods } from "../../../world/in-periods.ts";
+import { inPeriods } from "../../../io/world/in-periods.ts";
 import type { Access } from "../../security/access.ts";
 import { errorAnswer } from "../errors.ts";
 import { block, HEARTBEAT_MS, RETRY_MS } from "../event-stream.ts";

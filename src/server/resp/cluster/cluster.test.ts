@@ -2,7 +2,7 @@ import type { Replication } from "../../../core/replications.ts";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { nodeId } from "../../../core/ids.ts";
 import type { KeyspaceInfo } from "../../../node/api.ts";
-import { hashSlot, SLOTS, shardOfSlot } from "../../../placement/hash-slot.ts";
+import { hashSlot, SLOTS, shardOfSlot } from "../../../core/placement/hash-slot.ts";
 import { Security } from "../../security/security.ts";
 import { makeUser, quickPasswords } from "../../security/security.testkit.ts";
 import { memoryLog, type RunningServer, startServer, type TestClient, type Wire } from "../client.testkit.ts";

@@ -1,8 +1,8 @@
 /** CROSSSLOT: clients that are redirected expect, as from Redis Cluster, that nothing atomic spans several shards. */
 import { binaryBytes } from "../../../core/bytes.ts";
 import type { Failure } from "../../../core/reply.ts";
-import type { Args } from "../../../data/contract.ts";
-import { failureReply } from "../../../data/failures.ts";
+import type { Args } from "../../../data/engine/contract.ts";
+import { failureReply } from "../../../data/engine/failures.ts";
 import type { Command, Session } from "../session.ts";
 import type { Transaction, Watches } from "../transaction.ts";
 

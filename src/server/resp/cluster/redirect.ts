@@ -1,8 +1,8 @@
 /** MOVED: whether a command should rather be sent to another node, for clients that have asked to be told so. */
 import type { GroupId } from "../../../core/ids.ts";
 import { Failure } from "../../../core/reply.ts";
-import type { Args } from "../../../data/contract.ts";
-import { hashSlot } from "../../../placement/hash-slot.ts";
+import type { Args } from "../../../data/engine/contract.ts";
+import { hashSlot } from "../../../core/placement/hash-slot.ts";
 import type { Command, Session } from "../session.ts";
 import { addressFor } from "./nodes.ts";
 

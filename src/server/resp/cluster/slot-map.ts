@@ -5,7 +5,7 @@
 import { promisesOf } from "../../../core/replications.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import { type KeyspaceInfo, type ShardInfo } from "../../../node/api.ts";
-import { slotsOfShard } from "../../../placement/hash-slot.ts";
+import { slotsOfShard } from "../../../core/placement/hash-slot.ts";
 
 /** A node as cluster-aware clients reach it: by its port for them, at the door that tells. */
 export interface ClusterNode {

@@ -1,5 +1,5 @@
 /** A set of hash slots. */
-import { hashSlot } from "../../../placement/hash-slot.ts";
+import { hashSlot } from "../../../core/placement/hash-slot.ts";
 
 interface Range {
   readonly first: number;

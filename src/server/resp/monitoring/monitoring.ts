@@ -1,6 +1,6 @@
 /** What the doors of a node have seen of commands: INFO commandstats, latencystats and errorstats, and SLOWLOG. */
 import type { Failure } from "../../../core/reply.ts";
-import type { Args } from "../../../data/contract.ts";
+import type { Args } from "../../../data/engine/contract.ts";
 import { type Command, fullName } from "../session.ts";
 import { Histogram } from "./histogram.ts";
 import { Slowlog } from "./slowlog.ts";

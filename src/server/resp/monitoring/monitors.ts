@@ -1,7 +1,7 @@
 /** MONITOR: administrators who watch the commands of this node's Redis clients, as they are read. */
 import { binaryString } from "../../../core/bytes.ts";
 import { Status } from "../../../core/reply.ts";
-import type { Args } from "../../../data/contract.ts";
+import type { Args } from "../../../data/engine/contract.ts";
 import type { Command, Session } from "../session.ts";
 
 /** Of the arguments in one line. */

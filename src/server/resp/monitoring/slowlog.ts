@@ -1,5 +1,5 @@
 /** The slowest commands of late, as SLOWLOG tells them. Arguments are cut as in Redis, so an entry has at most some 4 KiB. */
-import type { Args } from "../../../data/contract.ts";
+import type { Args } from "../../../data/engine/contract.ts";
 
 export interface SlowCommand {
   readonly id: number;

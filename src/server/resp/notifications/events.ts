@@ -1,6 +1,6 @@
 /** What Redis calls the events of a keyspace, from what a shard tells of its changes. */
-import { findCommand } from "../../../data/commands.ts";
-import type { KeyChange, KeyEventName } from "../../../data/key-events.ts";
+import { findCommand } from "../../../data/commands/commands.ts";
+import type { KeyChange, KeyEventName } from "../../../data/engine/key-events.ts";
 import type { WatchedChange } from "../../../node/api.ts";
 
 export interface KeyEvent {

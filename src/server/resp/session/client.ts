@@ -1,6 +1,6 @@
 /** CLIENT: what a session says about itself, and what others may know of it. */
 import { Failure, NULL_ARRAY, OK, type Reply } from "../../../core/reply.ts";
-import type { Args } from "../../../data/contract.ts";
+import type { Args } from "../../../data/engine/contract.ts";
 import { NOT_AN_INTEGER, SYNTAX_ERROR, textOf } from "../failures.ts";
 import type { Session } from "../session.ts";
 import { redirectOf, TRACKING_SUBCOMMANDS } from "../tracking/commands.ts";

@@ -1,6 +1,6 @@
 /** CLUSTER: what cluster-aware clients ask, answered about the keyspace that the connection has chosen. Plain clients are refused. */
 import { Failure, MapReply, type Reply } from "../../../core/reply.ts";
-import { hashSlot, SLOTS, shardOfSlot } from "../../../placement/hash-slot.ts";
+import { hashSlot, SLOTS, shardOfSlot } from "../../../core/placement/hash-slot.ts";
 import type { ClusterNode, SlotRange } from "../cluster/slot-map.ts";
 import { type ClusterView, clusterView, DISABLED, fullClusterView, NO_SHARDS } from "../cluster/view.ts";
 import { NOT_AN_INTEGER } from "../failures.ts";

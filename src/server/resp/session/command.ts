@@ -1,7 +1,7 @@
 /** COMMAND: what clients and redis-cli learn about our commands, derived from the commands themselves. */
 import { Failure, MapReply, SetReply, Status, type Reply } from "../../../core/reply.ts";
-import type { Args, CommandSpec, KeyFlags } from "../../../data/contract.ts";
-import { compileGlob, refuseGlobs } from "../../../data/glob.ts";
+import type { Args, CommandSpec, KeyFlags } from "../../../data/engine/contract.ts";
+import { compileGlob, refuseGlobs } from "../../../data/engine/glob.ts";
 import { SYNTAX_ERROR, textOf } from "../failures.ts";
 import type { Command, CommandCatalog, CommandManual } from "../session.ts";
 import { bulk, bulks, container } from "../values.ts";

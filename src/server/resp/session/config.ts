@@ -1,7 +1,7 @@
 /** CONFIG: what clients ask for at connect, answered with what is true here. */
 import { Failure, MapReply, OK, type Reply } from "../../../core/reply.ts";
-import type { Args } from "../../../data/contract.ts";
-import { compileGlob, refuseGlobs } from "../../../data/glob.ts";
+import type { Args } from "../../../data/engine/contract.ts";
+import { compileGlob, refuseGlobs } from "../../../data/engine/glob.ts";
 import { SYNTAX_ERROR, textOf } from "../failures.ts";
 import type { RespStats } from "../options.ts";
 import type { Session } from "../session.ts";

@@ -1,9 +1,9 @@
 /** Commands over all keyspaces go by the node's catalog, which may lack one. The log of `default` has them all. */
 import { binaryString } from "../../../core/bytes.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
-import type { Args } from "../../../data/contract.ts";
-import { failureReply } from "../../../data/failures.ts";
-import { PREFIXES_VERSION } from "../../../data/prefixes/prefixes.ts";
+import type { Args } from "../../../data/engine/contract.ts";
+import { failureReply } from "../../../data/engine/failures.ts";
+import { PREFIXES_VERSION } from "../../../data/shard/prefixes/prefixes.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import type { OrderedCommand, Session } from "../session.ts";
 import { callOptionsOf } from "./call-options.ts";

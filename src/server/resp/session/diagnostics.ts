@@ -1,6 +1,6 @@
 /** Commands of Redis' own diagnostics. Where there is nothing to tell, that is said in the shape clients expect. */
 import { Failure, MapReply, OK, type Reply, Status } from "../../../core/reply.ts";
-import type { Args } from "../../../data/contract.ts";
+import type { Args } from "../../../data/engine/contract.ts";
 import { textOf } from "../failures.ts";
 import type { Monitoring } from "../monitoring/monitoring.ts";
 import type { Session, SessionCommand } from "../session.ts";

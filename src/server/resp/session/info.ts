@@ -6,7 +6,7 @@ import { bulk } from "../values.ts";
 import { type Portion, portionsOf } from "./portions.ts";
 import { onShard } from "./shards.ts";
 import { onEach } from "../../../node/requests/on-each.ts";
-import { describeSystem } from "../../../world/platform/system.ts";
+import { describeSystem } from "../../../io/world/platform/system.ts";
 import { REDIS_VERSION } from "./version.ts";
 
 type Fields = readonly (readonly [string, string | number])[];

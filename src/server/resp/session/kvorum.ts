@@ -2,21 +2,21 @@
 import { ACKS, promisesOf } from "../../../core/replications.ts";
 import { InvariantError } from "../../../core/assert.ts";
 import { Failure, MapReply, OK, type Reply } from "../../../core/reply.ts";
-import type { Args } from "../../../data/contract.ts";
+import type { Args } from "../../../data/engine/contract.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import { type KeyspaceInfo } from "../../../node/api.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { hiddenKeysAt } from "../../../node/prefixes/hidden.ts";
 import { explainLeaders } from "../../../node/report/explain-leader.ts";
-import { hashSlot } from "../../../placement/hash-slot.ts";
+import { hashSlot } from "../../../core/placement/hash-slot.ts";
 import { SYNTAX_ERROR, textOf } from "../failures.ts";
 import { NO_ACCESS } from "../../security/access.ts";
 import { visibleChannels, visibleStatus } from "../../security/visible.ts";
 import { NO_KEY } from "../authorise.ts";
 import type { OrderedCommand, Session } from "../session.ts";
-import { WIRE_VERSION } from "../../../wire/messages.ts";
+import { WIRE_VERSION } from "../../../api/wire/messages.ts";
 import { bulk, container, integer, word } from "../values.ts";
-import { shardOfKey } from "../../../placement/layout.ts";
+import { shardOfKey } from "../../../core/placement/layout.ts";
 import { chooseConsistency } from "./call-options.ts";
 
 export const KVORUM = container(

@@ -1,6 +1,6 @@
 /** MEMORY: an estimate of what a key takes, from its elements or a sample of them. */
 import { Failure, OK, Status, type Reply } from "../../../core/reply.ts";
-import type { Args, SubcommandFacts } from "../../../data/contract.ts";
+import type { Args, SubcommandFacts } from "../../../data/engine/contract.ts";
 import { NOT_AN_INTEGER, SYNTAX_ERROR, unknownSubcommand, wrongArity } from "../failures.ts";
 import type { OrderedCommand, Session } from "../session.ts";
 import { bulk, integer, word } from "../values.ts";

@@ -5,7 +5,7 @@
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { KvorumNode, ShardInfo } from "../../../node/api.ts";
 import { onEach } from "../../../node/requests/on-each.ts";
-import { slotsOfShard } from "../../../placement/hash-slot.ts";
+import { slotsOfShard } from "../../../core/placement/hash-slot.ts";
 import type { SlotSet } from "../cluster/slot-set.ts";
 import { NO_SHARDS, ownSlots } from "../cluster/view.ts";
 import type { Session } from "../session.ts";

@@ -1,10 +1,10 @@
 /** Publish/subscribe. What each channel promises, by its name: docs/CHANNELS.md. */
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
-import type { Args } from "../../../data/contract.ts";
-import { compileGlob, refuseGlobs } from "../../../data/glob.ts";
+import type { Args } from "../../../data/engine/contract.ts";
+import { compileGlob, refuseGlobs } from "../../../data/engine/glob.ts";
 import type { NodeListeners } from "../../../node/api.ts";
-import { isShardChannel, shardChannel, shardChannelName } from "../../../data/shard-channels.ts";
+import { isShardChannel, shardChannel, shardChannelName } from "../../../data/commands/shard-channels.ts";
 import { clusterView } from "../cluster/view.ts";
 import type { Output } from "../writer.ts";
 import type { OrderedCommand, Session, SessionCommand } from "../session.ts";

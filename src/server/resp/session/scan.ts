@@ -4,8 +4,8 @@
  */
 import { binaryString } from "../../../core/bytes.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
-import type { Args } from "../../../data/contract.ts";
-import { parseScanOptions } from "../../../data/scan-options.ts";
+import type { Args } from "../../../data/engine/contract.ts";
+import { parseScanOptions } from "../../../data/engine/scan-options.ts";
 import { NO_SHARDS, ownSlots } from "../cluster/view.ts";
 import type { ScanPosition } from "../cursors.ts";
 import type { OrderedCommand, Session, TranslatedRead } from "../session.ts";

@@ -1,7 +1,7 @@
 /** SCRIPT and FUNCTION. Sources are records of the home shard (docs/SCRIPTS.md), so what one node is told holds at all. */
 import { promisesOf } from "../../../core/replications.ts";
 import { Failure, OK, type Reply } from "../../../core/reply.ts";
-import type { Args } from "../../../data/contract.ts";
+import type { Args } from "../../../data/engine/contract.ts";
 import { sourcesIn } from "../../../data/scripts/dump.ts";
 import { HOME_KEY } from "../../../data/scripts/scope.ts";
 import { onEach } from "../../../node/requests/on-each.ts";

@@ -2,8 +2,8 @@
 import { invariant } from "../../../core/assert.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
-import { findCommand } from "../../../data/commands.ts";
-import type { Args, CommandSpec } from "../../../data/contract.ts";
+import { findCommand } from "../../../data/commands/commands.ts";
+import type { Args, CommandSpec } from "../../../data/engine/contract.ts";
 import type { CallOptions, KvorumNode } from "../../../node/api.ts";
 
 export function internalCommand(name: string): CommandSpec {

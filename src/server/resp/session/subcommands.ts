@@ -2,7 +2,7 @@
  * Subcommands that are not answered at once: those that are done where their keys live, as any command on data is, with its roles and in
  * the order of the session; and those that ask other nodes.
  */
-import type { Args } from "../../../data/contract.ts";
+import type { Args } from "../../../data/engine/contract.ts";
 import type { Command, DataCommand } from "../session.ts";
 import { word } from "../values.ts";
 import { CLUSTER_LATER } from "./cluster.ts";

@@ -1,9 +1,9 @@
 /** The subcommands of CLIENT for client-side caching. */
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { Failure, MapReply, OK, type Reply, SetReply } from "../../../core/reply.ts";
-import { offsetArg, optionName } from "../../../data/arguments.ts";
-import type { Args } from "../../../data/contract.ts";
-import { quoted, SYNTAX_ERROR } from "../../../data/failures.ts";
+import { offsetArg, optionName } from "../../../data/engine/arguments.ts";
+import type { Args } from "../../../data/engine/contract.ts";
+import { quoted, SYNTAX_ERROR } from "../../../data/engine/failures.ts";
 import type { Session } from "../session.ts";
 import { bulk, bulks, type Subcommand, word } from "../values.ts";
 import { isSameUser, Tracker, type TrackingSettings } from "./tracker.ts";

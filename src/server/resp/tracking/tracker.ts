@@ -10,7 +10,7 @@
  */
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
-import type { Args, CommandCall } from "../../../data/contract.ts";
+import type { Args, CommandCall } from "../../../data/engine/contract.ts";
 import type { Command, Session } from "../session.ts";
 import { bulk, word } from "../values.ts";
 import { Pushes } from "../writer.ts";

@@ -7,7 +7,7 @@ import { z } from "zod";
 import { unreachable } from "../../../../core/assert.ts";
 import { isMerging } from "../../../../core/replications.ts";
 import type { Reply } from "../../../../core/reply.ts";
-import type { CommandCall } from "../../../../data/contract.ts";
+import type { CommandCall } from "../../../../data/engine/contract.ts";
 import { HttpProblem, httpProblem, problem } from "../../problems.ts";
 import { commandCall, noSuchKey, transact, write, type WriteRequest } from "../calls.ts";
 import { bounded, bytes, integer, jsonDuration, WRITING } from "../inputs.ts";

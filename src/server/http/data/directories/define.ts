@@ -1,6 +1,6 @@
 /** What the routes of directories share. */
 import { z } from "zod";
-import type { DirectoryCall } from "../../../../data/directory/calls.ts";
+import type { DirectoryCall } from "../../../../data/types/directory/calls.ts";
 import { write } from "../calls.ts";
 import { COMMON, wait, WRITING } from "../inputs.ts";
 import { ask } from "../queues/define.ts";

@@ -1,8 +1,8 @@
 /** For the clients of a service, and those who look after it. */
 import { z } from "zod";
-import { directoryCalls } from "../../../../data/directory/calls.ts";
-import { BATCH } from "../../../../data/directory/limits.ts";
-import type { DirectoryInfo } from "../../../../data/directory/replies.ts";
+import { directoryCalls } from "../../../../data/types/directory/calls.ts";
+import { BATCH } from "../../../../data/types/directory/limits.ts";
+import type { DirectoryInfo } from "../../../../data/types/directory/replies.ts";
 import { block, read } from "../calls.ts";
 import { bounded, bytesOut, cursorOut, type JsonBytes, jsonDuration, PAGING, READING } from "../inputs.ts";
 import { describedPage, LISTING } from "../keys.ts";

@@ -1,7 +1,7 @@
 /** For the servers of a service: their lease, and the keys that come and go. */
 import { z } from "zod";
-import { directoryCalls } from "../../../../data/directory/calls.ts";
-import { BATCH, MOST_BACKLOG, MOST_HOT_KEYS } from "../../../../data/directory/limits.ts";
+import { directoryCalls } from "../../../../data/types/directory/calls.ts";
+import { BATCH, MOST_BACKLOG, MOST_HOT_KEYS } from "../../../../data/types/directory/limits.ts";
 import { block } from "../calls.ts";
 import { bounded, bytes, bytesOut, jsonDuration, jsonOf } from "../inputs.ts";
 import { ask } from "../queues/define.ts";

@@ -1,8 +1,8 @@
 /** For producers: adding jobs, and what becomes of them. */
 import { z } from "zod";
-import { queueCalls } from "../../../../data/queues/calls.ts";
-import { CHILD_STATES, MOST_ADDED } from "../../../../data/queues/limits.ts";
-import { enqueuedOf } from "../../../../data/queues/replies.ts";
+import { queueCalls } from "../../../../data/types/queue/calls.ts";
+import { CHILD_STATES, MOST_ADDED } from "../../../../data/types/queue/limits.ts";
+import { enqueuedOf } from "../../../../data/types/queue/replies.ts";
 import { problem } from "../../problems.ts";
 import { block, read, write } from "../calls.ts";
 import { bounded, bytesOut, COMMON, cursorOut, PAGING, READING, wait, WRITING } from "../inputs.ts";

@@ -1,8 +1,8 @@
 /** For those who look after queues. */
 import { z } from "zod";
-import { queueCalls } from "../../../../data/queues/calls.ts";
-import { MOST_AT_ONCE } from "../../../../data/queues/limits.ts";
-import type { QueueStats } from "../../../../data/queues/replies.ts";
+import { queueCalls } from "../../../../data/types/queue/calls.ts";
+import { MOST_AT_ONCE } from "../../../../data/types/queue/limits.ts";
+import type { QueueStats } from "../../../../data/types/queue/replies.ts";
 import { read } from "../calls.ts";
 import { bounded, bytesOut, cursorOut, type JsonBytes, READING } from "../inputs.ts";
 import { describedPage, LISTING } from "../keys.ts";

@@ -1,7 +1,7 @@
 /** For workers: taking jobs, and all that needs a receipt. */
 import { z } from "zod";
-import { queueCalls } from "../../../../data/queues/calls.ts";
-import { DEFAULT_LEASE_MS, MOST_AT_ONCE } from "../../../../data/queues/limits.ts";
+import { queueCalls } from "../../../../data/types/queue/calls.ts";
+import { DEFAULT_LEASE_MS, MOST_AT_ONCE } from "../../../../data/types/queue/limits.ts";
 import { block } from "../calls.ts";
 import { bounded, bytes, bytesOut, COMMON, jsonDuration, jsonOf, wait } from "../inputs.ts";
 import { operationKind } from "../operation-kind.ts";

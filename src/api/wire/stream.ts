@@ -1,0 +1,121 @@
+/**
+ * Frames over a socket that was a RESP connection before: the packets in which nodes speak to each other (`src/io/transport`), of
+ * the one kind `frames`. What one turn sends leaves in one write.
+ */
+import type { Socket } from "node:net";
+import { CodecError } from "../../core/bytes.ts";
+import { FrameQueue, longestPacket } from "../../io/transport/frame-queue.ts";
+import { KIND, PREFACE, splitFrames } from "../../io/transport/packet.ts";
+import { PacketDecoder } from "../../io/transport/packet-decoder.ts";
+import { MAX_FRAME_BYTES } from "../../core/sizes.ts";
+import { DirectWriter } from "../../io/transport/direct-writer.ts";
+
+export interface FrameStreamOwner {
+  /** A view of what was received: valid as long as it is held. */
+  onFrame(frame: Uint8Array): void;
+  /** What has been sent so far is with the kernel. */
+  onDrain(): void;
+  /** The peer sends no more, or the connection is gone. Called once. */
+  onClose(): void;
+  /** The peer does not keep to the protocol; the stream is closed after that. */
+  onProblem(problem: string): void;
+}
+
+/** Takes the socket over: nobody else reads or writes it any more. */
+export class FrameStream {
+  readonly #socket: Socket;
+  readonly #output: DirectWriter;
+  readonly #owner: FrameStreamOwner;
+  readonly #queue = new FrameQueue();
+  readonly #decoder: PacketDecoder;
+  #scheduled = false;
+  #closed = false;
+
+  constructor(socket: Socket, owner: FrameStreamOwner) {
+    this.#socket = socket;
+    this.#output = new DirectWriter(socket);
+    this.#owner = owner;
+    const limit = longestPacket(MAX_FRAME_BYTES);
+    this.#decoder = new PacketDecoder((kind) => (kind === KIND.frames ? limit : undefined));
+    socket.on("data", (chunk: Uint8Array) => this.#onData(chunk));
+    socket.on("drain", () => owner.onDrain());
+    // The RESP port allows half-open connections, so nothing else would close the socket.
+    socket.on("end", () => this.destroy());
+    // What is said to a connection that breaks is lost; that it broke is told by "close", which follows.
+    socket.on("error", () => undefined);
+    socket.on("close", () => this.#end());
+    socket.write(PREFACE);
+    // The peer may have left before the socket was handed over.
+    if (socket.readableEnded || socket.destroyed) process.nextTick(() => this.destroy());
+  }
+
+  /** Waiting to be sent. */
+  get unsentBytes(): number {
+    return this.#queue.bytes + this.#socket.writableLength;
+  }
+
+  get closed(): boolean {
+    return this.#closed;
+  }
+
+  send(frame: Uint8Array): void {
+    if (this.#closed) return;
+    this.#queue.push(frame);
+    if (this.#scheduled) return;
+    this.#scheduled = true;
+    process.nextTick(() => this.#flush());
+  }
+
+  pause(): void {
+    this.#socket.pause();
+  }
+
+  resume(): void {
+    this.#socket.resume();
+  }
+
+  /** Sends what is queued, then closes. */
+  close(): void {
+    if (this.#closed) return;
+    this.#flush();
+    this.#socket.destroySoon();
+  }
+
+  destroy(): void {
+    this.#socket.destroy();
+    this.#end();
+  }
+
+  #flush(): void {
+    this.#scheduled = false;
+    if (!this.#closed && this.#queue.bytes > 0) this.#queue.writeTo(this.#output);
+  }
+
+  #onData(chunk: Uint8Array): void {
+    if (this.#closed) return;
+    try {
+      this.#decoder.push(chunk, (_kind, body) => this.#onPacket(body));
+    } catch (error) {
+      if (!(error instanceof CodecError)) throw error;
+      this.#owner.onProblem(error.message);
+      this.destroy();
+    }
+  }
+
+  #onPacket(body: Uint8Array): boolean {
+    const frames: Uint8Array[] = [];
+    splitFrames(body, frames);
+    for (const frame of frames) {
+      if (this.#closed) return false;
+      this.#owner.onFrame(frame);
+    }
+    return !this.#closed;
+  }
+
+  #end(): void {
+    if (this.#closed) return;
+    this.#closed = true;
+    this.#queue.clear();
+    this.#owner.onClose();
+  }
+}

@@ -1,0 +1,85 @@
+/** What `kvorum chaos` does to the nodes of a real cluster. */
+import type { Range } from "../../sim/faults/table.ts";
+
+interface ChaosFaultRow {
+  readonly meaning: string;
+  /** Milliseconds from its beginning until its end is put to it. */
+  readonly lasts: Range;
+  /** Milliseconds until the node usually works again after that: no other fault is planned for a node of a majority. */
+  readonly recovery: number;
+  readonly needs?: Need;
+  /** It strikes only when no node is hurt, and no other fault strikes until it is over. */
+  readonly alone?: true;
+}
+
+/** Network namespaces; those and the kernel's netem; a file system for each node. All take root. */
+export type Need = "namespaces" | "netem" | "volumes";
+
+export const CHAOS_FAULTS = {
+  kill: {
+    meaning: "kill -9, started again later",
+    lasts: { from: 300, to: 4000 },
+    recovery: 2000,
+  },
+  pause: {
+    meaning: "SIGSTOP, SIGCONT later: a process that stalls, and knows nothing of it",
+    lasts: { from: 500, to: 8000 },
+    recovery: 1000,
+  },
+  restart: {
+    meaning: "SIGTERM, waited for, and started again",
+    lasts: { from: 0, to: 1000 },
+    recovery: 3000,
+  },
+  wipe: {
+    meaning: "kill -9 and the directory deleted; the node joins anew with nothing",
+    lasts: { from: 300, to: 2000 },
+    recovery: 8000,
+    alone: true,
+  },
+  partition: {
+    meaning:
+      "packets between one node and the others are lost, in both directions or in one; clients still reach it",
+    lasts: { from: 1000, to: 8000 },
+    recovery: 2000,
+    needs: "namespaces",
+  },
+  delay: {
+    meaning: "everything that one node sends comes late",
+    lasts: { from: 2000, to: 8000 },
+    recovery: 1000,
+    needs: "netem",
+  },
+  "long-cut": {
+    meaning: "one link or one node stays cut off, in both directions or in one; every shard has to go on",
+    lasts: { from: 15_000, to: 45_000 },
+    recovery: 3000,
+    needs: "namespaces",
+    alone: true,
+  },
+  power: {
+    meaning: "one node's power fails: its file system drops all that was not synced",
+    lasts: { from: 300, to: 4000 },
+    recovery: 3000,
+    needs: "volumes",
+  },
+  blackout: {
+    meaning: "the power of all nodes fails at once",
+    lasts: { from: 300, to: 2000 },
+    recovery: 5000,
+    needs: "volumes",
+    alone: true,
+  },
+} as const satisfies Record<string, ChaosFaultRow>;
+
+export type ChaosFault = keyof typeof CHAOS_FAULTS;
+
+export const CHAOS_FAULT_NAMES = Object.keys(CHAOS_FAULTS) as readonly ChaosFault[];
+
+export const isChaosFault = (name: string): name is ChaosFault => Object.hasOwn(CHAOS_FAULTS, name);
+
+const rowOf = (fault: ChaosFault): ChaosFaultRow => CHAOS_FAULTS[fault];
+
+export const needsOf = (fault: ChaosFault): Need | null => rowOf(fault).needs ?? null;
+
+export const strikesAlone = (fault: ChaosFault): boolean => rowOf(fault).alone === true;

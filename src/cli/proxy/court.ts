@@ -1,0 +1,100 @@
+/** Quarantine for the service: puts requests and lost servers before the `Witness`, and shares its findings with the cluster. */
+import type { Logger } from "../../core/world.ts";
+import { type Case, type Finding, MOST_REQUEST_CHARACTERS } from "../../node/quarantine/judging/cases.ts";
+import { type Fingerprint, fingerprintOf } from "../../node/quarantine/judging/fingerprint.ts";
+import { type Admission, type Passage, Witness } from "../../node/quarantine/judging/witness.ts";
+import type { ProxyOptions } from "./options.ts";
+import type { Request } from "./request.ts";
+import type { Server } from "./servers.ts";
+import type { Upstream } from "./upstream.ts";
+
+/** The cluster's list of cases. */
+export interface Docket {
+  file(finding: Finding): Promise<void>;
+  cases(): Promise<readonly Case[]>;
+}
+
+export class Court {
+  readonly witness: Witness;
+  readonly #service: string;
+  readonly #options: ProxyOptions;
+  readonly #docket: Docket;
+  readonly #log: Logger;
+  /** Unanswered at this server, which is being probed. A copy that went elsewhere now would be neither suspect nor trial. */
+  readonly #doubted = new Map<Fingerprint, Passage>();
+  readonly #filed = new WeakSet<Finding>();
+  #sharing: Promise<void> | null = null;
+  #isInTouch = true;
+
+  constructor(service: string, options: ProxyOptions, docket: Docket, log: Logger) {
+    this.witness = new Witness(service, options.releaseAfter);
+    this.#service = service;
+    this.#options = options;
+    this.#docket = docket;
+    this.#log = log;
+  }
+
+  /** Null if it is not judged: the beginning of a body that trickles does not tell it from others. */
+  passageOf(request: Request, server: Server): Passage | null {
+    const { quarantine, buffer } = this.#options;
+    const { head, target, key, pieces, bytes, overflows } = request;
+    if (!quarantine || !(request.isComplete || overflows)) return null;
+    const size = overflows ? request.fields.length : bytes;
+    const parts = [
+      Buffer.from(`${this.#service}\n${head.method} ${target} ${request.isWebSocket} ${size}\n${key ?? ""}`),
+    ];
+    if (bytes > 0) parts.push(Buffer.concat(pieces, Math.min(bytes, buffer)));
+    const query = target.indexOf("?");
+    const path = target.slice(0, query < 0 ? MOST_REQUEST_CHARACTERS : query);
+    return { fingerprint: fingerprintOf(0, parts), request: `${head.method} ${path}`, server: server.name };
+  }
+
+  admit(passage: Passage): Admission {
+    const doubted = this.#doubted.size > 0 ? this.#doubted.get(passage.fingerprint) : undefined;
+    if (doubted !== undefined && doubted.server !== passage.server) return { type: "wait" };
+    return this.witness.admit(passage, Date.now());
+  }
+
+  /** Whether the server lives. If it has died or stalls, what it has not answered is accused. */
+  async examine(server: Server, upstream: Upstream, passage: Passage | null): Promise<boolean> {
+    if (passage !== null) this.#doubted.set(passage.fingerprint, passage);
+    const pulse = await upstream.probe();
+    if (passage !== null && this.#doubted.get(passage.fingerprint) === passage)
+      this.#doubted.delete(passage.fingerprint);
+    if (pulse === "death" || pulse === "stall") {
+      const at = Date.now();
+      // A backend that is restarted quickly dies twice under one lease.
+      this.witness.lost({ victim: server.name, event: `${server.lease}@${at}`, at, harm: pulse });
+      if (this.witness.unfiled.length > 0) void this.share();
+    }
+    return typeof pulse === "number";
+  }
+
+  /** Never rejects: what is not filed holds here, and is tried again. */
+  async share(): Promise<void> {
+    if (this.#options.quarantine)
+      await (this.#sharing ??= this.#exchange().finally(() => (this.#sharing = null)));
+  }
+
+  async #exchange(): Promise<void> {
+    // Only those of earlier rounds: the node that is asked may not have applied the latest yet.
+    const filed = this.witness.unfiled.filter((finding) => this.#filed.has(finding));
+    const errors: unknown[] = [];
+    try {
+      for (const finding of this.witness.unfiled) {
+        if (!this.#filed.has(finding)) await this.#docket.file(finding);
+        this.#filed.add(finding);
+      }
+    } catch (error) {
+      errors.push(error);
+    }
+    // A proxy that may not file still obeys.
+    await this.#docket.cases().then(
+      (cases) => this.witness.follow(cases, filed),
+      (error: unknown) => errors.push(error),
+    );
+    if (errors.length > 0 && this.#isInTouch)
+      this.#log.warn({ error: errors[0] }, "cannot share the quarantine with the cluster");
+    this.#isInTouch = errors.length === 0;
+  }
+}

@@ -1,0 +1,29 @@
+/** What all connections of a proxy share. */
+import type { Directory } from "../../client/directory/directory.ts";
+import type { Millis } from "../../core/machine.ts";
+import type { Logger } from "../../core/world.ts";
+import type { Affinity } from "./affinity.ts";
+import type { Backends } from "./backends.ts";
+import type { Court } from "./court.ts";
+import type { Metrics } from "./metrics.ts";
+import type { ProxyOptions } from "./options.ts";
+import type { Servers } from "./servers.ts";
+
+export interface Parts {
+  readonly options: ProxyOptions;
+  readonly directory: Directory;
+  /** Its name, encoded for a header. */
+  readonly fenceName: string;
+  readonly servers: Servers;
+  /** Null if the proxy sets no cookie. */
+  readonly affinity: Affinity | null;
+  readonly backends: Backends;
+  readonly court: Court;
+  readonly metrics: Metrics;
+  readonly log: Logger;
+  /** As of the last tick. One timer looks after all timeouts, so that a request sets none. */
+  now: Millis;
+  /** Requests that are being delivered or answered. */
+  running: number;
+  stopping: boolean;
+}

@@ -1,0 +1,189 @@
+/** An effect in PostgreSQL happens once, because its transaction also records the job's key. */
+import type { Pool, PoolClient, QueryResult } from "pg";
+import { onAbort } from "../calls/abort-signal.ts";
+import { checkOptions } from "../calls/check-options.ts";
+import type { Job } from "../queues/job.ts";
+import { canonicalJson } from "../schema/canonical-json.ts";
+import { KvorumError } from "../../core/errors.ts";
+import type { Millis } from "../../core/machine.ts";
+import { LONGEST_MS } from "../../data/types/queue/limits.ts";
+import {
+  checkName,
+  DURABLY,
+  duration,
+  hasSqlState,
+  readCommitted,
+  setUp,
+  TABLE_OPTIONS,
+  TableNames,
+  type TableOptions,
+} from "./sql.ts";
+
+export interface InboxOptions extends TableOptions {
+  /** Milliseconds between two statements after which PostgreSQL ends the transaction: a frozen worker blocks the next one no longer. Default 30 000. */
+  readonly idleTimeout?: Millis;
+}
+
+/** Runs inside a transaction, which it must leave open. Its result is stored as JSON. */
+export type Effect<R> = (sql: PoolClient) => R | Promise<R>;
+
+export interface Recorded<R> {
+  /** True: the effect was committed before, and has not run now. */
+  readonly duplicate: boolean;
+  readonly result: R;
+}
+
+/** The id of the transaction that has inserted a key, or the result of the one that did so before. */
+type Claim = { readonly transaction: string } | { readonly stored: string | null };
+
+const TRANSACTION = "pg_current_xact_id()::text";
+const SERIALIZATION_FAILURE = "40001";
+const MAX_CLAIM_ATTEMPTS = 5;
+const MOST_KEY_BYTES = 1024;
+const PRUNED_AT_ONCE = 10_000;
+
+export class Inbox {
+  /** What `setUp` runs, for a migration tool. */
+  readonly ddl: string;
+  readonly #pool: Pool;
+  readonly #table: string;
+  readonly #begin: string;
+
+  constructor(pool: Pool, given: InboxOptions = {}) {
+    checkOptions(given, { idleTimeout: "idle" }, TABLE_OPTIONS);
+    const { idleTimeout = 30_000, ...options } = given;
+    const names = new TableNames("kvorum_inbox", options);
+    this.#pool = pool;
+    this.#table = names.qualified();
+    this.#begin = `BEGIN; SET LOCAL idle_in_transaction_session_timeout = ${duration("idleTimeout", idleTimeout)}; SELECT ${DURABLY}`;
+    this.ddl = `CREATE TABLE IF NOT EXISTS ${this.#table} (
+  key text PRIMARY KEY,
+  result json,
+  recorded_at timestamptz NOT NULL DEFAULT clock_timestamp()
+);
+CREATE INDEX IF NOT EXISTS ${names.bare("_age")} ON ${this.#table} (recorded_at);`;
+  }
+
+  /** Creates the table unless it exists. Any number of processes may call it at once. */
+  setUp(): Promise<void> {
+    return setUp(this.#pool, this.#table, "key, result, recorded_at", this.ddl);
+  }
+
+  /** Commits the effect unless an earlier attempt has, and then acknowledges the job with the result of the one that did. */
+  async commit<Result>(
+    job: Pick<Job<unknown, Result>, "idempotencyKey" | "signal" | "ack">,
+    effect: Effect<NoInfer<Result> | QueryResult | void>,
+  ): Promise<void> {
+    const run = async (sql: PoolClient): Promise<Result | undefined> => {
+      const result = await effect(sql);
+      return isQueryResult(result) ? undefined : (result as Result | undefined);
+    };
+    await job.ack((await this.once(job.idempotencyKey, run, job)).result);
+  }
+
+  /** Commits the effect unless one with this key has been; waits for one that is under way. The signal rolls it back. */
+  async once<R>(
+    key: string,
+    effect: Effect<R>,
+    { signal }: { readonly signal?: AbortSignal } = {},
+  ): Promise<Recorded<R>> {
+    checkName("key", key, MOST_KEY_BYTES);
+    const sql = await this.#pool.connect();
+    let broken: { readonly why: unknown } | undefined;
+    // Closing the connection rolls back, and keeps an effect that still runs out of other transactions.
+    const discard = (why: unknown): void => {
+      if (broken !== undefined) return;
+      broken = { why };
+      sql.release(true);
+    };
+    sql.on("error", discard);
+    const unlisten = onAbort(signal, () => discard(signal?.reason));
+    try {
+      signal?.throwIfAborted();
+      const recorded = await this.#record(sql, key, effect);
+      await sql.query("COMMIT");
+      return recorded;
+    } catch (error) {
+      discard(error);
+      throw broken?.why;
+    } finally {
+      unlisten();
+      sql.off("error", discard);
+      if (broken === undefined) sql.release();
+    }
+  }
+
+  /** Begins a transaction with the key, where a second worker waits for the outcome of the first. */
+  async #claim(sql: PoolClient, key: string): Promise<Claim> {
+    for (let attempt = 1; ; attempt++) {
+      await sql.query(this.#begin);
+      try {
+        const inserted = await sql.query<{ transaction: string }>(
+          `INSERT INTO ${this.#table} (key) VALUES ($1) ON CONFLICT DO NOTHING RETURNING ${TRANSACTION} AS transaction`,
+          [key],
+        );
+        if (inserted.rows[0] !== undefined) return inserted.rows[0];
+        const { rows } = await sql.query<{ stored: string | null }>(
+          `SELECT result::text AS stored FROM ${this.#table} WHERE key = $1`,
+          [key],
+        );
+        return { stored: rows[0]?.stored ?? null };
+      } catch (error) {
+        // Above READ COMMITTED, a key that was committed after this transaction's snapshot takes a new snapshot.
+        if (!hasSqlState(error, SERIALIZATION_FAILURE) || attempt === MAX_CLAIM_ATTEMPTS) throw error;
+        await sql.query("ROLLBACK");
+      }
+    }
+  }
+
+  async #record<R>(sql: PoolClient, key: string, effect: Effect<R>): Promise<Recorded<R>> {
+    const claim = await this.#claim(sql, key);
+    if ("stored" in claim)
+      return { duplicate: true, result: (claim.stored === null ? undefined : JSON.parse(claim.stored)) as R };
+    const result = await effect(sql);
+    const values = [key, result === undefined ? null : canonicalJson(result)];
+    // Also without a result: if the effect has swallowed an SQL error, this fails, where COMMIT would roll back in silence.
+    // An UPDATE would read the table, and under SERIALIZABLE that makes jobs with different keys abort each other.
+    const stored = await sql.query(
+      `INSERT INTO ${this.#table} (key, result) SELECT $1::text, $2::json WHERE ${TRANSACTION} = $3
+      ON CONFLICT (key) DO UPDATE SET result = excluded.result`,
+      [...values, claim.transaction],
+    );
+    if (stored.rowCount === 1) return { duplicate: false, result };
+    // The effect has ended the transaction. The key is there if that was a COMMIT.
+    const updated = await sql.query(`UPDATE ${this.#table} SET result = $2 WHERE key = $1`, values);
+    if (updated.rowCount === 0)
+      throw new KvorumError(
+        "bad-request",
+        "The effect has rolled the inbox's transaction back. Throw instead, or use a savepoint.",
+      );
+    return { duplicate: false, result };
+  }
+
+  /** Forgets keys that are older than so many milliseconds, and counts them. A job that comes again after that has its effect again. */
+  async prune({ olderThan }: { readonly olderThan: Millis }): Promise<number> {
+    const age = duration("olderThan", olderThan, LONGEST_MS);
+    for (let pruned = 0; ;) {
+      const { rowCount } = await readCommitted(
+        this.#pool,
+        `DELETE FROM ${this.#table} WHERE key = ANY (ARRAY(
+          SELECT key FROM ${this.#table} WHERE recorded_at < now() - ${age} * interval '1 millisecond'
+          ORDER BY recorded_at LIMIT ${PRUNED_AT_ONCE} FOR UPDATE SKIP LOCKED))`,
+      );
+      pruned += rowCount ?? 0;
+      if (rowCount !== PRUNED_AT_ONCE) return pruned;
+    }
+  }
+}
+
+/** `(sql) => sql.query(…)` does not mean to return anything. Several statements answer with an array. */
+function isQueryResult(value: unknown): boolean {
+  const first: unknown = Array.isArray(value) ? value[0] : value;
+  return (
+    typeof first === "object" &&
+    first !== null &&
+    "rowCount" in first &&
+    "fields" in first &&
+    "command" in first
+  );
+}

@@ -1,0 +1,113 @@
+/** Jobs as rows of the application's own SQL transactions, which relays move into queues. */
+import { randomUUID } from "node:crypto";
+import type { Pool } from "pg";
+import { Gauge, Registry } from "prom-client";
+import { INLET } from "../queues/remote.ts";
+import { canonicalJson } from "../schema/canonical-json.ts";
+import { KvorumError } from "../../core/errors.ts";
+import type { Millis } from "../../core/machine.ts";
+import type { JobOptions } from "../../data/types/queue/calls.ts";
+import { MOST_NAME_BYTES } from "../../data/types/queue/limits.ts";
+import { type Destination, encoded, keyOf } from "./delivery.ts";
+import { OutboxTables } from "./outbox-tables.ts";
+import { Relay, type RelayOptions } from "./relay.ts";
+import { checkName, type Queryable, refusePool, setUp, TableNames, type TableOptions } from "./sql.ts";
+
+/** The other settings of a job are the `defaults` of the relay's queue. */
+export type RowOptions = Pick<JobOptions<never>, "group" | "priority" | "delay" | "at">;
+
+export interface OutboxStats {
+  /** Its key, such as `jobs:default`. */
+  readonly queue: string;
+  readonly waiting: number;
+  readonly refused: number;
+  /** Milliseconds since the oldest waiting row was inserted; 0 without one. */
+  readonly lag: Millis;
+}
+
+const GAUGES: readonly (readonly [name: string, help: string, of: (stats: OutboxStats) => number])[] = [
+  ["kvorum_outbox_lag_seconds", "Age of the oldest row that waits for a relay.", ({ lag }) => lag / 1000],
+  ["kvorum_outbox_waiting_rows", "Rows that wait for a relay.", ({ waiting }) => waiting],
+  ["kvorum_outbox_refused_rows", "Rows that their queue does not take.", ({ refused }) => refused],
+];
+
+export class Outbox {
+  /** What `setUp` runs, for a migration tool. */
+  readonly ddl: string;
+  readonly #pool: Pool;
+  readonly #name: string;
+  readonly #tables: OutboxTables;
+
+  constructor(pool: Pool, options: TableOptions = {}) {
+    const names = new TableNames("kvorum_outbox", options);
+    this.#pool = pool;
+    this.#name = names.shown;
+    this.#tables = new OutboxTables(pool, names);
+    this.ddl = this.#tables.ddl;
+  }
+
+  /** Creates the tables unless they exist. Any number of processes may call it at once. */
+  setUp(): Promise<void> {
+    return setUp(this.#pool, this.#tables.rows, "queue_key, seq, bytes", this.ddl);
+  }
+
+  /**
+   * Inserts a row in the transaction that is open on `sql`, and answers its id, which will be the job's. Nothing is sent to Kvorum.
+   * Given a queue and not just its name, it throws the `invalid-value` or `too-large` that a relay would meet.
+   */
+  async enqueue<In = unknown>(
+    sql: Queryable,
+    queue: Destination<In> | string,
+    data: NoInfer<In>,
+    { group, priority, delay, at, ...others }: RowOptions = {},
+  ): Promise<string> {
+    refusePool(sql);
+    const [other] = Object.keys(others);
+    if (other !== undefined)
+      throw new KvorumError("bad-request", `A row takes group, priority, delay and at, but not ${other}.`);
+    if (delay !== undefined && at !== undefined)
+      throw new KvorumError("bad-request", "delay and at exclude each other.");
+    if (group !== undefined) checkName("group", group, MOST_NAME_BYTES);
+    const json = canonicalJson(data);
+    if (typeof queue !== "string") await encoded(queue[INLET](), json);
+    const id = randomUUID();
+    const name = typeof queue === "string" ? queue : keyOf(queue);
+    await sql.query(
+      `INSERT INTO ${this.#tables.rows} (id, queue, data, job_group, priority, run_at)
+      VALUES ($1::uuid, $2, $3::text::json, $4, $5, coalesce(to_timestamp($6::float8 / 1000), clock_timestamp() + $7 * interval '1 millisecond'))`,
+      [id, name, json, group ?? null, priority ?? null, at?.valueOf() ?? null, delay ?? null],
+    );
+    return id;
+  }
+
+  /** Starts moving the rows of these queues. Any number of relays may run, in any processes. */
+  relay(queues: Destination | readonly Destination[], options: RelayOptions = {}): Relay {
+    return new Relay(this.#tables, [queues].flat(), this.#pool.options, options);
+  }
+
+  /** For each queue that has rows or has had a relay. Read from the table, so it is right also when no relay runs. */
+  async stats(): Promise<OutboxStats[]> {
+    const rows = await this.#tables.query<Record<keyof OutboxStats, string>>(
+      `SELECT queue_key AS queue, count(id) - count(error) AS waiting, count(error) AS refused,
+        greatest(0, extract(epoch FROM clock_timestamp() - min(created_at) FILTER (WHERE error IS NULL)) * 1000)::text AS lag
+      FROM ${this.#tables.rows} FULL JOIN ${this.#tables.batches} USING (queue_key) GROUP BY 1 ORDER BY 1`,
+    );
+    return rows.map(({ queue, waiting, refused, lag }) => ({
+      queue,
+      waiting: Number(waiting),
+      refused: Number(refused),
+      lag: Math.ceil(Number(lag)),
+    }));
+  }
+
+  /** `stats` in Prometheus' text format. */
+  async metrics(): Promise<string> {
+    const all = await this.stats();
+    const registry = new Registry();
+    for (const [name, help, of] of GAUGES) {
+      const gauge = new Gauge({ name, help, labelNames: ["table", "queue"], registers: [registry] });
+      for (const stats of all) gauge.set({ table: this.#name, queue: stats.queue }, of(stats));
+    }
+    return registry.metrics();
+  }
+}

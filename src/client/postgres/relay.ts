@@ -1,0 +1,162 @@
+/** When a relay works, and how it lives through outages. That each row is enqueued once depends on none of this: see `delivery.ts`. */
+import type { ClientConfig } from "pg";
+import { onAbort } from "../calls/abort-signal.ts";
+import { checkOptions, type OptionNames } from "../calls/check-options.ts";
+import { BOUNDS } from "../calls/options.ts";
+import { type Backoff, pauseAfter } from "../machine/backoff.ts";
+import { INLET } from "../queues/remote.ts";
+import { KvorumError } from "../../core/errors.ts";
+import type { Millis } from "../../core/machine.ts";
+import { deliver, type Destination, keyOf } from "./delivery.ts";
+import { Alarm, listen } from "./listen.ts";
+import type { Claim, OutboxTables } from "./outbox-tables.ts";
+import { duration } from "./sql.ts";
+
+export interface RelayOptions {
+  /** Milliseconds between looks at the table when no notification comes. Default 5000. */
+  readonly poll?: Millis;
+  /** Milliseconds for which a batch is left to the relay that opened it. Default 1000. */
+  readonly takeover?: Millis;
+  /** Where to connect for LISTEN; false: only poll. Default: as the pool does. */
+  readonly listen?: ClientConfig | string | false;
+  /** Stops the relay, as `stop` and closing the client do. */
+  readonly signal?: AbortSignal;
+  /** Gets refused rows, and the errors of an outage unless they repeat. If it throws, the relay stops and `done` rejects. Default: `console.error`. */
+  readonly onError?: (error: unknown) => void;
+  /** Awaited between enqueueing rows and deleting them. For logs and counters: a crash can skip it. */
+  readonly onEnqueued?: (ids: readonly string[], queue: string) => void | Promise<void>;
+}
+
+const RELAY_OPTIONS: OptionNames<RelayOptions> = {
+  poll: "interval pollInterval pollingInterval",
+  takeover: "",
+  listen: "",
+  signal: BOUNDS.signal,
+  onError: "",
+  onEnqueued: "",
+};
+
+const BACKOFF: Backoff = { base: 50, cap: 5000 };
+
+export class Relay {
+  /** Settles when the relay has stopped. */
+  readonly done: Promise<void>;
+  readonly #tables: OutboxTables;
+  readonly #options: RelayOptions;
+  readonly #poll: Millis;
+  readonly #takeover: Millis;
+  readonly #stopping = new AbortController();
+  #failure: { readonly error: unknown } | null = null;
+
+  constructor(
+    tables: OutboxTables,
+    queues: readonly Destination[],
+    config: ClientConfig,
+    options: RelayOptions,
+  ) {
+    checkOptions(options, RELAY_OPTIONS);
+    if (queues.length === 0 || !queues.every((queue) => INLET in Object(queue)))
+      throw new KvorumError("bad-request", "A relay needs queues of the typed client, such as db.jobs.");
+    this.#tables = tables;
+    this.#options = options;
+    this.#poll = duration("poll", options.poll ?? 5000);
+    this.#takeover = duration("takeover", options.takeover ?? 1000);
+    this.done = this.#run(new Map(queues.map((queue) => [keyOf(queue), queue])), options.listen ?? config);
+  }
+
+  /** A batch that it leaves open is finished by the next relay. */
+  stop(): Promise<void> {
+    this.#stopping.abort();
+    return this.done;
+  }
+
+  async #run(queues: ReadonlyMap<string, Destination>, config: ClientConfig | string | false): Promise<void> {
+    const { signal } = this.#options;
+    const stop = (): void => this.#stopping.abort();
+    const drivers = [...queues.values()].map((queue) => queue[INLET]().remote.caller.driver);
+    const subscriptions = drivers.map((driver) => driver.onClose(stop));
+    const unlisten = onAbort(signal, stop);
+    if (signal?.aborted === true || drivers.some(({ closed }) => closed)) stop();
+
+    const alarms = new Map([...queues.keys()].map((key) => [key, new Alarm()]));
+    const loops = [...queues].map(([key, queue]) => this.#serve(queue, alarms.get(key)!));
+    if (config !== false) loops.push(this.#listen(config, alarms));
+    await Promise.all(loops);
+
+    unlisten();
+    for (const unsubscribe of subscriptions) unsubscribe();
+    if (this.#failure !== null) throw this.#failure.error;
+  }
+
+  #listen(config: ClientConfig | string, alarms: ReadonlyMap<string, Alarm>): Promise<void> {
+    return this.#repeat((recovered) => {
+      const onListening = (): void => {
+        recovered();
+        // Rows may have come while nobody listened.
+        for (const alarm of alarms.values()) alarm.ring();
+      };
+      return listen(config, { onListening, onRows: (key) => alarms.get(key)?.ring() }, this.#stopping.signal);
+    });
+  }
+
+  #serve(queue: Destination, alarm: Alarm): Promise<void> {
+    let turn = { batch: "", at: 0 };
+    return this.#repeat(async (recovered) => {
+      const claim = await this.#claim(queue);
+      const { batch, state } = claim;
+      if (batch !== turn.batch || state === "empty")
+        turn = { batch, at: state === "opened" ? 0 : performance.now() + this.#takeover };
+      const wait = state === "empty" ? this.#poll : turn.at - performance.now();
+      if (wait > 0) await alarm.sleep(wait, this.#stopping.signal);
+      else await this.#move(queue, claim);
+      recovered();
+    });
+  }
+
+  /** A stop does not wait for PostgreSQL: if this opens a batch after all, the next relay takes it over. */
+  #claim(queue: Destination): Promise<Claim> {
+    const { signal } = this.#stopping;
+    return new Promise((resolve, reject) => {
+      const unlisten = onAbort(signal, () => reject(signal.reason));
+      void this.#tables.claim(keyOf(queue)).then(resolve, reject).finally(unlisten);
+    });
+  }
+
+  async #move(queue: Destination, claim: Claim): Promise<void> {
+    const key = keyOf(queue);
+    const { ids, refusals } = await deliver(this.#tables, queue, claim, this.#stopping.signal);
+    if (ids.length > 0) await this.#options.onEnqueued?.(ids, key);
+    await this.#tables.close(key, claim.batch, refusals);
+    for (const [id, why] of Object.entries(refusals))
+      this.#report(
+        new KvorumError("invalid-value", `The queue ${JSON.stringify(key)} refuses the row ${id}: ${why}`),
+      );
+  }
+
+  /** No error is final: a missing table or privilege can be mended while the relay runs. */
+  async #repeat(step: (recovered: () => void) => Promise<void>): Promise<void> {
+    const { signal } = this.#stopping;
+    let outage = { failures: 0, reported: "" };
+    const recovered = (): void => void (outage = { failures: 0, reported: "" });
+    while (!signal.aborted) {
+      try {
+        await step(recovered);
+      } catch (error) {
+        if (signal.aborted) return;
+        if (String(error) !== outage.reported) this.#report(error);
+        outage = { failures: outage.failures + 1, reported: String(error) };
+        await new Alarm().sleep(pauseAfter(outage.failures, BACKOFF, Math.random()), signal);
+      }
+    }
+  }
+
+  #report(error: unknown): void {
+    try {
+      if (this.#options.onError === undefined) console.error("%s", `Outbox ${this.#tables.rows}:`, error);
+      else this.#options.onError(error);
+    } catch (thrown) {
+      this.#failure ??= { error: thrown };
+      this.#stopping.abort();
+    }
+  }
+}

@@ -1,0 +1,150 @@
+/** DUMP and RESTORE, in Redis' format. */
+import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
+import type { RecordReader, RecordWriter } from "../../core/records.ts";
+import { Failure, OK } from "../../core/reply.ts";
+import { MAX_VALUE_BYTES } from "../../core/sizes.ts";
+import { failureOrNull, keyArg, offsetArg, optionName } from "../engine/arguments.ts";
+import type { Args, CommandSpec } from "../engine/contract.ts";
+import { firstKey, readCommand, writeCommand } from "../engine/define.ts";
+import { loadWhole, MOST_ELEMENTS } from "../engine/elements.ts";
+import { SYNTAX_ERROR, VALUE_TOO_LARGE } from "../engine/failures.ts";
+import { HASH, headerType, SET, STREAM, typeName, withExpiry } from "../engine/header.ts";
+import { findKey, storeKey } from "../engine/keys.ts";
+import { clampToSafe } from "../engine/numbers.ts";
+import { seal, unseal } from "./rdb/payload.ts";
+import { readValue } from "./rdb/reader.ts";
+import type { Bounds } from "./rdb/strings.ts";
+import { UnsupportedValue, type Value } from "./rdb/value.ts";
+import { writeValue } from "./rdb/writer.ts";
+import type { ShardContext } from "../engine/shard-state.ts";
+import { failureOf } from "../types/stream/refusals.ts";
+import { replaceByStream, wholeStream } from "../types/stream/whole.ts";
+import { replaceValue, stringsOf, wholeValue } from "./whole-values.ts";
+import type { Work } from "../engine/work.ts";
+
+const BOUNDS: Bounds = { elements: MOST_ELEMENTS, bytes: MAX_VALUE_BYTES };
+
+const BUSY_KEY = new Failure("BUSYKEY Target key name already exists.");
+const BAD_TTL = new Failure("ERR Invalid TTL value, must be >= 0");
+const BAD_IDLE_TIME = new Failure("ERR Invalid IDLETIME value, must be >= 0");
+const BAD_FREQUENCY = new Failure("ERR Invalid FREQ value, must be >= 0 and <= 255");
+const BAD_FRAME = new Failure("ERR DUMP payload version or checksum are wrong");
+const BAD_FORMAT = new Failure("ERR Bad data format");
+const TOO_LARGE = new Failure(`ERR Kvorum cannot dump more than ${BOUNDS.bytes} bytes`);
+
+function* unlessRefused<T>(work: Work<T>): Work<T | Failure> {
+  try {
+    return yield* work;
+  } catch (error) {
+    return failureOf(error);
+  }
+}
+
+function* dump(records: RecordReader, args: Args, context: ShardContext): Work {
+  const key = keyArg(args, 0);
+  const header = findKey(records, context, key);
+  if (header === undefined) return null;
+  const value =
+    headerType(header) === STREAM
+      ? yield* unlessRefused(wholeStream(records, context, header))
+      : yield* wholeValue(records, context, key, header);
+  if (value === null) return new Failure(`ERR Kvorum cannot dump a ${typeName(header)}`);
+  if (value instanceof Failure) return value;
+  const body = new ByteWriter();
+  yield* writeValue(body, value);
+  return body.length > BOUNDS.bytes ? TOO_LARGE : yield* seal(body);
+}
+
+/** The names of those given. IDLETIME and FREQ are for eviction, so they are only checked. */
+function parseOptions(args: Args): ReadonlySet<string> | Failure {
+  const given = new Set<string>();
+  for (let at = 3; at < args.length; at++) {
+    const name = optionName(args[at]!);
+    given.add(name);
+    if (name === "replace" || name === "absttl") continue;
+    if ((name !== "idletime" && name !== "freq") || ++at === args.length) return SYNTAX_ERROR;
+    if (given.has("idletime") && given.has("freq")) return SYNTAX_ERROR;
+    const amount = offsetArg(args[at]!);
+    if (amount instanceof Failure) return amount;
+    if (name === "freq" && (amount < 0 || amount > 255)) return BAD_FREQUENCY;
+    if (amount < 0) return BAD_IDLE_TIME;
+  }
+  return given;
+}
+
+function* decode(payload: Uint8Array): Work<Value | Failure> {
+  const body = yield* unseal(payload);
+  if (body === null) return BAD_FRAME;
+  try {
+    const input = new ByteReader(body);
+    return yield* readValue(input.u8(), input, BOUNDS);
+  } catch (error) {
+    if (error instanceof CodecError) return BAD_FORMAT;
+    if (error instanceof UnsupportedValue) return new Failure(`ERR Kvorum cannot restore ${error.message}`);
+    throw error;
+  }
+}
+
+function* store(
+  records: RecordWriter,
+  context: ShardContext,
+  args: Args,
+  value: Value | null,
+): Work<Failure | null> {
+  if (value?.type === "stream")
+    return yield* unlessRefused(replaceByStream(records, context, keyArg(args, 0), value));
+  if (value !== null && stringsOf(value).some(({ length }) => length > context.maxValueBytes))
+    return VALUE_TOO_LARGE;
+  yield* replaceValue(records, context, args[0]!, value);
+  return null;
+}
+
+function* restore(records: RecordWriter, args: Args, context: ShardContext): Work {
+  const options = parseOptions(args);
+  if (options instanceof Failure) return options;
+  const key = keyArg(args, 0);
+  if (!options.has("replace") && findKey(records, context, key) !== undefined) return BUSY_KEY;
+  const ttl = offsetArg(args[1]!);
+  if (ttl instanceof Failure) return ttl;
+  if (ttl < 0) return BAD_TTL;
+  const value = yield* decode(args[2]!);
+  if (value instanceof Failure) return value;
+
+  const expiry = options.has("absttl") ? ttl : clampToSafe(context.time + ttl);
+  const refusal = yield* store(records, context, args, ttl > 0 && expiry <= context.time ? null : value);
+  if (refusal !== null) return refusal;
+  const header = ttl > 0 ? findKey(records, context, key) : undefined;
+  if (header !== undefined)
+    storeKey(records, context, key, header, withExpiry(header, context.version, expiry));
+  return OK;
+}
+
+export const dumpCommands: readonly CommandSpec[] = [
+  readCommand({
+    id: 200,
+    name: "dump",
+    cost: { work: "linear", written: "nothing", reply: "values" },
+    syntax: "key",
+    doc: ["generic", "2.6.0", "Serialises a value for RESTORE, here or in Redis"],
+    arity: 2,
+    keys: firstKey,
+    peerVersion: 4,
+    ranges: (records, args, context) =>
+      ([SET, HASH] as const).flatMap((type) => loadWhole(records, context, keyArg(args, 0), type)),
+    run: dump,
+  }),
+  writeCommand({
+    id: 201,
+    name: "restore",
+    cost: { work: "linear", written: "collection", reply: "small" },
+    syntax: "key ttl payload [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]",
+    doc: ["generic", "2.6.0", "Stores what DUMP answered, here or in Redis"],
+    arity: -4,
+    keys: firstKey,
+    keyFlags: ["OW update"],
+    peerVersion: 4,
+    event: "g restore",
+    validate: (args) => failureOrNull(parseOptions(args)),
+    run: restore,
+  }),
+];

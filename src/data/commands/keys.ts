@@ -1,0 +1,163 @@
+/** Keys of any type: existence, removal, renaming. */
+import { binaryString } from "../../core/bytes.ts";
+import type { RecordReader, RecordWriter } from "../../core/records.ts";
+import { Failure, OK, Status, type Reply } from "../../core/reply.ts";
+import { keyArg } from "../engine/arguments.ts";
+import type { Args, CommandSpec } from "../engine/contract.ts";
+import { allKeys, firstKey, firstTwoKeys, readCommand, writeCommand } from "../engine/define.ts";
+import { CANNOT_MERGE } from "../engine/cannot-merge.ts";
+import { renames } from "../engine/key-events.ts";
+import { LEDGER_STAYS, fencesStay, NO_SUCH_KEY } from "../engine/failures.ts";
+import { expireAt, givesFences, isLedger, typeName, withExpiry } from "../engine/header.ts";
+import { findKey, findKeyToReplace, findKeyToWrite, forgetKey, removeKey, storeKey } from "../engine/keys.ts";
+import type { ShardContext } from "../engine/shard-state.ts";
+import { inPieces, type Work } from "../engine/work.ts";
+import { transfer } from "../shard/transactions/plans.ts";
+
+function* del(records: RecordWriter, args: Args, context: ShardContext): Work {
+  let removed = 0;
+  yield* inPieces(args, (arg) => {
+    const key = binaryString(arg);
+    const header = findKeyToReplace(records, context, key);
+    if (header === undefined) return;
+    removeKey(records, context, key, header);
+    removed++;
+  });
+  return removed;
+}
+
+/** A key named twice counts twice, as in Redis. */
+function* exists(records: RecordReader, args: Args, context: ShardContext): Work {
+  let found = 0;
+  yield* inPieces(args, (arg) => {
+    if (findKey(records, context, binaryString(arg)) !== undefined) found++;
+  });
+  return found;
+}
+
+const NO_TYPE = new Status("none");
+
+function type(records: RecordReader, args: Args, context: ShardContext): Reply {
+  const header = findKey(records, context, keyArg(args, 0));
+  return header === undefined ? NO_TYPE : new Status(typeName(header));
+}
+
+function rename(records: RecordWriter, args: Args, context: ShardContext): Reply {
+  const moved = move(records, args, context, true);
+  return moved instanceof Failure ? moved : OK;
+}
+
+function renamenx(records: RecordWriter, args: Args, context: ShardContext): Reply {
+  const moved = move(records, args, context, false);
+  if (moved instanceof Failure) return moved;
+  return moved ? 1 : 0;
+}
+
+/** A collection keeps its elements where they are: only the header moves. */
+function move(records: RecordWriter, args: Args, context: ShardContext, replace: boolean): boolean | Failure {
+  const from = keyArg(args, 0);
+  const to = keyArg(args, 1);
+  const header = findKeyToWrite(records, context, from);
+  if (header === undefined) return NO_SUCH_KEY;
+  if (givesFences(header)) return fencesStay(typeName(header));
+  if (isLedger(header)) return LEDGER_STAYS;
+  if (from === to) return false;
+  const old = findKeyToWrite(records, context, to);
+  if (old !== undefined && !replace) return false;
+  if (old !== undefined) removeKey(records, context, to, old);
+  forgetKey(records, context, from, header);
+  storeKey(records, context, to, undefined, withExpiry(header, context.version, expireAt(header)));
+  return true;
+}
+
+export const keyspaceCommands: readonly CommandSpec[] = [
+  writeCommand({
+    id: 80,
+    name: "del",
+    cost: { work: "arguments", written: "arguments", reply: "small" },
+    syntax: "key [key ...]",
+    doc: ["generic", "1.0.0", "Removes keys and counts those that were there"],
+    arity: -2,
+    keys: allKeys,
+    keyFlags: ["RM delete"],
+    frees: true,
+    acrossShards: "sum",
+    run: del,
+  }),
+  writeCommand({
+    id: 81,
+    name: "unlink",
+    cost: { work: "arguments", written: "arguments", reply: "small" },
+    syntax: "key [key ...]",
+    doc: ["generic", "4.0.0", "The same as DEL"],
+    arity: -2,
+    keys: allKeys,
+    keyFlags: ["RM delete"],
+    frees: true,
+    acrossShards: "sum",
+    run: del,
+  }),
+  readCommand({
+    id: 82,
+    name: "exists",
+    cost: { work: "arguments", written: "nothing", reply: "small" },
+    syntax: "key [key ...]",
+    doc: ["generic", "1.0.0", "Counts how many of the keys are there"],
+    arity: -2,
+    keys: allKeys,
+    keyFlags: ["RO"],
+    acrossShards: "sum",
+    run: exists,
+  }),
+  readCommand({
+    id: 83,
+    name: "touch",
+    cost: { work: "arguments", written: "nothing", reply: "small" },
+    syntax: "key [key ...]",
+    doc: ["generic", "3.2.1", "The same as EXISTS: reads leave no trace"],
+    arity: -2,
+    keys: allKeys,
+    keyFlags: ["RO"],
+    acrossShards: "sum",
+    run: exists,
+  }),
+  readCommand({
+    id: 84,
+    name: "type",
+    cost: { work: "constant", written: "nothing", reply: "small" },
+    syntax: "key",
+    doc: ["generic", "1.0.0", "Names the kind of value that a key holds"],
+    arity: 2,
+    keys: firstKey,
+    keyFlags: ["RO"],
+    run: type,
+  }),
+  writeCommand({
+    id: 94,
+    name: "rename",
+    cost: { work: "constant", written: "value", reply: "small" },
+    syntax: "key newkey",
+    doc: ["generic", "1.0.0", "Moves a value to another key, replacing what is there"],
+    arity: 3,
+    keys: firstTwoKeys,
+    keyFlags: ["RW access delete", "OW update"],
+    event: renames,
+    cannotMerge: CANNOT_MERGE.moves,
+    apart: (args) => transfer(args, { replaces: true, keepsSource: false, missing: NO_SUCH_KEY, done: OK }),
+    run: rename,
+  }),
+  writeCommand({
+    id: 95,
+    name: "renamenx",
+    cost: { work: "constant", written: "value", reply: "small" },
+    syntax: "key newkey",
+    doc: ["generic", "1.0.0", "Moves a value to another key unless that is taken"],
+    arity: 3,
+    keys: firstTwoKeys,
+    keyFlags: ["RW access delete", "OW insert"],
+    event: renames,
+    cannotMerge: CANNOT_MERGE.first,
+    apart: (args) => transfer(args, { replaces: false, keepsSource: false, missing: NO_SUCH_KEY, done: 1 }),
+    run: renamenx,
+  }),
+];

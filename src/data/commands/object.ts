@@ -1,0 +1,141 @@
+/**
+ * OBJECT. The encodings are those Redis would most likely use: nothing here is encoded that way, but clients and people
+ * look at them.
+ */
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
+import type { RangeRequest, RecordReader } from "../../core/records.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
+import { keyArg, optionName } from "../engine/arguments.ts";
+import type { Args, CommandSpec, SubcommandFacts } from "../engine/contract.ts";
+import { firstKey, readCommand, secondKey } from "../engine/define.ts";
+import { NOTHING_TO_LOAD, wholeCollection } from "../engine/elements.ts";
+import {
+  elementCount,
+  elementSpace,
+  HASH,
+  headerType,
+  headerVersion,
+  isCollection,
+  LIST,
+  SET,
+  SORTED_SET,
+  stringValue,
+  typeName,
+  type Header,
+} from "../engine/header.ts";
+import { findKey } from "../engine/keys.ts";
+import { parseInteger } from "../engine/numbers.ts";
+import type { ShardContext } from "../engine/shard-state.ts";
+import { HELP, helpReply, refuseSubcommand } from "../engine/subcommands.ts";
+
+/** Redis 7.0's defaults for hash-max-listpack-entries and set-max-intset-entries. */
+const SMALL_COLLECTION = 512;
+/** hash-max-listpack-value. */
+const SMALL_ELEMENT = 64;
+const SHORT_STRING = 44;
+
+const NO_FREQUENCY = new Failure(
+  "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between " +
+    "policies at runtime LRU and LFU data will take some time to adjust.",
+);
+
+const SUBCOMMAND_FACTS = new Map<string, SubcommandFacts>([
+  ["encoding", { arity: 3, summary: "Names the encoding that Redis would choose", hasKey: true }],
+  ["freq", { arity: 3, summary: "Answers an error: accesses are not counted", hasKey: true }],
+  ["idletime", { arity: 3, summary: "Tells the seconds since the key was written", hasKey: true }],
+  ["refcount", { arity: 3, summary: "Answers 1: values are never shared", hasKey: true }],
+  ["help", HELP],
+]);
+
+const SUBCOMMANDS: Readonly<Record<string, (header: Header, context: ShardContext) => Reply>> = {
+  encoding: (header, context) => binaryBytes(encodingOf(header, context)),
+  freq: () => NO_FREQUENCY,
+  // Reads leave no trace.
+  idletime: (header, { shard, clock }) =>
+    Math.max(0, Math.floor((clock - shard.timeline.timeOf(headerVersion(header))) / 1000)),
+  refcount: () => 1,
+};
+
+const validate = (args: Args): Failure | null => refuseSubcommand("object", SUBCOMMAND_FACTS, args);
+
+function run(records: RecordReader, args: Args, context: ShardContext): Reply {
+  const refused = validate(args);
+  if (refused !== null) return refused;
+  const name = optionName(args[0]!);
+  if (name === "help") return helpReply("object", SUBCOMMAND_FACTS);
+  const header = findKey(records, context, binaryString(args[1]!));
+  return header === undefined ? null : SUBCOMMANDS[name]!(header, context);
+}
+
+function ranges(records: RecordReader, args: Args, context: ShardContext): readonly RangeRequest[] {
+  if (optionName(args[0]!) !== "encoding" || args.length !== 2) return NOTHING_TO_LOAD;
+  const header = findKey(records, context, binaryString(args[1]!));
+  if (header === undefined || !isCollection(header) || elementCount(header) > SMALL_COLLECTION)
+    return NOTHING_TO_LOAD;
+  return [wholeCollection(header)];
+}
+
+function encodingOf(header: Header, context: ShardContext): string {
+  if (headerType(header) === LIST) return "quicklist";
+  if (headerType(header) === SORTED_SET) return elementCount(header) === 1 ? "listpack" : "skiplist";
+  if (!isCollection(header)) return stringEncoding(stringValue(header));
+  if (headerType(header) !== HASH && headerType(header) !== SET) return typeName(header);
+  if (elementCount(header) > SMALL_COLLECTION) return "hashtable";
+  const entries = context.loaded[0]?.entries ?? [];
+  if (headerType(header) === HASH) {
+    const small = entries.every(
+      ({ id, value }) => id.length <= SMALL_ELEMENT && value.length <= SMALL_ELEMENT,
+    );
+    return small ? "listpack" : "hashtable";
+  }
+  return entries.every(({ id }) => isInteger(id)) ? "intset" : "hashtable";
+}
+
+function stringEncoding(value: Uint8Array): string {
+  if (parseInteger(value) !== undefined) return "int";
+  return value.length <= SHORT_STRING ? "embstr" : "raw";
+}
+
+function isInteger(id: string): boolean {
+  return /^(?:0|-?[1-9]\d{0,18})$/.test(id) && BigInt.asIntN(64, BigInt(id)) === BigInt(id);
+}
+
+/** For MEMORY USAGE of any collection: how many records it has, and their bytes as its first ones suggest. */
+const weight = readCommand({
+  id: 416,
+  name: ".weight",
+  cost: { work: "page", written: "nothing", reply: "small" },
+  arity: 2,
+  keys: firstKey,
+  peerVersion: 4,
+  ranges(records, args, context) {
+    const header = findKey(records, context, keyArg(args, 0));
+    if (header === undefined || !isCollection(header)) return NOTHING_TO_LOAD;
+    return [{ space: elementSpace(header), from: "", limit: SMALL_COLLECTION }];
+  },
+  run(records, args, context) {
+    const header = findKey(records, context, keyArg(args, 0));
+    const sample = context.loaded[0]?.entries ?? [];
+    if (header === undefined || sample.length === 0) return [0, 0];
+    const bytes = sample.reduce((sum, { id, value }) => sum + id.length + value.length, 0);
+    return [elementCount(header), Math.round((bytes * elementCount(header)) / sample.length)];
+  },
+});
+
+export const objectCommands: readonly CommandSpec[] = [
+  weight,
+  readCommand({
+    id: 97,
+    name: "object",
+    cost: { work: "page", written: "nothing", reply: "small" },
+    syntax: "subcommand [key]",
+    doc: ["generic", "2.2.3", "Describes how a value is stored"],
+    arity: -2,
+    keys: secondKey,
+    keyFlags: ["RO"],
+    subcommands: SUBCOMMAND_FACTS,
+    validate,
+    ranges,
+    run,
+  }),
+];

@@ -1,0 +1,108 @@
+/** Descriptors of the pops in `forms.ts`, and of `.in-turn`, which is sent in the place of one that waits (SPEC.md). */
+import { binaryBytes, binaryString } from "../../../core/bytes.ts";
+import type { Millis } from "../../../core/machine.ts";
+import type { RecordWriter } from "../../../core/records.ts";
+import { Failure, NULL_ARRAY } from "../../../core/reply.ts";
+import { admitsArguments, failureOrNull } from "../../engine/arguments.ts";
+import type { Blocking } from "../../engine/blocking.ts";
+import { because } from "../../engine/cannot-merge.ts";
+import type { Args, CommandSpec } from "../../engine/contract.ts";
+import { writeCommand } from "../../engine/define.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
+import { parseDouble } from "../../types/sorted-set/scores.ts";
+import type { Plan } from "../../shard/transactions/plans.ts";
+import { type Form, FORMS } from "./forms.ts";
+import { lineCommands } from "./line-commands.ts";
+import { atOnce, carryOut, inTurn } from "./plans.ts";
+import type { Pop } from "./pop.ts";
+import { notYetOf, type TurnReply } from "./turns.ts";
+
+/** Each attempt writes a place at every key. */
+const MOST_KEYS = 1000;
+
+const MOVES: ReadonlySet<string> = new Set(["blmove", "brpoplpush"]);
+
+const NO_TIMEOUT = new Failure("ERR timeout is not a float or out of range");
+const NEGATIVE_TIMEOUT = new Failure("ERR timeout is negative");
+const TOO_MANY_KEYS = new Failure(`ERR a command can wait for at most ${MOST_KEYS} keys`);
+const NO_POP = new Failure("ERR that is no pop");
+
+function timeoutOf({ timeoutAt }: Form, args: Args): Millis | Failure {
+  if (timeoutAt === null) return 0;
+  const seconds = parseDouble(args.at(timeoutAt)!);
+  if (seconds === undefined) return NO_TIMEOUT;
+  const timeout = Math.ceil(seconds * 1000);
+  // Redis 7.0 overflows, and says the same.
+  return timeout < 0 || timeout >= 2 ** 63 ? NEGATIVE_TIMEOUT : timeout || Infinity;
+}
+
+function parse(form: Form, args: Args, apart: boolean): Pop | Failure {
+  const pop = form.parse(args, apart);
+  if (pop instanceof Failure || form.timeoutAt === null) return pop;
+  return pop.sources.length > MOST_KEYS ? TOO_MANY_KEYS : (failureOrNull(timeoutOf(form, args)) ?? pop);
+}
+
+function blockingOf(form: Form, args: Args, newWaiter: () => string): Blocking | null {
+  const pop = parse(form, args, false);
+  if (pop instanceof Failure) return null;
+  const waiter = binaryBytes(newWaiter());
+  return {
+    timeout: timeoutOf(form, args) as Millis,
+    keys: pop.sources,
+    attempt: { name: ".in-turn", args: [waiter, binaryBytes(form.name), ...args] },
+    // Ranks are those at the first key, and cannot be compared with those at another.
+    line: `${pop.kind} ${binaryString(pop.sources[0]!)}`,
+    repeatable: false,
+    notYet: notYetOf,
+    answer: (reply) => (notYetOf(reply) === null ? (reply as TurnReply)[0] : NULL_ARRAY),
+    undo: (reply) =>
+      notYetOf(reply) === null
+        ? pop.putBack((reply as TurnReply)[0])
+        : { name: ".line-leave", args: [binaryBytes(pop.kind), waiter, ...pop.sources] },
+  };
+}
+
+/** Of `.in-turn waiter command [argument ...]`. */
+function formIn(args: Args): Form | undefined {
+  const named = binaryString(args[1]!);
+  return FORMS.find(({ name, arity }) => name === named && admitsArguments(arity, args.length - 2));
+}
+
+export function firstPopCommands(named: (name: string) => CommandSpec): readonly CommandSpec[] {
+  const planned = (popOf: Form["parse"], planOf: (pop: Pop, args: Args) => Plan) => ({
+    keyFlags: ["RW access delete"] as const,
+    frees: true,
+    peerVersion: 4,
+    validate: (args: Args) => failureOrNull(popOf(args, false)),
+    apart: (args: Args) => planOf(popOf(args, true) as Pop, args),
+    run(records: RecordWriter, args: Args, context: ShardContext) {
+      const pop = popOf(args, false);
+      return pop instanceof Failure ? pop : carryOut(planOf(pop, args), named, records, context);
+    },
+  });
+  const commandOf = (form: Form): CommandSpec =>
+    writeCommand({
+      ...planned((args, apart) => parse(form, args, apart), atOnce),
+      ...form,
+      cost: { work: "linear", written: MOVES.has(form.name) ? "value" : "arguments", reply: "values" },
+      blocking: form.timeoutAt === null ? undefined : (args, newWaiter) => blockingOf(form, args, newWaiter),
+    });
+  const parseInner: Form["parse"] = (args, apart) => {
+    const form = formIn(args);
+    return form === undefined ? NO_POP : parse(form, args.slice(2), apart);
+  };
+  return [
+    ...FORMS.map(commandOf),
+    ...lineCommands,
+    writeCommand({
+      ...planned(parseInner, (pop, [waiter]) => inTurn(pop, waiter!)),
+      id: 241,
+      name: ".in-turn",
+      cost: { work: "linear", written: "value", reply: "values" },
+      arity: -5,
+      keys: (args) => (formIn(args)?.keys(args.slice(2)) ?? []).map((at) => at + 2),
+      cannotMerge: because("both sides of a partition would take the same element"),
+      forClients: true,
+    }),
+  ];
+}

@@ -1,0 +1,182 @@
+/**
+ * Who waits for the elements of a key, or for a transaction's turn at it, in order (SPEC.md). It is kept beside the
+ * key, which need not exist.
+ */
+import { binaryBytes, binaryString, ByteReader, ByteWriter } from "../../../core/bytes.ts";
+import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../../core/records.ts";
+import { Draft } from "../../engine/draft.ts";
+import { u64 } from "../../engine/header.ts";
+import { MAX_LEAD_MS } from "../../engine/rewinds.ts";
+import { Tree } from "../../engine/tree/tree.ts";
+import { inPieces, PIECE, type Work } from "../../engine/work.ts";
+import { OWNER_LENGTH, PLACE_LEASE_MS } from "./turns.ts";
+import type { Span } from "../../../core/placement/spans.ts";
+
+const SPACE = "w";
+/** For so long after elements have come, waiters take strictly one after the other. */
+export const SINGLE_FILE_MS = 100;
+/** The first waiter has so long to come for its element. */
+const GRACE_MS = 2000;
+
+/** Records are named by the first letter. */
+const LINE_KINDS = ["list", "zset", "transaction"] as const;
+
+type LineKind = (typeof LINE_KINDS)[number];
+
+type Pair = readonly [number, number];
+
+function encodePair(pair: Pair): Uint8Array {
+  const writer = new ByteWriter(16);
+  for (const number of pair) writer.varint(number);
+  return writer.finish();
+}
+
+function decodePair(bytes: Uint8Array): Pair {
+  const reader = new ByteReader(bytes);
+  return [reader.varint(), reader.varint()];
+}
+
+const rankKey = (rank: number): Uint8Array => binaryBytes(u64(rank));
+const ownerOf = (waiter: Uint8Array): string => binaryString(waiter.subarray(0, OWNER_LENGTH));
+
+/** Waiters of further lines lose their places when their keys move, and take new ones. */
+const MOST_LINES = 10_000;
+
+/** One record for each line of these keys; its id is for `Line.named`. */
+export const linesWithin = ({ from, to }: Span): RangeRequest[] =>
+  LINE_KINDS.map((kind) => `t${kind[0]}`).map((start) => ({
+    space: SPACE,
+    from: start + from,
+    to: start + to,
+    limit: MOST_LINES,
+  }));
+
+export const hasLine = (records: RecordReader, kind: LineKind, key: string): boolean =>
+  records.firstByte(SPACE, `t${kind[0]}${key}`) >= 0;
+
+/** Good for one command. */
+export class Line {
+  readonly #draft: Draft;
+  /** From rank to waiter. */
+  readonly #order: Tree;
+  /** From waiter to its rank and the end of its lease. */
+  readonly #places: Tree;
+  readonly #timesId: string;
+  readonly #now: number;
+  /** Since when waiters have been turned away while there are elements, and since when for the one who is first now; 0: not. */
+  #stockedAt = 0;
+  #calledAt = 0;
+
+  constructor(records: RecordReader, kind: LineKind, key: Uint8Array, now: number) {
+    const name = kind[0]! + binaryString(key);
+    // All lines share the space, so its records are not counted.
+    this.#draft = new Draft(records, SPACE, Infinity);
+    this.#order = new Tree(this.#draft, `o${name}`);
+    this.#places = new Tree(this.#draft, `p${name}`);
+    this.#timesId = `t${name}`;
+    this.#now = now;
+    if (this.#order.size > 0) [this.#stockedAt, this.#calledAt] = decodePair(this.#draft.get(this.#timesId));
+    // The log time may have been set back since.
+    if (now > 0 && this.#stockedAt > now + MAX_LEAD_MS) this.#stockedAt = now;
+    if (now > 0 && this.#calledAt > now + MAX_LEAD_MS) this.#calledAt = now;
+  }
+
+  /** For moving it to another shard. */
+  static named(records: RecordReader, id: string): Line {
+    const kind = LINE_KINDS.find(([letter]) => letter === id[1])!;
+    return new Line(records, kind, binaryBytes(id.slice(2)), 0);
+  }
+
+  places(): LoadedRange["entries"] {
+    return Array.from({ length: this.#places.size }, (_, i) => {
+      const place = this.#places.at(i);
+      return { id: binaryString(place.key()), value: place.value() };
+    });
+  }
+
+  /** Saves it with these places and no others. */
+  *replace(records: RecordWriter, places: LoadedRange["entries"]): Work<void> {
+    yield* inPieces(this.places(), ({ id }) => this.#remove(binaryBytes(id)));
+    yield* inPieces(places, ({ id, value }) => {
+      this.#order.set(rankKey(decodePair(value)[0]), binaryBytes(id));
+      this.#places.set(binaryBytes(id), value);
+    });
+    yield* this.save(records);
+  }
+
+  get isSingleFile(): boolean {
+    return this.#stockedAt === 0 || this.#now < this.#stockedAt + SINGLE_FILE_MS;
+  }
+
+  /** For how long the first waiter has been free to go on. */
+  get firstCalledForMs(): number {
+    return this.#calledAt === 0 ? 0 : Math.max(0, this.#now - this.#calledAt);
+  }
+
+  has(waiter: Uint8Array): boolean {
+    return this.#placeOf(waiter) !== undefined;
+  }
+
+  /** Everybody is ahead of a newcomer. */
+  aheadOf(waiter: Uint8Array): number {
+    const place = this.#placeOf(waiter);
+    return place === undefined ? this.#order.size : this.#order.rank(rankKey(place[0]));
+  }
+
+  /** Takes the last place, or renews the one that it has. Answers its rank. */
+  *join(waiter: Uint8Array, version: number, stocked: boolean): Work<number> {
+    const rank = this.#placeOf(waiter)?.[0] ?? version;
+    if (rank === version) this.#order.set(rankKey(rank), waiter);
+    this.#places.set(waiter, encodePair([rank, this.#now + PLACE_LEASE_MS]));
+    if (stocked && this.#calledAt > 0 && this.#now >= this.#calledAt + GRACE_MS)
+      yield* this.#passOver(waiter);
+    for (let gone = 1; this.#placeOf(this.#first)![1] <= this.#now; gone++) {
+      this.#remove(this.#first);
+      if (gone % PIECE === 0) yield;
+    }
+    this.#stockedAt = stocked ? this.#stockedAt || this.#now : 0;
+    this.#calledAt = stocked ? this.#calledAt || this.#now : 0;
+    return rank;
+  }
+
+  leave(waiter: Uint8Array, stocked: boolean): void {
+    this.#remove(waiter);
+    if (!stocked) this.#stockedAt = this.#calledAt = 0;
+  }
+
+  *save(records: RecordWriter): Work<void> {
+    if (this.#order.size === 0) this.#draft.delete(this.#timesId);
+    else this.#draft.update(this.#timesId, encodePair([this.#stockedAt, this.#calledAt]));
+    yield* this.#draft.writeInPieces(records);
+  }
+
+  get #first(): Uint8Array {
+    return this.#order.at(0).value();
+  }
+
+  #placeOf(waiter: Uint8Array): Pair | undefined {
+    const place = this.#order.size === 0 ? undefined : this.#places.get(waiter);
+    return place && decodePair(place);
+  }
+
+  /** The first waiter has not come. Its process is taken for dead, unless it is the one that asks. */
+  *#passOver(asker: Uint8Array): Work<void> {
+    if (this.aheadOf(asker) === 0) return;
+    const owner = ownerOf(this.#first);
+    this.#remove(this.#first);
+    if (owner === ownerOf(asker)) return;
+    for (let gone = 1; ; gone++) {
+      const next = this.#places.seek(binaryBytes(owner));
+      if (!next.valid || ownerOf(next.key()) !== owner) return;
+      this.#remove(next.key());
+      if (gone % PIECE === 0) yield;
+    }
+  }
+
+  #remove(waiter: Uint8Array): void {
+    const at = this.aheadOf(waiter);
+    if (at === 0) this.#calledAt = 0;
+    this.#places.delete(waiter);
+    this.#order.removeAt(at);
+  }
+}

@@ -1,0 +1,75 @@
+/** A pop is a plan, whether its keys lie in one shard or in several. */
+import { binaryBytes } from "../../../core/bytes.ts";
+import type { RecordWriter } from "../../../core/records.ts";
+import { Failure, type Reply } from "../../../core/reply.ts";
+import type { CommandSpec } from "../../engine/contract.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
+import { answering, type Plan, type Words } from "../../shard/transactions/plans.ts";
+import { endsPiece, isWork, type Work } from "../../engine/work.ts";
+import { TURN } from "./line-commands.ts";
+import type { Pop } from "./pop.ts";
+import type { TurnReply } from "./turns.ts";
+
+/** Takes what is there, whoever waits. */
+export const atOnce = (pop: Pop): Plan => ({
+  asks: [...pop.sources.map((key): Words => [pop.kind === "list" ? "llen" : "zcard", key]), ...pop.asks],
+  acts(answers) {
+    const at = pop.sources.findIndex((_, i) => answers[i] !== 0);
+    if (typeof answers[at] !== "number") return answering(answers[at] ?? pop.nothing);
+    return pop.take(pop.sources[at]!, answers.slice(pop.sources.length));
+  },
+});
+
+/** Takes and leaves all its lines, or else stands in all of them. */
+export function inTurn(pop: Pop, waiter: Uint8Array): Plan {
+  const kind = binaryBytes(pop.kind);
+  const atEach = (step: string): Words[] => pop.sources.map((key) => [step, kind, waiter, key]);
+  return {
+    asks: [...atEach(".turn"), ...pop.asks],
+    acts(answers) {
+      const at = pop.sources.findIndex((_, i) => answers[i] !== TURN.none);
+      if (answers[at] instanceof Failure) return answering(answers[at]);
+      if (answers[at] !== TURN.now) return { commands: atEach(".line-join"), reply: placeOf };
+      const taking = pop.take(pop.sources[at]!, answers.slice(pop.sources.length));
+      // Without commands it is refused, for its destination.
+      if (taking.commands.length === 0) return taking;
+      return {
+        commands: [...taking.commands, ...atEach(".line-leave")],
+        reply: (replies): TurnReply => [taking.reply(replies)],
+      };
+    },
+  };
+}
+
+function placeOf(replies: readonly Reply[]): TurnReply {
+  const places = replies as readonly (readonly [rank: number, retryAfter: number])[];
+  return [places[0]![0], places.find(([, retryAfter]) => retryAfter >= 0)?.[1] ?? -1];
+}
+
+/** In one shard. Only the first of the plan's writes can be refused, so there is nothing to undo. */
+export function* carryOut(
+  plan: Plan,
+  named: (name: string) => CommandSpec,
+  records: RecordWriter,
+  context: ShardContext,
+): Work {
+  const start = ([name, ...args]: Words): Reply | Work => {
+    const spec = named(name);
+    context.shard.history.command = spec.id;
+    return spec.run(records, args, context);
+  };
+  const answers: Reply[] = [];
+  for (const words of plan.asks) {
+    const result = start(words);
+    if (endsPiece(answers.push(isWork(result) ? yield* result : result))) yield;
+  }
+  const acts = plan.acts(answers);
+  const replies: Reply[] = [];
+  for (const words of acts.commands) {
+    const result = start(words);
+    const reply = isWork(result) ? yield* result : result;
+    if (reply instanceof Failure) return reply;
+    if (endsPiece(replies.push(reply))) yield;
+  }
+  return acts.reply(replies);
+}

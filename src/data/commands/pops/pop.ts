@@ -1,0 +1,91 @@
+/** What it means to take from the first of several lists or sorted sets, in terms of the commands on one. */
+import { binaryBytes } from "../../../core/bytes.ts";
+import { Failure, NULL_ARRAY, type Reply } from "../../../core/reply.ts";
+import { countArg, optionName } from "../../engine/arguments.ts";
+import type { NamedCall } from "../../engine/blocking.ts";
+import type { Args } from "../../engine/contract.ts";
+import { SYNTAX_ERROR } from "../../engine/failures.ts";
+import { moveApart, parseWay } from "../../types/list/ends.ts";
+import { entriesOf } from "../../types/sorted-set/replies.ts";
+import type { Acts, Plan, Words } from "../../shard/transactions/plans.ts";
+
+export type Kind = "list" | "zset";
+type End = "left" | "right" | "min" | "max";
+
+export interface Pop {
+  readonly kind: Kind;
+  readonly sources: Args;
+  /** The reply if all are empty, where it does not wait. */
+  readonly nothing: Reply;
+  /** What else has to be known before `take`. */
+  readonly asks: readonly Words[];
+  take(source: Uint8Array, answers: readonly Reply[]): Acts;
+  /** Undoes what this reply stands for. */
+  putBack(reply: Reply): NamedCall | null;
+}
+
+const ENDS = {
+  left: { kind: "list", pop: "lpop", push: "lpush" },
+  right: { kind: "list", pop: "rpop", push: "rpush" },
+  min: { kind: "zset", pop: "zpopmin", push: "zadd" },
+  max: { kind: "zset", pop: "zpopmax", push: "zadd" },
+} as const;
+
+const BAD_KEY_COUNT = new Failure("ERR numkeys should be greater than 0");
+const BAD_COUNT = new Failure("ERR count should be greater than 0");
+
+/** Without a count the reply is flat: the key, and the element or the member and its score. */
+export function popFrom(sources: Args, end: End, count: number | null): Pop {
+  const { kind, pop, push } = ENDS[end];
+  return {
+    kind,
+    sources,
+    nothing: NULL_ARRAY,
+    asks: [],
+    take: (key) => ({
+      commands: [count === null ? [pop, key] : [pop, key, binaryBytes(String(count))]],
+      reply: ([taken]) => (count === null ? [key, taken!].flat() : [key, taken!]),
+    }),
+    putBack(reply) {
+      const [key, ...rest] = reply as readonly [Uint8Array, ...Reply[]];
+      if (kind === "list") return { name: push, args: [key, ...(rest.flat() as Uint8Array[]).reverse()] };
+      const entries = entriesOf(count === null ? [rest] : rest[0]!);
+      const scored = entries.flatMap(({ score, member }) => [binaryBytes(String(score)), member]);
+      // A member that was added again meanwhile keeps its new score.
+      return { name: push, args: [key, binaryBytes("nx"), ...scored] };
+    },
+  };
+}
+
+/** `numkeys key [key ...] end [COUNT count]` */
+export function parseCounted(args: Args, ends: readonly End[]): Pop | Failure {
+  const keyCount = countArg(args[0]!, BAD_KEY_COUNT) || BAD_KEY_COUNT;
+  if (keyCount instanceof Failure) return keyCount;
+  const options = args.slice(1 + keyCount);
+  const [named, option] = options.slice(0, 2).map(optionName);
+  const end = ends.find((each) => each === named);
+  if (end === undefined) return SYNTAX_ERROR;
+  const counts = option === "count" && options.length > 2;
+  const count = counts ? countArg(options[2]!, BAD_COUNT) || BAD_COUNT : 1;
+  if (count instanceof Failure) return count;
+  return options.length > (counts ? 3 : 1) ? SYNTAX_ERROR : popFrom(args.slice(1, 1 + keyCount), end, count);
+}
+
+/** `source destination [from to]` */
+export function parseMove(args: Args, apart: boolean): Pop | Failure {
+  const way = parseWay(args);
+  if (way instanceof Failure) return way;
+  const whole: Words = [args.length === 2 ? "rpoplpush" : "lmove", ...args];
+  const plan: Plan = apart
+    ? moveApart(args, way)
+    : { asks: [], acts: () => ({ commands: [whole], reply: ([element]) => element! }) };
+  return {
+    kind: "list",
+    sources: args.slice(0, 1),
+    nothing: null,
+    asks: plan.asks,
+    take: (_source, answers) => plan.acts(answers),
+    // The element is safe in the destination.
+    putBack: () => null,
+  };
+}

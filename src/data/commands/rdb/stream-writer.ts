@@ -1,0 +1,62 @@
+/** Writes a stream as Redis 7.0 does (see stream-reader.ts), but shares no field names. */
+import type { ByteWriter } from "../../../core/bytes.ts";
+import { encodeId, LAST_SEQUENCE } from "../../types/stream/ids.ts";
+import { endsPiece, inPieces, type Work } from "../../engine/work.ts";
+import { listpackOf, writeInteger } from "./packed.ts";
+import { writeLength, writeLong, writeString } from "./strings.ts";
+import type { GroupValue, StreamValue } from "./value.ts";
+
+const NODE_ENTRIES = 100;
+
+function writeId(output: ByteWriter, id: bigint): void {
+  writeLong(output, id >> 64n);
+  writeLong(output, id & LAST_SEQUENCE);
+}
+
+function writeNode(output: ByteWriter, entries: StreamValue["entries"]): void {
+  const base = entries[0]!.id;
+  const elements = entries.flatMap(({ id, fields }) => [
+    0,
+    (id >> 64n) - (base >> 64n),
+    BigInt.asIntN(64, id - base),
+    fields.length / 2,
+    ...fields,
+    fields.length + 4,
+  ]);
+  writeString(output, encodeId(base));
+  writeString(output, listpackOf([entries.length, 0, 0, 0, ...elements]));
+}
+
+function* writeGroup(output: ByteWriter, group: GroupValue): Work<void> {
+  writeString(output, group.name);
+  writeId(output, group.lastId);
+  writeLong(output, BigInt(group.entriesRead ?? -1));
+  const all = group.consumers.flatMap(({ pending }) => pending);
+  writeLength(output, all.length);
+  yield* inPieces(all, ({ id, time, count }) => {
+    output.raw(encodeId(id));
+    writeInteger(output, time, 8);
+    writeLong(output, BigInt(count));
+  });
+  writeLength(output, group.consumers.length);
+  for (const { name, seenAt, pending } of group.consumers) {
+    writeString(output, name);
+    writeInteger(output, seenAt, 8);
+    writeLength(output, pending.length);
+    yield* inPieces(pending, ({ id }) => output.raw(encodeId(id)));
+  }
+}
+
+export function* writeStream(output: ByteWriter, stream: StreamValue): Work<void> {
+  const { entries, groups } = stream;
+  writeLength(output, Math.ceil(entries.length / NODE_ENTRIES));
+  for (let at = 0; at < entries.length; at += NODE_ENTRIES) {
+    if (at > 0 && endsPiece(at)) yield;
+    writeNode(output, entries.slice(at, at + NODE_ENTRIES));
+  }
+  writeLength(output, entries.length);
+  for (const id of [stream.lastId, entries[0]?.id ?? 0n, stream.maxDeletedId]) writeId(output, id);
+  writeLong(output, BigInt(stream.entriesAdded));
+  writeLength(output, groups.length);
+  for (const group of groups) yield* writeGroup(output, group);
+}

@@ -1,0 +1,80 @@
+/** Lengths and strings, of which all values are made. */
+import type { ByteWriter } from "../../../core/bytes.ts";
+import { expand } from "./lzf.ts";
+import { integerText } from "./packed.ts";
+import { check, type Input, UnsupportedValue } from "./value.ts";
+
+/** Of one value. */
+export interface Bounds {
+  readonly elements: number;
+  /** Of its strings, once they are expanded. */
+  readonly bytes: number;
+}
+
+const SPECIAL_STRING = 0xc0;
+const COMPRESSED_STRING = 0xc3;
+
+export class RdbReader {
+  readonly input: Input;
+  readonly bounds: Bounds;
+  expandedBytes = 0;
+
+  constructor(input: Input, bounds: Bounds) {
+    this.input = input;
+    this.bounds = bounds;
+  }
+
+  length(first = this.input.u8()): number {
+    if (first < 0x40) return first;
+    if (first < 0x80) return (first & 0x3f) * 256 + this.input.u8();
+    check(first <= 0x81, "unknown encoding of a length");
+    return (first === 0x81 ? this.input.u32() * 0x1_0000_0000 : 0) + this.input.u32();
+  }
+
+  /** A length of which all 64 bits matter. */
+  long(): bigint {
+    const first = this.input.u8();
+    return first === 0x81
+      ? (BigInt(this.input.u32()) << 32n) | BigInt(this.input.u32())
+      : BigInt(this.length(first));
+  }
+
+  string(): Uint8Array {
+    const first = this.input.u8();
+    if (first < SPECIAL_STRING) {
+      const bytes = this.input.raw(this.length(first));
+      this.count(bytes.length);
+      return bytes;
+    }
+    if (first !== COMPRESSED_STRING) return integerText(this.input, [1, 2, 4][first - SPECIAL_STRING]);
+    const [compressed, length] = [this.length(), this.length()];
+    this.count(length);
+    return expand(this.input.raw(compressed), length);
+  }
+
+  count(bytes: number): void {
+    this.expandedBytes += bytes;
+    if (this.expandedBytes > this.bounds.bytes)
+      throw new UnsupportedValue(`more than ${this.bounds.bytes} bytes`);
+  }
+}
+
+export function writeLength(output: ByteWriter, length: number): void {
+  if (length >= 0x4000) {
+    output.u8(0x80);
+    output.u32(length);
+    return;
+  }
+  if (length >= 0x40) output.u8(0x40 | (length >> 8));
+  output.u8(length & 0xff);
+}
+
+export function writeString(output: ByteWriter, bytes: Uint8Array): void {
+  writeLength(output, bytes.length);
+  output.raw(bytes);
+}
+
+export function writeLong(output: ByteWriter, value: bigint): void {
+  output.u8(0x81);
+  for (const half of [value >> 32n, value]) output.u32(Number(BigInt.asUintN(32, half)));
+}

@@ -1,0 +1,203 @@
+/**
+ * The steps of SCAN, HSCAN, SSCAN and RANDOMKEY over one shard. A cursor is the key or element to go on from (inclusive),
+ * so a scan holds no state, survives failover, and returns everything that is there from its start to its end.
+ */
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
+import type { LoadedRange, RangeRequest, RecordReader } from "../../core/records.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
+import { countArg, failureOrNull, keyArg } from "../engine/arguments.ts";
+import type { Args, CommandSpec } from "../engine/contract.ts";
+import { firstKey, noKeys, readCommand, type CommandFacts } from "../engine/define.ts";
+import { findCollection, NOTHING_TO_LOAD } from "../engine/elements.ts";
+import {
+  DIRECTORY,
+  elementSpace,
+  expireAt,
+  HASH,
+  type IndexedType,
+  indexSpaceOf,
+  LEDGER,
+  LOCK,
+  QUEUE,
+  SET,
+  typeName,
+  type CollectionType,
+} from "../engine/header.ts";
+import { compileGlob, refuseGlobs } from "../engine/glob.ts";
+import { findKey } from "../engine/keys.ts";
+import { chooseOne, sampleOf, sampleRanges } from "../engine/sampling.ts";
+import type { ShardContext } from "../engine/shard-state.ts";
+import { isPieceFull, type Work } from "../engine/work.ts";
+
+/** One step looks at no more records than this, whatever COUNT says. */
+const MOST_PER_STEP = 10_000;
+
+type Entry = LoadedRange["entries"][number];
+
+export function stepSize(arg: Uint8Array): number | Failure {
+  const count = countArg(arg);
+  return count instanceof Failure ? count : Math.min(Math.max(count, 1), MOST_PER_STEP);
+}
+
+/** [where to go on, or null at the end; what was found]. */
+function stepReply(loaded: LoadedRange | undefined, items: readonly Reply[]): Reply {
+  const last = loaded?.entries.at(-1);
+  return [loaded?.more === true && last !== undefined ? binaryBytes(`${last.id}\0`) : null, items];
+}
+
+/** The entries of a step that are wanted. It pauses by what their pattern has cost. */
+export function* matching(entries: readonly Entry[], isWanted: (entry: Entry) => boolean): Work<Entry[]> {
+  const found: Entry[] = [];
+  for (const entry of entries) {
+    if (isPieceFull()) yield;
+    if (isWanted(entry)) found.push(entry);
+  }
+  return found;
+}
+
+/** The size of a step, unless that or its pattern is refused. Logs from before the limits have any pattern. */
+export function parseStep(count: Uint8Array, pattern: Uint8Array, areLimitsInForce = true): number | Failure {
+  return (areLimitsInForce ? refuseGlobs([pattern]) : null) ?? stepSize(count);
+}
+
+/** A copy of a key that a new keyspace has taken over. */
+const isLeftOver = ({ shard }: ShardContext, key: string): boolean =>
+  shard.prefixes?.stateOfId(key) === "purging";
+
+/** An empty pattern matches everything. */
+export function matcher(pattern: Uint8Array): (text: string) => boolean {
+  return pattern.length === 0 ? () => true : compileGlob(binaryString(pattern));
+}
+
+/** `.scan from count pattern type`: keys in byte order; an empty type stands for all. */
+function rangesOfScan(_records: RecordReader, args: Args, context: ShardContext): readonly RangeRequest[] {
+  const limit = stepSize(args[1]!);
+  return limit instanceof Failure
+    ? NOTHING_TO_LOAD
+    : [{ space: context.shard.keySpace, from: keyArg(args, 0), limit }];
+}
+
+function* scan(_records: RecordReader, args: Args, context: ShardContext): Work {
+  const limit = parseStep(args[1]!, args[2]!, context.meter.inForce);
+  if (limit instanceof Failure) return limit;
+  const matches = matcher(args[2]!);
+  const type = binaryString(args[3]!).toLowerCase();
+  const found = yield* matching(
+    context.loaded[0]?.entries ?? [],
+    ({ id, value }) =>
+      !context.isDue(expireAt(value)) &&
+      !isLeftOver(context, id) &&
+      (type === "" || typeName(value) === type) &&
+      matches(id),
+  );
+  return stepReply(
+    context.loaded[0],
+    found.map(({ id }) => binaryBytes(id)),
+  );
+}
+
+/** `.hscan key from count pattern` and `.sscan key from count pattern`: a hash gives field, value, field, value, … */
+function elementScan(type: CollectionType, facts: CommandFacts): CommandSpec {
+  return readCommand({
+    ...facts,
+    cost: { work: "page", written: "nothing", reply: "values" },
+    arity: 5,
+    keys: firstKey,
+    forClients: true,
+    validate: (args) => failureOrNull(stepSize(args[2]!)),
+    ranges(records, args, context) {
+      const header = findCollection(records, context, keyArg(args, 0), type);
+      const limit = stepSize(args[2]!);
+      if (header === undefined || header instanceof Failure || limit instanceof Failure)
+        return NOTHING_TO_LOAD;
+      return [{ space: elementSpace(header), from: keyArg(args, 1), limit }];
+    },
+    *run(records, args, context) {
+      const header = findCollection(records, context, keyArg(args, 0), type);
+      const limit = parseStep(args[2]!, args[3]!, context.meter.inForce);
+      if (header instanceof Failure) return header;
+      if (limit instanceof Failure) return limit;
+      const matches = matcher(args[3]!);
+      const found = yield* matching(context.loaded[0]?.entries ?? [], ({ id }) => matches(id));
+      return stepReply(
+        context.loaded[0],
+        found.flatMap(({ id, value }) => (type === SET ? [binaryBytes(id)] : [binaryBytes(id), value])),
+      );
+    },
+  });
+}
+
+/** `.queues from count` and the like: the keys of one type, at a cost that other keys do not add to. */
+const indexScan = (type: IndexedType, facts: CommandFacts): CommandSpec =>
+  readCommand({
+    ...facts,
+    cost: { work: "page", written: "nothing", reply: "values" },
+    arity: 3,
+    keys: noKeys,
+    peerVersion: 4,
+    validate: (args) => failureOrNull(stepSize(args[1]!)),
+    ranges(_records, args, { shard }) {
+      const limit = stepSize(args[1]!);
+      if (limit instanceof Failure || shard.collections === 0) return NOTHING_TO_LOAD;
+      return [{ space: indexSpaceOf(type, shard.epoch), from: keyArg(args, 0), limit }];
+    },
+    run: (records, args, context) =>
+      failureOrNull(stepSize(args[1]!)) ??
+      stepReply(
+        context.loaded[0],
+        (context.loaded[0]?.entries ?? [])
+          .filter(({ id }) => findKey(records, context, id) !== undefined && !isLeftOver(context, id))
+          .map(({ id }) => binaryBytes(id)),
+      ),
+  });
+
+function rangesOfRandomKey(
+  _records: RecordReader,
+  _args: Args,
+  context: ShardContext,
+): readonly RangeRequest[] {
+  const { shard } = context;
+  return shard.keys === 0
+    ? NOTHING_TO_LOAD
+    : sampleRanges(shard.keySpace, shard.keys, 1, () => context.random());
+}
+
+function randomKey(_records: RecordReader, _args: Args, context: ShardContext): Reply {
+  const live = sampleOf(context.loaded).filter(
+    ({ id, value }) =>
+      context.shard.ownership?.owns(id) !== false &&
+      !isLeftOver(context, id) &&
+      !context.isDue(expireAt(value)),
+  );
+  const chosen = chooseOne(live, () => context.random());
+  return chosen === undefined ? null : binaryBytes(chosen.id);
+}
+
+export const scanCommands: readonly CommandSpec[] = [
+  readCommand({
+    id: 17,
+    name: ".scan",
+    cost: { work: "page", written: "nothing", reply: "values" },
+    arity: 5,
+    keys: noKeys,
+    forClients: true,
+    validate: (args) => failureOrNull(stepSize(args[1]!)),
+    ranges: rangesOfScan,
+    run: scan,
+  }),
+  indexScan(QUEUE, { id: 495, name: ".queues" }),
+  indexScan(LEDGER, { id: 551, name: ".ledgers" }),
+  indexScan(DIRECTORY, { id: 577, name: ".directories" }),
+  indexScan(LOCK, { id: 700, name: ".locks" }),
+  elementScan(HASH, { id: 23, name: ".hscan" }),
+  elementScan(SET, { id: 24, name: ".sscan" }),
+  readCommand({
+    id: 19,
+    name: ".randomkey",
+    cost: { work: "page", written: "nothing", reply: "value" },
+    arity: 1,
+    keys: noKeys,
+    ranges: rangesOfRandomKey,
+    run: randomKey,
+  }),
+];

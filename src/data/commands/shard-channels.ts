@@ -1,0 +1,31 @@
+/** Redis keeps shard channels apart from the others. Here a mark does that: at the end of the name, as its start chooses the guarantee. */
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
+import { compileGlob } from "../engine/glob.ts";
+import { Failure } from "../../core/reply.ts";
+
+const MARK = "\0\xffshard";
+
+export const shardChannel = (name: Uint8Array): Uint8Array => binaryBytes(binaryString(name) + MARK);
+export const isShardChannel = (channel: string): boolean => channel.endsWith(MARK);
+export const shardChannelName = (channel: Uint8Array): Uint8Array => channel.subarray(0, -MARK.length);
+
+/** No pattern matches a shard channel. */
+export function compileChannelPattern(pattern: string): (channel: string) => boolean {
+  const matches = compileGlob(pattern);
+  return (channel) => matches(channel) && !isShardChannel(channel);
+}
+
+/** A name of up to this length is always published. */
+const SHORT_NAME_BYTES = 256;
+/** Of a longer name, times the patterns that it is matched against. */
+export const MAX_MATCHED_BYTES = 8 * 1024 * 1024;
+
+/** Every pattern may have to search the whole name, and a message is delivered in one piece. */
+export function refuseLongChannel(nameBytes: number, patterns: number): Failure | null {
+  if (nameBytes <= SHORT_NAME_BYTES || nameBytes * patterns <= MAX_MATCHED_BYTES) return null;
+  const most = Math.max(SHORT_NAME_BYTES, Math.floor(MAX_MATCHED_BYTES / patterns));
+  return new Failure(
+    `ERR While clients listen to ${patterns} patterns, a channel's name has at most ${most} bytes. It was not done.`,
+    "too-large",
+  );
+}

@@ -1,0 +1,146 @@
+/** Reads the arguments of a command from left to right. */
+import { binaryString } from "../../core/bytes.ts";
+import { Failure } from "../../core/reply.ts";
+import { optionName } from "./arguments.ts";
+import type { Args } from "./contract.ts";
+import { parseInteger } from "./numbers.ts";
+import {
+  JOB_STATES,
+  type JobState,
+  LONGEST_MS,
+  MOST_AT_ONCE,
+  MOST_NAME_BYTES,
+} from "../types/queue/limits.ts";
+
+/** Ends a command, which then has changed nothing. */
+class Refusal extends Error {
+  readonly failure: Failure;
+
+  constructor(failure: Failure) {
+    super(failure.message);
+    this.failure = failure;
+  }
+}
+
+export function refuse(why: string | Failure): never {
+  throw new Refusal(why instanceof Failure ? why : new Failure(`ERR ${why}`));
+}
+
+/** Throws what is no refusal. */
+export function failureOf(error: unknown): Failure {
+  if (error instanceof Refusal) return error.failure;
+  throw error;
+}
+
+/** A client's word inside an error. */
+export const shown = (word: string): string => `'${word.slice(0, 64).replace(/[^ -~]/g, "?")}'`;
+
+export class Words {
+  readonly #args: Args;
+  /** The key is not among them. */
+  #at = 1;
+
+  constructor(args: Args) {
+    this.#args = args;
+  }
+
+  get more(): boolean {
+    return this.#at < this.#args.length;
+  }
+
+  bytes(what: string): Uint8Array {
+    return this.#args[this.#at++] ?? refuse(`${what} needs a value`);
+  }
+
+  /** In lower case. */
+  option(): string {
+    return optionName(this.bytes("an option"));
+  }
+
+  isAt(option: string): boolean {
+    const next = this.#args[this.#at];
+    return next?.length === option.length && next.every((byte, i) => (byte | 0x20) === option.charCodeAt(i));
+  }
+
+  /** Passes the next word if it is this option. */
+  accept(option: string): boolean {
+    const found = this.isAt(option);
+    if (found) this.#at++;
+    return found;
+  }
+
+  /** Refuses the word that was read last. */
+  unexpected(): never {
+    return refuse(`syntax error at ${this.#last()}`);
+  }
+
+  end(): void {
+    if (!this.more) return;
+    this.#at++;
+    this.unexpected();
+  }
+
+  integer(what: string, least: number, most: number): number {
+    const value = parseInteger(this.bytes(what));
+    if (typeof value === "number" && value >= least && value <= most) return value;
+    return refuse(`${what} must be a whole number from ${least} to ${most}`);
+  }
+
+  text(what: string, mostBytes = MOST_NAME_BYTES): string {
+    const bytes = this.bytes(what);
+    if (bytes.length === 0 || bytes.length > mostBytes) refuse(`${what} must have 1 to ${mostBytes} bytes`);
+    return binaryString(bytes);
+  }
+
+  /** As in Redis' blocking commands, 0 is for ever. */
+  wait(): number {
+    return this.integer("BLOCK", 0, LONGEST_MS) || Infinity;
+  }
+
+  state(): JobState {
+    const name = this.option();
+    return JOB_STATES.find((state) => state === name) ?? refuse(`a state is one of ${JOB_STATES.join(", ")}`);
+  }
+
+  /** Two whole numbers with a dash between them, as receipts and cursors are. */
+  pair(what: string): readonly [number, number] {
+    const bytes = this.bytes(what);
+    const dash = bytes.indexOf(0x2d);
+    const [first, second] = [parseInteger(bytes, 0, dash), parseInteger(bytes, dash + 1)];
+    if (typeof first === "number" && typeof second === "number" && second >= 0 && second < 2 ** 48)
+      return [first, second];
+    return refuse(`${this.#last()} is not ${what}`);
+  }
+
+  #last(): string {
+    return shown(binaryString(this.#args[this.#at - 1]!.subarray(0, 64)));
+  }
+
+  /** One job at a time, to the end or to the option `until`. */
+  rest<T>(read: (words: Words) => T, until?: string): T[] {
+    const all: T[] = [];
+    while (this.more) {
+      if (until !== undefined && this.isAt(until)) break;
+      if (all.length === MOST_AT_ONCE) refuse(`this command takes at most ${MOST_AT_ONCE} jobs`);
+      all.push(read(this));
+    }
+    return all;
+  }
+}
+
+export const readIds = (words: Words): string[] => words.rest(() => words.text("an id"));
+
+export function parsed<Request>(parse: (words: Words) => Request, args: Args): Request {
+  const words = new Words(args);
+  const request = parse(words);
+  words.end();
+  return request;
+}
+
+export function orFailure<T>(run: () => T): T | Failure {
+  try {
+    return run();
+  } catch (error) {
+    return failureOf(error);
+  }
+}

@@ -1,0 +1,80 @@
+/** Descriptors of commands on one collection: the arguments are parsed, the key is opened, and a write saves it unless it is refused. */
+import type { RecordReader, RecordWriter } from "../../core/records.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
+import { countArg, failureOrNull } from "./arguments.ts";
+import type { Args, CommandTraits, ReadCommand, WriteCommand } from "./contract.ts";
+import type { Cost } from "./cost.ts";
+import { type CommandFacts, firstKey, readCommand, writeCommand } from "./define.ts";
+import type { ShardContext } from "./shard-state.ts";
+import { isWork, type Work } from "./work.ts";
+
+interface Savable {
+  save(records: RecordWriter, context: ShardContext, key: Uint8Array): Work<void>;
+}
+
+export interface Definition<Collection, Parsed> extends CommandFacts {
+  readonly arity: number;
+  readonly cost: Cost;
+  readonly parse: (args: Args) => Parsed | Failure;
+  readonly run: (collection: Collection, parsed: Parsed, context: ShardContext) => Reply | Work;
+}
+
+interface Builders<Collection> {
+  readonly read: <Parsed>(definition: Definition<Collection, Parsed>) => ReadCommand;
+  readonly write: <Parsed>(definition: Definition<Collection, Parsed>) => WriteCommand;
+}
+
+export function commandsOn<Collection extends Savable>(
+  open: (records: RecordReader, context: ShardContext, key: Uint8Array) => Collection | Failure,
+  traits: Partial<CommandTraits>,
+): Builders<Collection> {
+  const common = <Parsed>(definition: Definition<Collection, Parsed>) => ({
+    ...traits,
+    ...definition,
+    keys: firstKey,
+    validate: (args: Args) => failureOrNull(definition.parse(args)),
+  });
+
+  function* change<Parsed>(
+    { parse, run }: Definition<Collection, Parsed>,
+    records: RecordWriter,
+    args: Args,
+    context: ShardContext,
+  ): Work {
+    const parsed = parse(args);
+    if (parsed instanceof Failure) return parsed;
+    const collection = open(records, context, args[0]!);
+    if (collection instanceof Failure) return collection;
+    const result = run(collection, parsed, context);
+    const reply = isWork(result) ? yield* result : result;
+    if (!(reply instanceof Failure)) yield* collection.save(records, context, args[0]!);
+    return reply;
+  }
+
+  return {
+    read: (definition) =>
+      readCommand({
+        ...common(definition),
+        run(records, args, context) {
+          const parsed = definition.parse(args);
+          if (parsed instanceof Failure) return parsed;
+          const collection = open(records, context, args[0]!);
+          return collection instanceof Failure ? collection : definition.run(collection, parsed, context);
+        },
+      }),
+    write: (definition) =>
+      writeCommand({
+        ...common(definition),
+        run: (records, args, context) => change(definition, records, args, context),
+      }),
+  };
+}
+
+export const afterKey = (args: Args): Args => args.slice(1);
+
+/** The positions of the keys whose number stands at `at`. */
+export function countedKeys(args: Args, at: number): number[] {
+  const count = countArg(args[at]!);
+  if (count instanceof Failure || at + count >= args.length) return [];
+  return Array.from({ length: count }, (_, i) => at + 1 + i);
+}

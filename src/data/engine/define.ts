@@ -1,0 +1,100 @@
+/** A command's descriptor: all that is known of it, written where it is implemented. `contract.ts` explains the fields. */
+import type { RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
+import type { Failure, Reply } from "../../core/reply.ts";
+import type { Args, CommandTraits, ReadCommand, WriteCommand } from "./contract.ts";
+import type { Cost } from "./cost.ts";
+import { isDestructive, sparingProtectedKeys } from "./protected-keys.ts";
+import type { ShardContext } from "./shard-state.ts";
+import type { Work } from "./work.ts";
+import { keyByKey } from "../shard/transactions/plans.ts";
+
+/** What tells apart commands that share an implementation. */
+export interface CommandFacts extends Partial<CommandTraits> {
+  readonly id: number;
+  readonly name: string;
+}
+
+interface Definition extends CommandFacts {
+  /** Counts the name; negative means "at least". */
+  readonly arity: number;
+  readonly cost: Cost;
+  readonly keys: (args: Args) => readonly number[];
+  readonly validate?: (args: Args) => Failure | null;
+  readonly ranges?: (records: RecordReader, args: Args, context: ShardContext) => readonly RangeRequest[];
+}
+
+interface ReadDefinition extends Definition {
+  readonly run: (records: RecordReader, args: Args, context: ShardContext) => Reply | Work;
+}
+
+interface WriteDefinition extends Definition {
+  /** Which keys are checked not to be protected before `run`, counted as `keyFlags` are. Default: those that it overwrites or removes. */
+  readonly destroys?: readonly boolean[];
+  readonly run: (records: RecordWriter, args: Args, context: ShardContext) => Reply | Work;
+}
+
+// The contract's methods take a plain CommandContext. Only `ShardMachine` runs commands, and its contexts are
+// ShardContexts; TypeScript lets a method's parameter be narrowed in this way.
+
+export function readCommand(definition: ReadDefinition): ReadCommand {
+  return complete("read", definition) as ReadCommand;
+}
+
+export function writeCommand(definition: WriteDefinition): WriteCommand {
+  const { run, keys, keyFlags = [], destroys = keyFlags.map(isDestructive) } = definition;
+  return complete("write", { ...definition, run: sparingProtectedKeys(run, keys, destroys) }) as WriteCommand;
+}
+
+/** Every field, always in this order: the hot path sees objects of one shape. */
+function complete(access: "read" | "write", given: ReadDefinition | WriteDefinition) {
+  return {
+    access,
+    id: given.id,
+    name: given.name,
+    arity: given.arity,
+    cost: given.cost,
+    keys: given.keys,
+    validate: given.validate,
+    ranges: given.ranges,
+    run: given.run,
+    acrossShards: given.acrossShards,
+    apart: given.apart ?? (given.acrossShards && keyByKey(given.name, given.acrossShards)),
+    doc: given.doc,
+    event: given.event,
+    cannotMerge: given.cannotMerge,
+    blocking: given.blocking,
+    resolve: given.resolve,
+    script: given.script,
+    undeclaredKeys: given.undeclaredKeys,
+    task: given.task,
+    subcommands: given.subcommands,
+    syntax: given.syntax ?? "",
+    keyFlags: given.keyFlags ?? [access === "read" ? "RO access" : "RW access update"],
+    pairs: given.pairs ?? false,
+    frees: given.frees ?? false,
+    lasting: given.lasting ?? false,
+    guard: given.guard ?? false,
+    housekeeping: given.housekeeping ?? false,
+    forClients: given.forClients ?? !given.name.startsWith("."),
+    peerVersion: given.peerVersion ?? 1,
+  } satisfies Record<keyof WriteCommand, unknown>;
+}
+
+const NONE: readonly number[] = [];
+const FIRST: readonly number[] = [0];
+const FIRST_TWO: readonly number[] = [0, 1];
+
+export const noKeys = (): readonly number[] => NONE;
+export const firstKey = (): readonly number[] => FIRST;
+export const firstTwoKeys = (): readonly number[] => FIRST_TWO;
+export const secondKey = (args: Args): readonly number[] => (args.length > 1 ? [1] : NONE);
+export const allKeys = (args: Args): readonly number[] => (args.length === 1 ? FIRST : every(1, args));
+/** Key, value, key, value, … */
+export const everyOtherKey = (args: Args): readonly number[] => every(2, args);
+
+/** Asked for several times on a command's way, and some name a hundred thousand. */
+function every(step: number, { length }: Args): readonly number[] {
+  const positions: number[] = [];
+  for (let at = 0; at < length; at += step) positions.push(at);
+  return positions;
+}

@@ -1,0 +1,91 @@
+/** One command's changes to the element space of a key. They reach the shard together, or not at all: after a refusal, and in a read. */
+import { invariant } from "../../core/assert.ts";
+import type { RecordReader, RecordWriter } from "../../core/records.ts";
+import { endsPiece, PIECE } from "./work.ts";
+
+/** A record that may change several times in a command, and is encoded once. */
+interface Encodable {
+  encode(): Uint8Array;
+}
+
+type Value = Uint8Array | Encodable;
+
+export class Draft {
+  /** Records in the space. Callers say whether a record is new, which spares a look-up on disk for each. */
+  size: number;
+  readonly #records: RecordReader;
+  readonly #space: string;
+  readonly #changes = new Map<string, Value | null>();
+  readonly #isNew: boolean;
+
+  constructor(records: RecordReader, space: string, size: number) {
+    this.#records = records;
+    this.#space = space;
+    this.size = size;
+    this.#isNew = size === 0;
+  }
+
+  get changed(): boolean {
+    return this.#changes.size > 0;
+  }
+
+  find(id: string): Uint8Array | undefined {
+    const value = this.#changes.get(id);
+    if (value === undefined) return this.#isNew ? undefined : this.#records.get(this.#space, id);
+    return value === null ? undefined : bytesOf(value);
+  }
+
+  get(id: string): Uint8Array {
+    const value = this.find(id);
+    invariant(value !== undefined, "a collection has every record that it refers to");
+    return value;
+  }
+
+  create(id: string, value: Value): void {
+    this.size++;
+    this.#changes.set(id, value);
+  }
+
+  update(id: string, value: Value): void {
+    this.#changes.set(id, value);
+  }
+
+  delete(id: string): void {
+    this.size--;
+    this.#changes.set(id, null);
+  }
+
+  writeTo(records: RecordWriter): void {
+    this.#changes.forEach((value, id) => this.#write(records, id, value));
+  }
+
+  *writeInPieces(records: RecordWriter): Generator<void, void, unknown> {
+    if (this.#changes.size <= PIECE) return this.writeTo(records);
+    let written = 0;
+    for (const [id, value] of this.#changes) {
+      this.#write(records, id, value);
+      if (endsPiece(++written)) yield;
+    }
+  }
+
+  #write(records: RecordWriter, id: string, value: Value | null): void {
+    if (value === null) records.delete(this.#space, id);
+    else records.put(this.#space, id, bytesOf(value));
+  }
+}
+
+const bytesOf = (value: Value): Uint8Array => (value instanceof Uint8Array ? value : value.encode());
+
+/** A letter and 48 bits, as one flat string. */
+export function numberedId(letter: string, number: number): string {
+  const high = Math.floor(number / 0x1_0000_0000);
+  return String.fromCharCode(
+    letter.charCodeAt(0),
+    high >>> 8,
+    high & 0xff,
+    number >>> 24,
+    (number >>> 16) & 0xff,
+    (number >>> 8) & 0xff,
+    number & 0xff,
+  );
+}

@@ -1,0 +1,90 @@
+/** Error replies: with Redis 7.0's own texts, and for the rows of Kvorum's table. Those that never vary are shared. */
+import { Failure } from "../../core/reply.ts";
+import { ERRORS, type ErrorCode, hintFor } from "../../core/errors.ts";
+
+export const WRONG_TYPE = new Failure("WRONGTYPE Operation against a key holding the wrong kind of value");
+export const SYNTAX_ERROR = new Failure("ERR syntax error");
+export const NOT_AN_INTEGER = new Failure("ERR value is not an integer or out of range");
+export const NOT_A_FLOAT = new Failure("ERR value is not a valid float");
+export const OUT_OF_RANGE = new Failure("ERR value is out of range");
+export const NOT_POSITIVE = new Failure("ERR value is out of range, must be positive");
+export const WOULD_OVERFLOW = new Failure("ERR increment or decrement would overflow");
+export const WOULD_BE_NAN = new Failure("ERR increment would produce NaN or Infinity");
+export const NO_SUCH_KEY = new Failure("ERR no such key");
+export const fencesStay = (type: string): Failure =>
+  new Failure(`WRONGTYPE A ${type} cannot be renamed or copied: its fencing tokens belong to its key`);
+export const LEDGER_STAYS = new Failure(
+  "WRONGTYPE A ledger is append-only: it is not replaced, renamed, expired or deleted, except by LEDGER.DROP",
+);
+export const DIRECTORY_IN_USE = new Failure(
+  "WRONGTYPE A directory is not replaced or deleted while servers hold leases in it: stop them first",
+);
+export const DIRECTORY_NEVER_EXPIRES = new Failure(
+  "WRONGTYPE A directory cannot expire: that would end leases which their servers still act on",
+);
+export const VALUE_TOO_LARGE = new Failure("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
+export const COLLECTION_TOO_LARGE = new Failure(
+  "ERR the collection is too large to be read at once; use SSCAN or HSCAN",
+);
+export const COUNT_TOO_LARGE = new Failure("ERR the reply would have too many elements; ask for fewer");
+
+export function wrongArity(command: string): Failure {
+  return new Failure(`ERR wrong number of arguments for '${command}' command`);
+}
+
+export function invalidExpireTime(command: string): Failure {
+  return new Failure(`ERR invalid expire time in '${command}' command`);
+}
+
+export function outsideRange(min: string, max: string): Failure {
+  return new Failure(`ERR value is out of range, value must between ${min} and ${max}`);
+}
+
+/** A client's own word inside an error text, as Redis prints it: up to the first NUL, without line breaks. */
+export function quoted(word: string): string {
+  return untilNul(word).replace(/[\r\n]/g, " ");
+}
+
+/** The same where the word ends the error: Redis trims line breaks there. */
+export function quotedAtEnd(word: string): string {
+  return quoted(untilNul(word).replace(/[\r\n]+$/, ""));
+}
+
+export function untilNul(word: string): string {
+  const end = word.indexOf("\0");
+  return end < 0 ? word : word.slice(0, end);
+}
+
+/** Where Redis has a prefix for the same thing, clients know it already. */
+const PREFIXES: Partial<Record<ErrorCode, string>> = {
+  "bad-request": "ERR",
+  "wrong-type": "WRONGTYPE",
+  "cross-shard": "CROSSSLOT",
+  "no-leader": "CLUSTERDOWN",
+  "unknown-keyspace": "ERR",
+  unauthenticated: "NOAUTH",
+  forbidden: "NOPERM",
+  "too-large": "ERR",
+};
+
+/** How errors of Kvorum look to a Redis client: an upper-case prefix, the sentence, whether it is definite, and what to do. */
+export function failureReply(code: ErrorCode, detail = "", ownHint?: string): Failure {
+  const row = ERRORS[code];
+  const text = detail === "" ? row.sentence : detail;
+  const prefix = PREFIXES[code] ?? code.toUpperCase().replaceAll("-", "");
+  const certainty = row.definite ? "It was not done." : "It may have been done.";
+  return new Failure(`${prefix} ${text} ${certainty} ${ownHint ?? hintFor(row, text)}`.trimEnd(), code);
+}
+
+/**
+ * For a refusal that a shard may remember as the reply to a request. Replicas of all versions must store the same
+ * bytes, so it ends with the row's hint; `hintOf` replaces that where it is not true.
+ */
+export const storedFailure = (code: ErrorCode, detail: string): Failure =>
+  failureReply(code, detail, ERRORS[code].hint);
+
+/** A key (a binary string) inside a sentence, as redis-cli prints it; a long one is cut. */
+export function textOfKey(key: string): string {
+  const escaped = (char: string): string => `\\x${char.charCodeAt(0).toString(16).padStart(2, "0")}`;
+  return `"${key.slice(0, 200).replace(/[^ -~]|["\\]/g, escaped)}${key.length > 200 ? "..." : ""}"`;
+}

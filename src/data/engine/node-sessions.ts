@@ -1,0 +1,236 @@
+/**
+ * The sessions in which nodes send the writes of clients that have none, so that a node can repeat a write after a
+ * failover (data/RECORDS.md, "Sessions of nodes"; the sending side is `node/requests/numbered-writes.ts`).
+ *
+ * As with Kafka's idempotent producers, a shard does a node's writes in the order of their numbers, so the last number
+ * tells a repetition from a new write. Most writes come this way, so a session is in the meta and costs no record.
+ *
+ * The limits here are part of the log's format: replicas that differ in them would answer differently.
+ */
+import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
+import type { RecordWriter } from "../../core/records.ts";
+import { decodeReply, encodeReply, replyBytes } from "../../core/reply-codec.ts";
+import { OK, type Reply, type Status } from "../../core/reply.ts";
+import type { Serial } from "../shard/delivery.ts";
+import { failureReply } from "./failures.ts";
+import { copyOf, u64 } from "./header.ts";
+
+/** Longer replies are not kept: a repetition hears that it was done. */
+export const MAX_REPLY_BYTES = 1024 * 1024;
+/** Of a session's replies in records. */
+export const MAX_STORED_BYTES = 8 * 1024 * 1024;
+/** The meta is written with every flush, so replies go into records beyond these sizes: of one, and of a session's. */
+const MAX_INLINE_REPLY_BYTES = 4096;
+const MAX_INLINE_BYTES = 64 * 1024;
+/** Replies of a session; more than the default of `limits.maxInFlight`. */
+export const MAX_REPLIES = 131_072;
+/** A delayed write of an earlier process must not displace the session of the running one. */
+const MAX_SESSIONS_PER_NODE = 4;
+const MAX_SESSIONS = 4096;
+/** Log time after which an unused session loses its replies. It keeps its number, so nothing is done twice. */
+export const REPLY_LIFETIME_MS = 15 * 60_000;
+const SWEEP_INTERVAL_MS = 60_000;
+
+/** The space of replies in records. */
+export const NODE_REPLIES = "a";
+
+const FORGOTTEN = failureReply("reply-forgotten");
+/** Its node sends it again, behind the write that is missing. */
+export const OUT_OF_ORDER = failureReply("overwritten", "An earlier write of the same node is missing.");
+
+/** Stands for a reply that is in a record. */
+class Stored {
+  readonly bytes: number;
+
+  constructor(bytes: number) {
+    this.bytes = bytes;
+  }
+}
+
+/** The most frequent replies as they are, others encoded. Undefined: too large, or its node has skipped the number. */
+type Kept = number | null | Status | Uint8Array | Stored | undefined;
+
+const TAG = { none: 0, plain: 1, encoded: 2, stored: 3 } as const;
+
+class Session {
+  readonly node: number;
+  readonly epoch: number;
+  /** Log time of its last write. */
+  usedAt = 0;
+  /** The number of `#replies[0]`. */
+  #first = 1;
+  readonly #replies: Kept[] = [];
+  #inlineBytes = 0;
+  #storedBytes = 0;
+
+  constructor(node: number, epoch: number) {
+    this.node = node;
+    this.epoch = epoch;
+  }
+
+  /** No write up to this number is done from now on. */
+  get last(): number {
+    return this.#first + this.#replies.length - 1;
+  }
+
+  replyTo(records: RecordWriter, sequence: number): Reply {
+    const kept = this.#replies[sequence - this.#first];
+    if (kept === undefined) return FORGOTTEN;
+    const encoded = kept instanceof Stored ? records.get(NODE_REPLIES, this.#idOf(sequence))! : kept;
+    // A copy: the reply outlives the record, which may be a view of something larger.
+    return encoded instanceof Uint8Array ? decodeReply(new ByteReader(copyOf(encoded))) : encoded;
+  }
+
+  add(records: RecordWriter, sequence: number, reply: Reply): void {
+    this.forgetBelow(records, sequence - MAX_REPLIES + 1);
+    while (this.last < sequence - 1) this.#replies.push(undefined);
+    if (reply === OK) this.#replies.push(OK);
+    else if (reply === null || typeof reply === "number") this.#replies.push(reply);
+    else this.#push(this.#keep(records, sequence, reply));
+  }
+
+  #keep(records: RecordWriter, sequence: number, reply: Reply): Kept {
+    const estimate = replyBytes(reply);
+    if (estimate > MAX_REPLY_BYTES) return undefined;
+    const writer = new ByteWriter(estimate);
+    encodeReply(writer, reply);
+    const encoded = writer.finish();
+    const { length } = encoded;
+    if (length <= MAX_INLINE_REPLY_BYTES && this.#inlineBytes + length <= MAX_INLINE_BYTES) return encoded;
+    if (this.#storedBytes + length > MAX_STORED_BYTES) return undefined;
+    records.put(NODE_REPLIES, this.#idOf(sequence), encoded);
+    return new Stored(length);
+  }
+
+  #push(kept: Kept): void {
+    this.#replies.push(kept);
+    if (kept instanceof Uint8Array) this.#inlineBytes += kept.length;
+    else if (kept instanceof Stored) this.#storedBytes += kept.bytes;
+  }
+
+  forgetBelow(records: RecordWriter, sequence: number): void {
+    if (sequence <= this.#first) return;
+    const replies = this.#replies;
+    const count = Math.min(sequence - this.#first, replies.length);
+    for (let at = 0; at < count && this.#inlineBytes + this.#storedBytes > 0; at++) {
+      const kept = replies[at];
+      if (kept instanceof Uint8Array) this.#inlineBytes -= kept.length;
+      else if (kept instanceof Stored) {
+        this.#storedBytes -= kept.bytes;
+        records.delete(NODE_REPLIES, this.#idOf(this.#first + at));
+      }
+    }
+    replies.splice(0, count);
+    this.#first = sequence;
+  }
+
+  forgetAll(records: RecordWriter): void {
+    this.forgetBelow(records, this.last + 1);
+  }
+
+  #idOf(sequence: number): string {
+    return u64(this.node) + u64(this.epoch) + u64(sequence);
+  }
+
+  encode(writer: ByteWriter): void {
+    for (const number of [this.node, this.epoch, this.usedAt, this.#first, this.#replies.length])
+      writer.varint(number);
+    for (const kept of this.#replies) encodeKept(writer, kept);
+  }
+
+  static decode(reader: ByteReader): Session {
+    const session = new Session(reader.varint(), reader.varint());
+    session.usedAt = reader.varint();
+    session.#first = reader.varint();
+    for (let left = reader.varint(); left > 0; left--) session.#push(decodeKept(reader));
+    return session;
+  }
+}
+
+function encodeKept(writer: ByteWriter, kept: Kept): void {
+  if (kept === undefined) writer.u8(TAG.none);
+  else if (kept instanceof Uint8Array) {
+    writer.u8(TAG.encoded);
+    writer.bytes(kept);
+  } else if (kept instanceof Stored) {
+    writer.u8(TAG.stored);
+    writer.varint(kept.bytes);
+  } else {
+    writer.u8(TAG.plain);
+    encodeReply(writer, kept);
+  }
+}
+
+function decodeKept(reader: ByteReader): Kept {
+  const tag = reader.u8();
+  if (tag === TAG.none) return undefined;
+  if (tag === TAG.encoded) return copyOf(reader.bytes());
+  if (tag === TAG.stored) return new Stored(reader.varint());
+  if (tag === TAG.plain) return decodeReply(reader) as number | null | Status;
+  throw new CodecError(`shard meta has a reply of kind ${tag}`);
+}
+
+export class NodeSessions {
+  /** The most recently used last. */
+  readonly #sessions: Session[] = [];
+
+  get size(): number {
+    return this.#sessions.length;
+  }
+
+  /** The reply of a write that is not to be done now; undefined: it is. */
+  recall(records: RecordWriter, serial: Serial): Reply | undefined {
+    const session = this.#use(records, serial);
+    session.forgetBelow(records, serial.acknowledged);
+    if (serial.sequence <= session.last) return session.replyTo(records, serial.sequence);
+    return serial.after > session.last ? OUT_OF_ORDER : undefined;
+  }
+
+  /** The write that `recall` was last asked about has its reply. Refusals are kept too, as they are final. */
+  remember(records: RecordWriter, serial: Serial, reply: Reply, logTime: number): void {
+    const session = this.#sessions.at(-1)!;
+    if (serial.sequence <= session.last || serial.after > session.last) return;
+    session.add(records, serial.sequence, reply);
+    if (session.usedAt === logTime) return;
+    const sweeps = Math.floor(session.usedAt / SWEEP_INTERVAL_MS) !== Math.floor(logTime / SWEEP_INTERVAL_MS);
+    session.usedAt = logTime;
+    if (!sweeps) return;
+    for (const other of this.#sessions)
+      if (other.usedAt + REPLY_LIFETIME_MS < logTime) other.forgetAll(records);
+  }
+
+  /** Finds or opens the session, and makes it the most recently used. */
+  #use(records: RecordWriter, { node, epoch }: Serial): Session {
+    const sessions = this.#sessions;
+    const end = sessions.length - 1;
+    for (let at = end; at >= 0; at--) {
+      const session = sessions[at]!;
+      if (session.node !== node || session.epoch !== epoch) continue;
+      for (let from = at; from < end; from++) sessions[from] = sessions[from + 1]!;
+      sessions[end] = session;
+      return session;
+    }
+    return this.#open(records, node, epoch);
+  }
+
+  #open(records: RecordWriter, node: number, epoch: number): Session {
+    const sessions = this.#sessions;
+    const earlier = sessions.filter((session) => session.node === node);
+    const isNodeFull = earlier.length === MAX_SESSIONS_PER_NODE;
+    if (isNodeFull || sessions.length === MAX_SESSIONS)
+      sessions.splice(isNodeFull ? sessions.indexOf(earlier[0]!) : 0, 1)[0]!.forgetAll(records);
+    const session = new Session(node, epoch);
+    sessions.push(session);
+    return session;
+  }
+
+  encode(writer: ByteWriter): void {
+    writer.varint(this.#sessions.length);
+    for (const session of this.#sessions) session.encode(writer);
+  }
+
+  /** Throws `CodecError`. */
+  decode(reader: ByteReader): void {
+    for (let left = reader.varint(); left > 0; left--) this.#sessions.push(Session.decode(reader));
+  }
+}

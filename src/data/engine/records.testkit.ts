@@ -1,0 +1,99 @@
+/** Checks the invariants of data/RECORDS.md on a shard in memory. */
+import { expect } from "vitest";
+import { ByteReader } from "../../core/bytes.ts";
+import type { Shard } from "../data.testkit.ts";
+import { SESSION_WINDOW } from "../shard/delivery.ts";
+import {
+  copyOf,
+  elementCount,
+  elementSpace,
+  expireAt,
+  expiryId,
+  expirySpaceOf,
+  headerType,
+  INDEXED_TYPES,
+  indexSpaceOf,
+  isCollection,
+  keySpaceOf,
+  u64,
+} from "./header.ts";
+import { decodeShardState } from "./shard-state.ts";
+
+export function checkRecords({ records, machine }: Shard): void {
+  const state = decodeShardState(machine.encodeMeta(), records);
+  const headers = [...(records.spaces.get(state.keySpace) ?? [])];
+  const collections = headers.filter(([, header]) => isCollection(header));
+
+  // R1: the indexes hold exactly the keys that expire, and those that are queues or ledgers.
+  const expiring = headers.filter(([, header]) => expireAt(header) !== 0);
+  const index = [...(records.spaces.get(state.expirySpace)?.keys() ?? [])];
+  expect(index.sort()).toEqual(expiring.map(([key, header]) => expiryId(expireAt(header), key)).sort());
+  for (const type of INDEXED_TYPES) {
+    const listed = headers.filter(([, header]) => headerType(header) === type).map(([key]) => key);
+    expect(new Set(records.spaces.get(indexSpaceOf(type, state.epoch))?.keys())).toEqual(new Set(listed));
+  }
+
+  // R2: collections count their elements and are never empty.
+  for (const [key, header] of collections) {
+    expect([key, elementCount(header)]).toEqual([key, records.spaces.get(elementSpace(header))?.size]);
+  }
+
+  // R4: the meta counts the keys.
+  expect([state.keys, state.collections]).toEqual([headers.length, collections.length]);
+
+  // R6: sessions and idempotency keys are counted, indexed by their expiry, and sessions keep no reply beyond their window.
+  const space = (name: string): [string, Uint8Array][] => [...(records.spaces.get(name) ?? [])];
+  const sessions = space("s").map(([token, value]) => {
+    const reader = new ByteReader(value);
+    return { token, expires: reader.varint(), acknowledged: reader.varint() };
+  });
+  const bySessionExpiry = space("i").map(([id]) => id);
+  expect(bySessionExpiry.sort()).toEqual(sessions.map((one) => expiryId(one.expires, one.token)).sort());
+  const keys = space("d").map(([key, value]) =>
+    expiryId(Number(new DataView(copyOf(value).buffer).getBigUint64(0)), key),
+  );
+  expect(
+    space("j")
+      .map(([id]) => id)
+      .sort(),
+  ).toEqual(keys.sort());
+  expect([state.sessions, state.idempotencyKeys]).toEqual([sessions.length, keys.length]);
+  for (const { token, acknowledged } of sessions) {
+    for (const [sequence] of space(`r${token}`)) {
+      expect(sequence >= u64(acknowledged) && sequence < u64(acknowledged + SESSION_WINDOW)).toBe(true);
+    }
+  }
+
+  // R7: the meta lists the records of open transactions.
+  const { prepared, committed } = state.transactions;
+  expect([prepared.size, committed.size]).toEqual([space("p").length, space("c").length]);
+
+  // R5 (and R3, because two owners would make the numbers differ): nothing else is there.
+  const garbage = state.garbage.map(({ epoch }) => keySpaceOf(epoch));
+  const garbageHeaders = garbage.flatMap((space) => [...(records.spaces.get(space)?.values() ?? [])]);
+  const owners = [...collections.map(([, header]) => header), ...garbageHeaders.filter(isCollection)];
+  const elementSpaces = owners.map(elementSpace).filter((space) => !records.dropped.has(space));
+  const replySpaces = sessions.map(({ token }) => `r${token}`);
+  const known = [
+    "a",
+    "s",
+    "i",
+    "d",
+    "j",
+    "p",
+    "c",
+    "l",
+    "u",
+    "f",
+    "t",
+    "w",
+    ...replySpaces,
+    state.keySpace,
+    expirySpaceOf(state.epoch),
+    ...INDEXED_TYPES.map((type) => indexSpaceOf(type, state.epoch)),
+    ...garbage,
+    ...elementSpaces,
+  ];
+  expect(new Set(known).size).toBe(known.length);
+  for (const space of records.spaces.keys()) expect(known).toContain(space);
+}

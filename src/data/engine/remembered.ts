@@ -1,0 +1,286 @@
+/**
+ * What a shard remembers of operations that must not be done twice (data/RECORDS.md, "Sessions and idempotency keys"). All of it
+ * are records, so it moves with snapshots, survives failovers and restarts, and costs no memory.
+ *
+ * The limits here are part of the log's format: replicas that differ in them would answer differently.
+ */
+import { ByteReader, ByteWriter, binaryBytes, binaryString } from "../../core/bytes.ts";
+import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
+import { decodeReply, encodeReply } from "../../core/reply-codec.ts";
+import type { Reply } from "../../core/reply.ts";
+import {
+  type Envelope,
+  type IdempotencyEnvelope,
+  SESSION_WINDOW,
+  type SessionEnvelope,
+} from "../shard/delivery.ts";
+import { copyOf, expiryId, splitExpiryId, u64 } from "./header.ts";
+import type { ShardContext, ShardState } from "./shard-state.ts";
+import { failureReply } from "./failures.ts";
+
+/** A session that is not used for so long (log time) ends. */
+export const SESSION_LIFETIME_MS = 15 * 60_000;
+/** A session's expiry is moved on in such steps, so that not every operation has to write it. */
+const RENEWAL_STEP_MS = 60_000;
+/** Sessions of a shard; one more ends the one that would expire first. */
+const MOST_SESSIONS = 10_000;
+/** Idempotency keys of a shard; further ones are refused until some have expired. */
+const MOST_IDEMPOTENCY_KEYS = 100_000;
+/** Longer replies are not kept: a repetition hears that it was done. */
+export const MOST_REPLY_BYTES = 64 * 1024;
+/** Of each kind, in one `.expire`. */
+const MOST_DUE = 200;
+
+/** Spaces of data/RECORDS.md. */
+export const SESSIONS = "s";
+const SESSIONS_BY_EXPIRY = "i";
+export const KEYS = "d";
+const KEYS_BY_EXPIRY = "j";
+
+/** The replies of one session. */
+const repliesOf = (token: number): string => `r${u64(token)}`;
+
+const EXPIRED = failureReply("session-expired");
+const ACKNOWLEDGED = failureReply("acknowledged");
+const FORGOTTEN = failureReply("reply-forgotten");
+const MISMATCH = failureReply("idempotency-mismatch");
+const WINDOW_FULL = failureReply("overloaded");
+
+/** The reply of an operation that is not to be done (again); undefined: it is to be done now. */
+export function recall(
+  records: RecordWriter,
+  shard: ShardState,
+  envelope: Envelope,
+  digest: () => string,
+): Reply | undefined {
+  return envelope.kind === "session"
+    ? recallInSession(records, envelope)
+    : recallByKey(records, shard, envelope, digest());
+}
+
+/** The operation has just been done. */
+export function remember(
+  records: RecordWriter,
+  context: ShardContext,
+  envelope: Envelope,
+  reply: Reply,
+  digest: () => string,
+): void {
+  if (envelope.kind === "session") {
+    // The operation itself may have ended the session.
+    if (readSession(records, envelope.token) === undefined) return;
+    records.put(repliesOf(envelope.token), u64(envelope.sequence), encodeKept("", reply));
+    renew(records, context, envelope.token);
+    return;
+  }
+  const key = binaryString(envelope.key);
+  const expires = context.time + envelope.lifetime;
+  records.put(KEYS, key, encodeKept(u64(expires) + digest(), reply));
+  records.put(KEYS_BY_EXPIRY, expiryId(expires, key), context.shard.originOf(context.time));
+  context.shard.idempotencyKeys++;
+  context.noteExpiry(expires);
+}
+
+// Sessions -------------------------------------------------------------------------------------------------------
+
+/** A session's record: when it expires, and up to where replies are forgotten. */
+interface Session {
+  readonly expires: number;
+  readonly acknowledged: number;
+}
+
+function readSession(records: RecordWriter, token: number): Session | undefined {
+  const bytes = records.get(SESSIONS, u64(token));
+  if (bytes === undefined) return undefined;
+  const reader = new ByteReader(bytes);
+  return { expires: reader.varint(), acknowledged: reader.varint() };
+}
+
+function writeSession(records: RecordWriter, token: number, { expires, acknowledged }: Session): void {
+  const writer = new ByteWriter(16);
+  writer.varint(expires);
+  writer.varint(acknowledged);
+  records.put(SESSIONS, u64(token), writer.finish());
+}
+
+/** What `openSession` has to know when there is no room for another one. */
+export function rangesOfOpening({ sessions }: ShardState): readonly RangeRequest[] {
+  return sessions < MOST_SESSIONS ? [] : [{ space: SESSIONS_BY_EXPIRY, from: "", limit: 1 }];
+}
+
+/**
+ * The number of the command would be unique in this history only: a client that outlives its cluster would write into
+ * somebody else's session, and get that one's replies. So only the upper 21 bits count, and 31 more are drawn.
+ */
+function newToken(records: RecordWriter, context: ShardContext): number {
+  if (context.clusterVersion < 5) return context.version;
+  let token = (context.version % 2 ** 21) * 2 ** 31 + Math.floor(context.random() * 2 ** 31) + 1;
+  while (readSession(records, token) !== undefined) token++;
+  return token;
+}
+
+/** Answers the session's token. */
+export function openSession(records: RecordWriter, context: ShardContext): number {
+  const { shard, time } = context;
+  const token = newToken(records, context);
+  const oldest = context.loaded[0]?.entries[0];
+  if (oldest !== undefined) endSession(records, shard, oldest.id);
+  const expires = time + SESSION_LIFETIME_MS;
+  writeSession(records, token, { expires, acknowledged: 1 });
+  records.put(SESSIONS_BY_EXPIRY, expiryId(expires, u64(token)), shard.originOf(time));
+  shard.sessions++;
+  context.noteExpiry(expires);
+  return token;
+}
+
+/** Whether there was one. */
+export function closeSession(records: RecordWriter, { shard }: ShardContext, token: number): boolean {
+  const session = readSession(records, token);
+  if (session !== undefined) endSession(records, shard, expiryId(session.expires, u64(token)));
+  return session !== undefined;
+}
+
+function endSession(records: RecordWriter, shard: ShardState, id: string): void {
+  const token = splitExpiryId(id).key;
+  records.delete(SESSIONS_BY_EXPIRY, id);
+  records.delete(SESSIONS, token);
+  records.drop(`r${token}`);
+  shard.sessions--;
+}
+
+function recallInSession(records: RecordWriter, envelope: SessionEnvelope): Reply | undefined {
+  const { token, sequence } = envelope;
+  const session = readSession(records, token);
+  if (session === undefined) return EXPIRED;
+  const acknowledged = Math.max(session.acknowledged, envelope.acknowledged);
+  if (acknowledged > session.acknowledged) {
+    // No number beyond the window was ever done: nothing else can be there.
+    const end = Math.min(acknowledged, session.acknowledged + SESSION_WINDOW);
+    for (let done = session.acknowledged; done < end; done++) records.delete(repliesOf(token), u64(done));
+    writeSession(records, token, { expires: session.expires, acknowledged });
+  }
+  if (sequence < acknowledged) return ACKNOWLEDGED;
+  if (sequence >= acknowledged + SESSION_WINDOW) return WINDOW_FULL;
+  const remembered = records.get(repliesOf(token), u64(sequence));
+  return remembered === undefined ? undefined : decodeKept(remembered, 0);
+}
+
+function renew(records: RecordWriter, context: ShardContext, token: number): void {
+  const session = readSession(records, token)!;
+  const expires = context.time + SESSION_LIFETIME_MS;
+  // It ends later than a new one would only if the log time was set back.
+  if (expires >= session.expires && expires < session.expires + RENEWAL_STEP_MS) return;
+  records.delete(SESSIONS_BY_EXPIRY, expiryId(session.expires, u64(token)));
+  records.put(SESSIONS_BY_EXPIRY, expiryId(expires, u64(token)), context.shard.originOf(context.time));
+  writeSession(records, token, { expires, acknowledged: session.acknowledged });
+}
+
+// Idempotency keys -----------------------------------------------------------------------------------------------
+
+const DIGEST_OFFSET = 8;
+const REPLY_OFFSET = 16;
+
+function recallByKey(
+  records: RecordWriter,
+  shard: ShardState,
+  envelope: IdempotencyEnvelope,
+  digest: string,
+): Reply | undefined {
+  const key = binaryString(envelope.key);
+  const remembered = records.get(KEYS, key);
+  if (remembered === undefined)
+    return shard.idempotencyKeys >= MOST_IDEMPOTENCY_KEYS ? WINDOW_FULL : undefined;
+  const head = binaryString(remembered.subarray(0, REPLY_OFFSET));
+  const { expiry } = splitExpiryId(head);
+  if (expiry <= shard.logTime) {
+    forgetKey(records, shard, expiryId(expiry, key));
+    return undefined;
+  }
+  return head.slice(DIGEST_OFFSET) === digest ? decodeKept(remembered, REPLY_OFFSET) : MISMATCH;
+}
+
+/** What is remembered under an idempotency key at this time, for a request whose keys have left the shard. */
+export function rememberedReply(
+  records: RecordReader,
+  time: number,
+  key: string,
+): { readonly digest: string; readonly reply: Reply } | undefined {
+  const remembered = records.get(KEYS, key);
+  if (remembered === undefined) return undefined;
+  const head = binaryString(remembered.subarray(0, REPLY_OFFSET));
+  if (splitExpiryId(head).expiry <= time) return undefined;
+  return { digest: head.slice(DIGEST_OFFSET), reply: decodeKept(remembered, REPLY_OFFSET) };
+}
+
+/** The one that expires last; its id begins with that time. */
+export const LAST_IDEMPOTENCY_KEY: RangeRequest = {
+  space: KEYS_BY_EXPIRY,
+  from: "",
+  reverse: true,
+  limit: 1,
+};
+
+function forgetKey(records: RecordWriter, shard: ShardState, id: string): void {
+  records.delete(KEYS_BY_EXPIRY, id);
+  records.delete(KEYS, splitExpiryId(id).key);
+  shard.idempotencyKeys--;
+}
+
+// Expiry ---------------------------------------------------------------------------------------------------------
+
+/** For `.expire`, and with a limit of 1 for `.next-expiry`. */
+export function rangesOfRemembered(limit: number): readonly [RangeRequest, RangeRequest] {
+  return [
+    { space: SESSIONS_BY_EXPIRY, from: "", limit },
+    { space: KEYS_BY_EXPIRY, from: "", limit },
+  ];
+}
+
+/** Forgets the session or idempotency key with this id in one of the indexes of `rangesOfRemembered`. */
+export function forgetRemembered(records: RecordWriter, shard: ShardState, space: string, id: string): void {
+  (space === SESSIONS_BY_EXPIRY ? endSession : forgetKey)(records, shard, id);
+}
+
+/** Forgets what is due, and answers when the next is; infinity: nothing is left. */
+export function expireRemembered(
+  records: RecordWriter,
+  { shard, time }: ShardContext,
+  sessions: LoadedRange | undefined,
+  keys: LoadedRange | undefined,
+): number {
+  const nextSession = expireRange(sessions, time, (id) => endSession(records, shard, id));
+  const nextKey = expireRange(keys, time, (id) => forgetKey(records, shard, id));
+  return Math.min(nextSession, nextKey);
+}
+
+function expireRange(range: LoadedRange | undefined, time: number, end: (id: string) => void): number {
+  for (const [i, { id }] of (range?.entries ?? []).entries()) {
+    const { expiry } = splitExpiryId(id);
+    if (expiry > time || i === MOST_DUE) return expiry;
+    end(id);
+  }
+  return Number.POSITIVE_INFINITY;
+}
+
+// Replies --------------------------------------------------------------------------------------------------------
+
+const KEPT = 1;
+const NOT_KEPT = 0;
+
+/** Of a reply that is too long, only that there was one. */
+export function encodeKept(head: string, reply: Reply): Uint8Array {
+  const writer = new ByteWriter(32);
+  writer.u8(KEPT);
+  encodeReply(writer, reply);
+  const body = writer.length <= MOST_REPLY_BYTES ? writer.finish() : Uint8Array.of(NOT_KEPT);
+  const bytes = new Uint8Array(head.length + body.length);
+  bytes.set(binaryBytes(head));
+  bytes.set(body, head.length);
+  return bytes;
+}
+
+export function decodeKept(bytes: Uint8Array, offset: number): Reply {
+  // A copy: the reply outlives the record, which may be a view of something larger.
+  const reader = new ByteReader(copyOf(bytes.subarray(offset)));
+  return reader.u8() === KEPT ? decodeReply(reader) : FORGOTTEN;
+}

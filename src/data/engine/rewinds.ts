@@ -1,0 +1,91 @@
+/**
+ * The times at which a shard's log time was set back, and what became of deadlines that were counted from the wrong
+ * time (data/RECORDS.md, "Setting the log time back"). The limits here are part of the log's format.
+ */
+import type { ByteReader, ByteWriter } from "../../core/bytes.ts";
+import type { Millis } from "../../core/machine.ts";
+import { readU64, writeU64 } from "./header.ts";
+
+/** A log time that is no further ahead of the leader's clock waits for that clock to catch up. */
+export const MAX_LEAD_MS = 5000;
+
+/** A further rewind pushes out the oldest, whose keys then expire by their stored deadlines. */
+const MAX_REWINDS = 4;
+
+/** The indexes of deadlines: of keys, sessions and idempotency keys. */
+export const DEADLINE_INDEXES = 3;
+
+/** What a record of such an index holds: nothing (it is older than version 5), this, or when its lifetime began. */
+export const FIXED_DEADLINE = Uint8Array.of(0);
+
+export function countedFrom(time: Millis): Uint8Array {
+  const value = new Uint8Array(8);
+  writeU64(value, 0, time);
+  return value;
+}
+
+export class Rewind {
+  readonly from: Millis;
+  readonly to: Millis;
+  readonly length: Millis;
+  /** For each index of deadlines: the records before this id have been dealt with. */
+  readonly cursors: string[];
+
+  constructor(from: Millis, to: Millis, cursors: string[]) {
+    this.from = from;
+    this.to = to;
+    this.length = from - to;
+    this.cursors = cursors;
+  }
+
+  /**
+   * What has passed stays past, and a deadline keeps the time that it had left. One that had more left than the rewind
+   * is long may have been set before the leap, and stays: it comes late by less than it had left.
+   */
+  setBack(time: Millis): Millis {
+    if (time <= this.from) return Math.min(time, this.to);
+    return time < this.from + this.length ? time - this.length : time;
+  }
+
+  /**
+   * Whether a deadline comes `length` earlier than is stored. `origin`: its record in the index; one that tells no
+   * beginning stays, as a key that ends early is lost. `reached`: the latest log time since this rewind.
+   */
+  moves(deadline: Millis, origin: Uint8Array, reached: Millis): boolean {
+    if (deadline <= this.from || deadline >= this.from + this.length) return false;
+    // Only a lifetime that began in the leap can have begun at a time that has not come again.
+    return (
+      origin.length > FIXED_DEADLINE.length && readU64(origin, 0) > Math.max(reached, deadline - this.length)
+    );
+  }
+}
+
+/** The latest log time since the rewind at this position: the next one, if there is any, went back from it. */
+export const reachedSince = (rewinds: readonly Rewind[], at: number, now: Millis): Millis =>
+  rewinds[at + 1]?.from ?? now;
+
+export const withRewind = (rewinds: readonly Rewind[], rewind: Rewind): readonly Rewind[] =>
+  [...rewinds, rewind].slice(-MAX_REWINDS);
+
+/** When something happened that is dated `time`, which may be in a leap that was taken back. */
+export function happenedAt(rewinds: readonly Rewind[], time: Millis, now: Millis): Millis {
+  const rewind = time <= now ? undefined : rewinds.findLast(({ from }) => time <= from);
+  return rewind === undefined ? time : Math.max(0, time - rewind.length);
+}
+
+export function encodeRewinds(writer: ByteWriter, rewinds: readonly Rewind[]): void {
+  writer.varint(rewinds.length);
+  for (const { from, to, cursors } of rewinds) {
+    writer.varint(from);
+    writer.varint(to);
+    for (const cursor of cursors) writer.binary(cursor);
+  }
+}
+
+export function decodeRewinds(reader: ByteReader): readonly Rewind[] {
+  const cursors = (): string[] => Array.from({ length: DEADLINE_INDEXES }, () => reader.binary());
+  const rewinds: Rewind[] = [];
+  for (let left = reader.varint(); left > 0; left--)
+    rewinds.push(new Rewind(reader.varint(), reader.varint(), cursors()));
+  return rewinds;
+}

@@ -1,0 +1,275 @@
+/**
+ * What a shard's machine remembers besides its records. It changes only with applied batches, so that it is the same on
+ * every replica; the host stores its bytes together with the applied index (see data/RECORDS.md, "The meta").
+ */
+import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
+import type { CommandContext } from "./contract.ts";
+import { keySpaceOf, expirySpaceOf } from "./header.ts";
+import { History, type HistoryLimits } from "./history.ts";
+import { NodeSessions } from "./node-sessions.ts";
+import { Timeline } from "./timeline.ts";
+import type { RecordReader } from "../../core/records.ts";
+import { OpenTransactions } from "../shard/transactions/open.ts";
+import { countedFrom, decodeRewinds, encodeRewinds, FIXED_DEADLINE, type Rewind } from "./rewinds.ts";
+import type { Scope } from "../scripts/scope.ts";
+import { Prefixes } from "../shard/prefixes/prefixes.ts";
+import { Ownership } from "../shard/ranges/ownership.ts";
+import type { Meter } from "./meter.ts";
+
+/** Format 1 had no removals, format 2 no sessions and idempotency keys. Format 3 has no transactions, and is written while there are none: older nodes read it. Format 5 is for shards whose keys move. */
+const RANGES_FORMAT = 5;
+/** For shards with sessions of nodes, or with a floor. */
+const SESSIONS_FORMAT = 6;
+/** For shards that have taken part in the hand-over of a prefix. */
+const META_FORMAT = 7;
+
+/** Added to the format while rewinds are in effect, which then end the meta. */
+const HAS_REWINDS = 128;
+
+const REMOVAL_CLASSES = 64;
+
+const NO_ORIGIN = new Uint8Array(0);
+
+/** A flushed epoch whose collections have not all been dropped yet. */
+export interface Garbage {
+  readonly epoch: number;
+  collections: number;
+  /** Headers before this key have been dealt with. */
+  from: string;
+}
+
+export class ShardState {
+  /** Wall-clock milliseconds; goes back only by `.rewind`. */
+  logTime = 0;
+  /** Those whose `from` the log time has not reached again, the oldest first. */
+  rewinds: readonly Rewind[] = [];
+  /**
+   * The time of the batch that is being applied, and whether its version notes how deadlines came about. Not part of
+   * the meta.
+   */
+  stamp = 0;
+  notesOrigins = false;
+  /** Number of the last command. */
+  version = 0;
+  /** Names the shard's present history, whose command numbers are above it (data/shard/new-history.ts); 0 for the first. */
+  floor = 0;
+  /** Headers in the key space, due ones included. */
+  keys = 0;
+  /** How many of the headers belong to collections. */
+  collections = 0;
+  /** Open sessions. */
+  sessions = 0;
+  /** Remembered ones. */
+  idempotencyKeys = 0;
+  readonly nodeSessions = new NodeSessions();
+  garbage: Garbage[] = [];
+  readonly transactions = new OpenTransactions();
+  /** Null: no key has ever moved here or away. */
+  ownership: Ownership | null = null;
+  /** Null: it has not taken part in the hand-over of a prefix. */
+  prefixes: Prefixes | null = null;
+  #scratch: ShardState | null = null;
+  /** For each class of keys: the number of the command that last removed one of them. */
+  readonly #removals = new Float64Array(REMOVAL_CLASSES);
+  #epoch = 0;
+  /** For watchers; not part of the meta. */
+  readonly history: History;
+  /** Not part of the meta either. */
+  readonly timeline: Timeline;
+  #keySpace = keySpaceOf(0);
+  #expirySpace = expirySpaceOf(0);
+
+  constructor(limits?: HistoryLimits, timeline = new Timeline()) {
+    this.history = new History(limits);
+    this.timeline = timeline;
+  }
+
+  /** A copy for commands that are only tried; good until the next one is asked for. */
+  scratch(): ShardState {
+    const copy = (this.#scratch ??= new ShardState({ bytes: 0, changes: 0 }, this.timeline));
+    copy.logTime = this.logTime;
+    copy.rewinds = this.rewinds;
+    copy.notesOrigins = this.notesOrigins;
+    copy.version = this.version;
+    copy.floor = this.floor;
+    copy.keys = this.keys;
+    copy.collections = this.collections;
+    copy.sessions = this.sessions;
+    copy.ownership = this.ownership;
+    copy.prefixes = this.prefixes;
+    copy.#removals.set(this.#removals);
+    if (copy.epoch !== this.epoch) copy.epoch = this.epoch;
+    return copy;
+  }
+
+  /** The command under way takes this number instead of its own. Those in between belong to other histories. */
+  leapTo(version: number): void {
+    this.history.noteGap(this.version - 1, version);
+    this.version = version;
+  }
+
+  /** Before each batch. */
+  advance(stamp: number, clusterVersion: number): void {
+    this.stamp = stamp;
+    this.notesOrigins = clusterVersion >= 5;
+    this.logTime = Math.max(this.logTime, stamp);
+    // If it was the leader's clock that was behind, stored deadlines are right again now.
+    if (this.rewinds.length > 0) this.rewinds = this.rewinds.filter(({ from }) => from > this.logTime);
+    this.timeline.note(this.version, this.logTime);
+  }
+
+  /**
+   * The record of a deadline in its index. `start`: the time that it was counted from; null: it was given as a
+   * moment.
+   */
+  originOf(start: number | null): Uint8Array {
+    if (!this.notesOrigins) return NO_ORIGIN;
+    return start === null ? FIXED_DEADLINE : countedFrom(start);
+  }
+
+  get epoch(): number {
+    return this.#epoch;
+  }
+
+  set epoch(epoch: number) {
+    this.#epoch = epoch;
+    this.#keySpace = keySpaceOf(epoch);
+    this.#expirySpace = expirySpaceOf(epoch);
+  }
+
+  /**
+   * The number of the last command that removed this key, or one of its class. A key that does not exist has nothing of
+   * its own left to tell that it came and went.
+   */
+  lastRemoval(key: string): number {
+    return this.#removals[classOf(key)]!;
+  }
+
+  noteRemoval(key: string): void {
+    this.#removals[classOf(key)] = this.version;
+  }
+
+  noteRemovalOfAll(): void {
+    this.#removals.fill(this.version);
+  }
+
+  get removals(): Float64Array {
+    return this.#removals;
+  }
+
+  get keySpace(): string {
+    return this.#keySpace;
+  }
+
+  get expirySpace(): string {
+    return this.#expirySpace;
+  }
+}
+
+/** FNV-1a of the key's bytes. */
+function classOf(key: string): number {
+  let hash = 0x811c9dc5;
+  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193);
+  return (hash >>> 0) % REMOVAL_CLASSES;
+}
+
+/** What a command of this folder gets: the contract's context and the shard it runs in. */
+export interface ShardContext extends CommandContext {
+  readonly shard: ShardState;
+  /** As in `BatchHeader`. */
+  readonly clusterVersion: number;
+  /** Runs the commands of the operation, and adds up their costs. */
+  readonly meter: Meter;
+  /** The keys that it may read without declaring them. Null unless the operation claims its whole shard. */
+  readonly scope: Scope | null;
+  /**
+   * The log time, or in a read the caller's later clock, because the log time stands still while nothing is written.
+   */
+  readonly clock: number;
+  /** A key with this expiry (0: none) counts as absent. In a read the caller's clock decides, and makes it wait for the log. */
+  isDue(expiry: number): boolean;
+}
+
+export function encodeShardState(state: ShardState): Uint8Array {
+  const writer = new ByteWriter(48);
+  const { transactions, ownership, nodeSessions, prefixes } = state;
+  const olderFormat = ownership !== null ? RANGES_FORMAT : transactions.isBlank ? 3 : 4;
+  const format =
+    prefixes !== null
+      ? META_FORMAT
+      : nodeSessions.size > 0 || state.floor > 0
+        ? SESSIONS_FORMAT
+        : olderFormat;
+  writer.u8(state.rewinds.length > 0 ? format + HAS_REWINDS : format);
+  writer.varint(state.logTime);
+  writer.varint(state.version);
+  writer.u32(state.epoch);
+  writer.varint(state.keys);
+  writer.varint(state.collections);
+  writer.varint(state.garbage.length);
+  for (const { epoch, collections, from } of state.garbage) {
+    writer.u32(epoch);
+    writer.varint(collections);
+    writer.binary(from);
+  }
+  // Most shards have removed few keys: pairs of those classes that have.
+  const removed = [...state.removals.keys()].filter((index) => state.removals[index] !== 0);
+  writer.varint(removed.length);
+  for (const index of removed) {
+    writer.u8(index);
+    writer.varint(state.removals[index]!);
+  }
+  writer.varint(state.sessions);
+  writer.varint(state.idempotencyKeys);
+  if (format >= 4) transactions.encodeMeta(writer);
+  if (format >= 6) {
+    writer.varint(state.floor);
+    nodeSessions.encode(writer);
+    writer.u8(ownership === null ? 0 : 1);
+  }
+  ownership?.encode(writer);
+  prefixes?.encode(writer);
+  if (state.rewinds.length > 0) encodeRewinds(writer, state.rewinds);
+  return writer.finish();
+}
+
+/** Throws `CodecError` on anything that `encodeShardState` did not write. */
+export function decodeShardState(
+  bytes: Uint8Array,
+  records: RecordReader,
+  limits?: HistoryLimits,
+): ShardState {
+  const reader = new ByteReader(bytes);
+  const first = reader.u8();
+  const format = first % HAS_REWINDS;
+  if (format < 1 || format > META_FORMAT)
+    throw new CodecError(`shard meta has format ${first}, this version knows 1 to ${META_FORMAT}`);
+  const state = new ShardState(limits);
+  state.logTime = reader.varint();
+  state.version = reader.varint();
+  state.epoch = reader.u32();
+  state.keys = reader.varint();
+  state.collections = reader.varint();
+  for (let left = reader.varint(); left > 0; left--) {
+    state.garbage.push({ epoch: reader.u32(), collections: reader.varint(), from: reader.binary() });
+  }
+  for (let left = format === 1 ? 0 : reader.varint(); left > 0; left--) {
+    const index = reader.u8();
+    if (index >= REMOVAL_CLASSES) throw new CodecError(`shard meta has a class of keys numbered ${index}`);
+    state.removals[index] = reader.varint();
+  }
+  if (format >= 3) {
+    state.sessions = reader.varint();
+    state.idempotencyKeys = reader.varint();
+  }
+  if (format >= 4) state.transactions.decodeMeta(reader, records);
+  if (format >= 6) state.floor = reader.varint();
+  if (format >= 6) state.nodeSessions.decode(reader);
+  if (format >= 6 ? reader.u8() === 1 : format === RANGES_FORMAT) state.ownership = Ownership.decode(reader);
+  if (format >= 7) state.prefixes = Prefixes.decode(reader);
+  if (first >= HAS_REWINDS) state.rewinds = decodeRewinds(reader);
+  reader.end();
+  state.history.begin(state.version);
+  state.timeline.note(state.version, state.logTime);
+  return state;
+}

@@ -1,0 +1,141 @@
+/** The records of one tree as a command sees them: its pages, and the keys and values that are too long for a page. */
+import { invariant } from "../../../core/assert.ts";
+import { type Draft, numberedId } from "../draft.ts";
+import { copyOf } from "../header.ts";
+import { allocate } from "../slab.ts";
+import {
+  compareBytes,
+  INLINE_KEY,
+  INLINE_VALUE,
+  KEY_OUTSIDE,
+  NUMBER_BYTES,
+  Page,
+  VALUE_OUTSIDE,
+  writeU48,
+} from "./page.ts";
+
+const ROOT = 0;
+
+export class Pages {
+  /** Of an empty tree it is an empty leaf, and no record. */
+  root: Page;
+  readonly #draft: Draft;
+  readonly #name: string;
+  #changed: Map<number, Page> | undefined;
+
+  constructor(draft: Draft, name: string) {
+    invariant(name !== "", "a tree has a name");
+    this.#draft = draft;
+    this.#name = name;
+    const id = this.#id(ROOT);
+    const bytes = draft.find(id);
+    this.root = bytes === undefined ? Page.empty(ROOT, id, true) : new Page(ROOT, id, bytes);
+  }
+
+  child(branch: Page, index: number): Page {
+    const number = branch.valueNumber(index);
+    const changed = this.#changed?.get(number);
+    if (changed !== undefined) return changed;
+    const id = this.#id(number);
+    return new Page(number, id, this.#draft.get(id));
+  }
+
+  create(isLeaf: boolean): Page {
+    const number = this.#nextNumber();
+    const page = Page.empty(number, this.#id(number), isLeaf);
+    this.#draft.create(page.id, page);
+    this.update(page);
+    return page;
+  }
+
+  createRoot(): void {
+    this.#draft.create(this.root.id, this.root);
+  }
+
+  /** Puts an empty page in the root's place. */
+  replaceRoot(isLeaf: boolean): Page {
+    const { id, lastNumber } = this.root;
+    this.root = Page.empty(ROOT, id, isLeaf);
+    this.root.lastNumber = lastNumber;
+    this.update(this.root);
+    return this.root;
+  }
+
+  update(page: Page): void {
+    if (page.pending) return;
+    page.pending = true;
+    if (page.number !== ROOT) (this.#changed ??= new Map()).set(page.number, page);
+    this.#draft.update(page.id, page);
+  }
+
+  delete(page: Page): void {
+    this.#changed?.delete(page.number);
+    this.#draft.delete(page.id);
+    if (page.number === ROOT) this.root = Page.empty(ROOT, page.id, true);
+  }
+
+  key(page: Page, index: number, skip = 0): Uint8Array {
+    if ((page.flags(index) & KEY_OUTSIDE) === 0) return page.key(index, skip);
+    return this.#draft.get(this.#id(page.keyNumber(index))).subarray(skip);
+  }
+
+  value(page: Page, index: number): Uint8Array {
+    if ((page.flags(index) & VALUE_OUTSIDE) === 0) return page.value(index);
+    return this.#draft.get(this.#id(page.valueNumber(index)));
+  }
+
+  /** Orders an entry against `key`. A long key is read only if its beginning does not decide. */
+  compare(page: Page, index: number, key: Uint8Array): number {
+    const from = page.keyStart(index);
+    const length = page.bytes[from - 1]!;
+    if (length <= INLINE_KEY) return compareBytes(page.bytes, from, length, key);
+    const order = compareBytes(page.bytes, from, INLINE_KEY, key.subarray(0, INLINE_KEY));
+    if (order !== 0) return order;
+    const whole = this.key(page, index);
+    return compareBytes(whole, 0, whole.length, key);
+  }
+
+  insert(page: Page, index: number, key: Uint8Array, value: Uint8Array): void {
+    const longKey = key.length > INLINE_KEY;
+    const longValue = value.length > INLINE_VALUE;
+    page.insert(
+      index,
+      (longKey ? KEY_OUTSIDE : 0) | (longValue ? VALUE_OUTSIDE : 0),
+      longKey ? this.#putOutside(key, INLINE_KEY) : key,
+      longValue ? this.#putOutside(value, 0) : value,
+    );
+    this.update(page);
+  }
+
+  remove(page: Page, index: number, count: number): void {
+    for (let at = index; at < index + count; at++) {
+      const flags = page.flags(at);
+      if (flags & KEY_OUTSIDE) this.#draft.delete(this.#id(page.keyNumber(at)));
+      if (flags & VALUE_OUTSIDE) this.#draft.delete(this.#id(page.valueNumber(at)));
+    }
+    page.remove(index, count);
+    this.update(page);
+  }
+
+  /** Answers what stands for the bytes in a page: the first `kept` of them, and their record's number. */
+  #putOutside(bytes: Uint8Array, kept: number): Uint8Array {
+    const number = this.#nextNumber();
+    this.#draft.create(this.#id(number), copyOf(bytes));
+    const stub = allocate(kept + NUMBER_BYTES);
+    if (kept > 0) stub.set(bytes.subarray(0, kept));
+    writeU48(stub, kept, number);
+    return stub;
+  }
+
+  #nextNumber(): number {
+    this.update(this.root);
+    return ++this.root.lastNumber;
+  }
+
+  #id(number: number): string {
+    const name = this.#name;
+    return name.length === 1
+      ? numberedId(name, number)
+      : name.slice(0, -1) + numberedId(name.slice(-1), number);
+  }
+}

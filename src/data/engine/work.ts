@@ -1,0 +1,150 @@
+/**
+ * Commands that deal with many elements pause after some of them, so that their node can serve others in between. Nothing else is done
+ * to the shard, and no write is seen there, until they are done: their pieces are one step all the same.
+ */
+import type { Reply } from "../../core/reply.ts";
+import type { LoadedRange, RangeRequest } from "../../core/records.ts";
+
+/** The host loads these from the shard's records, as they are now, and goes on with what it found, in that order. */
+export interface LoadStep {
+  readonly type: "load";
+  readonly requests: readonly RangeRequest[];
+}
+
+/** There is more to do, in a later turn of the event loop: others may be served meanwhile. */
+export interface PauseStep {
+  readonly type: "pause";
+}
+
+export const PAUSE: PauseStep = { type: "pause" };
+
+export type Work<T = Reply> = Generator<void, T, unknown>;
+
+/** Work that may need ranges on its way: they are what a `load` step is answered with. */
+export type Task<T> = Generator<LoadStep | PauseStep, T, readonly LoadedRange[] | undefined>;
+
+/** Without pauses: for what is known to be small. */
+export function atOnce<T>(work: Generator<void, T, unknown>): T {
+  for (;;) {
+    const { done, value } = work.next();
+    if (done === true) return value;
+  }
+}
+
+/** What a command has answered, or is still to answer. */
+export function isWork(result: Reply | Work): result is Work {
+  return typeof result === "object" && result !== null && "next" in result;
+}
+
+/** Elements between two pauses. Each may have to be read from the store: some milliseconds. */
+export const PIECE = 1000;
+
+/** The same for what goes through a string byte by byte. */
+export const PIECE_BYTES = 1024 * 1024;
+
+/** Steps (`cost.ts`) after which a piece ends, however few elements it had. */
+export const PIECE_WORK = 4 * PIECE;
+
+/** Reading, copying or writing so many bytes at once. */
+export const stepsOfBytes = (bytes: number): number => bytes >>> 12;
+
+/** Making a binary string of so many bytes, and looking it up. */
+export const stepsOfName = (bytes: number): number => bytes >>> 9;
+
+/** Where the costs of the running command are counted. The last three throw when the command is to be refused. */
+export interface Account {
+  readonly isPieceFull: boolean;
+  charge(steps: number): void;
+  expect(steps: number): void;
+  expectReply(bytes: number): void;
+}
+
+/**
+ * Set by `meter.ts` for as long as a piece runs. Null in scripts from before `COSTS_VERSION`: they are charged for
+ * every pause and access, so commands must make exactly those that they made then.
+ */
+export const running: { account: Account | null } = { account: null };
+
+export const isMetered = (): boolean => running.account !== null;
+
+/** The piece has cost enough: the command should pause. */
+export const isPieceFull = (): boolean => running.account?.isPieceFull === true;
+
+/** Whether to pause after so many elements. */
+export const endsPiece = (elements: number): boolean => elements % PIECE === 0 || isPieceFull();
+
+/** Counts computing. Accesses to records count by themselves. */
+export const charge = (steps: number): void => running.account?.charge(steps);
+
+/** Refuses the command now if so many further steps would be too many. */
+export const expectWork = (steps: number): void => running.account?.expect(steps);
+
+/** Announces a part of the reply, and refuses the command now if that gets too large. */
+export const expectReply = (bytes: number): void => running.account?.expectReply(bytes);
+
+export function* inPieces<T>(
+  items: readonly T[],
+  use: (item: T, at: number) => void,
+): Generator<void, void, unknown> {
+  for (let at = 0; at < items.length; at++) {
+    if (at > 0 && endsPiece(at)) yield;
+    use(items[at]!, at);
+  }
+}
+
+export function* mapped<T, U>(items: readonly T[], map: (item: T) => U): Generator<void, U[], unknown> {
+  const results: U[] = [];
+  for (let at = 0; at < items.length; at++) {
+    if (at > 0 && endsPiece(at)) yield;
+    results.push(map(items[at]!));
+  }
+  return results;
+}
+
+export function* filtered<T>(items: readonly T[], keep: (item: T) => boolean): Generator<void, T[], unknown> {
+  const results: T[] = [];
+  yield* inPieces(items, (item) => {
+    if (keep(item)) results.push(item);
+  });
+  return results;
+}
+
+/** A stored value for each item. They may all name the same large one, so the reply is checked as it grows. */
+export const valuesOf = <T, U extends Reply>(items: readonly T[], find: (item: T) => U): Work<U[]> =>
+  mapped(items, (item) => {
+    const value = find(item);
+    if (value instanceof Uint8Array) expectReply(value.length);
+    return value;
+  });
+
+/** The items that pass the test with every one of `others`. */
+export function* filteredByAll<T, U>(
+  items: readonly T[],
+  others: readonly U[],
+  passes: (item: T, other: U) => boolean,
+): Work<T[]> {
+  expectWork(items.length * others.length);
+  const results: T[] = [];
+  for (let at = 0; at < items.length; at++) {
+    if (at > 0 && at % PIECE === 0) yield;
+    let nth = 0;
+    for (; nth < others.length; nth++) {
+      if (isPieceFull()) yield;
+      if (!passes(items[at]!, others[nth]!)) break;
+    }
+    if (nth === others.length) results.push(items[at]!);
+  }
+  return results;
+}
+
+/** A stable merge sort. */
+export function* sorted<T>(items: readonly T[], compare: (a: T, b: T) => number): Work<T[]> {
+  if (items.length <= 4 * PIECE) return items.toSorted(compare);
+  const left = yield* sorted(items.slice(0, items.length >> 1), compare);
+  const right = yield* sorted(items.slice(left.length), compare);
+  let i = 0;
+  let j = 0;
+  return yield* mapped(items, () =>
+    j === right.length || (i < left.length && compare(left[i]!, right[j]!) <= 0) ? left[i++]! : right[j++]!,
+  );
+}

@@ -1,8 +1,0 @@
-import { commandNamed } from "./commands.ts";
-import type { Args, CommandCall } from "./contract.ts";
-
-/** A command that only nodes themselves send. */
-export const internalCall = (name: string, ...args: Args): CommandCall => ({
-  spec: commandNamed(name),
-  args,
-});

@@ -1,0 +1,458 @@
+/**
+ * The state machine of a shard: applies batches in their order and answers reads.
+ *
+ * ```
+ *            start(batch)                 next() → done
+ *   idle ───────────────────▶ running ───────────────────▶ idle
+ *    ▲ read(call)              │    ▲
+ *    └────────────┘            │    │ next(loaded)
+ *             next() → load    ▼    │
+ *                            waiting for the host to load ranges, or for a later turn
+ * ```
+ *
+ * Most batches go from `start` to done in one call of `next`. While a run is under way the state may be in the middle of a
+ * transaction: the host serves no read and takes no meta (both are refused), and starts no other batch.
+ */
+import { invariant, InvariantError } from "../../core/assert.ts";
+import { binaryString } from "../../core/bytes.ts";
+import type { LoadedRange, RangeRequest, RecordWriter } from "../../core/records.ts";
+import { NULL_ARRAY, type Reply } from "../../core/reply.ts";
+import { type Batch, type BatchObserver, callsOf, type Operation, type Transaction } from "./batch.ts";
+import type { Args, CommandCall, WatchedKey } from "../engine/contract.ts";
+import type { Serial } from "./delivery.ts";
+import { digestOf } from "./digest.ts";
+import { NOTHING_TO_LOAD } from "../engine/elements.ts";
+import { headerVersion } from "../engine/header.ts";
+import type { History, HistoryLimits } from "../engine/history.ts";
+import { keyVersion, revisionOf } from "../engine/keys.ts";
+import { OperationContext } from "./operation-context.ts";
+import { recall, remember } from "../engine/remembered.ts";
+import { decodeShardState, encodeShardState, ShardState } from "../engine/shard-state.ts";
+import {
+  atOnce,
+  isWork,
+  type LoadStep,
+  PAUSE,
+  type PauseStep,
+  PIECE,
+  type Task,
+  type Work,
+} from "../engine/work.ts";
+import { failureReply, storedFailure } from "../engine/failures.ts";
+import { claimOf, heldSentence, namedKeys, type Obstacle } from "./transactions/holds.ts";
+import { obstaclesToRead, obstacleTo } from "./transactions/obstacles.ts";
+import type { OpenTransactions } from "./transactions/open.ts";
+import { isAllOrNothing } from "./transactions/perform.ts";
+import type { AttemptId } from "./transactions/steps.ts";
+import { transact } from "./transactions/transact.ts";
+import type { Prefixes } from "./prefixes/prefixes.ts";
+import { NOT_HERE, type Ownership } from "./ranges/ownership.ts";
+import { Meter } from "../engine/meter.ts";
+import { amplifiesWrites, COSTS_VERSION, hasSmallReply, MAX_ENTRY_BYTES } from "../engine/cost.ts";
+
+export type RunStep =
+  | LoadStep
+  | PauseStep
+  | {
+      readonly type: "done";
+      /** One per operation, in order. */
+      readonly replies: readonly Reply[];
+    };
+
+/**
+ * A key that the read met has expired by the caller's clock, and not yet by the log. The answer is a matter of the log, so that
+ * nobody sees the key again afterwards: the read is to be repeated once the log time has reached `time`.
+ */
+export interface EarlyStep {
+  readonly type: "early";
+  readonly time: number;
+}
+
+export type ReadStep =
+  | LoadStep
+  | EarlyStep
+  | { readonly type: "done"; readonly reply: Reply }
+  /** As `PauseStep`. Until its last step nothing may be applied. */
+  | (PauseStep & { readonly next: () => ReadStep });
+
+export interface ShardMachineOptions {
+  /** What `encodeMeta` gave for these records; without it the shard is new and empty. */
+  readonly meta?: Uint8Array;
+  /** Called with the time (milliseconds) at which a key expires: by then the leader orders `.expire`. */
+  readonly noteExpiry?: (at: number) => void;
+  /** How much is remembered for watchers. */
+  readonly history?: HistoryLimits;
+}
+
+export class ShardMachine {
+  readonly #records: RecordWriter;
+  readonly #state: ShardState;
+  readonly #applying: OperationContext;
+  #reading: OperationContext;
+  readonly #noteExpiry: (at: number) => void;
+  #run: BatchRun | null = null;
+
+  /** Throws `CodecError` when `meta` is malformed or of a newer format. */
+  constructor(
+    records: RecordWriter,
+    { meta, noteExpiry = () => undefined, history }: ShardMachineOptions = {},
+  ) {
+    this.#records = records;
+    this.#state = meta === undefined ? new ShardState(history) : decodeShardState(meta, records, history);
+    this.#applying = new OperationContext(this.#state, noteExpiry);
+    this.#reading = readingContext(this.#state, noteExpiry);
+    this.#noteExpiry = noteExpiry;
+  }
+
+  /** Wall-clock milliseconds of the newest batch; what expires is decided by it. */
+  get logTime(): number {
+    return this.#state.logTime;
+  }
+
+  get commandNumber(): number {
+    return this.#state.version;
+  }
+
+  /** Where the shard's present history began. */
+  get floor(): number {
+    return this.#state.floor;
+  }
+
+  /** Keys of the shard, including those that are due but not yet freed. */
+  get keys(): number {
+    return this.#state.keys;
+  }
+
+  /** What changed lately. It grows in the course of a batch too, with every operation that is done. */
+  get history(): History {
+    return this.#state.history;
+  }
+
+  get prefixes(): Prefixes | null {
+    return this.#state.prefixes;
+  }
+
+  get transactions(): OpenTransactions {
+    return this.#state.transactions;
+  }
+
+  /** What has to end before a read that sees all acknowledged writes can be answered. */
+  obstaclesTo(read: Operation, now: number, waited: boolean): readonly Obstacle<AttemptId>[] {
+    return obstaclesToRead(this.#records, this.#state, read, now, waited);
+  }
+
+  /** Whether the key has been written since it had that version. */
+  isOutdated({ key, version }: WatchedKey): boolean {
+    const header = this.#records.get(this.#state.keySpace, binaryString(key));
+    return header !== undefined && headerVersion(header) > revisionOf(version);
+  }
+
+  /** A batch is under way. */
+  get busy(): boolean {
+    return this.#run !== null;
+  }
+
+  /** The host stores this together with the applied index and the records, in one atomic write, and in snapshots. */
+  encodeMeta(): Uint8Array {
+    invariant(!this.busy, "the meta of a shard was asked for in the middle of a batch");
+    return encodeShardState(this.#state);
+  }
+
+  /** Begins the next batch of the log. */
+  start(batch: Batch, observer?: BatchObserver): BatchRun {
+    invariant(!this.busy, "a batch was started in the middle of another one");
+    this.#state.advance(batch.time, batch.clusterVersion ?? 1);
+    this.#run = new BatchRun(this.#records, this.#state, this.#applying, batch, observer, () => {
+      this.#run = null;
+    });
+    return this.#run;
+  }
+
+  /**
+   * Answers a read from the present state, or asks for ranges; then the host calls again with what it loaded, and holds
+   * batches back in between (or repeats the read from the start). By `now` (wall clock) times to live count down while nothing
+   * is written, and no key is answered that has expired by then: see `EarlyStep`. Zero: the log time alone decides.
+   */
+  read(call: CommandCall, loaded?: readonly LoadedRange[], now = 0): ReadStep {
+    const { spec, args } = call;
+    if (spec.access !== "read") throw new InvariantError(`${spec.name} is no read`);
+    invariant(!this.busy, "a read was served in the middle of a batch");
+    const { ownership } = this.#state;
+    if (ownership !== null && !ownsAll(ownership, spec.keys(args), args))
+      return { type: "done", reply: NOT_HERE };
+    if (this.#state.prefixes?.servesRead(call) === false) return { type: "done", reply: NOT_HERE };
+    const context = this.#reading;
+    context.beginRead(now);
+    // Such a read alone can neither pause nor reach a limit.
+    if (spec.cost.work === "constant" && spec.ranges === undefined) {
+      const result = spec.run(this.#records, args, context);
+      return answered(isWork(result) ? atOnce(result) : result, context);
+    }
+    const { meter } = context;
+    meter.begin();
+    if (loaded === undefined) {
+      const requests = meter.ranges(spec, this.#records, args, context);
+      if (context.early > 0 || requests.length > 0) {
+        meter.end();
+        return context.early > 0 ? { type: "early", time: context.early } : { type: "load", requests };
+      }
+    } else {
+      context.loaded = loaded;
+    }
+    const result = meter.run(spec, this.#records, args, context);
+    if (isWork(result)) return this.#goOn(result, context);
+    meter.end();
+    return answered(result, context);
+  }
+
+  #goOn(work: Work, context: OperationContext): ReadStep {
+    const { done, value } = work.next();
+    if (done === true) return answered(value, context);
+    // Other reads may come in between.
+    if (context === this.#reading) this.#reading = readingContext(this.#state, this.#noteExpiry);
+    return { type: "pause", next: () => this.#goOn(work, context) };
+  }
+}
+
+const readingContext = (state: ShardState, noteExpiry: (at: number) => void): OperationContext =>
+  new OperationContext(state, noteExpiry, new Meter({ outsideLog: true }));
+
+const ENTRY_FULL = storedFailure(
+  "overloaded",
+  `The commands that came together with this one have written or answered ${MAX_ENTRY_BYTES / 2 ** 20} MiB already.`,
+);
+
+/** Steps of a two-phase commit are never left out: other shards rely on them. */
+const mayBeLarge = (operation: Operation): boolean =>
+  (operation.kind === "command" || operation.step === undefined) &&
+  callsOf(operation).some(({ spec: { cost }, args }) => amplifiesWrites(cost) || !hasSmallReply(cost, args));
+
+const ownsAll = (ownership: Ownership, keys: readonly number[], args: Args): boolean =>
+  keys.every((at) => ownership.owns(binaryString(args[at]!)));
+
+const answered = (reply: Reply, context: OperationContext): ReadStep =>
+  context.early > 0 ? { type: "early", time: context.early } : { type: "done", reply };
+
+/** A batch being applied. */
+export class BatchRun {
+  readonly #records: RecordWriter;
+  readonly #state: ShardState;
+  readonly #context: OperationContext;
+  readonly #batch: Batch;
+  readonly #observer: BatchObserver | undefined;
+  readonly #finished: () => void;
+  readonly #replies: Reply[] = [];
+  /** Replies of the transaction that is under way. */
+  #collected: Reply[] = [];
+  /** Counts commands, those in transactions one by one. */
+  #position = 0;
+  #waiting = false;
+  /** A command that has paused. */
+  #work: Work | null = null;
+  /** A transaction that is all or nothing, and has paused. */
+  #task: Task<Reply> | null = null;
+  /** A script that has paused, or waits for ranges. */
+  #script: Task<Reply> | null = null;
+  /** What the last command answered. */
+  #reply: Reply = null;
+  #done = false;
+
+  constructor(
+    records: RecordWriter,
+    state: ShardState,
+    context: OperationContext,
+    batch: Batch,
+    observer: BatchObserver | undefined,
+    finished: () => void,
+  ) {
+    this.#records = records;
+    this.#state = state;
+    this.#context = context;
+    this.#batch = batch;
+    this.#observer = observer;
+    this.#finished = finished;
+    // A run that was abandoned must leave no trace in the costs of this one.
+    context.meter.end();
+  }
+
+  /** Goes on until a pause, until ranges have to be loaded, or to the end. `loaded` answers the last `load` step, and only that. */
+  next(loaded?: readonly LoadedRange[]): RunStep {
+    invariant(!this.#done, "a finished batch was continued");
+    invariant(
+      this.#waiting === (loaded !== undefined),
+      "ranges were given that nobody asked for, or the other way round",
+    );
+    if (loaded !== undefined) this.#context.loaded = loaded;
+    const { operations } = this.#batch;
+    while (this.#replies.length < operations.length) {
+      const operation = operations[this.#replies.length]!;
+      const step = this.#advance(operation);
+      if (step !== null) return step;
+      if (operation.serial !== undefined) this.#rememberNumbered(operation.serial);
+      this.#state.history.commit(this.#state.version);
+      this.#observer?.onOperationDone();
+      if (this.#replies.length < operations.length && this.#context.meter.endsPiece()) return PAUSE;
+    }
+    this.#context.meter.end();
+    this.#done = true;
+    this.#finished();
+    return { type: "done", replies: this.#replies };
+  }
+
+  /** Does the operation to its end (null), or up to what has to come before. */
+  #advance(operation: Operation): LoadStep | PauseStep | null {
+    if (this.#task !== null) return this.#goOn(operation, this.#task);
+    const atStart =
+      this.#collected.length === 0 && !this.#waiting && this.#work === null && this.#script === null;
+    if (atStart && this.#answerFromMemory(operation)) return null;
+    if (atStart && this.#state.ownership?.admits(namedKeys(operation)) === false) {
+      this.#replies.push(NOT_HERE);
+      return null;
+    }
+    if (atStart && this.#state.prefixes?.admits(operation) === false) {
+      this.#replies.push(NOT_HERE);
+      return null;
+    }
+    if (atStart && this.#state.transactions.holds.size > 0 && this.#refuseHeld(operation)) return null;
+    const { meter } = this.#context;
+    if (atStart) {
+      meter.begin((this.#batch.clusterVersion ?? 1) >= COSTS_VERSION);
+      if (meter.isEntryFull && meter.inForce && mayBeLarge(operation)) {
+        // That is not remembered, so the same request can come again.
+        this.#replies.push(ENTRY_FULL);
+        return null;
+      }
+    }
+    if (operation.kind === "command") {
+      const step = this.#perform(operation);
+      if (step === null) this.#finish(operation, this.#reply);
+      return step;
+    }
+    if (atStart && (operation.step !== undefined || isAllOrNothing(operation)))
+      return this.#goOn(operation, this.#taskOf(operation));
+    if (atStart && !this.#unchanged(operation.watched)) {
+      this.#finish(operation, NULL_ARRAY);
+      return null;
+    }
+    while (this.#collected.length < operation.calls.length) {
+      const step = this.#perform(operation.calls[this.#collected.length]!);
+      if (step !== null) return step;
+      this.#collected.push(this.#reply);
+      if (this.#collected.length === operation.calls.length) break;
+      if (meter.endsPiece() || this.#collected.length % PIECE === 0) return PAUSE;
+    }
+    const collected = this.#collected;
+    this.#collected = [];
+    this.#finish(operation, collected);
+    return null;
+  }
+
+  #taskOf(transaction: Transaction): Task<Reply> {
+    const { seed, maxValueBytes } = this.#batch;
+    const conditions = { time: this.#state.logTime, seed, maxValueBytes };
+    this.#context.begin(conditions, this.#position);
+    return transact({ records: this.#records, context: this.#context, conditions }, transaction);
+  }
+
+  #goOn(operation: Operation, task: Task<Reply>): LoadStep | PauseStep | null {
+    const { done, value } = task.next(this.#waiting ? this.#context.loaded : undefined);
+    this.#task = done === true ? null : task;
+    this.#waiting = done !== true && value.type === "load";
+    if (done !== true) return value;
+    this.#finish(operation, value);
+    return null;
+  }
+
+  /** True: a prepared transaction holds one of its keys. That is not remembered, so the same request can come again. */
+  #refuseHeld(operation: Operation): boolean {
+    const obstacle = obstacleTo(this.#records, this.#state, claimOf(operation), 0);
+    if (obstacle !== null) this.#replies.push(failureReply("contended", heldSentence(obstacle.key)));
+    return obstacle !== null;
+  }
+
+  /** Null: the command is done. */
+  #perform(call: CommandCall): LoadStep | PauseStep | null {
+    if (call.spec.task !== undefined) return this.#performScript(call);
+    if (this.#work === null) {
+      const requests = this.#prepare(call);
+      if (requests.length > 0) return { type: "load", requests };
+      this.#state.history.command = call.spec.id;
+      const result = this.#context.meter.run(call.spec, this.#records, call.args, this.#context);
+      if (!isWork(result)) {
+        this.#reply = result;
+        return null;
+      }
+      this.#work = result;
+    }
+    const { done, value } = this.#work.next();
+    if (done !== true) return PAUSE;
+    this.#work = null;
+    this.#reply = value;
+    return null;
+  }
+
+  #performScript(call: CommandCall): LoadStep | PauseStep | null {
+    if (this.#script === null) {
+      this.#prepare(call);
+      this.#script = this.#context.meter.script(call.spec.cost, this.#records, (records) =>
+        call.spec.task!(records, call.args, this.#context),
+      );
+    }
+    const { done, value } = this.#script.next(this.#waiting ? this.#context.loaded : undefined);
+    this.#waiting = done !== true && value.type === "load";
+    if (done !== true) return value;
+    this.#script = null;
+    this.#reply = value;
+    return null;
+  }
+
+  /** True: it was done before, or may not be done any more, and has its reply. */
+  #answerFromMemory(operation: Operation): boolean {
+    const reply =
+      operation.serial === undefined
+        ? this.#recallByEnvelope(operation)
+        : this.#state.nodeSessions.recall(this.#records, operation.serial);
+    if (reply === undefined) return false;
+    this.#replies.push(reply);
+    return true;
+  }
+
+  #recallByEnvelope(operation: Operation): Reply | undefined {
+    if (operation.envelope === undefined) return undefined;
+    return recall(this.#records, this.#state, operation.envelope, () => digestOf(operation));
+  }
+
+  #rememberNumbered(serial: Serial): void {
+    const { nodeSessions, logTime } = this.#state;
+    nodeSessions.remember(this.#records, serial, this.#replies[this.#replies.length - 1]!, logTime);
+  }
+
+  #finish(operation: Operation, reply: Reply): void {
+    this.#replies.push(reply);
+    if (operation.envelope === undefined) return;
+    // A transaction that was refused by its watched keys has run no command yet.
+    this.#context.begin(this.#batch, this.#position);
+    remember(this.#records, this.#context, operation.envelope, reply, () => digestOf(operation));
+  }
+
+  /** Opens the command's context, unless it is waiting for ranges already. */
+  #prepare({ spec, args }: CommandCall): readonly RangeRequest[] {
+    if (this.#waiting) {
+      this.#waiting = false;
+      return NOTHING_TO_LOAD;
+    }
+    this.#state.version++;
+    this.#context.begin(this.#batch, this.#position++);
+    const requests = this.#context.meter.ranges(spec, this.#records, args, this.#context);
+    this.#waiting = requests.length > 0;
+    return requests;
+  }
+
+  #unchanged(watched: readonly WatchedKey[]): boolean {
+    if (watched.length === 0) return true;
+    this.#context.begin(this.#batch, this.#position);
+    return watched.every(
+      ({ key, version }) => keyVersion(this.#records, this.#context, binaryString(key)) === version,
+    );
+  }
+}

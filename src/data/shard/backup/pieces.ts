@@ -1,0 +1,67 @@
+/**
+ * A key as it travels to a backup and back: one piece, or several for a large collection.
+ *
+ *     piece = follows | count varint | (id | value) × count | is last u8 | header, if it is       each with its length
+ */
+import { binaryBytes, ByteReader, ByteWriter, CodecError } from "../../../core/bytes.ts";
+import { hash64 } from "../../../core/hash64.ts";
+import type { LoadedRecord } from "../../../core/records.ts";
+import { Failure } from "../../../core/reply.ts";
+import { keyArg } from "../../engine/arguments.ts";
+import type { Args } from "../../engine/contract.ts";
+import { readList } from "../transactions/steps.ts";
+
+export interface Piece {
+  readonly key: string;
+  /** `linkTo` the piece before it; empty for the first. Not a position, which one new element would change in all later pieces. */
+  readonly follows: string;
+  /** The records of a collection. Where replicas merge: the key's items, by kind and part. */
+  readonly elements: readonly LoadedRecord[];
+  /** Null: more pieces follow. Empty where replicas merge. */
+  readonly header: Uint8Array | null;
+}
+
+export function linkTo({ elements }: Pick<Piece, "elements">): string {
+  const { high, low } = hash64(binaryBytes(elements.at(-1)?.id ?? ""));
+  return `${high}.${low}`;
+}
+
+export function writePiece(writer: ByteWriter, { follows, elements, header }: Piece): void {
+  writer.binary(follows);
+  writer.varint(elements.length);
+  for (const { id, value } of elements) {
+    writer.binary(id);
+    writer.bytes(value);
+  }
+  writer.u8(header === null ? 0 : 1);
+  if (header !== null) writer.bytes(header);
+}
+
+export const readPiece = (reader: ByteReader, key: string): Piece => ({
+  key,
+  follows: reader.binary(),
+  elements: readList(reader, () => ({ id: reader.binary(), value: reader.bytes() })),
+  header: reader.u8() === 0 ? null : reader.bytes(),
+});
+
+/** The pieces of `.restore`, each as `check` returns it, which may throw `CodecError`. */
+export function piecesOf<T>(args: Args, check: (piece: Piece) => T): T[] | Failure {
+  const pieces: T[] = [];
+  try {
+    for (let at = 2; at + 1 < args.length; at += 2)
+      pieces.push(check(readPiece(new ByteReader(args[at + 1]!), keyArg(args, at))));
+  } catch (error) {
+    if (error instanceof CodecError) return new Failure(`ERR not a key of a backup: ${error.message}`);
+    throw error;
+  }
+  return pieces;
+}
+
+/** What `.restore` answers for each piece. `broken`: the pieces before it are missing, so its key has to be sent again. */
+export const FATE = { staged: 0, restored: 1, kept: 2, expired: 3, broken: 4 } as const;
+
+export function bytesOfPiece(piece: Piece): Uint8Array {
+  const writer = new ByteWriter(64);
+  writePiece(writer, piece);
+  return writer.finish();
+}

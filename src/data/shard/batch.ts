@@ -1,0 +1,290 @@
+/**
+ * The payload of a log entry: what many clients asked a shard for in one turn.
+ *
+ * ```
+ * format u8 | time f64 (ms) | seed u32 | maxValueBytes f64 | count u32 | operation × count
+ * operation    = id varint (16 and above) | arguments                            a command
+ *              | 0 | watched | calls                                             a transaction
+ *              | 1 | envelope | operation           not more than once (delivery.ts); the operation has no envelope of its own
+ *              | 2 or 3 | watched | calls                                        an atomic transaction, a rehearsal
+ *              | 4 | step | transaction (0 or 2)                                 of two-phase commit (transactions/steps.ts)
+ *              | 5 | serial | operation             numbered by a node (data/engine/node-sessions.ts); likewise without an envelope
+ * arguments    = count varint | (length varint | bytes) × count
+ * watched      = count varint | (key length varint | key | version varint) × count
+ * calls        = count varint | (id varint | arguments) × count
+ * ```
+ */
+import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
+import { commandById } from "../commands/commands.ts";
+import type { CommandCall, WatchedKey } from "../engine/contract.ts";
+import {
+  decodeEnvelope,
+  decodeSerial,
+  encodeEnvelope,
+  encodeSerial,
+  type Envelope,
+  type Serial,
+} from "./delivery.ts";
+import { admitsArguments } from "../engine/arguments.ts";
+import { decodeStep, encodeStep, type Step } from "./transactions/steps.ts";
+
+/** The cluster version that each format stands for, from format 1 on. */
+const FORMAT_VERSIONS: readonly number[] = [1, 4, 5];
+const TRANSACTION = 0;
+const ENVELOPE = 1;
+const STEP = 4;
+const SERIAL = 5;
+const MODES = { atomic: 2, rehearsal: 3 } as const;
+
+const TIME_OFFSET = 1;
+const SEED_OFFSET = 9;
+const LIMIT_OFFSET = 13;
+const COUNT_OFFSET = 21;
+const HEADER_BYTES = 25;
+const HEADER = new Uint8Array(HEADER_BYTES);
+
+/** What the proposer fixes for a whole batch. */
+export interface BatchHeader {
+  /** The proposer's wall clock, whole milliseconds. */
+  readonly time: number;
+  /** An integer below 2^32. */
+  readonly seed: number;
+  readonly maxValueBytes: number;
+  /**
+   * The version of the protocol between nodes that all members had committed to; 1 if absent. Commands must write and answer
+   * exactly what nodes of that version do, as those may apply the batch too.
+   */
+  readonly clusterVersion?: number;
+}
+
+/** All of a command that is written: who only sends one need not know what it does. */
+export interface NumberedCall {
+  readonly spec: { readonly id: number };
+  readonly args: readonly Uint8Array[];
+}
+
+/**
+ * Without one a transaction is as in Redis: a command that is refused leaves the others done, unless one of them is a guard.
+ * `atomic`: the first refusal undoes everything and is the reply; a watched key that has changed is a `conflict`, and one that was absent
+ * only has to be absent. `rehearsal`: answers the same, and keeps nothing.
+ */
+export type TransactionMode = "atomic" | "rehearsal";
+
+export type Operation<Call extends NumberedCall = CommandCall> = (
+  | ({ readonly kind: "command" } & Call)
+  | {
+      readonly kind: "transaction";
+      readonly mode?: TransactionMode;
+      /** It is one shard's part of a transaction over several. Only nodes send these. */
+      readonly step?: Step;
+      readonly watched: readonly WatchedKey[];
+      readonly calls: readonly Call[];
+    }
+) & {
+  /** Not to be done more than once. Absent: as often as it is ordered. */
+  readonly envelope?: Envelope;
+  /** In place of an envelope, from cluster version 5 on. */
+  readonly serial?: Serial | undefined;
+};
+
+export type Transaction = Extract<Operation, { readonly kind: "transaction" }>;
+
+/** What an operation does, one after the other. */
+export const callsOf = (operation: Operation): readonly CommandCall[] =>
+  operation.kind === "transaction" ? operation.calls : [operation];
+
+/** Commands are copied field by field, which is many times as fast as a spread. */
+export const inEnvelope = (operation: Operation, envelope: Envelope): Operation =>
+  operation.kind === "command"
+    ? { kind: "command", spec: operation.spec, args: operation.args, envelope }
+    : { ...operation, envelope };
+
+export const withSerial = (operation: Operation, serial: Serial | undefined): Operation =>
+  operation.kind === "command"
+    ? { kind: "command", spec: operation.spec, args: operation.args, serial }
+    : { ...operation, serial };
+
+export const opensSession = (operation: Operation): boolean =>
+  operation.kind === "command" && operation.spec.name === ".session-open";
+
+export const isLasting = (operation: Operation): boolean =>
+  operation.kind === "command"
+    ? operation.spec.lasting
+    : operation.step !== undefined || operation.calls.some(({ spec }) => spec.lasting);
+
+/** Follows a batch that is being applied. */
+export interface BatchObserver {
+  onOperationDone(): void;
+}
+
+export interface Batch extends BatchHeader {
+  readonly operations: readonly Operation[];
+}
+
+/** Collects operations straight into their encoded form; large arguments are copied by `finish`, with which it starts over. */
+export class BatchBuilder {
+  /** The batches of a shard leave the log in the order in which they came. */
+  readonly #writer = new ByteWriter(256, { slabs: true, refers: true });
+  #count = 0;
+
+  constructor() {
+    this.#writer.raw(HEADER);
+  }
+
+  /** Operations added so far. */
+  get count(): number {
+    return this.#count;
+  }
+
+  /** The size that `finish` would give now. */
+  get byteLength(): number {
+    return this.#writer.length;
+  }
+
+  add(operation: Operation): void {
+    encodeOperation(this.#writer, operation);
+    this.#count++;
+  }
+
+  finish({ time, seed, maxValueBytes, clusterVersion = 1 }: BatchHeader): Uint8Array {
+    const bytes = this.#writer.finish();
+    const view = new DataView(bytes.buffer, bytes.byteOffset, HEADER_BYTES);
+    view.setUint8(0, formatOf(clusterVersion));
+    view.setFloat64(TIME_OFFSET, time);
+    view.setUint32(SEED_OFFSET, seed);
+    view.setFloat64(LIMIT_OFFSET, maxValueBytes);
+    view.setUint32(COUNT_OFFSET, this.#count);
+    this.#count = 0;
+    this.#writer.raw(HEADER);
+    return bytes;
+  }
+}
+
+/** One operation in its encoded form. Also how nodes forward operations to each other. */
+export function encodeOperation(writer: ByteWriter, operation: Operation<NumberedCall>): void {
+  if (operation.envelope !== undefined) {
+    writer.varint(ENVELOPE);
+    encodeEnvelope(writer, operation.envelope);
+  } else if (operation.serial !== undefined) {
+    writer.varint(SERIAL);
+    encodeSerial(writer, operation.serial);
+  }
+  if (operation.kind === "command") {
+    writeCall(writer, operation);
+    return;
+  }
+  const { mode, step, watched, calls } = operation;
+  if (step !== undefined) {
+    writer.varint(STEP);
+    encodeStep(writer, step);
+  }
+  writer.varint(mode === undefined ? TRANSACTION : MODES[mode]);
+  writer.varint(watched.length);
+  for (const { key, version } of watched) {
+    writer.bytes(key);
+    writer.varint(version);
+  }
+  writer.varint(calls.length);
+  for (const call of calls) writeCall(writer, call);
+}
+
+export function writeCall(writer: ByteWriter, { spec, args }: NumberedCall): void {
+  writer.varint(spec.id);
+  writer.varint(args.length);
+  for (const arg of args) writer.payload(arg);
+}
+
+/**
+ * The arguments are views of `bytes`. `known`: the operations that `bytes` were made of, by whoever made them; they need not
+ * be decoded again. Throws `CodecError` on anything malformed, and on a command that this version does not know: skipping it
+ * would let replicas differ.
+ */
+export function decodeBatch(bytes: Uint8Array, known: readonly Operation[] | null = null): Batch {
+  const reader = new ByteReader(bytes);
+  const format = reader.u8();
+  const clusterVersion = FORMAT_VERSIONS[format - 1];
+  if (clusterVersion === undefined)
+    throw new CodecError(`batch has format ${format}, this version knows up to ${FORMAT_VERSIONS.length}`);
+  const time = wholeNumber(reader);
+  const seed = reader.u32();
+  const maxValueBytes = wholeNumber(reader);
+  const count = reader.u32();
+  if (known !== null && known.length === count)
+    return { time, seed, maxValueBytes, clusterVersion, operations: known };
+  const operations: Operation[] = [];
+  for (let left = count; left > 0; left--) operations.push(decodeOperation(reader));
+  reader.end();
+  return { time, seed, maxValueBytes, clusterVersion, operations };
+}
+
+function formatOf(clusterVersion: number): number {
+  let format = FORMAT_VERSIONS.length;
+  while (format > 1 && FORMAT_VERSIONS[format - 1]! > clusterVersion) format--;
+  return format;
+}
+
+function wholeNumber(reader: ByteReader): number {
+  const value = reader.f64();
+  if (!Number.isSafeInteger(value) || value < 0) throw new CodecError(`${value} is not a whole number`);
+  return value;
+}
+
+/** The inverse of `encodeOperation`, with views; throws `CodecError`. */
+export function decodeOperation(reader: ByteReader): Operation {
+  const operation = decodeUncheckedOperation(reader);
+  const wrong = callOfWrongArity(operation);
+  if (wrong !== undefined) throw new CodecError(`${wrong.spec.name} with ${wrong.args.length} arguments`);
+  return operation;
+}
+
+const hasWrongArity = ({ spec, args }: CommandCall): boolean => !admitsArguments(spec.arity, args.length);
+
+export function callOfWrongArity(operation: Operation): CommandCall | undefined {
+  if (operation.kind === "transaction") return operation.calls.find(hasWrongArity);
+  return hasWrongArity(operation) ? operation : undefined;
+}
+
+/** For requests of clients, which get an answer if a command has too few or too many arguments. */
+export function decodeUncheckedOperation(reader: ByteReader): Operation {
+  const id = reader.varint();
+  if (id === SERIAL) {
+    const serial = decodeSerial(reader);
+    return withSerial(decodeBare(reader, reader.varint()), serial);
+  }
+  if (id !== ENVELOPE) return decodeBare(reader, id);
+  const envelope = decodeEnvelope(reader);
+  return inEnvelope(decodeBare(reader, reader.varint()), envelope);
+}
+
+function decodeBare(reader: ByteReader, id: number): Operation {
+  if (id === STEP) return { step: decodeStep(reader), ...readTransaction(reader, reader.varint()) };
+  if (id < STEP) return readTransaction(reader, id);
+  const { spec, args } = readCall(reader, id);
+  return { kind: "command", spec, args };
+}
+
+function readTransaction(reader: ByteReader, id: number): Transaction {
+  const mode = id === MODES.atomic ? "atomic" : id === MODES.rehearsal ? "rehearsal" : null;
+  if (mode === null && id !== TRANSACTION) throw new CodecError(`${id} does not begin a transaction`);
+  const watched: WatchedKey[] = [];
+  for (let left = reader.varint(); left > 0; left--) {
+    watched.push({ key: reader.bytes(), version: reader.varint() });
+  }
+  const calls: CommandCall[] = [];
+  for (let left = reader.varint(); left > 0; left--) calls.push(readCall(reader, reader.varint()));
+  return mode === null
+    ? { kind: "transaction", watched, calls }
+    : { kind: "transaction", watched, calls, mode };
+}
+
+export function readCall(reader: ByteReader, id: number): CommandCall {
+  const spec = commandById(id);
+  if (spec === undefined) throw new CodecError(`command ${id} is not known here; a newer version wrote it`);
+  const count = reader.varint();
+  // The first push makes room for 17 elements.
+  if (count === 1) return { spec, args: [reader.bytes()] };
+  if (count === 2) return { spec, args: [reader.bytes(), reader.bytes()] };
+  const args: Uint8Array[] = [];
+  for (let i = 0; i < count; i++) args.push(reader.bytes());
+  return { spec, args };
+}

@@ -1,0 +1,95 @@
+/** `.changes`: what a replica remembers of its shard's changes, for watchers at nodes that hold no replica of it. */
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
+import { NOT_AN_INTEGER } from "../engine/failures.ts";
+import type { Args, CommandSpec } from "../engine/contract.ts";
+import { noKeys, readCommand } from "../engine/define.ts";
+import { because } from "../engine/cannot-merge.ts";
+import type { ChangeEvent, KeyChange } from "../engine/history.ts";
+import { parseInteger } from "../engine/numbers.ts";
+import type { ShardContext } from "../engine/shard-state.ts";
+import type { Crossing } from "../../core/crossings.ts";
+import { groupId } from "../../core/ids.ts";
+
+/** About as much as one answer holds. */
+export const CHANGES_PAGE_BYTES = 64 * 1024;
+
+const KINDS = ["set", "delete", "expire", "flush"] as const;
+
+/** `.changes revision prefix`. For -1, and for a revision that is not reached here, it answers the present one. */
+export const changesCommand: CommandSpec = readCommand({
+  id: 30,
+  name: ".changes",
+  cost: { work: "page", written: "nothing", reply: "values" },
+  arity: 3,
+  keys: noKeys,
+  cannotMerge: because("watching needs one order for all changes"),
+  run(_records, args: Args, { shard }: ShardContext): Reply {
+    const { history } = shard;
+    const after = parseInteger(args[0]!);
+    if (after === undefined) return NOT_AN_INTEGER;
+    if (after < 0) return [history.start, history.revision, []];
+    // Before the start there may have been events: the asker sees by the start that it missed them.
+    const start = history.startFor(Number(after));
+    if (after < start) return [start, after, []];
+    if (after > history.revision) return [start, history.revision, []];
+    const { events, upTo } = history.after(Number(after), binaryString(args[1]!), CHANGES_PAGE_BYTES);
+    const crossings = history
+      .crossings(Number(after), upTo)
+      .map(({ revision, follows }) =>
+        follows === undefined ? [revision] : [revision, follows.group, follows.revision],
+      );
+    return [history.start, upTo, events.map(encodeEvent), ...crossings];
+  },
+});
+
+/** The revision, then kind, key and value of every change. */
+export function encodeEvent({ revision, changes }: ChangeEvent): Reply {
+  const encoded: Reply[] = [revision];
+  for (const change of changes) {
+    encoded.push(
+      KINDS.indexOf(change.kind),
+      change.kind === "flush" ? null : binaryBytes(change.key),
+      change.kind === "set" ? change.value : null,
+    );
+  }
+  return encoded;
+}
+
+export interface ChangesPage {
+  readonly start: number;
+  readonly upTo: number;
+  readonly events: readonly ChangeEvent[];
+  readonly crossings: readonly Crossing[];
+}
+
+/** What `.changes` answered. */
+export function changesOf(reply: Reply): ChangesPage | Failure {
+  if (reply instanceof Failure) return reply;
+  const [start, upTo, events, ...rest] = reply as readonly [
+    number,
+    number,
+    readonly Reply[],
+    ...(readonly number[])[],
+  ];
+  const crossings = rest.map(([revision, group, left]) => ({
+    revision: revision!,
+    changes: [],
+    ...(group !== undefined && { follows: { group: groupId(group), revision: left! } }),
+  }));
+  return { start, upTo, crossings, events: events.map((event) => decodeEvent(event as readonly Reply[])) };
+}
+
+export function decodeEvent([revision, ...rest]: readonly Reply[]): ChangeEvent {
+  const changes: KeyChange[] = [];
+  for (let i = 0; i < rest.length; i += 3) {
+    const kind = KINDS[rest[i] as number]!;
+    if (kind === "flush") {
+      changes.push({ kind });
+      continue;
+    }
+    const key = binaryString(rest[i + 1] as Uint8Array);
+    changes.push(kind === "set" ? { kind, key, value: rest[i + 2] as Uint8Array | null } : { kind, key });
+  }
+  return { revision: revision as number, changes };
+}

@@ -1,0 +1,227 @@
+/**
+ * How the records of due and flushed keys are freed (data/RECORDS.md, "How things are freed"), and the commands that only nodes
+ * themselves send about that.
+ */
+import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
+import { OK, type Reply } from "../../core/reply.ts";
+import type { Args, CommandSpec } from "../engine/contract.ts";
+import { noKeys, readCommand, writeCommand } from "../engine/define.ts";
+import { NOTHING_TO_LOAD } from "../engine/elements.ts";
+import {
+  elementSpace,
+  expireAt,
+  INDEXED_TYPES,
+  indexSpaceOf,
+  isCollection,
+  keySpaceOf,
+  splitExpiryId,
+} from "../engine/header.ts";
+import { expireKey } from "../engine/keys.ts";
+import { BEING_HANDED_OVER } from "./prefixes/prefixes.ts";
+import { expireRemembered, forgetRemembered, rangesOfRemembered } from "../engine/remembered.ts";
+import { DEADLINE_INDEXES, reachedSince } from "../engine/rewinds.ts";
+import type { Garbage, ShardContext, ShardState } from "../engine/shard-state.ts";
+
+/** Due keys that one `.expire` removes. */
+const MOST_DUE = 200;
+/** Headers of a flushed epoch that one `.expire` walks over, and the keys that a flush deals with by itself. */
+const MOST_SWEPT = 1000;
+
+/** A key that a transaction holds, or that is moving, stays as it is, and is looked at again after this time. */
+const HELD_RETRY_MS = 50;
+
+const NOTHING_DUE = -1;
+
+/** The first record beyond those that are removed tells when the next one is due. */
+function rangesOfExpire(
+  _records: RecordReader,
+  _args: Args,
+  { shard }: ShardContext,
+): readonly RangeRequest[] {
+  const due = rangesOfDeadlines(shard, MOST_DUE + 1);
+  const moved = shard.rewinds.flatMap(({ cursors }) =>
+    due.map((range, at) => ({ ...range, from: cursors[at]! })),
+  );
+  const garbage = shard.garbage[0];
+  const always = [...due, ...moved];
+  return garbage === undefined
+    ? always
+    : [...always, { space: keySpaceOf(garbage.epoch), from: garbage.from, limit: MOST_SWEPT }];
+}
+
+const rangesOfDeadlines = (shard: ShardState, limit: number): readonly RangeRequest[] => [
+  { space: shard.expirySpace, from: "", limit },
+  ...rangesOfRemembered(limit),
+];
+
+/** Answers when to order the next one, in milliseconds (at or before the log time: at once), or -1. */
+function expire(records: RecordWriter, _args: Args, context: ShardContext): Reply {
+  const { loaded, shard } = context;
+  const [due, sessions, keys] = loaded;
+  sweepFirstGarbage(records, context, loaded[DEADLINE_INDEXES * (1 + shard.rewinds.length)]);
+  let next = expireRemembered(records, context, sessions, keys);
+  for (const at of shard.rewinds.keys()) next = Math.min(next, expireMoved(records, context, at));
+  let held = 0;
+  for (const [i, { id }] of (due?.entries ?? []).entries()) {
+    const { expiry, key } = splitExpiryId(id);
+    if (expiry > context.time || (i === MOST_DUE && held < i))
+      return nextExpiry(context, Math.min(next, expiry));
+    if (!isHeld(shard, key)) removeDueKey(records, context, id, key, expiry);
+    else if (++held === 1) next = Math.min(next, context.time + HELD_RETRY_MS);
+  }
+  return nextExpiry(context, next);
+}
+
+const isHeld = ({ ownership, transactions }: ShardState, key: string): boolean =>
+  ownership?.isInTransit(key) === true || transactions.holds.holderOf(key) !== undefined;
+
+/** Ends what got its lifetime in the leap that the rewind at this position took back. Answers when to look again. */
+function expireMoved(records: RecordWriter, context: ShardContext, at: number): number {
+  const { shard, time } = context;
+  const rewind = shard.rewinds[at]!;
+  const reached = reachedSince(shard.rewinds, at, time);
+  const loaded = context.loaded.slice(DEADLINE_INDEXES * (1 + at));
+  const nexts = rangesOfDeadlines(shard, 0).map(({ space }, index) => {
+    for (const [i, { id, value }] of loaded[index]!.entries.entries()) {
+      const { expiry, key } = splitExpiryId(id);
+      const moved = expiry - rewind.length;
+      if (moved >= rewind.from) break;
+      if (moved > time || i === MOST_DUE) return moved;
+      // Another rewind may have ended it since it was loaded.
+      if (rewind.moves(expiry, value, reached) && records.get(space, id) !== undefined) {
+        if (space !== shard.expirySpace) forgetRemembered(records, shard, space, id);
+        else if (isHeld(shard, key)) return time + HELD_RETRY_MS;
+        else removeDueKey(records, context, id, key, expiry);
+      }
+      rewind.cursors[index] = `${id}\0`;
+    }
+    return Number.POSITIVE_INFINITY;
+  });
+  return Math.min(...nexts);
+}
+
+/** `expiry`: infinity when nothing is due ever. */
+function nextExpiry({ shard, time }: ShardContext, expiry: number): number {
+  if (shard.garbage.length > 0) return time;
+  return expiry === Number.POSITIVE_INFINITY ? NOTHING_DUE : expiry;
+}
+
+function removeDueKey(
+  records: RecordWriter,
+  context: ShardContext,
+  id: string,
+  key: string,
+  expiry: number,
+): void {
+  const header = records.get(context.shard.keySpace, key);
+  if (header !== undefined && expireAt(header) === expiry) expireKey(records, context, key, header);
+  else records.delete(context.shard.expirySpace, id);
+}
+
+/** Drops the collections among the next headers of the oldest flushed epoch, and at its end the epoch. */
+function sweepFirstGarbage(
+  records: RecordWriter,
+  { shard }: ShardContext,
+  range: LoadedRange | undefined,
+): void {
+  const garbage = shard.garbage[0];
+  if (garbage === undefined || range === undefined) return;
+  for (const { id, value } of range.entries) {
+    garbage.from = `${id}\0`;
+    if (!isCollection(value)) continue;
+    records.drop(elementSpace(value));
+    garbage.collections--;
+  }
+  if (garbage.collections > 0 && range.more) return;
+  records.drop(keySpaceOf(garbage.epoch));
+  shard.garbage.shift();
+}
+
+export function rangesOfFlush(
+  _records: RecordReader,
+  _args: Args,
+  { shard }: ShardContext,
+): readonly RangeRequest[] {
+  if (shard.collections === 0 || shard.keys > MOST_SWEPT) return NOTHING_TO_LOAD;
+  return [{ space: shard.keySpace, from: "", limit: MOST_SWEPT }];
+}
+
+/** Removes every key of the shard, in constant time. */
+export function flush(records: RecordWriter, _args: Args, context: ShardContext): Reply {
+  const { shard } = context;
+  if (shard.prefixes?.isCopying === true) return BEING_HANDED_OVER;
+  const headers = context.loaded[0];
+  if (shard.collections > 0 && headers === undefined) {
+    shard.garbage.push(garbageOf(shard));
+    context.noteExpiry(context.time);
+  } else {
+    for (const { value } of headers?.entries ?? [])
+      if (isCollection(value)) records.drop(elementSpace(value));
+    records.drop(shard.keySpace);
+  }
+  records.drop(shard.expirySpace);
+  if (shard.collections > 0) for (const type of INDEXED_TYPES) records.drop(indexSpaceOf(type, shard.epoch));
+  shard.epoch++;
+  shard.noteRemovalOfAll();
+  shard.history.noteFlush();
+  shard.keys = 0;
+  shard.collections = 0;
+  return OK;
+}
+
+function garbageOf({ epoch, collections }: ShardState): Garbage {
+  return { epoch, collections, from: "" };
+}
+
+export function rangesOfNextExpiry(
+  _records: RecordReader,
+  _args: Args,
+  { shard }: ShardContext,
+): readonly RangeRequest[] {
+  return rangesOfDeadlines(shard, 1);
+}
+
+/** Of what `rangesOfNextExpiry` has loaded; infinity: there is none. */
+export function firstDeadline(loaded: readonly LoadedRange[]): number {
+  const firsts = loaded.flatMap(({ entries }) => entries.slice(0, 1));
+  return Math.min(...firsts.map(({ id }) => splitExpiryId(id).expiry));
+}
+
+/** When the next `.expire` has something to do, in milliseconds, or -1. For a host that has just started. */
+function readNextExpiry(_records: RecordReader, _args: Args, context: ShardContext): Reply {
+  // Only `.expire` finds out when a deadline comes that a rewind has moved.
+  return context.shard.rewinds.length > 0 ? context.time : nextExpiry(context, firstDeadline(context.loaded));
+}
+
+export const freeingCommands: readonly CommandSpec[] = [
+  writeCommand({
+    id: 21,
+    name: ".expire",
+    cost: { work: "page", written: "arguments", reply: "small" },
+    arity: 1,
+    keys: noKeys,
+    frees: true,
+    housekeeping: true,
+    ranges: rangesOfExpire,
+    run: expire,
+  }),
+  writeCommand({
+    id: 22,
+    name: ".flush",
+    cost: { work: "page", written: "arguments", reply: "small" },
+    arity: 1,
+    keys: noKeys,
+    frees: true,
+    ranges: rangesOfFlush,
+    run: flush,
+  }),
+  readCommand({
+    id: 20,
+    name: ".next-expiry",
+    cost: { work: "constant", written: "nothing", reply: "small" },
+    arity: 1,
+    keys: noKeys,
+    ranges: rangesOfNextExpiry,
+    run: readNextExpiry,
+  }),
+];

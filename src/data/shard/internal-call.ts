@@ -1,0 +1,8 @@
+import { commandNamed } from "../commands/commands.ts";
+import type { Args, CommandCall } from "../engine/contract.ts";
+
+/** A command that only nodes themselves send. */
+export const internalCall = (name: string, ...args: Args): CommandCall => ({
+  spec: commandNamed(name),
+  args,
+});

@@ -1,0 +1,24 @@
+/** `.new-history floor`: the shard goes on above all numbers that another history may have handed out. */
+import { HISTORY_LEAP } from "../../core/recovery-leap.ts";
+import type { CommandSpec } from "../engine/contract.ts";
+import { noKeys, writeCommand } from "../engine/define.ts";
+import { numberArg } from "./ranges/define.ts";
+
+/** The catalog names the floor (src/node/catalog/numbers.ts). Only the first command with it has an effect. */
+export const newHistoryCommand: CommandSpec = writeCommand({
+  id: 770,
+  name: ".new-history",
+  arity: 2,
+  keys: noKeys,
+  cost: { work: "constant", written: "nothing", reply: "small" },
+  housekeeping: true,
+  peerVersion: 5,
+  run(_records, args, { shard }) {
+    const floor = numberArg(args, 0);
+    if (floor <= shard.floor) return 0;
+    shard.floor = floor;
+    // The catalog may not have heard yet of a recent leap, such as that of a restore.
+    shard.leapTo(Math.max(floor, shard.version - 1 + HISTORY_LEAP));
+    return 1;
+  },
+});

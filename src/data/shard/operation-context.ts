@@ -1,0 +1,89 @@
+/** What a command sees besides records and arguments. */
+import type { LoadedRange } from "../../core/records.ts";
+import type { BatchHeader } from "./batch.ts";
+import { SeededRandom } from "../engine/random.ts";
+import type { ShardContext, ShardState } from "../engine/shard-state.ts";
+import type { Scope } from "../scripts/scope.ts";
+import { Meter } from "../engine/meter.ts";
+
+/** What ranges loaded, for commands that asked for nothing. */
+const NOTHING_LOADED: readonly LoadedRange[] = [];
+
+/** For reads, whose limit no log entry fixes: Redis' own default for proto-max-bulk-len. */
+const READ_LIMIT = 512 * 1024 * 1024;
+
+/** One context serves all commands of a run in turn, so that a command costs no allocation here. */
+export class OperationContext implements ShardContext {
+  readonly shard: ShardState;
+  readonly noteExpiry: (at: number) => void;
+  readonly meter: Meter;
+  time = 0;
+  clock = 0;
+  /** The latest expiry among the keys met that `clock` has reached and the log time has not; 0: there is none. */
+  early = 0;
+  version = 0;
+  maxValueBytes = 0;
+  clusterVersion = 1;
+  scope: Scope | null = null;
+  loaded: readonly LoadedRange[] = NOTHING_LOADED;
+  readonly #random = new SeededRandom();
+  #seed = 0;
+  #position = 0;
+  #seeded = false;
+  #reads = 0;
+
+  constructor(shard: ShardState, noteExpiry: (at: number) => void, meter = new Meter()) {
+    this.meter = meter;
+    this.shard = shard;
+    this.noteExpiry = noteExpiry;
+  }
+
+  /** For the command at this position of the batch. */
+  begin({ seed, maxValueBytes, clusterVersion = 1 }: BatchHeader, position: number): void {
+    this.clusterVersion = clusterVersion;
+    this.maxValueBytes = maxValueBytes;
+    this.#open(this.shard.logTime, seed, position);
+  }
+
+  /** For a command of a transaction, whose time and number were fixed when it was first tried. */
+  beginUnder({ time, seed, maxValueBytes, clusterVersion = 1 }: BatchHeader, version: number): void {
+    // Older nodes know neither such transactions nor scripts.
+    this.clusterVersion = Math.max(clusterVersion, 4);
+    this.maxValueBytes = maxValueBytes;
+    this.#open(time, seed, version);
+    this.time = time;
+    this.clock = time;
+    this.version = version;
+  }
+
+  /** For a read outside the log: it may differ between replicas, so any seed will do. */
+  beginRead(now: number): void {
+    this.maxValueBytes = READ_LIMIT;
+    this.#open(now, this.shard.version, this.#reads++);
+  }
+
+  #open(clock: number, seed: number, position: number): void {
+    this.time = this.shard.logTime;
+    this.clock = Math.max(this.time, clock);
+    this.early = 0;
+    this.version = this.shard.version;
+    this.loaded = NOTHING_LOADED;
+    this.#seed = seed;
+    this.#position = position;
+    this.#seeded = false;
+  }
+
+  isDue(expiry: number): boolean {
+    if (expiry === 0 || expiry > this.clock) return false;
+    if (expiry > this.time) this.early = Math.max(this.early, expiry);
+    return true;
+  }
+
+  random(): number {
+    if (!this.#seeded) {
+      this.#seeded = true;
+      this.#random.reseed(this.#seed, this.#position);
+    }
+    return this.#random.next();
+  }
+}

@@ -1,0 +1,332 @@
+/** The commands by which a prefix changes its keyspace (SPEC.md). Only nodes send them. */
+import { binaryBytes, binaryString } from "../../../core/bytes.ts";
+import type { LoadedRecord, RangeRequest, RecordReader, RecordWriter } from "../../../core/records.ts";
+import { type Failure, OK, type Reply } from "../../../core/reply.ts";
+import { includes, restOf, spanOfKeyspace } from "../../../core/placement/spans.ts";
+import { keyArg } from "../../engine/arguments.ts";
+import { restorePieces } from "../backup/commands.ts";
+import type { Args, CommandSpec, ReadCommand } from "../../engine/contract.ts";
+import { everyOtherKey, noKeys, readCommand, writeCommand } from "../../engine/define.ts";
+import { NOTHING_TO_LOAD } from "../../engine/elements.ts";
+import { SYNTAX_ERROR } from "../../engine/failures.ts";
+import {
+  elementSpace,
+  expireAt,
+  type Header,
+  headerVersion,
+  isCollection,
+  splitExpiryId,
+  withExpiry,
+} from "../../engine/header.ts";
+import { expiryInEffect, findKey, forgetKeyQuietly } from "../../engine/keys.ts";
+import { Line, linesWithin } from "../../commands/pops/line.ts";
+import { numberArg } from "../ranges/define.ts";
+import { LAST_IDEMPOTENCY_KEY, rememberedReply } from "../../engine/remembered.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
+import { inPieces, PIECE, type Work } from "../../engine/work.ts";
+import {
+  BEING_HANDED_OVER,
+  PREFIX_STATES,
+  Prefixes,
+  PREFIXES_VERSION,
+  type PrefixState,
+} from "./prefixes.ts";
+
+/** Of one page, which has at least one record however large that is. */
+export const PAGE_BYTES = 1024 * 1024;
+const PAGE_RECORDS = 8 * PIECE;
+
+const LOOK = {
+  keys: noKeys,
+  peerVersion: PREFIXES_VERSION,
+  cost: { work: "page", written: "nothing", reply: "values" },
+} as const;
+
+/** `frees`: a prefix that is closed has to open again, also on a nearly full disk. */
+const STEP = {
+  ...LOOK,
+  cost: { work: "page", written: "arguments", reply: "small" },
+  lasting: true,
+  housekeeping: true,
+  frees: true,
+} as const;
+
+/** What a shard says of one prefix as it takes an assignment. Flags are 0 or 1. */
+export type Standing = readonly [
+  /** A prepared transaction holds a key with the prefix, and may still write it. */
+  isHeld: number,
+  /** Keys, due ones included, or lines of waiters. */
+  hasRecords: number,
+  /** The shard has removed keys before, so versions and fencing tokens of this prefix may be in use. */
+  hasRemoved: number,
+  version: number,
+  time: number,
+  /** When its last idempotency key expires; 0: it has none. */
+  remembersUntil: number,
+];
+
+/** `version subject [name state ...]` replaces all states by those of a newer catalog. */
+function assign(_records: RecordWriter, args: Args, context: ShardContext): Standing | Failure {
+  const { shard, loaded } = context;
+  const states = new Map<string, PrefixState>();
+  for (let at = 2; at + 1 < args.length; at += 2) {
+    const state = PREFIX_STATES.find((each) => each === keyArg(args, at + 1));
+    if (state === undefined) return SYNTAX_ERROR;
+    states.set(keyArg(args, at), state);
+  }
+  const version = numberArg(args, 0);
+  if (version > (shard.prefixes?.version ?? 0)) shard.prefixes = new Prefixes(version, states);
+
+  const span = spanOfKeyspace(keyArg(args, 1));
+  const isHeld = [...shard.transactions.prepared.values()].some(({ claim }) =>
+    [...claim.reads, ...claim.writes].some((key) => includes(span, key)),
+  );
+  const [remembered, ...records] = loaded.map(({ entries }) => entries[0]);
+  return [
+    Number(isHeld),
+    Number(records.some((first) => first !== undefined)),
+    Number(shard.removals.some((number) => number > 0)),
+    context.version,
+    context.time,
+    remembered === undefined ? 0 : splitExpiryId(remembered.id).expiry,
+  ];
+}
+
+/** The headers with this prefix, then the lines of those who wait to pop from its keys. */
+function recordsOf(name: string, { shard }: ShardContext, limit: number): readonly RangeRequest[] {
+  const span = spanOfKeyspace(name);
+  return [{ space: shard.keySpace, ...span }, ...linesWithin(span)].map((range) => ({ ...range, limit }));
+}
+
+/** As many as a page holds. */
+function fitting(entries: readonly LoadedRecord[], room: { bytes: number }): readonly LoadedRecord[] {
+  const end = entries.findIndex(({ id, value }) => {
+    const isFirst = room.bytes === PAGE_BYTES;
+    room.bytes -= id.length + value.length + 1;
+    return room.bytes < 0 && !isFirst;
+  });
+  return end < 0 ? entries : entries.slice(0, end);
+}
+
+const flat = (entries: readonly LoadedRecord[]): Args =>
+  entries.flatMap(({ id, value }) => [binaryBytes(id), value]);
+
+/** Ids and values in turn, and the id to go on from; null at the end. */
+export type RecordPage = readonly [next: Uint8Array | null, records: Args];
+
+/** `name from count` answers the headers of keys with the prefix. */
+const headers = readCommand({
+  ...LOOK,
+  id: 743,
+  name: ".prefix-headers",
+  arity: 4,
+  ranges: (_records, args, { shard }) => [
+    {
+      space: shard.keySpace,
+      ...restOf(spanOfKeyspace(keyArg(args, 0)), keyArg(args, 1), false),
+      limit: Math.max(1, Math.min(numberArg(args, 2), PAGE_RECORDS)),
+      bytes: PAGE_BYTES,
+    },
+  ],
+  run(records, _args, context): RecordPage {
+    const { entries, more } = context.loaded[0]!;
+    const taken = fitting(entries, { bytes: PAGE_BYTES });
+    const next = more || taken.length < entries.length ? binaryBytes(`${taken.at(-1)!.id}\0`) : null;
+    const live = taken.flatMap(({ id, value }) => {
+      // The target knows nothing of the times at which this shard's log time was set back.
+      const expiry = expiryInEffect(records, context, id, value);
+      if (context.isDue(expiry)) return [];
+      return {
+        id,
+        value: expiry === expireAt(value) ? value : withExpiry(value, headerVersion(value), expiry),
+      };
+    });
+    return [next, flat(live)];
+  },
+});
+
+/** For each `key from` of the arguments; undefined where there is no collection. */
+const collectionsOf = (records: RecordReader, args: Args, context: ShardContext): (Header | undefined)[] =>
+  Array.from({ length: Math.min(Math.floor(args.length / 2), PIECE) }, (_, i) => {
+    const header = findKey(records, context, keyArg(args, 2 * i));
+    return header !== undefined && isCollection(header) ? header : undefined;
+  });
+
+/** `key from [key from ...]` answers a page for the first collections, as many as fit; null for one that is gone. */
+const elements = readCommand({
+  ...LOOK,
+  id: 744,
+  name: ".prefix-elements",
+  arity: -3,
+  ranges(records, args, context) {
+    const found = collectionsOf(records, args, context);
+    return found.map((header, i) => ({
+      // One range for each key keeps the positions, also if a collection expires while they are loaded.
+      ...(header === undefined
+        ? { space: context.shard.keySpace, from: "", to: "" }
+        : { space: elementSpace(header), from: keyArg(args, 2 * i + 1) }),
+      limit: Math.ceil(PAGE_RECORDS / found.length),
+      bytes: Math.ceil(PAGE_BYTES / found.length),
+    }));
+  },
+  run(records, args, context): readonly (RecordPage | null)[] {
+    const room = { bytes: PAGE_BYTES };
+    const pages: (RecordPage | null)[] = [];
+    for (const [i, header] of collectionsOf(records, args, context).entries()) {
+      const { entries, more } = context.loaded[i]!;
+      const taken = fitting(entries, room);
+      if (taken.length === 0 && entries.length > 0) break;
+      const isLeft = more || taken.length < entries.length;
+      pages.push(
+        header === undefined ? null : [isLeft ? binaryBytes(`${taken.at(-1)!.id}\0`) : null, flat(taken)],
+      );
+    }
+    return pages;
+  },
+});
+
+/** What copying a key into a keyspace that merges has to read. */
+const PEEKED: ReadonlySet<string> = new Set(
+  ".entry strlen pexpiretime .hscan .sscan .zscan hmget smismember zmscore".split(" "),
+);
+
+/** `command argument ...` reads a key that the shard does not serve. */
+function peek(find: (name: string) => CommandSpec | undefined): CommandSpec {
+  const readOf = (args: Args): ReadCommand | null => {
+    const spec = PEEKED.has(keyArg(args, 0)) ? find(keyArg(args, 0)) : undefined;
+    if (spec?.access !== "read") return null;
+    const fits = spec.arity < 0 ? args.length >= -spec.arity : args.length === spec.arity;
+    return fits && (spec.validate?.(args.slice(1)) ?? null) === null ? spec : null;
+  };
+  return readCommand({
+    ...LOOK,
+    id: 745,
+    name: ".prefix-peek",
+    cost: { work: "linear", written: "nothing", reply: "values" },
+    arity: -3,
+    ranges: (records, args, context) =>
+      readOf(args)?.ranges?.(records, args.slice(1), context) ?? NOTHING_TO_LOAD,
+    run(records, args, context) {
+      const spec = readOf(args);
+      return spec === null ? SYNTAX_ERROR : spec.run(records, args.slice(1), context);
+    },
+  });
+}
+
+/** Without telling watchers, as the key lives on in its keyspace. */
+function discard(records: RecordWriter, context: ShardContext, key: string, header: Header): void {
+  if (isCollection(header)) records.drop(elementSpace(header));
+  forgetKeyQuietly(records, context, key, header);
+}
+
+/** `name` answers 1 while something is left. */
+function* purge(records: RecordWriter, _args: Args, context: ShardContext): Work {
+  const [keys, ...lines] = context.loaded;
+  if (keys === undefined) return 0;
+  yield* inPieces(keys.entries, ({ id, value }) => discard(records, context, id, value));
+  for (const { id } of lines.flatMap(({ entries }) => entries))
+    yield* Line.named(records, id).replace(records, []);
+  return Number(context.loaded.some(({ more }) => more));
+}
+
+/** `key [key ...]` deletes hidden keys that have been taken over. */
+function* remove(records: RecordWriter, args: Args, context: ShardContext): Work {
+  yield* inPieces(args.map(binaryString), (key) => {
+    const isTaken = context.shard.prefixes?.stateOfId(key) === "taking";
+    const header = isTaken ? records.get(context.shard.keySpace, key) : undefined;
+    if (header !== undefined) discard(records, context, key, header);
+  });
+  return OK;
+}
+
+/**
+ * `step floor [key piece ...]` is `.restore` until the step is adopted, and then answers null. Without a floor, keys
+ * keep their versions.
+ */
+function importKeys(records: RecordWriter, args: Args, context: ShardContext): Reply | Work {
+  const [step, floor] = [numberArg(args, 0), numberArg(args, 1)];
+  if (step <= (context.shard.prefixes?.version ?? 0)) return null;
+  if (floor > context.shard.version) context.shard.leapTo(floor);
+  return restorePieces(records, args, context, { token: `handover ${step}`, keepsVersions: floor === 0 });
+}
+
+/** `step version time` ends the imports up to this step, and goes on above the source's command number and log time. */
+function adopt(_records: RecordWriter, args: Args, { shard }: ShardContext): Reply {
+  const step = numberArg(args, 0);
+  if (step <= (shard.prefixes?.version ?? 0)) return OK;
+  shard.prefixes = new Prefixes(step, new Map());
+  if (numberArg(args, 1) >= shard.version) shard.leapTo(numberArg(args, 1) + 1);
+  shard.logTime = Math.max(shard.logTime, numberArg(args, 2));
+  return OK;
+}
+
+export const prefixCommands = (find: (name: string) => CommandSpec | undefined): readonly CommandSpec[] => [
+  writeCommand({
+    ...STEP,
+    id: 740,
+    name: ".prefix-assign",
+    arity: -3,
+    ranges: (_records, args, context) => [LAST_IDEMPOTENCY_KEY, ...recordsOf(keyArg(args, 1), context, 1)],
+    run: assign,
+  }),
+  /** Answers names and states in turn; null if the shard has never been given any. */
+  readCommand({
+    ...LOOK,
+    id: 741,
+    name: ".prefix-states",
+    arity: 1,
+    run: (_records, _args, { shard: { prefixes } }) =>
+      prefixes && [...prefixes.states].flat().map((word) => binaryBytes(word)),
+  }),
+  /** `idempotency-key digest [digest ...]` answers which digest is remembered and its reply, or null. */
+  readCommand({
+    ...LOOK,
+    id: 742,
+    name: ".prefix-recall",
+    arity: -3,
+    run(records, args, context) {
+      const found = rememberedReply(records, context.clock, keyArg(args, 0));
+      const at = args.slice(1).findIndex((digest) => binaryString(digest) === found?.digest);
+      return at < 0 ? null : [at, found!.reply];
+    },
+  }),
+  headers,
+  elements,
+  peek(find),
+  writeCommand({
+    ...STEP,
+    id: 746,
+    name: ".prefix-import",
+    arity: -3,
+    keys: (args) => everyOtherKey(args).slice(1),
+    event: "g restore",
+    frees: false,
+    run: importKeys,
+  }),
+  writeCommand({ ...STEP, id: 747, name: ".prefix-adopt", arity: 4, run: adopt }),
+  writeCommand({
+    ...STEP,
+    id: 748,
+    name: ".prefix-purge",
+    arity: 2,
+    ranges: (_records, args, context) =>
+      context.shard.prefixes?.states.get(keyArg(args, 0)) === "purging"
+        ? recordsOf(keyArg(args, 0), context, PAGE_RECORDS)
+        : NOTHING_TO_LOAD,
+    run: purge,
+  }),
+  writeCommand({ ...STEP, id: 749, name: ".prefix-remove", arity: -2, run: remove }),
+  /** As `.restore` without a floor, for keys of `default` that another keyspace hides. */
+  writeCommand({
+    ...STEP,
+    id: 750,
+    name: ".restore-hidden",
+    arity: -3,
+    housekeeping: false,
+    frees: false,
+    run: (records, args, context) =>
+      [...(context.shard.prefixes?.states.values() ?? [])].every((state) => state === "closed")
+        ? restorePieces(records, args, context, { token: keyArg(args, 1) })
+        : BEING_HANDED_OVER,
+  }),
+];

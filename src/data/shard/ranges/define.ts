@@ -1,0 +1,36 @@
+/** What the commands of moves share. Only nodes send them, and their first argument is the number of the step. */
+import type { Span } from "../../../core/placement/spans.ts";
+import { keyArg } from "../../engine/arguments.ts";
+import type { Args } from "../../engine/contract.ts";
+import { noKeys } from "../../engine/define.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
+import { Ownership, type Phase } from "./ownership.ts";
+
+export const RANGES_VERSION = 4;
+
+export const LOOK = { keys: noKeys, peerVersion: RANGES_VERSION } as const;
+/** `frees`: a slice that is frozen has to get through, also on a nearly full disk. */
+export const STEP = { ...LOOK, lasting: true, housekeeping: true, frees: true } as const;
+
+/** What is no number counts as 0, a step that is always over. */
+export function numberArg(args: Args, at: number): number {
+  const number = Number(keyArg(args, at));
+  return Number.isSafeInteger(number) && number > 0 ? number : 0;
+}
+
+export const spanArg = (args: Args, at: number): Span => ({
+  from: keyArg(args, at),
+  to: keyArg(args, at + 1),
+});
+
+/** Null: the shard has begun this step before, or a later one. */
+export function begin({ shard }: ShardContext, args: Args): Ownership | null {
+  const ownership = (shard.ownership ??= new Ownership());
+  if (numberArg(args, 0) <= ownership.step) return null;
+  ownership.step = numberArg(args, 0);
+  return ownership;
+}
+
+/** Null: the shard is not in this phase of the command's step. */
+export const during = ({ shard: { ownership } }: ShardContext, args: Args, phase: Phase): Ownership | null =>
+  ownership?.step === numberArg(args, 0) && ownership.phase === phase ? ownership : null;

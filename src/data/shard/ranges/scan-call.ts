@@ -1,0 +1,25 @@
+/** The arguments and the reply of `.range-scan`, for shards, nodes and typed clients. */
+import { binaryBytes, binaryString } from "../../../core/bytes.ts";
+import type { Span } from "../../../core/placement/spans.ts";
+import type { Args } from "../../engine/contract.ts";
+
+export interface Scan extends Span {
+  /** Keys to look at, not to find. */
+  readonly limit: number;
+  readonly reverse: boolean;
+  /** With the values of strings. */
+  readonly values: boolean;
+  /** As TYPE names it; empty for all. */
+  readonly type: string;
+}
+
+/** Where the span of the next page begins, or in reverse where it ends; null at the end. A value is null unless it is a string's. */
+export type ScanPage = readonly [next: Uint8Array | null, keys: Args, values: readonly (Uint8Array | null)[]];
+
+export const scanArgs = ({ from, to, limit, reverse, values, type }: Scan): Args =>
+  [from, to, String(limit), reverse ? "1" : "", values ? "1" : "", type].map((word) => binaryBytes(word));
+
+export function scanOf(args: Args): Scan {
+  const [from = "", to = "", limit, reverse, values, type = ""] = args.map((arg) => binaryString(arg));
+  return { from, to, limit: Number(limit), reverse: reverse === "1", values: values === "1", type };
+}

@@ -1,0 +1,239 @@
+/**
+ * The records of a frozen slice on their way: the headers of its keys, the elements of its collections, and the places of those who wait
+ * to pop. An export answers null once the slice is released.
+ */
+import { binaryBytes, ByteReader, ByteWriter, CodecError } from "../../../core/bytes.ts";
+import type { LoadedRange, RangeRequest, RecordWriter } from "../../../core/records.ts";
+import { Failure, OK } from "../../../core/reply.ts";
+import { restOf } from "../../../core/placement/spans.ts";
+import { keyArg } from "../../engine/arguments.ts";
+import type { Args, CommandSpec } from "../../engine/contract.ts";
+import { readCommand, writeCommand } from "../../engine/define.ts";
+import { NOTHING_TO_LOAD } from "../../engine/elements.ts";
+import { failureReply, NO_SUCH_KEY } from "../../engine/failures.ts";
+import { copyOf, elementSpace, isCollection, withCollectionId } from "../../engine/header.ts";
+import { forgetKeyQuietly, storeKeyQuietly } from "../../engine/keys.ts";
+import { Line, linesWithin } from "../../commands/pops/line.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
+import { heldSentence } from "../transactions/holds.ts";
+import { readList } from "../transactions/steps.ts";
+import { inPieces, PIECE, type Work } from "../../engine/work.ts";
+import { begin, during, LOOK, numberArg, spanArg, STEP } from "./define.ts";
+
+type Entries = LoadedRange["entries"];
+
+const MOST_RECORDS = 8 * PIECE;
+
+/** What a part holds. Its owner is nothing, the collection's key, or the line's id. */
+const PART = { headers: 0, elements: 1, places: 2 } as const;
+
+/** (kind u8 | owner | count varint | (id | value) × count) to its end, each with its length. */
+class Parcel {
+  readonly #writer = new ByteWriter(1024);
+  #room: number;
+
+  constructor(bytes: number) {
+    this.#room = bytes;
+  }
+
+  /** As many as fit; the first of all does. Answers them, and the id to go on from if some are left. */
+  add(kind: number, owner: string, { entries, more }: LoadedRange): [taken: Entries, next: string | null] {
+    const writer = this.#writer;
+    const left = entries.findIndex(({ id, value }, i) => {
+      this.#room -= id.length + value.length;
+      return this.#room < 0 && i + writer.length > 0;
+    });
+    const taken = left < 0 ? entries : entries.slice(0, left);
+    writer.u8(kind);
+    writer.binary(owner);
+    writer.varint(taken.length);
+    for (const { id, value } of taken) {
+      writer.binary(id);
+      writer.bytes(value);
+    }
+    return [taken, entries[left]?.id ?? (more ? `${taken.at(-1)!.id}\0` : null)];
+  }
+
+  finish(): Uint8Array {
+    return this.#writer.finish();
+  }
+}
+
+interface Part {
+  readonly kind: number;
+  readonly owner: string;
+  readonly entries: Entries;
+}
+
+function unpack(parcels: Args): readonly Part[] | Failure {
+  const parts: Part[] = [];
+  try {
+    for (const reader of parcels.map((parcel) => new ByteReader(parcel)))
+      while (reader.remaining > 0)
+        parts.push({
+          kind: reader.u8(),
+          owner: reader.binary(),
+          entries: readList(reader, () => ({ id: reader.binary(), value: copyOf(reader.bytes()) })),
+        });
+  } catch (error) {
+    if (error instanceof CodecError) return new Failure(`ERR not a parcel of records: ${error.message}`);
+    throw error;
+  }
+  return parts;
+}
+
+function refuseHeld({ shard: { transactions, ownership } }: ShardContext): Failure | null {
+  for (const { claim } of transactions.prepared.values()) {
+    const held = [...claim.reads, ...claim.writes].find((key) => ownership!.isInTransit(key));
+    if (held !== undefined) return failureReply("contended", heldSentence(held));
+  }
+  return null;
+}
+
+export type ExportedKeys = readonly [parcels: Args, next: Uint8Array | null, collections: Args];
+
+/** `step bytes from`. The first page brings the waiters along. */
+const exportKeys = readCommand({
+  ...LOOK,
+  id: 605,
+  name: ".range-keys",
+  cost: { work: "page", written: "nothing", reply: "values" },
+  arity: 4,
+  ranges(_records, args, context) {
+    const slice = during(context, args, "frozen")?.slice;
+    if (slice === undefined) return NOTHING_TO_LOAD;
+    const rest = restOf(slice, keyArg(args, 2), false);
+    const headers = {
+      space: context.shard.keySpace,
+      ...rest,
+      limit: MOST_RECORDS,
+      bytes: numberArg(args, 1),
+    };
+    return [headers, ...(rest.from === slice.from ? linesWithin(slice) : [])];
+  },
+  run(records, args, context): ExportedKeys | Failure | null {
+    const [headers, ...lines] = context.loaded;
+    if (headers === undefined) return null;
+    const held = refuseHeld(context);
+    if (held !== null) return held;
+    const keys = new Parcel(numberArg(args, 1));
+    const [taken, next] = keys.add(PART.headers, "", headers);
+    const waiters = new Parcel(Infinity);
+    for (const { id } of lines.flatMap(({ entries }) => entries))
+      waiters.add(PART.places, id, { entries: Line.named(records, id).places(), more: false });
+    const collections = taken.filter(({ value }) => isCollection(value)).map(({ id }) => binaryBytes(id));
+    return [[keys.finish(), waiters.finish()], next === null ? null : binaryBytes(next), collections];
+  },
+});
+
+/** For each key that was asked for: the id to go on from, or null. */
+export type ExportedElements = readonly [parcel: Uint8Array, next: readonly (Uint8Array | null)[]];
+
+/** `step bytes key from [key from ...]` */
+const exportElements = readCommand({
+  ...LOOK,
+  id: 606,
+  name: ".range-elements",
+  cost: { work: "page", written: "nothing", reply: "values" },
+  arity: -5,
+  ranges(records, args, context) {
+    if (during(context, args, "frozen") === null) return NOTHING_TO_LOAD;
+    const length = Math.floor(args.length / 2) - 1;
+    const headers = Array.from({ length }, (_, i) =>
+      records.get(context.shard.keySpace, keyArg(args, 2 * i + 2)),
+    );
+    if (headers.includes(undefined)) return NOTHING_TO_LOAD;
+    return headers.map((header, i) => ({
+      space: elementSpace(header!),
+      from: keyArg(args, 2 * i + 3),
+      limit: Math.ceil(MOST_RECORDS / length),
+      bytes: Math.ceil(numberArg(args, 1) / length),
+    }));
+  },
+  run(_records, args, context): ExportedElements | Failure | null {
+    const { loaded } = context;
+    if (loaded.length === 0) return during(context, args, "frozen") && NO_SUCH_KEY;
+    const parcel = new Parcel(numberArg(args, 1));
+    const next = loaded.map((range, i) => parcel.add(PART.elements, keyArg(args, 2 * i + 2), range)[1]);
+    return [parcel.finish(), next.map((id) => (id === null ? null : binaryBytes(id)))];
+  },
+});
+
+/** `step from to parcel [parcel ...]` */
+function* importParcels(records: RecordWriter, args: Args, context: ShardContext): Work {
+  const parts = unpack(args.slice(3));
+  if (parts instanceof Failure) return parts;
+  const begun = begin(context, args);
+  if (begun !== null) {
+    begun.owned ??= [];
+    begun.slice = spanArg(args, 1);
+    begun.phase = "receiving";
+  }
+  if (during(context, args, "receiving") === null) return null;
+  for (const part of parts) yield* importPart(records, part, context);
+  return OK;
+}
+
+function importPart(
+  records: RecordWriter,
+  { kind, owner, entries }: Part,
+  context: ShardContext,
+): Work<void> {
+  const { shard } = context;
+  if (kind === PART.places) return Line.named(records, owner).replace(records, entries);
+  if (kind === PART.elements) {
+    const space = elementSpace(records.get(shard.keySpace, owner)!);
+    return inPieces(entries, ({ id, value }) => records.put(space, id, value));
+  }
+  return inPieces(entries, ({ id, value }) => {
+    if (records.firstByte(shard.keySpace, id) >= 0) return;
+    const header = isCollection(value) ? withCollectionId(value, ++shard.version) : value;
+    storeKeyQuietly(records, context, id, undefined, header);
+    shard.ownership!.imported++;
+  });
+}
+
+function rangesOfPurge(_records: unknown, args: Args, context: ShardContext): readonly RangeRequest[] {
+  const slice = during(context, args, "released")?.slice;
+  if (slice === undefined) return NOTHING_TO_LOAD;
+  return [{ space: context.shard.keySpace, ...slice, limit: MOST_RECORDS }, ...linesWithin(slice)];
+}
+
+/** `step` answers 1 while something is left. */
+function* purge(records: RecordWriter, _args: Args, context: ShardContext): Work {
+  const [headers, ...lines] = context.loaded;
+  if (headers === undefined) return 0;
+  const ownership = context.shard.ownership!;
+  yield* inPieces(headers.entries, ({ id, value }) => {
+    if (isCollection(value)) records.drop(elementSpace(value));
+    forgetKeyQuietly(records, context, id, value);
+    ownership.purged++;
+  });
+  for (const { id } of lines.flatMap(({ entries }) => entries))
+    yield* Line.named(records, id).replace(records, []);
+  if (context.loaded.some(({ more }) => more)) return 1;
+  ownership.phase = "idle";
+  return 0;
+}
+
+export const sliceCommands: readonly CommandSpec[] = [
+  exportKeys,
+  exportElements,
+  writeCommand({
+    ...STEP,
+    id: 607,
+    name: ".range-import",
+    cost: { work: "page", written: "arguments", reply: "small" },
+    arity: -5,
+    run: importParcels,
+  }),
+  writeCommand({
+    ...STEP,
+    id: 608,
+    name: ".range-purge",
+    cost: { work: "page", written: "arguments", reply: "small" },
+    arity: 2,
+    ranges: rangesOfPurge,
+    run: purge,
+  }),
+];

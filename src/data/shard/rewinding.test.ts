@@ -1,0 +1,220 @@
+import { describe, expect, test } from "vitest";
+import { call, Shard } from "../data.testkit.ts";
+import type { Envelope } from "./delivery.ts";
+import { directoryCalls } from "../types/directory/calls.ts";
+import { TestDirectory } from "../types/directory/directory.testkit.ts";
+import { Prefixes, type PrefixState } from "./prefixes/prefixes.ts";
+import { queueCalls } from "../types/queue/calls.ts";
+import { TestQueue } from "../types/queue/queues.testkit.ts";
+import { checkRecords } from "../engine/records.testkit.ts";
+import { SESSION_LIFETIME_MS } from "../engine/remembered.ts";
+import { encodeShardState, ShardState } from "../engine/shard-state.ts";
+
+const HOUR = 3_600_000;
+const DAY = 24 * HOUR;
+
+/** Time passes, and the leader frees what is due. */
+function pass(shard: Shard, milliseconds: number): void {
+  shard.time += milliseconds;
+  while (shard.run(".expire") === shard.machine.logTime);
+}
+
+/** The clock is set back by so much, and the leader follows it. */
+function setBack(shard: Shard, milliseconds: number): void {
+  pass(shard, -milliseconds);
+  expect(shard.run(".rewind")).toBe(milliseconds);
+}
+
+const living = (shard: Shard, ...keys: readonly string[]): string[] =>
+  keys.filter((key) => shard.run("exists", key) === 1);
+
+describe("keys", () => {
+  test("a lifetime from the leap goes on, and other deadlines stay where they are", () => {
+    const shard = new Shard();
+    const start = shard.time;
+    shard.run("set", "before", 1, "px", DAY + HOUR);
+    pass(shard, DAY);
+    shard.run("set", "during", 1, "px", 500);
+    shard.run("set", "moment", 1, "pxat", start + DAY + 500);
+    setBack(shard, DAY);
+    shard.run("set", "after", 1, "px", DAY + 200);
+    shard.run("set", "soon", 1, "pxat", start + HOUR);
+    shard.run("incr", "during");
+    const keys = ["before", "during", "moment", "after", "soon"];
+    expect(keys.map((key) => shard.run("pttl", key))).toEqual([DAY + HOUR, 500, DAY + 500, DAY + 200, HOUR]);
+    pass(shard, 499);
+    expect(shard.run(".expire")).toBe(start + 500);
+    expect(living(shard, ...keys)).toEqual(keys);
+
+    const restarted = new Shard(shard.records.snapshot(), shard.machine.encodeMeta());
+    for (const each of [shard, restarted]) {
+      each.time = start + 500;
+      pass(each, 0);
+      expect(living(each, ...keys)).toEqual(["before", "moment", "after", "soon"]);
+      pass(each, 2 * HOUR);
+      expect(living(each, ...keys)).toEqual(["before", "moment", "after"]);
+      checkRecords(each);
+    }
+    expect(restarted.records.dump()).toEqual(shard.records.dump());
+  });
+
+  test("what has expired stays gone: the time is not set back before it is freed", () => {
+    const shard = new Shard();
+    for (let i = 0; i < 300; i++) shard.run("set", `k${i}`, 1, "px", HOUR);
+    shard.time += DAY;
+    shard.run("set", "other", 1);
+    shard.time -= DAY;
+    shard.run(".expire");
+    expect(shard.run(".rewind")).toBe(0);
+    shard.run(".expire");
+    expect(shard.run(".rewind")).toBe(DAY);
+    expect(shard.machine.keys).toBe(1);
+  });
+
+  test("a clock that was behind for a while costs no key that was there before", () => {
+    const shard = new Shard();
+    shard.run("set", "k", 1, "px", HOUR);
+    setBack(shard, DAY);
+    pass(shard, 60_000);
+    expect(shard.run("pttl", "k")).toBe(HOUR - 60_000);
+    pass(shard, DAY);
+    expect(shard.run("pttl", "k")).toBe(HOUR - 60_000);
+  });
+
+  test("a lifetime from a second leap is not taken for one from the first", () => {
+    const shard = new Shard();
+    pass(shard, DAY);
+    setBack(shard, DAY);
+    pass(shard, HOUR);
+    shard.run("set", "k", 1, "px", DAY - HOUR / 2);
+    setBack(shard, HOUR);
+    pass(shard, 0.75 * HOUR);
+    expect(living(shard, "k")).toEqual(["k"]);
+  });
+
+  test("deadlines that version 4 stored stay: it is not known when their lifetimes began", () => {
+    const shard = new Shard();
+    shard.clusterVersion = 4;
+    shard.run("set", "before", 1, "px", DAY + HOUR);
+    pass(shard, DAY);
+    shard.run("set", "during", 1, "px", 500);
+    const index = [...shard.records.spaces].find(([space]) => space.startsWith("x"))![1];
+    expect([...index.values()].map(({ length }) => length)).toEqual([0, 0]);
+    shard.clusterVersion = 5;
+    setBack(shard, DAY);
+    pass(shard, DAY - 1);
+    expect(living(shard, "before", "during")).toEqual(["before", "during"]);
+  });
+
+  test("keys that are being handed over stand still", () => {
+    const shard = new Shard();
+    const state = Object.assign(new ShardState(), { logTime: shard.time + DAY });
+    const rewound = (prefix: PrefixState): unknown => {
+      state.prefixes = new Prefixes(1, new Map([["jobs", prefix]]));
+      return new Shard(shard.records.snapshot(), encodeShardState(state)).run(".rewind");
+    };
+    expect([rewound("frozen"), rewound("closed")]).toEqual([0, DAY]);
+  });
+
+  test("a lead of a few seconds is waited out", () => {
+    const shard = new Shard();
+    pass(shard, 0);
+    shard.time -= 5000;
+    expect(shard.run(".rewind")).toBe(0);
+  });
+});
+
+test("a session from the leap ends when it is not used, and an idempotency key after its lifetime", () => {
+  const shard = new Shard();
+  const [idle, busy] = [0, 1].map(() => shard.run(".session-open") as number);
+  const incr = (envelope: Envelope): unknown => shard.deliver(envelope, call("incr", "n"))[0];
+  const inSession = (token: number, sequence: number): unknown =>
+    incr({ kind: "session", token, sequence, acknowledged: 1 });
+  const byKey = (): unknown => incr({ kind: "idempotency", key: Uint8Array.of(1), lifetime: 1000 });
+  expect(byKey()).toBe(1);
+  setBack(shard, DAY);
+  pass(shard, 999);
+  expect(byKey()).toBe(1);
+  pass(shard, 1);
+  expect(byKey()).toBe(2);
+  expect(inSession(busy!, 1)).toBe(3);
+  pass(shard, SESSION_LIFETIME_MS - 1000);
+  expect(inSession(busy!, 2)).toBe(4);
+  expect(inSession(idle!, 1)).toMatchObject({ code: "session-expired" });
+  checkRecords(shard);
+});
+
+test("a lease keeps what it had left, and one that was over stays so", () => {
+  const shard = new Shard();
+  const over = shard.run("lock.acquire", "l", "a", 100, "permits", 2) as number;
+  const held = shard.run("lock.acquire", "l", "b", 1000, "permits", 2) as number;
+  pass(shard, 400);
+  setBack(shard, DAY);
+  const holds = (token: number): boolean => !("error" in (shard.run("lock.check", "l", token) as object));
+  pass(shard, 599);
+  expect([holds(over), holds(held)]).toEqual([false, true]);
+  pass(shard, 1);
+  expect(shard.run("exists", "l")).toBe(0);
+  checkRecords(shard);
+});
+
+test("a server's lease in a directory keeps what it had left", () => {
+  const directory = new TestDirectory();
+  directory.join("http://a", { ttl: 5000 });
+  setBack(directory, DAY);
+  const servers = (): number => directory.ask(directoryCalls.info()).servers.length;
+  pass(directory, 4999);
+  expect(servers()).toBe(1);
+  pass(directory, 1);
+  expect(servers()).toBe(0);
+});
+
+describe("queues", () => {
+  test("jobs of the leap come in their order and after their delays; others keep their times", () => {
+    const queue = new TestQueue();
+    queue.say(`add before DELAY ${DAY + 500}`);
+    pass(queue, DAY);
+    queue.say("add taken");
+    queue.take(1, 2000);
+    queue.say("add first GROUP g");
+    queue.say("add second GROUP g");
+    queue.say("add delayed DELAY 500");
+    queue.say(`add moment AT ${queue.time + 500}`);
+    queue.say("schedule tick scheduled EVERY 3000");
+    setBack(queue, DAY);
+    queue.say("add later");
+    expect(queue.work()).toEqual(["first", "later"]);
+    expect(queue.work()).toEqual(["second"]);
+    const after = (milliseconds: number): string[] => (pass(queue, milliseconds), queue.work());
+    expect([499, 1, 1499, 1, 1000].map(after)).toEqual([[], ["delayed"], [], ["taken"], ["scheduled"]]);
+    queue.say("unschedule tick");
+    expect(after(DAY - 3000 + 499)).toEqual([]);
+    expect(after(1)).toEqual(["before", "moment"]);
+    queue.expectNoLeak();
+  });
+
+  test("a clock that was behind for a while brings no job early", () => {
+    const queue = new TestQueue();
+    queue.say(`add job DELAY ${HOUR}`);
+    setBack(queue, DAY);
+    pass(queue, DAY + 60_000);
+    expect(queue.work()).toEqual([]);
+    expect(queue.ask(queueCalls.job("@1"))).toMatchObject({ state: "delayed" });
+    pass(queue, HOUR - 60_000);
+    expect(queue.work()).toEqual(["job"]);
+  });
+});
+
+test("stream ids go on growing, and a delivery of the leap becomes idle", () => {
+  const shard = new Shard();
+  const id = shard.run("xadd", "s", "*", "f", 1) as string;
+  shard.run("xgroup", "create", "s", "g", 0);
+  shard.run("xreadgroup", "group", "g", "dead", "streams", "s", ">");
+  setBack(shard, DAY);
+  expect(shard.run("xadd", "s", "*", "f", 2)).toBe(id.replace(/-0$/, "-1"));
+  const claim = (): unknown => shard.run("xclaim", "s", "g", "other", 1000, id, "justid");
+  pass(shard, 999);
+  expect(claim()).toEqual([]);
+  pass(shard, 1);
+  expect(claim()).toEqual([id]);
+});

@@ -1,0 +1,72 @@
+/**
+ * `.rewind`: sets a log time that is far ahead back to the leader's clock (data/RECORDS.md, "Setting the log time back").
+ */
+import type { RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
+import { Failure } from "../../core/reply.ts";
+import type { Args, CommandSpec } from "../engine/contract.ts";
+import { noKeys, writeCommand } from "../engine/define.ts";
+import { rewindDirectory } from "../types/directory/rewinding.ts";
+import { firstDeadline, rangesOfNextExpiry } from "./freeing.ts";
+import { DIRECTORY, indexSpaceOf, LOCK, QUEUE, u64 } from "../engine/header.ts";
+import { Lock } from "../types/lock/lock.ts";
+import { rewindQueue } from "../types/queue/rewinding.ts";
+import { DEADLINE_INDEXES, MAX_LEAD_MS, Rewind, withRewind } from "../engine/rewinds.ts";
+import { forgetToldTime } from "../scripts/told-time.ts";
+import type { ShardContext } from "../engine/shard-state.ts";
+import type { Work } from "../engine/work.ts";
+
+/** Of each type with leases. Those of further keys run to their stored ends. */
+const MAX_KEYS = 1_000_000;
+
+function ranges(records: RecordReader, args: Args, context: ShardContext): readonly RangeRequest[] {
+  const indexes = ([LOCK, QUEUE, DIRECTORY] as const).map((type) => indexSpaceOf(type, context.shard.epoch));
+  return [
+    ...rangesOfNextExpiry(records, args, context),
+    ...indexes.map((space) => ({ space, from: "", limit: MAX_KEYS })),
+  ];
+}
+
+/** Answers by how many milliseconds the log time went back; 0: there is no need, or it cannot be done yet. */
+function* run(records: RecordWriter, _args: Args, context: ShardContext): Work {
+  const { shard, loaded, time } = context;
+  // Prepared writes and keys on their way to another shard carry the present time with them.
+  const isMoving = (shard.ownership?.phase ?? "idle") !== "idle" || shard.prefixes?.isCopying === true;
+  const isBusy = shard.transactions.prepared.size > 0 || isMoving;
+  // What is due and not yet freed would come back.
+  if (time - shard.stamp <= MAX_LEAD_MS || isBusy || firstDeadline(loaded.slice(0, DEADLINE_INDEXES)) <= time)
+    return 0;
+  const cursors = Array.from({ length: DEADLINE_INDEXES }, () => u64(time));
+  const rewind = new Rewind(time, shard.stamp, cursors);
+  const [locks, queues, directories] = loaded.slice(DEADLINE_INDEXES);
+  for (const { id } of locks!.entries) {
+    const lock = Lock.open(records, context, id);
+    if (lock instanceof Failure) continue;
+    lock.rewind(rewind);
+    lock.save(records);
+    yield;
+  }
+  for (const { id } of queues!.entries) yield* rewindQueue(records, context, id, rewind);
+  for (const { id } of directories!.entries) {
+    rewindDirectory(records, context, id, rewind);
+    yield;
+  }
+  forgetToldTime(records);
+  shard.logTime = rewind.to;
+  shard.timeline.rewind(rewind.to);
+  shard.rewinds = withRewind(shard.rewinds, rewind);
+  context.noteExpiry(rewind.to);
+  return rewind.length;
+}
+
+export const rewindCommand: CommandSpec = writeCommand({
+  id: 780,
+  name: ".rewind",
+  arity: 1,
+  keys: noKeys,
+  cost: { work: "linear", written: "collection", reply: "small" },
+  frees: true,
+  housekeeping: true,
+  peerVersion: 5,
+  ranges,
+  run,
+});

@@ -1,0 +1,101 @@
+/** What nodes and doors ask a shard about itself. */
+import { binaryBytes } from "../../core/bytes.ts";
+import { Failure } from "../../core/reply.ts";
+import { changesCommand } from "./changes.ts";
+import type { CommandSpec } from "../engine/contract.ts";
+import { firstKey, noKeys, readCommand, writeCommand } from "../engine/define.ts";
+import { because, CANNOT_MERGE } from "../engine/cannot-merge.ts";
+import { countArg, failureOrNull, keyArg } from "../engine/arguments.ts";
+import { splitExpiryId, stringValue, typeName } from "../engine/header.ts";
+import { expiryInEffect, findKey, isString, keyVersion } from "../engine/keys.ts";
+import { closeSession, openSession, rangesOfOpening } from "../engine/remembered.ts";
+
+/** More are due at a time only for moments: `.expire` frees them as fast as it can. */
+const MOST_DUE_COUNTED = 1000;
+
+export const shardCommands: readonly CommandSpec[] = [
+  changesCommand,
+  /** For WATCH: changes with every change of the key; 0 while it does not exist. */
+  readCommand({
+    id: 16,
+    name: ".version",
+    cost: { work: "constant", written: "nothing", reply: "small" },
+    arity: 2,
+    keys: firstKey,
+    cannotMerge: because("WATCH needs one order for all changes"),
+    forClients: true,
+    run: (records, args, context) => keyVersion(records, context, keyArg(args, 0)),
+  }),
+  /** For GET with an entity tag: [type, version, milliseconds to live or -1, value or null], all of one moment; null without the key. */
+  readCommand({
+    id: 29,
+    name: ".entry",
+    cost: { work: "constant", written: "nothing", reply: "value" },
+    arity: 2,
+    keys: firstKey,
+    forClients: true,
+    run(records, args, context) {
+      const key = keyArg(args, 0);
+      const header = findKey(records, context, key);
+      if (header === undefined) return null;
+      const expiry = expiryInEffect(records, context, key, header);
+      return [
+        binaryBytes(typeName(header)),
+        keyVersion(records, context, key),
+        expiry === 0 ? -1 : Math.max(expiry - context.clock, 0),
+        isString(header) ? stringValue(header) : null,
+      ];
+    },
+  }),
+  /** Keys that are due and not yet freed do not count, as far as they were loaded. Keys that have moved count where they were created. */
+  readCommand({
+    id: 18,
+    name: ".dbsize",
+    cost: { work: "constant", written: "nothing", reply: "small" },
+    arity: 1,
+    keys: noKeys,
+    forClients: true,
+    ranges: (_records, _args, { shard }) => [{ space: shard.expirySpace, from: "", limit: MOST_DUE_COUNTED }],
+    run(_records, _args, context) {
+      const expiring = context.loaded[0]?.entries ?? [];
+      const { keys, ownership } = context.shard;
+      const due = expiring
+        .map(({ id }) => splitExpiryId(id))
+        .filter(({ expiry, key }) => ownership?.owns(key) !== false && context.isDue(expiry));
+      return keys - due.length + (ownership === null ? 0 : ownership.purged - ownership.imported);
+    },
+  }),
+  /** Answers the token of a new session (delivery.ts). */
+  writeCommand({
+    id: 25,
+    name: ".session-open",
+    cost: { work: "page", written: "arguments", reply: "small" },
+    arity: 1,
+    keys: noKeys,
+    cannotMerge: CANNOT_MERGE.sessions,
+    frees: true,
+    forClients: true,
+    lasting: true,
+    housekeeping: true,
+    ranges: (_records, _args, { shard }) => rangesOfOpening(shard),
+    run: (records, _args, context) => openSession(records, context),
+  }),
+  /** Ends the session with this token before its time: 1, or 0 when there is none. */
+  writeCommand({
+    id: 26,
+    name: ".session-close",
+    cost: { work: "constant", written: "arguments", reply: "small" },
+    arity: 2,
+    keys: noKeys,
+    cannotMerge: CANNOT_MERGE.sessions,
+    frees: true,
+    forClients: true,
+    housekeeping: true,
+    validate: ([token]) => failureOrNull(countArg(token!)),
+    run: (records, [token], context) => {
+      const number = countArg(token!);
+      if (number instanceof Failure) return number;
+      return closeSession(records, context, number) ? 1 : 0;
+    },
+  }),
+];

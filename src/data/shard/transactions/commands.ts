@@ -1,0 +1,191 @@
+/** Commands that only transactions need: a read with its key's version, and a key's way from one shard to another. */
+import { binaryString, ByteReader, ByteWriter, CodecError } from "../../../core/bytes.ts";
+import type { LoadedRange, RecordReader, RecordWriter } from "../../../core/records.ts";
+import { Failure, OK } from "../../../core/reply.ts";
+import { MAX_VALUE_BYTES } from "../../../core/sizes.ts";
+import { admitsArguments, failureOrNull, keyArg } from "../../engine/arguments.ts";
+import type { Args, CommandSpec, ReadCommand } from "../../engine/contract.ts";
+import { firstKey, readCommand, writeCommand } from "../../engine/define.ts";
+import { isCutShort, MOST_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "../../engine/elements.ts";
+import { VALUE_TOO_LARGE } from "../../engine/failures.ts";
+import {
+  copyOf,
+  elementCount,
+  elementSpace,
+  expireAt,
+  HASH,
+  type Header,
+  headerType,
+  isCollection,
+  givesFences,
+  QUEUE,
+  stringValue,
+  typeName,
+  withNewCollectionId,
+} from "../../engine/header.ts";
+import { findKey, findKeyToReplace, keyVersion, storeKey, storeString } from "../../engine/keys.ts";
+import { hasLine } from "../../commands/pops/line.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
+import { PAGE_BYTES } from "../../engine/tree/page.ts";
+import { inPieces, isWork, type Work } from "../../engine/work.ts";
+import { readList } from "./steps.ts";
+
+const NO_READ = new Failure("ERR only a read of one key can be asked for with its version");
+const NO_PART = new Failure("ERR that is no part of a command");
+const TOO_LARGE_TO_MOVE = new Failure("ERR the collection is too large to be brought to another shard");
+
+/**
+ * `.versioned key command [argument ...]` answers the key's version and the command's reply; and a third element
+ * while transactions take turns at the key.
+ */
+export function versionedCommand(find: (name: string) => CommandSpec | undefined): CommandSpec {
+  const inner = ([key, name, ...rest]: Args): { spec: ReadCommand; args: Args } | Failure => {
+    const spec = find(binaryString(name!));
+    const args = [key!, ...rest];
+    if (spec?.access !== "read" || spec === versioned || !spec.forClients) return NO_READ;
+    if (!admitsArguments(spec.arity, args.length)) return NO_READ;
+    const keys = spec.keys(args);
+    return keys.length === 1 && keys[0] === 0 ? (spec.validate?.(args) ?? { spec, args }) : NO_READ;
+  };
+  const versioned: CommandSpec = readCommand({
+    id: 400,
+    name: ".versioned",
+    cost: { work: "linear", written: "nothing", reply: "values" },
+    arity: -3,
+    keys: firstKey,
+    forClients: true,
+    peerVersion: 4,
+    validate: (args) => failureOrNull(inner(args)),
+    ranges(records, args, context) {
+      const read = inner(args);
+      if (read instanceof Failure) return NOTHING_TO_LOAD;
+      return read.spec.ranges?.(records, read.args, context) ?? NOTHING_TO_LOAD;
+    },
+    *run(records, args, context) {
+      const read = inner(args);
+      if (read instanceof Failure) return read;
+      const result = read.spec.run(records, read.args, context);
+      const key = keyArg(args, 0);
+      const reply = [keyVersion(records, context, key), isWork(result) ? yield* result : result];
+      return hasLine(records, "transaction", key) ? [...reply, 1] : reply;
+    },
+  });
+  return versioned;
+}
+
+/** `.part key whole command [argument ...]` does a write as part of the command `whole`, after which keyspace notifications name it. */
+export function partCommand(find: (name: string) => CommandSpec | undefined): CommandSpec {
+  const inner = ([key, ...words]: Args): { whole: CommandSpec; spec: CommandSpec; args: Args } | null => {
+    const [whole, spec] = words.slice(0, 2).map((name) => find(binaryString(name)));
+    const args = [key!, ...words.slice(2)];
+    return whole && spec && admitsArguments(spec.arity, args.length) ? { whole, spec, args } : null;
+  };
+  return writeCommand({
+    id: 403,
+    name: ".part",
+    cost: { work: "linear", written: "collection", reply: "values" },
+    arity: -4,
+    keys: firstKey,
+    peerVersion: 4,
+    ranges(records, args, context) {
+      const part = inner(args);
+      return part?.spec.ranges?.(records, part.args, context) ?? NOTHING_TO_LOAD;
+    },
+    run(records, args, context) {
+      const part = inner(args);
+      if (part === null) return NO_PART;
+      context.shard.history.command = part.whole.id;
+      return part.spec.run(records, part.args, context);
+    },
+  });
+}
+
+/** Tokens of locks and jobs are command numbers, which mean nothing in another shard. */
+function refuseExport(collection: Header): Failure | null {
+  if (givesFences(collection) || headerType(collection) === QUEUE)
+    return new Failure(`WRONGTYPE A ${typeName(collection)} cannot be brought to another shard`);
+  return elementCount(collection) > MOST_ELEMENTS ? TOO_LARGE_TO_MOVE : null;
+}
+
+/** header | count varint | (id | value) × count, each with its length; null without the key. */
+function* exportKey(records: RecordReader, args: Args, context: ShardContext): Work {
+  const header = findKey(records, context, keyArg(args, 0));
+  if (header === undefined) return null;
+  const refusal = isCollection(header) ? refuseExport(header) : null;
+  if (refusal !== null) return refusal;
+  const elements = context.loaded[0]?.entries ?? [];
+  const writer = new ByteWriter(header.length + 16);
+  writer.bytes(header);
+  writer.varint(elements.length);
+  yield* inPieces(elements, ({ id, value }) => {
+    writer.binary(id);
+    writer.bytes(value);
+  });
+  return isCutShort(context) || writer.length - header.length > MAX_VALUE_BYTES
+    ? TOO_LARGE_TO_MOVE
+    : writer.finish();
+}
+
+interface Exported {
+  readonly source: Header;
+  readonly elements: LoadedRange["entries"];
+}
+
+function decodeExport(bytes: Uint8Array): Exported | Failure {
+  const reader = new ByteReader(bytes);
+  try {
+    const source = reader.bytes();
+    return { source, elements: readList(reader, () => ({ id: reader.binary(), value: reader.bytes() })) };
+  } catch (error) {
+    if (error instanceof CodecError) return new Failure(`ERR not an exported key: ${error.message}`);
+    throw error;
+  }
+}
+
+function* importKey(records: RecordWriter, args: Args, context: ShardContext): Work {
+  const key = keyArg(args, 0);
+  const exported = decodeExport(args[1]!);
+  if (exported instanceof Failure) return exported;
+  const { source, elements } = exported;
+  const values = isCollection(source) ? elements.map(({ value }) => value) : [stringValue(source)];
+  // A record of a tree holds more than a value: a page of several, or a member with its score.
+  const slack = isCollection(source) && headerType(source) !== HASH ? 2 * PAGE_BYTES : 0;
+  if (values.some(({ length }) => length > context.maxValueBytes + slack)) return VALUE_TOO_LARGE;
+  const old = findKeyToReplace(records, context, key);
+  if (!isCollection(source)) {
+    storeString(records, context, key, old, values[0]!, expireAt(source));
+    return OK;
+  }
+  const header = withNewCollectionId(source, context.version);
+  const space = elementSpace(header);
+  yield* inPieces(elements, ({ id, value }) => records.put(space, id, copyOf(value)));
+  storeKey(records, context, key, old, header);
+  return OK;
+}
+
+export const transferCommands: readonly CommandSpec[] = [
+  readCommand({
+    id: 401,
+    name: ".export",
+    cost: { work: "linear", written: "nothing", reply: "values" },
+    arity: 2,
+    keys: firstKey,
+    peerVersion: 4,
+    ranges(records, args, context) {
+      const header = findKey(records, context, keyArg(args, 0));
+      const loads = header !== undefined && isCollection(header) && refuseExport(header) === null;
+      return loads ? [wholeCollection(header)] : NOTHING_TO_LOAD;
+    },
+    run: exportKey,
+  }),
+  writeCommand({
+    id: 402,
+    name: ".import",
+    cost: { work: "linear", written: "collection", reply: "small" },
+    arity: 3,
+    keys: firstKey,
+    peerVersion: 4,
+    keyFlags: ["OW update"],
+    run: importKey,
+  }),
+];

@@ -1,0 +1,70 @@
+/** The shard whose log says whether a transaction has committed (SPEC.md). */
+import type { Reply } from "../../../core/reply.ts";
+import type { Transaction } from "../batch.ts";
+import { decodeKept, encodeKept, recall, remember } from "../../engine/remembered.ts";
+import { performWhole, type Site } from "./perform.ts";
+import { type Receipt, stampOf, type StepOf, VERDICT, type Verdict } from "./steps.ts";
+import type { Task } from "../../engine/work.ts";
+
+export function* decide(
+  site: Site,
+  part: Transaction,
+  { id, participants, receipt }: StepOf<"decide">,
+): Task<Verdict> {
+  const { transactions } = site.context.shard;
+  const earlier = receipt === null ? undefined : earlierReply(site, receipt);
+  if (earlier !== undefined) return [VERDICT.answered, earlier];
+  if (stampOf(id) <= transactions.floor) return [VERDICT.aborted, transactions.floor];
+  const own = yield* performWhole(site, part);
+  if (!Array.isArray(own)) {
+    if (receipt !== null) keep(site, receipt, own);
+    return [VERDICT.answered, own];
+  }
+  if (receipt !== null) keep(site, receipt, completed(receipt, own as readonly Reply[]));
+  transactions.commit(site.records, id, { participants, replies: encodeKept("", own) });
+  return [VERDICT.done, own];
+}
+
+/** The client's reply, with those of the decider's own calls. */
+export function completed(
+  { reply, places }: Pick<Receipt, "reply" | "places">,
+  own: readonly Reply[],
+): Reply {
+  if (places.length === 0) return reply;
+  const replies = [...(reply as readonly Reply[])];
+  for (const [i, place] of places.entries()) replies[place] = own[i]!;
+  return replies;
+}
+
+export function refuse(site: Site, { receipt }: StepOf<"refuse">): Verdict {
+  const earlier = earlierReply(site, receipt);
+  if (earlier !== undefined) return [VERDICT.answered, earlier];
+  keep(site, receipt, receipt.reply);
+  return [VERDICT.answered, receipt.reply];
+}
+
+const earlierReply = ({ records, context }: Site, { envelope, digest }: Receipt): Reply | undefined =>
+  recall(records, context.shard, envelope, () => digest);
+
+const keep = ({ records, context }: Site, { envelope, digest }: Receipt, reply: Reply): void =>
+  remember(records, context, envelope, reply, () => digest);
+
+export function inquire({ context }: Site, { id }: StepOf<"inquire">): Verdict {
+  const { transactions } = context.shard;
+  const committed = transactions.committed.get(id);
+  if (committed !== undefined) return [VERDICT.done, decodeKept(committed.replies, 0)];
+  transactions.floor = Math.max(transactions.floor, stampOf(id));
+  return [
+    stampOf(id) <= transactions.forgottenUpTo ? VERDICT.forgotten : VERDICT.aborted,
+    transactions.floor,
+  ];
+}
+
+export function forget({ records, context }: Site, { ids, orphaned }: StepOf<"forget">): Verdict {
+  const { transactions } = context.shard;
+  for (const id of ids) {
+    transactions.forget(records, id);
+    if (orphaned) transactions.forgottenUpTo = Math.max(transactions.forgottenUpTo, stampOf(id));
+  }
+  return [VERDICT.done, null];
+}

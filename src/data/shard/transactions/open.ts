@@ -1,0 +1,129 @@
+/**
+ * The transactions over several shards that a shard has prepared and not finished, or decided and not forgotten. Each is a record; the meta
+ * lists them, so that what they hold is known again without loading a range.
+ */
+import { ByteReader, ByteWriter, CodecError } from "../../../core/bytes.ts";
+import { type GroupId, groupId } from "../../../core/ids.ts";
+import type { Millis } from "../../../core/machine.ts";
+import type { RecordReader, RecordWriter } from "../../../core/records.ts";
+import { Holds } from "./holds.ts";
+import {
+  type AttemptId,
+  type Claim,
+  readClaim,
+  readGroups,
+  readIds,
+  writeClaim,
+  writeNames,
+  writeNumbers,
+} from "./steps.ts";
+
+/** Spaces of RECORDS.md. */
+const PREPARED = "p";
+const COMMITTED = "c";
+
+export interface Prepared {
+  readonly decider: GroupId;
+  readonly patience: Millis;
+  readonly claim: Claim;
+  /** What to do when it commits, as `participant.ts` has encoded it. */
+  readonly intent: Uint8Array;
+}
+
+export interface Committed {
+  readonly participants: readonly GroupId[];
+  /** Of the decider's own calls, encoded: for a coordinator that has missed them. */
+  readonly replies: Uint8Array;
+}
+
+export class OpenTransactions {
+  /** No attempt with a stamp up to this one commits any more. */
+  floor = 0;
+  /** An attempt up to this stamp may have been committed and forgotten without its coordinator. */
+  forgottenUpTo = 0;
+  readonly holds = new Holds<AttemptId>();
+  readonly #prepared = new Map<AttemptId, Prepared>();
+  readonly #committed = new Map<AttemptId, Committed>();
+
+  get prepared(): ReadonlyMap<AttemptId, Prepared> {
+    return this.#prepared;
+  }
+
+  get committed(): ReadonlyMap<AttemptId, Committed> {
+    return this.#committed;
+  }
+
+  get size(): number {
+    return this.#prepared.size + this.#committed.size;
+  }
+
+  /** There is nothing for the meta to keep. */
+  get isBlank(): boolean {
+    return this.size === 0 && this.floor === 0 && this.forgottenUpTo === 0;
+  }
+
+  prepare(records: RecordWriter, id: AttemptId, prepared: Prepared): void {
+    const writer = new ByteWriter(64 + prepared.intent.length);
+    writer.varint(prepared.decider);
+    writer.varint(prepared.patience);
+    writeClaim(writer, prepared.claim);
+    writer.bytes(prepared.intent);
+    records.put(PREPARED, id, writer.finish());
+    this.#hold(id, prepared);
+  }
+
+  #hold(id: AttemptId, prepared: Prepared): void {
+    this.#prepared.set(id, prepared);
+    this.holds.add(id, prepared.claim);
+  }
+
+  finish(records: RecordWriter, id: AttemptId): void {
+    records.delete(PREPARED, id);
+    this.#prepared.delete(id);
+    this.holds.delete(id);
+  }
+
+  commit(records: RecordWriter, id: AttemptId, committed: Committed): void {
+    const writer = new ByteWriter(16 + committed.replies.length);
+    writeNumbers(writer, committed.participants);
+    writer.bytes(committed.replies);
+    records.put(COMMITTED, id, writer.finish());
+    this.#committed.set(id, committed);
+  }
+
+  forget(records: RecordWriter, id: AttemptId): void {
+    if (this.#committed.delete(id)) records.delete(COMMITTED, id);
+  }
+
+  encodeMeta(writer: ByteWriter): void {
+    writer.varint(this.floor);
+    writer.varint(this.forgottenUpTo);
+    writeNames(writer, [...this.#prepared.keys()]);
+    writeNames(writer, [...this.#committed.keys()]);
+  }
+
+  /** Throws `CodecError`. */
+  decodeMeta(meta: ByteReader, records: RecordReader): void {
+    const recordOf = (space: string, id: AttemptId): ByteReader => {
+      const bytes = records.get(space, id);
+      if (bytes === undefined) throw new CodecError(`the record of transaction ${id} is missing`);
+      return new ByteReader(bytes);
+    };
+    this.floor = meta.varint();
+    this.forgottenUpTo = meta.varint();
+    for (const id of readIds(meta)) {
+      const record = recordOf(PREPARED, id);
+      const decider = groupId(record.varint());
+      this.#hold(id, {
+        decider,
+        patience: record.varint(),
+        claim: readClaim(record),
+        intent: record.bytes(),
+      });
+    }
+    for (const id of readIds(meta)) {
+      const record = recordOf(COMMITTED, id);
+      this.#committed.set(id, { participants: readGroups(record), replies: record.bytes() });
+    }
+  }
+}

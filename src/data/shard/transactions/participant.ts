@@ -1,0 +1,96 @@
+/** A shard that prepares its part of a transaction, and later does it or drops it (SPEC.md). */
+import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
+import { Failure } from "../../../core/reply.ts";
+import { type BatchHeader, readCall, type Transaction, writeCall } from "../batch.ts";
+import { claimOf } from "./holds.ts";
+import type { Prepared } from "./open.ts";
+import {
+  isAllOrNothing,
+  numbered,
+  perform,
+  refuseChanged,
+  type Site,
+  type VersionedCall,
+} from "./perform.ts";
+import { type AttemptId, readList, type StepOf, VERDICT, type Verdict } from "./steps.ts";
+import type { Task } from "../../engine/work.ts";
+
+/** The writes that were tried, with all that their effect depends on besides the held keys. */
+interface Intent {
+  readonly conditions: BatchHeader;
+  readonly writes: readonly VersionedCall[];
+}
+
+export function* prepare(
+  site: Site,
+  part: Transaction,
+  { id, decider, patience }: StepOf<"prepare">,
+): Task<Verdict> {
+  const changed = refuseChanged(site, part);
+  if (changed !== null) return [VERDICT.answered, changed];
+  const nothing = { conditions: site.conditions, writes: [] };
+  return yield* add(site, part, id, { decider, patience, claim: claimOf(part) }, nothing);
+}
+
+export function* extend(site: Site, part: Transaction, { id }: StepOf<"extend">): Task<Verdict> {
+  const prepared = site.context.shard.transactions.prepared.get(id);
+  if (prepared === undefined) return [VERDICT.aborted, 0];
+  return yield* add(site, part, id, prepared, decodeIntent(prepared.intent));
+}
+
+function* add(
+  site: Site,
+  part: Transaction,
+  id: AttemptId,
+  { decider, patience, claim }: Omit<Prepared, "intent">,
+  { conditions, writes }: Intent,
+): Task<Verdict> {
+  const calls = [...writes, ...numbered(site, part.calls)];
+  const replies = yield* perform({ ...site, conditions }, calls, {
+    keeps: false,
+    stops: isAllOrNothing(part),
+    isPrepared: true,
+  });
+  if (replies instanceof Failure) return [VERDICT.answered, replies];
+  const intent = encodeIntent({ conditions, writes: calls.filter(({ spec }) => spec.access === "write") });
+  site.context.shard.transactions.prepare(site.records, id, { decider, patience, claim, intent });
+  return [VERDICT.done, replies.slice(writes.length)];
+}
+
+export function* finish(site: Site, { id, commit }: StepOf<"finish">): Task<Verdict> {
+  const { shard } = site.context;
+  const prepared = shard.transactions.prepared.get(id);
+  if (prepared === undefined) return [VERDICT.done, null];
+  shard.transactions.finish(site.records, id);
+  if (commit) {
+    // Watchers have passed the numbers of its commands: it needs a revision of its own.
+    shard.version++;
+    site.context.meter.beginTried();
+    const { conditions, writes } = decodeIntent(prepared.intent);
+    yield* perform({ ...site, conditions }, writes, { keeps: true, stops: false });
+  }
+  return [VERDICT.done, null];
+}
+
+function encodeIntent({ conditions, writes }: Intent): Uint8Array {
+  const writer = new ByteWriter(128);
+  writer.varint(conditions.time);
+  writer.u32(conditions.seed);
+  writer.varint(conditions.maxValueBytes);
+  writer.varint(writes.length);
+  for (const call of writes) {
+    writeCall(writer, call);
+    writer.varint(call.version);
+  }
+  return writer.finish();
+}
+
+function decodeIntent(bytes: Uint8Array): Intent {
+  const reader = new ByteReader(bytes);
+  const conditions = { time: reader.varint(), seed: reader.u32(), maxValueBytes: reader.varint() };
+  const writes = readList(reader, () => {
+    const { spec, args } = readCall(reader, reader.varint());
+    return { spec, args, version: reader.varint() };
+  });
+  return { conditions, writes };
+}

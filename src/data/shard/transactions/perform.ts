@@ -1,0 +1,132 @@
+/** The commands of a transaction at one shard, done or only tried. Under the same conditions both give the same replies. */
+import { binaryString } from "../../../core/bytes.ts";
+import type { LoadedRange, RangeRequest, RecordWriter } from "../../../core/records.ts";
+import { Failure, NULL_ARRAY, type Reply } from "../../../core/reply.ts";
+import type { BatchHeader, Transaction } from "../batch.ts";
+import type { CommandCall } from "../../engine/contract.ts";
+import { failureReply, textOfKey } from "../../engine/failures.ts";
+import { isAbsentVersion, keyVersion } from "../../engine/keys.ts";
+import { OperationContext } from "../operation-context.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
+import { isWork, PAUSE, PIECE, type Task } from "../../engine/work.ts";
+import { TrialRecords } from "./trial-records.ts";
+
+export interface Site {
+  readonly records: RecordWriter;
+  readonly context: ShardContext;
+  /** Of the batch that is being applied, with the shard's log time. */
+  readonly conditions: BatchHeader;
+}
+
+export interface VersionedCall extends CommandCall {
+  readonly version: number;
+}
+
+/** Takes the shard's next command numbers for them. */
+export const numbered = ({ context: { shard } }: Site, calls: readonly CommandCall[]): VersionedCall[] =>
+  calls.map(({ spec, args }) => ({ spec, args, version: ++shard.version }));
+
+/** The first refusal undoes all of it. */
+export const isAllOrNothing = ({ mode, calls }: Transaction): boolean =>
+  mode !== undefined || calls.some(({ spec }) => spec.guard);
+
+const CHANGED = "has changed since the transaction read it.";
+
+/** Commands have conflicts of their own, such as a ledger of another size. */
+export const isChangedKey = (reply: Reply): boolean =>
+  reply instanceof Failure && reply.code === "conflict" && reply.message.includes(CHANGED);
+
+/** The reply of a transaction one of whose watched keys has changed; null: none has. */
+export function refuseChanged({ records, context }: Site, { watched, mode }: Transaction): Reply {
+  for (const { key, version } of watched) {
+    const name = binaryString(key);
+    const now = keyVersion(records, context, name);
+    if (now === version) continue;
+    if (mode === undefined) return NULL_ARRAY;
+    if (!isAbsentVersion(now) || !isAbsentVersion(version))
+      return failureReply("conflict", `The key ${textOfKey(name)} ${CHANGED}`);
+  }
+  return null;
+}
+
+interface Manner {
+  readonly keeps: boolean;
+  /** The first refusal is the result. */
+  readonly stops: boolean;
+  /** So is a refusal for its cost: when the transaction is done later, nothing is refused for that any more. */
+  readonly isPrepared?: true;
+}
+
+export function* perform(
+  site: Site,
+  calls: readonly VersionedCall[],
+  { keeps, stops, isPrepared }: Manner,
+): Task<Reply[] | Failure> {
+  const trial = keeps ? null : new TrialRecords(site.records);
+  const records = trial ?? site.records;
+  const { meter } = site.context;
+  const context = keeps
+    ? new OperationContext(site.context.shard, (at) => site.context.noteExpiry(at), meter)
+    : new OperationContext(site.context.shard.scratch(), () => undefined, meter);
+  const replies: Reply[] = [];
+  // The commands of a script take further numbers, and those behind it need higher ones. No prepared transaction has a script.
+  let isBehindScript = false;
+  for (const { spec, args, version } of calls) {
+    if (replies.length > 0 && (meter.endsPiece() || replies.length % PIECE === 0)) yield PAUSE;
+    context.beginUnder(site.conditions, isBehindScript ? ++context.shard.version : version);
+    if (spec.task !== undefined) {
+      isBehindScript = true;
+      const script = meter.script(spec.cost, records, (metered) => spec.task!(metered, args, context));
+      const outcome = yield* onTrial(script, trial);
+      const reply = outcome instanceof Failure ? outcome : outcome[0];
+      if (stops && reply instanceof Failure) return reply;
+      replies.push(outcome);
+      continue;
+    }
+    const wanted = meter.ranges(spec, records, args, context);
+    if (wanted.length > 0) context.loaded = yield* load(wanted, trial);
+    context.shard.history.command = spec.id;
+    let result = meter.run(spec, records, args, context);
+    while (isWork(result)) {
+      const piece = result.next();
+      if (piece.done === true) result = piece.value;
+      else yield PAUSE;
+    }
+    if (stops && result instanceof Failure) return result;
+    if (isPrepared && meter.refusal !== null) return meter.refusal;
+    replies.push(result);
+  }
+  return replies;
+}
+
+function* load(wanted: readonly RangeRequest[], trial: TrialRecords | null): Task<readonly LoadedRange[]> {
+  const loaded = yield { type: "load", requests: wanted.map((range) => trial?.widen(range) ?? range) };
+  return loaded!.map((range, i) => trial?.merge(wanted[i]!, range) ?? range);
+}
+
+/** The ranges that the task asks for show what has been tried before it. */
+function* onTrial<T>(task: Task<T>, trial: TrialRecords | null): Task<T> {
+  let step = task.next();
+  while (step.done !== true)
+    step = task.next(step.value.type === "load" ? yield* load(step.value.requests, trial) : yield PAUSE);
+  return step.value;
+}
+
+/** A transaction in one step. Answers an array if it was done, else why not. */
+export function* performWhole(site: Site, transaction: Transaction): Task<Reply> {
+  const changed = refuseChanged(site, transaction);
+  if (changed !== null) return changed;
+  const calls = numbered(site, transaction.calls);
+  const stops = isAllOrNothing(transaction);
+  if (transaction.mode === "rehearsal") return yield* perform(site, calls, { keeps: false, stops });
+  // A refused command changes nothing itself: only a script, or a write before the last command, could have to be undone.
+  if (
+    stops &&
+    calls.some(({ spec }, i) => spec.access === "write" && (i < calls.length - 1 || spec.task !== undefined))
+  ) {
+    const tried = yield* perform(site, calls, { keeps: false, stops });
+    if (tried instanceof Failure) return tried;
+    site.context.meter.beginTried();
+  }
+  return yield* perform(site, calls, { keeps: true, stops });
+}

@@ -1,0 +1,87 @@
+/** How a command whose keys lie in several shards is taken apart into commands of one key each. All of them are one transaction. */
+import { Failure, OK, type Reply } from "../../../core/reply.ts";
+import type { Args } from "../../engine/contract.ts";
+
+export type Words = readonly [name: string, ...args: Args];
+
+export interface Plan {
+  /** Reads that come first. The keys are held from then on. */
+  readonly asks: readonly Words[];
+  acts(answers: readonly Reply[]): Acts;
+}
+
+export interface Acts {
+  /** If one of them is refused, the whole transaction is. */
+  readonly commands: readonly Words[];
+  /** Keyspace notifications name the whole command: those of its parts would be others than Redis sends. */
+  readonly asWhole?: true;
+  reply(replies: readonly Reply[]): Reply;
+}
+
+export const answering = (reply: Reply, commands: readonly Words[] = []): Acts => ({
+  commands,
+  reply: () => reply,
+});
+
+/** The same command for each key, with the replies added up or joined. */
+export const keyByKey =
+  (name: string, merge: "sum" | "array") =>
+  (keys: Args): Plan => ({
+    asks: [],
+    acts: () => ({
+      commands: keys.map((key) => [name, key]),
+      reply: (replies) =>
+        merge === "array"
+          ? (replies as readonly Reply[][]).flat()
+          : (replies as readonly number[]).reduce((sum, count) => sum + count, 0),
+    }),
+  });
+
+const setEach = (pairs: Args): Words[] =>
+  pairs.flatMap((key, i): Words[] => (i % 2 === 0 ? [["set", key, pairs[i + 1]!]] : []));
+
+export const setAll = (pairs: Args): Plan => ({ asks: [], acts: () => answering(OK, setEach(pairs)) });
+
+export const setAllIfAbsent = (pairs: Args): Plan => ({
+  asks: setEach(pairs).map(([, key]) => ["exists", key!]),
+  acts: (found) => (found.includes(1) ? answering(0) : answering(1, setEach(pairs))),
+});
+
+interface Transfer {
+  readonly replaces: boolean;
+  readonly keepsSource: boolean;
+  /** The replies without a source, and when it is done. */
+  readonly missing: Reply;
+  readonly done: Reply;
+}
+
+export const transfer = ([from, to]: Args, { replaces, keepsSource, missing, done }: Transfer): Plan => ({
+  asks: [
+    [".export", from!],
+    ["exists", to!],
+  ],
+  acts([value, taken]) {
+    if (value === null) return answering(missing);
+    if (taken === 1 && !replaces) return answering(0);
+    if (value instanceof Failure) return answering(value);
+    const store: Words = [".import", to!, value as Uint8Array];
+    return { ...answering(done, keepsSource ? [store] : [["del", from!], store]), asWhole: true };
+  },
+});
+
+export const moveMember = ([from, to, member]: Args): Plan => ({
+  asks: [
+    ["scard", from!],
+    ["scard", to!],
+    ["sismember", from!, member!],
+  ],
+  acts(answers) {
+    if (answers[0] === 0) return answering(0);
+    const refusal = answers.find((answer) => answer instanceof Failure);
+    if (refusal !== undefined || answers[2] === 0) return answering(refusal ?? 0);
+    return answering(1, [
+      ["srem", from!, member!],
+      ["sadd", to!, member!],
+    ]);
+  },
+});

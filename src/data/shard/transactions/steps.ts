@@ -1,0 +1,182 @@
+/** The steps of two-phase commit, as they stand in logs, and what shards answer. SPEC.md has the protocol. */
+import { unreachable } from "../../../core/assert.ts";
+import { type ByteReader, type ByteWriter, CodecError } from "../../../core/bytes.ts";
+import { type GroupId, groupId, type NodeId, nodeId } from "../../../core/ids.ts";
+import type { Millis } from "../../../core/machine.ts";
+import { decodeReply, encodeReply } from "../../../core/reply-codec.ts";
+import type { Reply } from "../../../core/reply.ts";
+import { decodeEnvelope, encodeEnvelope, type Envelope } from "../delivery.ts";
+
+/** Names one attempt to commit: its stamp, the node that coordinates it, and that node's life. */
+export type AttemptId = `${number}.${number}.${number}`;
+
+export const attemptId = (stamp: number, node: NodeId, life: number): AttemptId => `${stamp}.${node}.${life}`;
+export const stampOf = (id: AttemptId): number => Number.parseInt(id, 10);
+export const coordinatorOf = (id: AttemptId): NodeId => nodeId(Number(id.split(".")[1]));
+
+/** Keys as binary strings. Any number of readers can hold a key, or one writer. */
+export interface Claim {
+  readonly reads: readonly string[];
+  readonly writes: readonly string[];
+}
+
+/** What the decider remembers for a client that may repeat its request. */
+export interface Receipt {
+  readonly envelope: Envelope;
+  /** Of the whole transaction. */
+  readonly digest: string;
+  /** The client's reply; with `places` an array that lacks the replies of the decider's own calls there. */
+  readonly reply: Reply;
+  readonly places: readonly number[];
+}
+
+/** Each comes with the watched keys and calls of its operation. `waits`: for held keys; otherwise it is refused at once. */
+export type Step =
+  /** Tries the calls, and holds their keys and those of `later`. After `patience` its coordinator counts as gone. */
+  | {
+      readonly type: "prepare";
+      readonly id: AttemptId;
+      readonly waits: boolean;
+      readonly decider: GroupId;
+      readonly patience: Millis;
+      readonly later: Claim;
+    }
+  /** Adds calls on keys that are held already. */
+  | { readonly type: "extend"; readonly id: AttemptId }
+  /** Does the calls, and with them commits what `participants` have prepared. */
+  | {
+      readonly type: "decide";
+      readonly id: AttemptId;
+      readonly waits: boolean;
+      readonly participants: readonly GroupId[];
+      readonly receipt: Receipt | null;
+    }
+  /** A participant's refusal becomes the request's one reply, unless it has one. */
+  | { readonly type: "refuse"; readonly receipt: Receipt }
+  /** Asks the decider; what is not committed by then never will be. */
+  | { readonly type: "inquire"; readonly id: AttemptId }
+  | { readonly type: "finish"; readonly id: AttemptId; readonly commit: boolean }
+  /** All participants have finished. `orphaned`: their coordinators may not know the outcome. */
+  | { readonly type: "forget"; readonly ids: readonly AttemptId[]; readonly orphaned: boolean };
+
+export type StepOf<Type extends Step["type"]> = Extract<Step, { readonly type: Type }>;
+
+/** A step is answered with one of these and a reply that goes with it. */
+export const VERDICT = {
+  /** Prepared, or committed; with the replies of the calls. */
+  done: 0,
+  /** The attempt ends without effect; with the reply for the client. */
+  answered: 1,
+  /** The attempt was given up; with a stamp that the next one has to exceed. */
+  aborted: 2,
+  /** Aborted, or committed and finished everywhere. */
+  forgotten: 3,
+} as const;
+
+export type Verdict = readonly [(typeof VERDICT)[keyof typeof VERDICT], Reply];
+
+/** By their numbers in the log. */
+const TYPES = ["prepare", "extend", "decide", "refuse", "inquire", "finish", "forget"] as const;
+
+export function encodeStep(writer: ByteWriter, step: Step): void {
+  writer.u8(TYPES.indexOf(step.type));
+  if ("id" in step) writer.binary(step.id);
+  switch (step.type) {
+    case "prepare":
+      writer.u8(Number(step.waits));
+      writer.varint(step.decider);
+      writer.varint(step.patience);
+      writeClaim(writer, step.later);
+      break;
+    case "decide":
+      writer.u8(Number(step.waits));
+      writeNumbers(writer, step.participants);
+      writer.u8(Number(step.receipt !== null));
+      if (step.receipt !== null) writeReceipt(writer, step.receipt);
+      break;
+    case "refuse":
+      writeReceipt(writer, step.receipt);
+      break;
+    case "finish":
+      writer.u8(Number(step.commit));
+      break;
+    case "forget":
+      writeNames(writer, step.ids);
+      writer.u8(Number(step.orphaned));
+      break;
+    case "extend":
+    case "inquire":
+      break;
+    default:
+      unreachable(step);
+  }
+}
+
+/** Throws `CodecError`. */
+export function decodeStep(reader: ByteReader): Step {
+  const number = reader.u8();
+  const type = TYPES[number];
+  if (type === undefined) throw new CodecError(`step ${number} is not known here; a newer version wrote it`);
+  const flag = (): boolean => reader.u8() === 1;
+  if (type === "refuse") return { type, receipt: readReceipt(reader) };
+  if (type === "forget") return { type, ids: readIds(reader), orphaned: flag() };
+  const id = reader.binary() as AttemptId;
+  if (type === "extend" || type === "inquire") return { type, id };
+  if (type === "finish") return { type, id, commit: flag() };
+  const waits = flag();
+  if (type === "decide")
+    return {
+      type,
+      id,
+      waits,
+      participants: readGroups(reader),
+      receipt: flag() ? readReceipt(reader) : null,
+    };
+  const decider = groupId(reader.varint());
+  return { type, id, waits, decider, patience: reader.varint(), later: readClaim(reader) };
+}
+
+function writeReceipt(writer: ByteWriter, { envelope, digest, reply, places }: Receipt): void {
+  encodeEnvelope(writer, envelope);
+  writer.binary(digest);
+  encodeReply(writer, reply);
+  writeNumbers(writer, places);
+}
+
+const readReceipt = (reader: ByteReader): Receipt => ({
+  envelope: decodeEnvelope(reader),
+  digest: reader.binary(),
+  reply: decodeReply(reader),
+  places: readList(reader, () => reader.varint()),
+});
+
+export function writeClaim(writer: ByteWriter, { reads, writes }: Claim): void {
+  writeNames(writer, reads);
+  writeNames(writer, writes);
+}
+
+export const readClaim = (reader: ByteReader): Claim => ({
+  reads: readList(reader, () => reader.binary()),
+  writes: readList(reader, () => reader.binary()),
+});
+
+export function writeNames(writer: ByteWriter, names: readonly string[]): void {
+  writer.varint(names.length);
+  for (const name of names) writer.binary(name);
+}
+
+export function writeNumbers(writer: ByteWriter, numbers: readonly number[]): void {
+  writer.varint(numbers.length);
+  for (const number of numbers) writer.varint(number);
+}
+
+export const readIds = (reader: ByteReader): AttemptId[] =>
+  readList(reader, () => reader.binary() as AttemptId);
+
+export const readGroups = (reader: ByteReader): GroupId[] => readList(reader, () => groupId(reader.varint()));
+
+export function readList<T>(reader: ByteReader, read: () => T): T[] {
+  const items: T[] = [];
+  for (let left = reader.varint(); left > 0; left--) items.push(read());
+  return items;
+}

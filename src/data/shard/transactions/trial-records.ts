@@ -1,0 +1,71 @@
+/** Records for trying commands: they see their own changes, and the shard sees none. */
+import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../../core/records.ts";
+import { PAUSE, PIECE, type Task } from "../../engine/work.ts";
+
+export class TrialRecords implements RecordWriter {
+  readonly #below: RecordReader;
+  /** Null: deleted. */
+  readonly #changes = new Map<string, Map<string, Uint8Array | null>>();
+  readonly #dropped: string[] = [];
+
+  constructor(below: RecordReader) {
+    this.#below = below;
+  }
+
+  get(space: string, id: string): Uint8Array | undefined {
+    const changed = this.#changes.get(space)?.get(id);
+    return changed === undefined ? this.#below.get(space, id) : (changed ?? undefined);
+  }
+
+  firstByte(space: string, id: string): number {
+    const changed = this.#changes.get(space)?.get(id);
+    if (changed === undefined) return this.#below.firstByte(space, id);
+    return changed === null ? -1 : (changed[0] ?? 0);
+  }
+
+  put(space: string, id: string, value: Uint8Array | null): void {
+    const changes = this.#changes.get(space) ?? new Map<string, Uint8Array | null>();
+    this.#changes.set(space, changes.set(id, value));
+  }
+
+  delete(space: string, id: string): void {
+    this.put(space, id, null);
+  }
+
+  /** Nobody looks at a dropped space again. */
+  drop(space: string): void {
+    this.#changes.delete(space);
+    this.#dropped.push(space);
+  }
+
+  /** Makes the changes real. */
+  *writeTo(records: RecordWriter): Task<void> {
+    let written = 0;
+    for (const [space, changes] of this.#changes) {
+      for (const [id, value] of changes) {
+        if (value === null) records.delete(space, id);
+        else records.put(space, id, value);
+        if (++written % PIECE === 0) yield PAUSE;
+      }
+    }
+    for (const space of this.#dropped) records.drop(space);
+  }
+
+  /** What has to be loaded from the shard for this range: more, as some of it may be deleted here. */
+  widen(request: RangeRequest): RangeRequest {
+    return { ...request, limit: request.limit + (this.#changes.get(request.space)?.size ?? 0) };
+  }
+
+  /** The range as it is here, from what was loaded for `widen`. */
+  merge({ space, from, limit }: RangeRequest, loaded: LoadedRange): LoadedRange {
+    const changes = this.#changes.get(space);
+    if (changes === undefined) return loaded;
+    const end = loaded.more ? loaded.entries.at(-1)?.id : undefined;
+    const entries = loaded.entries.filter(({ id }) => !changes.has(id));
+    for (const [id, value] of changes) {
+      if (value !== null && id >= from && (end === undefined || id <= end)) entries.push({ id, value });
+    }
+    entries.sort((a, b) => (a.id < b.id ? -1 : 1));
+    return { entries: entries.slice(0, limit), more: loaded.more || entries.length > limit };
+  }
+}

@@ -1,4 +1,0 @@
-import { commandsOn } from "../collection-commands.ts";
-import { openSortedSet } from "./sorted-set.ts";
-
-export const { read: sortedSetRead, write: sortedSetWrite } = commandsOn(openSortedSet, { peerVersion: 4 });

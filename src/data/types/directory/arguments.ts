@@ -1,0 +1,138 @@
+/** The arguments of directory commands, behind their key. */
+import { binaryBytes, binaryString } from "../../../core/bytes.ts";
+import { invalidUtf8 } from "../../../core/text.ts";
+import { refuse, shown, type Words } from "../../engine/argument-reader.ts";
+import {
+  BATCH,
+  DEFAULT_HANDOVER_MS,
+  DEFAULT_TTL_MS,
+  type DirectorySettings,
+  LONGEST_MS,
+  MOST_HOT_KEYS,
+  MOST_KEY_BYTES,
+  MOST_NAME_BYTES,
+  SHORTEST_MS,
+} from "./limits.ts";
+import type { HotKey, Registration } from "./records.ts";
+import type { Release } from "./tenures.ts";
+
+/** UTF-8 only: other bytes would make two keys one in a client that decodes them. */
+export function text(words: Words, what: string, mostBytes = MOST_NAME_BYTES): string {
+  const given = words.text(what, mostBytes);
+  return /[^ -~]/.test(given) && invalidUtf8(binaryBytes(given)) !== null
+    ? refuse(`${what} must be UTF-8`)
+    : given;
+}
+
+export const keyWord = (words: Words): string => text(words, "a key of a directory", MOST_KEY_BYTES);
+export const nameWord = (words: Words): string => text(words, "the name of a server");
+export const serial = (words: Words, what: string): number => words.integer(what, 0, Number.MAX_SAFE_INTEGER);
+
+const millis = (words: Words, what: string, least = SHORTEST_MS): number =>
+  words.integer(`${what}, in milliseconds,`, least, LONGEST_MS);
+
+function decimal(words: Words, what: string, least: number, most: number): number {
+  const given = words.text(what, 64);
+  const value = /^[\d.e+-]+$/i.test(given) ? Number(given) : NaN;
+  return value >= least && value <= most
+    ? value
+    : refuse(`${what} must be a number from ${least} to ${most}`);
+}
+
+const loadWord = (words: Words): number => decimal(words, "a load", 0, 1e15);
+
+export const flag = (): true => true;
+
+/** Reads those of the options that come next, in any order. */
+export function options<Readers extends Record<string, () => unknown>>(
+  words: Words,
+  readers: Readers,
+): { [Name in keyof Readers]?: ReturnType<Readers[Name]> } {
+  const given: Record<string, unknown> = {};
+  for (;;) {
+    const name = Object.keys(readers).find((option) => words.accept(option.toLowerCase()));
+    if (name === undefined) return given as ReturnType<typeof options<Readers>>;
+    given[name] = readers[name]!();
+  }
+}
+
+export function batch<T>(words: Words, read: (words: Words) => T): T[] {
+  const all: T[] = [];
+  while (words.more) if (all.push(read(words)) > BATCH) refuse(`this command takes at most ${BATCH} keys`);
+  return all;
+}
+
+export function parseJoin(words: Words): Registration & { readonly lost: number; readonly load: number } {
+  const url = text(words, "the URL of a server");
+  const given = options(words, {
+    name: () => nameWord(words),
+    zone: () => text(words, "a zone"),
+    weight: () => decimal(words, "a weight", 0.001, 1_000_000),
+    load: () => loadWord(words),
+    ttl: () => millis(words, "the ttl of a lease"),
+    handover: () => millis(words, "the time for a handover"),
+    shares: flag,
+    instance: () => text(words, "an instance"),
+    lost: () => serial(words, "a lease"),
+  });
+  const times = { ttl: DEFAULT_TTL_MS, handover: DEFAULT_HANDOVER_MS };
+  return {
+    url,
+    name: url,
+    zone: "",
+    weight: 1,
+    load: 0,
+    ...times,
+    shares: false,
+    instance: "",
+    lost: 0,
+    ...given,
+  };
+}
+
+export interface Renewal {
+  readonly lease: number;
+  readonly seen?: number | undefined;
+  readonly load?: number | undefined;
+  readonly drain?: boolean | undefined;
+  readonly hot?: readonly HotKey[] | undefined;
+}
+
+export const parseRenewal = (words: Words): Renewal => ({
+  lease: serial(words, "a lease"),
+  ...options(words, {
+    seen: () => serial(words, "a cursor"),
+    load: () => loadWord(words),
+    drain: flag,
+    hot: () =>
+      Array.from(
+        { length: words.integer("the number of hot keys", 0, MOST_HOT_KEYS) },
+        (): HotKey => [serial(words, "a token"), decimal(words, "a key's fraction of the load", 0, 1)],
+      ),
+  }),
+});
+
+export const parseRelease = (words: Words): Release => ({
+  token: serial(words, "a token"),
+  ...options(words, { state: () => words.bytes("STATE"), forget: flag, failed: flag }),
+});
+
+export const parseSettings = (words: Words): Partial<DirectorySettings> =>
+  options(words, {
+    rebalanceEvery() {
+      const period = millis(words, "rebalanceEvery", 0);
+      return period === 0 || period >= 1000
+        ? period
+        : refuse("rebalanceEvery is 0 or at least 1000 milliseconds");
+    },
+    churn: () => decimal(words, "churn", 0, 1),
+    tolerance: () => decimal(words, "tolerance", 0, 1),
+    shunAt: () => decimal(words, "shunAt", 0, 16),
+    shunFor: () => millis(words, "shunFor"),
+  });
+
+export function parsePageCursor(words: Words): readonly [number, number] {
+  const given = binaryString(words.bytes("AFTER").subarray(0, 64));
+  const parts = /^(\d{1,16})-(\d{1,16})$/.exec(given) ?? refuse(`${shown(given)} is not a cursor`);
+  return [Number(parts[1]), Number(parts[2])];
+}

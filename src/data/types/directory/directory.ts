@@ -1,0 +1,159 @@
+/** One directory, as one command sees it. Nothing is written before `save`: a command that refuses leaves no trace. */
+import { binaryBytes } from "../../../core/bytes.ts";
+import type { Millis } from "../../../core/machine.ts";
+import type { RecordReader, RecordWriter } from "../../../core/records.ts";
+import { Failure } from "../../../core/reply.ts";
+import { Draft } from "../../engine/draft.ts";
+import { findCollection } from "../../engine/elements.ts";
+import { DIRECTORY, elementCount, type Header, withCount } from "../../engine/header.ts";
+import { elementSpaceToWrite, findKeyToWrite, storeCollection, storeKeyQuietly } from "../../engine/keys.ts";
+import { refuse } from "../../engine/argument-reader.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
+import { Tree } from "../../engine/tree/tree.ts";
+import { DEFAULT_SETTINGS, KEPT_CHANGES } from "./limits.ts";
+import { type Entry, Index, type Root, type Server, Table, type Tenure } from "./records.ts";
+
+/** No command takes more serial numbers, so a directory that is deleted and made again begins above all that it gave out. */
+export const SERIALS_PER_COMMAND = 4096;
+
+const MAX_FIRST_SERIAL = 2 ** 52;
+
+export const NEVER: Millis = Number.MAX_SAFE_INTEGER;
+
+function newRoot(serial: number): Root {
+  return {
+    serial,
+    version: serial,
+    serversVersion: serial,
+    leases: [],
+    ended: [],
+    due: NEVER,
+    keys: 0,
+    transfers: [],
+    rebalancedAt: 0,
+    settings: DEFAULT_SETTINGS,
+    totals: { assigned: 0, moved: 0, orphaned: 0, forgotten: 0, expired: 0, shunned: 0 },
+  };
+}
+
+export class Directory {
+  readonly context: ShardContext;
+  readonly now: Millis;
+  readonly draft: Draft;
+  readonly root: Root;
+  readonly servers: Table<number, Server>;
+  readonly tenures: Table<number, Tenure>;
+  readonly entries: Table<string, Entry>;
+  readonly owned: Index;
+  /** Those that their server has not confirmed. */
+  readonly orders: Index;
+  /** Those that have not been obeyed. */
+  readonly recalls: Index;
+  /** One entry for each of the latest versions: a key, or nothing where the servers changed. */
+  readonly changes: Tree;
+  readonly #key: string;
+  readonly #header: Header | undefined;
+  readonly #roots: Table<"", Root>;
+  #up: readonly Server[] | undefined;
+  /** Watchers are told: not of renewals and reports. */
+  #news = false;
+
+  constructor(records: RecordReader, context: ShardContext, key: string, now = context.time) {
+    const header = findCollection(records, context, key, DIRECTORY);
+    if (header instanceof Failure) refuse(header);
+    const size = header === undefined ? 0 : elementCount(header);
+    const draft = new Draft(records, elementSpaceToWrite(context, header), size);
+    this.context = context;
+    this.now = now;
+    this.draft = draft;
+    this.#key = key;
+    this.#header = header;
+    this.#roots = new Table(draft, "m");
+    this.root = this.#roots.find("") ?? newRoot(0);
+    this.servers = new Table(draft, "s");
+    this.tenures = new Table(draft, "t");
+    this.entries = new Table(draft, "k");
+    this.owned = new Index(draft, "T");
+    this.orders = new Index(draft, "O");
+    this.recalls = new Index(draft, "R");
+    this.changes = new Tree(draft, "C");
+    const floor = Math.min(context.shard.floor * SERIALS_PER_COMMAND, MAX_FIRST_SERIAL);
+    if (this.root.serial < floor) this.#skipTo(floor);
+  }
+
+  /** Without this, a directory that does not exist is empty and stays absent. */
+  create(): void {
+    if (this.#header !== undefined) return;
+    const first = this.context.version * SERIALS_PER_COMMAND;
+    if (first > MAX_FIRST_SERIAL) refuse("this shard has run out of fencing tokens for new directories");
+    this.#roots.add("", Object.assign(this.root, newRoot(first)));
+  }
+
+  /** After commands were lost: goes on above all that they can have given out, and makes every cache start over. */
+  skipAhead(): void {
+    this.#skipTo(this.context.version * SERIALS_PER_COMMAND);
+  }
+
+  #skipTo(first: number): void {
+    if (this.#header !== undefined)
+      Object.assign(this.root, { serial: first, version: first, serversVersion: first });
+  }
+
+  nextSerial(): number {
+    this.#news = true;
+    return ++this.root.serial;
+  }
+
+  /** The server, while its lease runs. */
+  leased(lease: number): Server | undefined {
+    const server = this.servers.find(lease);
+    return server !== undefined && server.ended === undefined && server.expiry > this.now
+      ? server
+      : undefined;
+  }
+
+  /** All whose lease runs, the oldest first. */
+  members(): Server[] {
+    return this.root.leases.flatMap((lease) => this.leased(lease) ?? []);
+  }
+
+  /** Those that take keys. */
+  up(): readonly Server[] {
+    return (this.#up ??= this.members().filter(({ status }) => status === "up"));
+  }
+
+  named(name: string): Server | undefined {
+    return this.members().find((server) => server.name === name && server.status !== "replaced");
+  }
+
+  tenuresOf(key: string): Tenure[] {
+    return this.entries.find(key)?.tokens.map((token) => this.tenures.get(token)) ?? [];
+  }
+
+  /** Tells caches that the key has other owners. */
+  noteChange(key: string): void {
+    this.#news = true;
+    this.root.version++;
+    this.changes.insertAt(this.changes.size, binaryBytes(key));
+  }
+
+  noteServers(): void {
+    this.noteChange("");
+    this.root.serversVersion = this.root.version;
+    this.#up = undefined;
+  }
+
+  save(records: RecordWriter): void {
+    const { draft, context, changes } = this;
+    if (changes.size > KEPT_CHANGES) changes.removeAt(0, changes.size - KEPT_CHANGES);
+    for (const table of [this.#roots, this.servers, this.tenures, this.entries]) table.flush();
+    if (!draft.changed) return;
+    const old = this.#header;
+    // Frees an expired key of this name.
+    if (old === undefined) findKeyToWrite(records, context, this.#key);
+    draft.writeTo(records);
+    if (this.#news || old === undefined)
+      storeCollection(records, context, this.#key, old, DIRECTORY, draft.size);
+    else storeKeyQuietly(records, context, this.#key, old, withCount(old, context.version, draft.size));
+  }
+}

@@ -1,0 +1,201 @@
+/** How a directory is stored: SPEC.md, "Records". Texts are binary strings, times are log time. */
+import { invariant } from "../../../core/assert.ts";
+import { binaryBytes, binaryString } from "../../../core/bytes.ts";
+import type { Millis } from "../../../core/machine.ts";
+import type { Draft } from "../../engine/draft.ts";
+import { Tree } from "../../engine/tree/tree.ts";
+import type { DirectorySettings, ServerStatus, Total } from "./limits.ts";
+
+/** What is left of a rebalancing between two servers. */
+export interface Transfer {
+  readonly from: number;
+  readonly to: number;
+  count: number;
+  /** The last token that was considered. */
+  after: number;
+}
+
+export interface Root {
+  /** The last number given to a lease, a token or an order. */
+  serial: number;
+  /** Counts what makes a cache stale. */
+  version: number;
+  /** The version at which the list of servers last changed. */
+  serversVersion: number;
+  /** The leases that have not been ended. */
+  leases: number[];
+  /** Ended leases whose tenures are still to be cleared. */
+  ended: number[];
+  /** No lease or shunning ends before. */
+  due: Millis;
+  keys: number;
+  transfers: Transfer[];
+  rebalancedAt: Millis;
+  settings: DirectorySettings;
+  readonly totals: Record<Total, number>;
+}
+
+export interface Report {
+  readonly reporter: string;
+  readonly zone: string;
+  readonly at: Millis;
+}
+
+export interface Registration {
+  readonly name: string;
+  readonly url: string;
+  readonly zone: string;
+  readonly weight: number;
+  readonly ttl: Millis;
+  readonly handover: Millis;
+  /** It takes shared keys. */
+  readonly shares: boolean;
+  /** Tells a repeated join from that of another process. */
+  readonly instance: string;
+}
+
+export type HotKey = readonly [token: number, fraction: number];
+
+export interface Server extends Registration {
+  readonly lease: number;
+  /** The hash of its name, so that a server that restarts attracts the same keys. */
+  readonly seed: number;
+  status: ServerStatus;
+  expiry: Millis;
+  /** When it stopped being up, or last released a key since. */
+  progressAt: Millis;
+  shunnedUntil: Millis;
+  /** Its last order or change of status, and the last one that it has confirmed. */
+  latest: number;
+  seen: number;
+  keys: number;
+  load: number;
+  hot: readonly HotKey[];
+  reports: readonly Report[];
+  /** What becomes of its keys, once the lease has been ended. */
+  ended?: "reassign" | "forget";
+}
+
+/** In place of a lease: the tenure only keeps a state until there is a server. */
+export const PARKED = 0;
+
+/** One server's ownership of one key. */
+export interface Tenure {
+  readonly token: number;
+  readonly key: string;
+  readonly lease: number;
+  /** How many owners the key was to have when this was granted; 1: it is exclusive. */
+  readonly owners: number;
+  hasState?: boolean;
+  /** The owner has been told to release it, for the server with the lease `to` if that is given. */
+  recall?: { readonly order: number; readonly at: Millis; to: number | undefined };
+}
+
+export interface Entry {
+  tokens: number[];
+  owners: number;
+  /** Owners in a row that could not take it up. */
+  failures: number;
+}
+
+/** Records as objects that a command changes in place; `flush` writes those that differ. */
+export class Table<Id extends string | number, Row> {
+  readonly #draft: Draft;
+  readonly #letter: string;
+  readonly #slots = new Map<Id, { readonly stored: string | undefined; row: Row | undefined }>();
+
+  constructor(draft: Draft, letter: string) {
+    this.#draft = draft;
+    this.#letter = letter;
+  }
+
+  find(id: Id): Row | undefined {
+    const slot = this.#slots.get(id);
+    if (slot !== undefined) return slot.row;
+    const bytes = this.#draft.find(this.#letter + id);
+    const stored = bytes && binaryString(bytes);
+    const row = stored === undefined ? undefined : (JSON.parse(stored) as Row);
+    this.#slots.set(id, { stored, row });
+    return row;
+  }
+
+  get(id: Id): Row {
+    const row = this.find(id);
+    invariant(row !== undefined, "a directory has every record that it refers to");
+    return row;
+  }
+
+  /** There must be none with this id. */
+  add(id: Id, row: Row): Row {
+    this.#slots.set(id, { stored: this.#slots.get(id)?.stored, row });
+    return row;
+  }
+
+  /** It must have been read. */
+  delete(id: Id): void {
+    this.#slots.get(id)!.row = undefined;
+  }
+
+  flush(): void {
+    for (const [id, { stored, row }] of this.#slots) {
+      const text = row === undefined ? undefined : JSON.stringify(row);
+      if (text === stored) continue;
+      if (text === undefined) this.#draft.delete(this.#letter + id);
+      else if (stored === undefined) this.#draft.create(this.#letter + id, binaryBytes(text));
+      else this.#draft.update(this.#letter + id, binaryBytes(text));
+    }
+  }
+}
+
+const NUMBER_BYTES = 7;
+
+/** Big endian, so that they sort as numbers do. */
+function packed(...numbers: readonly number[]): Uint8Array {
+  const bytes = new Uint8Array(NUMBER_BYTES * numbers.length);
+  numbers.forEach((number, i) => {
+    for (let rest = number, at = NUMBER_BYTES * (i + 1); rest > 0; rest = Math.floor(rest / 256))
+      bytes[--at] = rest % 256;
+  });
+  return bytes;
+}
+
+function unpacked(bytes: Uint8Array, index: number): number {
+  let number = 0;
+  for (let at = 0; at < NUMBER_BYTES; at++) number = number * 256 + bytes[NUMBER_BYTES * index + at]!;
+  return number;
+}
+
+/** For each lease, tokens in the order of a serial number. */
+export class Index {
+  readonly #tree: Tree;
+
+  constructor(draft: Draft, letter: string) {
+    this.#tree = new Tree(draft, letter);
+  }
+
+  get size(): number {
+    return this.#tree.size;
+  }
+
+  add(lease: number, serial: number, token: number): void {
+    this.#tree.set(packed(lease, serial), packed(token));
+  }
+
+  delete(lease: number, serial: number): void {
+    this.#tree.delete(packed(lease, serial));
+  }
+
+  count(lease: number): number {
+    return this.#tree.rank(packed(lease + 1)) - this.#tree.rank(packed(lease));
+  }
+
+  list(lease: number, after: number, most: number): { readonly serial: number; readonly token: number }[] {
+    const found = [];
+    for (const at = this.#tree.seek(packed(lease, after + 1)); at.valid && found.length < most; at.move(1)) {
+      const key = at.key();
+      if (unpacked(key, 0) !== lease) break;
+      found.push({ serial: unpacked(key, 1), token: unpacked(at.value(), 0) });
+    }
+    return found;
+  }
+}

@@ -1,0 +1,102 @@
+/** The life of a server's lease. */
+import { binaryBytes } from "../../../core/bytes.ts";
+import { hash64 } from "../../../core/hash64.ts";
+import type { Millis } from "../../../core/machine.ts";
+import { Failure } from "../../../core/reply.ts";
+import { refuse, shown } from "../../engine/argument-reader.ts";
+import { type Directory, NEVER } from "./directory.ts";
+import { BATCH, MOST_SERVERS, type ServerStatus } from "./limits.ts";
+import type { Registration, Server } from "./records.ts";
+import { dropState } from "./tenures.ts";
+
+export const holderOf = (directory: Directory, lease: number): Server =>
+  directory.leased(lease) ??
+  refuse(new Failure(`FENCED Lease ${lease} has ended: drop its keys and join again.`, "fenced"));
+
+export const serverNamed = (directory: Directory, name: string): Server =>
+  directory.named(name) ??
+  refuse(new Failure(`UNKNOWNSERVER The directory has no server named ${shown(name)}.`, "unknown-server"));
+
+export function setStatus(directory: Directory, server: Server, status: ServerStatus): void {
+  if (server.status === status || server.status === "replaced") return;
+  if (server.status === "up") server.progressAt = directory.now;
+  if (status === "up") server.reports = [];
+  server.status = status;
+  server.latest = directory.nextSerial();
+  directory.noteServers();
+  if (status === "draining") keepSomeUp(directory);
+}
+
+/** A server that some clients reach is better than none. */
+function keepSomeUp(directory: Directory): void {
+  if (directory.up().length > 0) return;
+  for (const server of directory.members())
+    if (server.status === "shunned") setStatus(directory, server, "up");
+}
+
+/** `lost`: the lease that this instance has given up on. */
+export function join(directory: Directory, registration: Registration, lost: number): Server {
+  directory.create();
+  const { root, now } = directory;
+  const { name, instance, ttl } = registration;
+  const old = directory.named(name);
+  if (old !== undefined && instance !== "" && old.instance === instance && old.lease !== lost) return old;
+  if (root.leases.length >= MOST_SERVERS)
+    refuse(new Failure(`ERR A directory has at most ${MOST_SERVERS} servers.`, "too-large"));
+  // The old process may still be at work, so its lease runs on.
+  if (old !== undefined) setStatus(directory, old, "replaced");
+  const lease = directory.nextSerial();
+  root.leases.push(lease);
+  root.due = Math.min(root.due, now + ttl);
+  directory.noteServers();
+  return directory.servers.add(lease, {
+    ...registration,
+    lease,
+    seed: hash64(binaryBytes(name)).high,
+    status: "up",
+    expiry: now + ttl,
+    progressAt: 0,
+    shunnedUntil: 0,
+    latest: 0,
+    seen: 0,
+    keys: 0,
+    load: 0,
+    hot: [],
+    reports: [],
+  });
+}
+
+/** Since when the server has kept a key that it should have released. */
+function owesSince(directory: Directory, { lease, status, keys, progressAt }: Server): Millis {
+  const [oldest] = directory.recalls.list(lease, 0, 1);
+  const recalled = oldest === undefined ? NEVER : directory.tenures.get(oldest.token).recall!.at;
+  return Math.min(recalled, status !== "up" && keys > 0 ? progressAt : NEVER);
+}
+
+/** A server that sits on a key gets no more time, or its renewals would stall the move for ever. What was promised is never taken back. */
+export function renew(directory: Directory, server: Server): void {
+  const from = Math.min(directory.now, owesSince(directory, server) + server.handover);
+  server.expiry = Math.max(server.expiry, from + server.ttl);
+}
+
+/** The server has its orders up to `cursor`. Those that are not cleared here go with a later renewal, or with their tenure. */
+export function confirm(directory: Directory, server: Server, cursor: number): void {
+  if (cursor > server.latest) refuse(`${cursor} is not a cursor of this lease`);
+  server.seen = Math.max(server.seen, cursor);
+  for (const { serial, token } of directory.orders.list(server.lease, 0, 4 * BATCH)) {
+    if (serial > server.seen) break;
+    directory.orders.delete(server.lease, serial);
+    dropState(directory, directory.tenures.get(token));
+  }
+}
+
+export function endLeases(directory: Directory, servers: readonly Server[]): void {
+  const { root } = directory;
+  const leases = new Set(servers.map(({ lease }) => lease));
+  root.leases = root.leases.filter((lease) => !leases.has(lease));
+  root.ended.push(...leases);
+  directory.noteServers();
+  keepSomeUp(directory);
+  // After an outage of all servers, the first one back must not inherit every key.
+  for (const server of servers) server.ended = directory.up().length > 0 ? "reassign" : "forget";
+}

@@ -1,0 +1,65 @@
+/** What time brings about. There are no timers: every write does a bounded part of it, and reads say when one is needed. */
+import type { Millis } from "../../../core/machine.ts";
+import { type Directory, NEVER } from "./directory.ts";
+import { BATCH, BATCH_BYTES, LONGEST_MS } from "./limits.ts";
+import { advanceTransfers, rebalance } from "./rebalance.ts";
+import { PARKED } from "./records.ts";
+import { endLeases, setStatus } from "./servers.ts";
+import { stateOf, vacate } from "./tenures.ts";
+
+function nextDue({ root, servers }: Directory): Millis {
+  return root.leases.reduce((due, lease) => {
+    const { expiry, status, shunnedUntil } = servers.get(lease);
+    return Math.min(due, expiry, status === "shunned" ? shunnedUntil : NEVER);
+  }, NEVER);
+}
+
+/** Before a write. */
+export function expire(directory: Directory): void {
+  const { root, now } = directory;
+  if (root.due > now) return;
+  for (const server of directory.members())
+    if (server.status === "shunned" && server.shunnedUntil <= now) setStatus(directory, server, "up");
+  const lapsed = root.leases.filter((lease) => directory.leased(lease) === undefined);
+  if (lapsed.length > 0)
+    endLeases(
+      directory,
+      lapsed.map((lease) => directory.servers.get(lease)),
+    );
+  root.totals.expired += lapsed.length;
+  root.due = nextDue(directory);
+}
+
+/** A lease whose tenures can be cleared. */
+function orphaned(directory: Directory): number | undefined {
+  const { root, owned } = directory;
+  return root.ended[0] ?? (owned.count(PARKED) > 0 && directory.up().length > 0 ? PARKED : undefined);
+}
+
+/** After a write. */
+export function advance(directory: Directory): void {
+  const { root, now } = directory;
+  for (let steps = BATCH / 2, bytes = 0; steps > 0 && bytes < BATCH_BYTES; steps--) {
+    const lease = orphaned(directory);
+    if (lease === undefined) break;
+    const [first] = directory.owned.list(lease, 0, 1);
+    if (first === undefined) directory.servers.delete(directory.servers.get(root.ended.shift()!).lease);
+    else {
+      const tenure = directory.tenures.get(first.token);
+      bytes += stateOf(directory, tenure)?.length ?? 0;
+      vacate(directory, tenure);
+    }
+  }
+  const { rebalanceEvery } = root.settings;
+  if (rebalanceEvery > 0 && now >= root.rebalancedAt + rebalanceEvery && root.ended.length === 0)
+    rebalance(directory);
+  advanceTransfers(directory);
+}
+
+/** Milliseconds until a write may have something to settle. By the reader's clock, as log time stands still while nothing is written. */
+export function dueIn(directory: Directory): Millis {
+  if (orphaned(directory) !== undefined) return 0;
+  const clock = Math.floor(directory.context.clock);
+  const due = directory.root.due > clock ? directory.root.due : nextDue(directory);
+  return Math.max(0, Math.min(LONGEST_MS, due - clock));
+}

@@ -1,0 +1,209 @@
+/** How keys get and change their owners. A tenure ends in two ways only: its owner releases it, or its owner's lease has ended. */
+import { binaryBytes } from "../../../core/bytes.ts";
+import { Failure } from "../../../core/reply.ts";
+import { rendezvousWinner } from "../../../core/placement/rendezvous.ts";
+import { copyOf } from "../../engine/header.ts";
+import { refuse, shown } from "../../engine/argument-reader.ts";
+import type { Directory } from "./directory.ts";
+import { MOST_KEYS } from "./limits.ts";
+import { type Entry, PARKED, type Server, type Tenure } from "./records.ts";
+
+/** A key that so many owners in a row could not take up is forgotten, so that a bad state does not go round for ever. */
+const MOST_FAILURES = 3;
+
+interface Succession {
+  readonly state?: Uint8Array | undefined;
+  /** The lease that gets the key if it can, and the one that gets it only if no other can. */
+  readonly to?: number | undefined;
+  readonly from?: number;
+}
+
+export interface Release {
+  readonly token: number;
+  readonly state?: Uint8Array | undefined;
+  /** The key gets no next owner until it is looked up again. */
+  readonly forget?: boolean;
+  /** The server could not take the key up. */
+  readonly failed?: boolean;
+}
+
+const stateId = (token: number): string => `v${token}`;
+
+export const stateOf = ({ draft }: Directory, { token, hasState }: Tenure): Uint8Array | undefined =>
+  hasState === true ? draft.get(stateId(token)) : undefined;
+
+export function dropState({ draft }: Directory, tenure: Tenure): void {
+  if (tenure.hasState === true) draft.delete(stateId(tenure.token));
+  delete tenure.hasState;
+}
+
+function grant(directory: Directory, key: string, entry: Entry, server?: Server, state?: Uint8Array): void {
+  const token = directory.nextSerial();
+  const lease = server?.lease ?? PARKED;
+  const tenure = directory.tenures.add(token, { token, key, lease, owners: entry.owners });
+  entry.tokens.push(token);
+  directory.owned.add(lease, token, token);
+  if (state !== undefined) {
+    tenure.hasState = true;
+    directory.draft.create(stateId(token), state);
+  }
+  if (server === undefined) return;
+  server.keys++;
+  server.latest = token;
+  directory.orders.add(lease, token, token);
+}
+
+function remove(directory: Directory, tenure: Tenure): void {
+  const { token, key, lease } = tenure;
+  const entry = directory.entries.get(key);
+  entry.tokens = entry.tokens.filter((other) => other !== token);
+  dropState(directory, tenure);
+  directory.tenures.delete(token);
+  directory.owned.delete(lease, token);
+  directory.orders.delete(lease, token);
+  if (tenure.recall !== undefined) {
+    directory.orders.delete(lease, tenure.recall.order);
+    directory.recalls.delete(lease, tenure.recall.order);
+  }
+  if (lease !== PARKED) directory.servers.get(lease).keys--;
+  directory.noteChange(key);
+}
+
+function forgetIfUnowned(directory: Directory, key: string): void {
+  if (directory.entries.get(key).tokens.length > 0) return;
+  directory.entries.delete(key);
+  directory.root.keys--;
+  directory.root.totals.forgotten++;
+}
+
+/** Gives the key the owners that it lacks. */
+function fill(directory: Directory, key: string, { state, to, from }: Succession): void {
+  const entry = directory.entries.get(key);
+  const present = directory.tenuresOf(key);
+  // Exclusive and shared owners never overlap: all of the old kind go first.
+  if (present.some(({ owners }) => owners !== entry.owners)) return;
+  let free = directory.up();
+  if (entry.owners > 1) {
+    const sharing = free.filter(
+      ({ shares, lease }) => shares && !present.some((held) => held.lease === lease),
+    );
+    if (sharing.length + present.length > 0) free = sharing;
+    else entry.owners = 1;
+  }
+  while (entry.tokens.length < entry.owners && free.length > 0) {
+    const others = free.filter(({ lease }) => lease !== from);
+    const server =
+      free.find(({ lease }) => lease === to) ?? rendezvousWinner(others, binaryBytes(key)) ?? free[0]!;
+    grant(directory, key, entry, server, state);
+    free = entry.owners > 1 ? free.filter((other) => other !== server) : [];
+  }
+  if (entry.tokens.length === 0 && state !== undefined) grant(directory, key, entry, undefined, state);
+  forgetIfUnowned(directory, key);
+}
+
+/** Clears a tenure that is parked, or whose lease has ended. */
+export function vacate(directory: Directory, tenure: Tenure): void {
+  const server = directory.servers.find(tenure.lease);
+  // A server that has confirmed a state may have changed it since.
+  const state = tenure.token > (server?.seen ?? 0) ? stateOf(directory, tenure) : undefined;
+  const to = tenure.recall?.to;
+  remove(directory, tenure);
+  if (server !== undefined) directory.root.totals.orphaned++;
+  if (server?.ended === "forget" && state === undefined && to === undefined)
+    forgetIfUnowned(directory, tenure.key);
+  else fill(directory, tenure.key, { state, to });
+}
+
+/** Afterwards the key has an owner whose lease runs, unless no server is up. */
+export function assign(directory: Directory, key: string, to?: number): void {
+  if (directory.up().length === 0) return;
+  for (const tenure of directory.tenuresOf(key))
+    if (directory.leased(tenure.lease) === undefined) vacate(directory, tenure);
+  if (directory.entries.find(key) !== undefined) return;
+  const { root } = directory;
+  if (root.keys >= MOST_KEYS)
+    refuse(
+      new Failure(
+        `ERR A directory has at most ${MOST_KEYS} keys: let servers forget idle ones.`,
+        "too-large",
+      ),
+    );
+  root.keys++;
+  root.totals.assigned++;
+  directory.entries.add(key, { tokens: [], owners: 1, failures: 0 });
+  fill(directory, key, { to });
+}
+
+/** Orders the owner to release the key. */
+export function recall(directory: Directory, tenure: Tenure, to?: number): void {
+  if (tenure.recall !== undefined) {
+    tenure.recall.to = to;
+    return;
+  }
+  const order = directory.nextSerial();
+  tenure.recall = { order, at: directory.now, to };
+  directory.servers.get(tenure.lease).latest = order;
+  directory.orders.add(tenure.lease, order, tenure.token);
+  directory.recalls.add(tenure.lease, order, tenure.token);
+}
+
+/** False: the token is not, or no longer, this server's. So a release can be repeated. */
+export function release(
+  directory: Directory,
+  server: Server,
+  { token, state, forget, failed }: Release,
+): boolean {
+  const tenure = directory.tenures.find(token);
+  if (tenure?.lease !== server.lease) return false;
+  const { maxValueBytes } = directory.context;
+  if (state !== undefined && state.length > maxValueBytes)
+    refuse(
+      new Failure(
+        `ERR A state has ${state.length} bytes, and the keyspace takes ${maxValueBytes}.`,
+        "too-large",
+      ),
+    );
+  const entry = directory.entries.get(tenure.key);
+  entry.failures = failed === true ? entry.failures + 1 : 0;
+  server.progressAt = directory.now;
+  remove(directory, tenure);
+  if (forget === true || entry.failures >= MOST_FAILURES) forgetIfUnowned(directory, tenure.key);
+  else {
+    directory.root.totals.moved++;
+    fill(directory, tenure.key, { state: state && copyOf(state), to: tenure.recall?.to, from: server.lease });
+  }
+  return true;
+}
+
+export const noServer = (why: string): never => refuse(new Failure(`NOSERVER ${why}`, "no-server"));
+
+/** Without a target: to any other server. */
+export function move(directory: Directory, key: string, target: Server | undefined): void {
+  if (target !== undefined && target.status !== "up")
+    noServer(`${shown(target.name)} is ${target.status}, and takes no keys.`);
+  assign(directory, key, target?.lease);
+  const [tenure] = directory.tenuresOf(key);
+  if (
+    tenure === undefined ||
+    (target === undefined && directory.up().every(({ lease }) => lease === tenure.lease))
+  )
+    return noServer("No other server is up.");
+  if (directory.entries.get(key).owners > 1)
+    refuse(`${shown(key)} is shared: give it one owner before moving it`);
+  if (tenure.lease !== target?.lease || tenure.recall !== undefined)
+    for (const held of directory.tenuresOf(key)) recall(directory, held, target?.lease);
+}
+
+/** All present owners release the key, so that each of the next ones begins with its state. */
+export function share(directory: Directory, key: string, wanted: number): void {
+  if (directory.up().length === 0) noServer("No server is up.");
+  assign(directory, key);
+  const entry = directory.entries.get(key);
+  const present = directory.tenuresOf(key);
+  if (wanted > 1 && !present.every(({ lease }) => directory.servers.get(lease).shares))
+    refuse(`the owner of ${shown(key)} does not allow shared keys`);
+  const owners = Math.max(1, Math.min(wanted, directory.up().filter(({ shares }) => shares).length));
+  if (owners === entry.owners && owners === present.length) return;
+  entry.owners = owners;
+  for (const tenure of present) recall(directory, tenure, tenure.lease);
+}

@@ -1,0 +1,140 @@
+/** What servers, clients and operators read of a directory. */
+import { binaryString } from "../../../core/bytes.ts";
+import { Failure, OK, type Reply } from "../../../core/reply.ts";
+import type { Directory } from "./directory.ts";
+import { BATCH, BATCH_BYTES } from "./limits.ts";
+import { moving } from "./rebalance.ts";
+import { PARKED, type Server } from "./records.ts";
+import type {
+  Changes,
+  DirectoryInfo,
+  DirectoryServer,
+  Lease,
+  Order,
+  Orders,
+  Owner,
+  Placement,
+  PlacementPage,
+  Placements,
+  ServerInfo,
+} from "./replies.ts";
+import { suspicions } from "./reports.ts";
+import { dueIn } from "./settle.ts";
+import { stateOf } from "./tenures.ts";
+
+export function placement(directory: Directory, key: string): Placement {
+  const tenures = directory.tenuresOf(key);
+  const owners: Owner[] = [];
+  for (const { lease, token, owners: count } of tenures) {
+    const server = directory.leased(lease);
+    if (server === undefined) continue;
+    owners.push({ name: server.name, url: server.url, zone: server.zone, lease, token, shared: count > 1 });
+  }
+  return { key, owners, moving: tenures.some(({ recall }) => recall !== undefined) };
+}
+
+export const placements = (directory: Directory, keys: Iterable<string>): Placements => ({
+  version: directory.root.version,
+  keys: Array.from(keys, (key) => placement(directory, key)),
+});
+
+export const leaseOf = ({ now }: Directory, { lease, expiry, latest }: Server): Lease => ({
+  lease,
+  ttl: expiry - now,
+  latest,
+});
+
+const listed = ({ name, url, zone, lease, weight, status }: Server): DirectoryServer => ({
+  name,
+  url,
+  zone,
+  lease,
+  weight,
+  status,
+});
+
+export function serverInfo(
+  directory: Directory,
+  server: Server,
+  suspicion = suspicions(directory),
+): ServerInfo {
+  const { keys, load, expiry } = server;
+  return { ...listed(server), keys, load, ttl: expiry - directory.now, suspicion: suspicion(server) };
+}
+
+export function info(directory: Directory): DirectoryInfo {
+  const { version, keys, settings, totals } = directory.root;
+  const suspicion = suspicions(directory);
+  const servers = directory.members().map((server) => serverInfo(directory, server, suspicion));
+  return {
+    version,
+    keys,
+    moving: moving(directory),
+    parked: directory.owned.count(PARKED),
+    servers,
+    settings,
+    totals,
+  };
+}
+
+export function ordersAfter(directory: Directory, server: Server, after: number): Orders {
+  const orders: Order[] = [];
+  let cursor = server.latest;
+  let bytes = 0;
+  for (const { serial, token } of directory.orders.list(server.lease, Math.max(after, server.seen), BATCH)) {
+    const tenure = directory.tenures.get(token);
+    const action = serial === token ? "acquire" : "release";
+    const state = action === "acquire" ? (stateOf(directory, tenure) ?? null) : null;
+    orders.push({ action, key: tenure.key, token, owners: tenure.owners, state });
+    bytes += state?.length ?? 0;
+    if (orders.length < BATCH && bytes < BATCH_BYTES) continue;
+    cursor = serial;
+    break;
+  }
+  return { cursor, status: server.status, orders, dueIn: dueIn(directory) };
+}
+
+export function changesAfter(directory: Directory, after: number): Changes {
+  const { changes, root } = directory;
+  const behind = root.version - after;
+  const reset = behind < 0 || behind > changes.size;
+  const count = reset ? 0 : Math.min(behind, BATCH);
+  const keys = new Set<string>();
+  for (let at = changes.at(changes.size - behind), left = count; left > 0; left--, at.move(1))
+    keys.add(binaryString(at.value()));
+  keys.delete("");
+  return {
+    cursor: reset ? root.version : after + count,
+    reset,
+    ...placements(directory, keys),
+    servers: reset || root.serversVersion > after ? directory.members().map(listed) : null,
+    dueIn: dueIn(directory),
+  };
+}
+
+/** Server by server, so a shared key comes once for each owner. */
+export function keysAfter(
+  directory: Directory,
+  servers: readonly Server[],
+  [lastLease, lastToken]: readonly [number, number],
+  count: number,
+): PlacementPage {
+  const keys: Placement[] = [];
+  for (const { lease } of servers) {
+    if (lease < lastLease) continue;
+    for (const { token } of directory.owned.list(lease, lease === lastLease ? lastToken : 0, count)) {
+      keys.push(placement(directory, directory.tenures.get(token).key));
+      if (keys.length === count) return { keys, cursor: `${lease}-${token}` };
+    }
+  }
+  return { keys, cursor: null };
+}
+
+/** LOCK.CHECK of a directory. */
+export function checkToken(directory: Directory, token: number): Reply {
+  const tenure = directory.tenures.find(token);
+  if (tenure === undefined || directory.leased(tenure.lease) === undefined)
+    return new Failure(`FENCED Token ${token} owns no key of the directory.`, "fenced");
+  if (tenure.owners === 1) return OK;
+  return new Failure(`FENCED Token ${token} is of a shared key, whose owners only read.`, "fenced");
+}

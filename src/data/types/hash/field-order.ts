@@ -1,0 +1,81 @@
+/**
+ * Small hashes answer their fields in the order in which they came, as in Redis. The header keeps it behind the number of fields: four bytes
+ * for each, a hash of its name, which is a string of all that was ever added and not removed since. Larger hashes keep nothing, and answer in byte order.
+ *
+ * Scripts see the order, so it must be the same on all replicas. It is therefore not kept for fields that were added before all nodes were
+ * upgraded: those come first, in byte order. Two names with the same four bytes may change places.
+ */
+import type { LoadedRange } from "../../../core/records.ts";
+import { bodyOffset, elementCount, type Header, readU32, writeU32 } from "../../engine/header.ts";
+
+type Entries = LoadedRange["entries"];
+
+/** Redis' hash-max-listpack-entries in its own configuration file. */
+export const MOST_ORDERED_FIELDS = 128;
+
+const COLLECTION_BYTES = 16;
+
+const orderOffset = (header: Header): number => bodyOffset(header) + COLLECTION_BYTES;
+
+/** FNV-1a. */
+export function nameHash(field: string): number {
+  let hash = 0x811c9dc5;
+  for (let i = 0; i < field.length; i++) hash = Math.imul(hash ^ field.charCodeAt(i), 0x01000193);
+  return hash >>> 0;
+}
+
+export function orderOf(header: Header): number[] {
+  const from = orderOffset(header);
+  const order: number[] = [];
+  for (let at = from; at + 4 <= header.length; at += 4) order.push(readU32(header, at));
+  return order;
+}
+
+/** The header of a hash whose number of fields is right already, after these came and went. */
+export function withFields(header: Header, added: readonly string[], removed: readonly string[]): Header {
+  const from = orderOffset(header);
+  if (elementCount(header) > MOST_ORDERED_FIELDS)
+    return header.length === from ? header : header.slice(0, from);
+  if (added.length + removed.length === 0) return header;
+  const order = orderOf(header);
+  for (const field of removed) {
+    const at = order.indexOf(nameHash(field));
+    if (at >= 0) order.splice(at, 1);
+  }
+  order.push(...added.map(nameHash));
+  const changed = new Uint8Array(from + 4 * order.length);
+  changed.set(header.subarray(0, from));
+  order.forEach((hash, i) => writeU32(changed, from + 4 * i, hash));
+  return changed;
+}
+
+/** Scratch for `inOrder`: an open-addressed table from a name's hash to its place, counted from 1. A Map takes five times as long. */
+const places = new Uint8Array(4 * MOST_ORDERED_FIELDS);
+const slotOf = (hash: number): number => hash & (places.length - 1);
+
+/** `entries`: all fields of the hash, in byte order. */
+export function inOrder(header: Header, entries: Entries): Entries {
+  const order = orderOf(header);
+  if (order.length === 0) return entries;
+  places.fill(0);
+  order.forEach((hash, place) => {
+    let slot = slotOf(hash);
+    while (places[slot] !== 0) slot = slotOf(slot + 1);
+    places[slot] = place + 1;
+  });
+  const result: Entries[number][] = [];
+  const placed = order.map((): Entries[number] | null => null);
+  for (const entry of entries) {
+    const hash = nameHash(entry.id);
+    let slot = slotOf(hash);
+    let place = places[slot]! - 1;
+    while (place >= 0 && (order[place] !== hash || placed[place] !== null)) {
+      slot = slotOf(slot + 1);
+      place = places[slot]! - 1;
+    }
+    if (place < 0) result.push(entry);
+    else placed[place] = entry;
+  }
+  for (const entry of placed) if (entry !== null) result.push(entry);
+  return result;
+}

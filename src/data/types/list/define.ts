@@ -1,0 +1,10 @@
+import { because } from "../../engine/cannot-merge.ts";
+import { commandsOn } from "../../engine/collection-commands.ts";
+import { openList } from "./list.ts";
+
+export const OF_LISTS = {
+  peerVersion: 4,
+  cannotMerge: because("positions in a list need one order for all changes"),
+} as const;
+
+export const { read: listRead, write: listWrite } = commandsOn(openList, OF_LISTS);

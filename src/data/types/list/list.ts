@@ -1,0 +1,96 @@
+/** A list is one tree without keys (../../engine/tree/RECORDS.md), named `l`, in its key's element space. */
+import { binaryString } from "../../../core/bytes.ts";
+import type { RecordReader, RecordWriter } from "../../../core/records.ts";
+import { Failure } from "../../../core/reply.ts";
+import { Draft } from "../../engine/draft.ts";
+import { findCollection, MOST_ELEMENTS } from "../../engine/elements.ts";
+import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
+import { elementCount, type Header, LIST } from "../../engine/header.ts";
+import { elementSpaceToWrite, findKeyToWrite, storeCollection } from "../../engine/keys.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
+import { Tree } from "../../engine/tree/tree.ts";
+import { endsPiece } from "../../engine/work.ts";
+
+export type End = "left" | "right";
+
+/** Of one reply, as for other collections. */
+const MOST_BYTES = 64 * 1024 * 1024;
+
+/** Good for one command. Nothing reaches the shard before `save`. */
+export class List {
+  readonly elements: Tree;
+  readonly #key: string;
+  readonly #header: Header | undefined;
+  readonly #draft: Draft;
+
+  constructor(records: RecordReader, context: ShardContext, key: string, header: Header | undefined) {
+    this.#key = key;
+    this.#header = header;
+    this.#draft = new Draft(
+      records,
+      elementSpaceToWrite(context, header),
+      header === undefined ? 0 : elementCount(header),
+    );
+    this.elements = new Tree(this.#draft, "l");
+  }
+
+  get size(): number {
+    return this.elements.size;
+  }
+
+  push(end: End, element: Uint8Array): void {
+    this.elements.insertAt(end === "left" ? 0 : this.size, element);
+  }
+
+  /** In the order in which they leave. */
+  *pop(end: End, wanted: number): Generator<void, Uint8Array[] | Failure, unknown> {
+    const count = Math.min(wanted, this.size);
+    const from = end === "left" ? 0 : this.size - count;
+    const taken = yield* this.slice(from, count);
+    if (taken instanceof Failure) return taken;
+    yield* this.elements.removeInPieces(from, count);
+    return end === "left" ? taken : taken.reverse();
+  }
+
+  *slice(from: number, count: number): Generator<void, Uint8Array[] | Failure, unknown> {
+    if (count > MOST_ELEMENTS) return COUNT_TOO_LARGE;
+    const found: Uint8Array[] = [];
+    let bytes = 0;
+    for (const place = this.elements.at(from); found.length < count; place.move(1)) {
+      const element = place.value();
+      bytes += element.length;
+      if (bytes > MOST_BYTES) return COUNT_TOO_LARGE;
+      if (endsPiece(found.push(element))) yield;
+    }
+    return found;
+  }
+
+  /** The indexes of the first `most` elements that are equal, among the `within` nearest to that end. */
+  *find(element: Uint8Array, end: End, most: number, within = Infinity): Generator<void, number[], unknown> {
+    const [first, step] = end === "left" ? ([0, 1] as const) : ([this.size - 1, -1] as const);
+    const place = this.elements.at(first);
+    const found: number[] = [];
+    for (let seen = 0; place.valid && seen < within && found.length < most; place.move(step)) {
+      const other = place.value();
+      if (other.length === element.length && other.every((byte, i) => byte === element[i]))
+        found.push(first + step * seen);
+      if (endsPiece(++seen)) yield;
+    }
+    return found;
+  }
+
+  *save(records: RecordWriter, context: ShardContext): Generator<void, void, unknown> {
+    if (!this.#draft.changed) return;
+    // A key that is due may still be there.
+    const old = this.#header ?? findKeyToWrite(records, context, this.#key);
+    yield* this.#draft.writeInPieces(records);
+    storeCollection(records, context, this.#key, old, LIST, this.#draft.size);
+  }
+}
+
+/** Without the key it is empty. */
+export function openList(records: RecordReader, context: ShardContext, key: Uint8Array): List | Failure {
+  const name = binaryString(key);
+  const header = findCollection(records, context, name, LIST);
+  return header instanceof Failure ? header : new List(records, context, name, header);
+}

@@ -1,0 +1,17 @@
+/** The bounds of locks, which shards enforce and clients plan by. */
+import type { Millis } from "../../../core/machine.ts";
+
+/** Also the permits of a shared (read) lock: further readers wait. */
+export const MOST_HOLDERS = 1000;
+export const MOST_WAITERS = 10_000;
+export const MOST_OWNER_BYTES = 256;
+export const MOST_LOCK_VALUE_BYTES = 8 * 1024;
+/** Also catches seconds that were given for milliseconds. */
+export const SHORTEST_LEASE_MS = 100;
+export const LONGEST_LEASE_MS = 7 * 86_400_000;
+
+/** How long a waiter keeps its place without asking again: through a failover, but not for the hours that its lease may have. */
+export const placeLease = (ttl: Millis): Millis => Math.min(15_000, Math.max(2_000, ttl));
+
+/** A renewal may fail, and another one still be in time. */
+export const renewalPeriod = (ttl: Millis): Millis => ttl / 3;

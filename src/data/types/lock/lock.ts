@@ -1,0 +1,268 @@
+/**
+ * One lock, as one command sees it: a doubly linked list of claims in the order of their arrival, whose front holds the lock.
+ *
+ * ```
+ *   first ─▶ holder ◀─▶ holder ◀─▶ waiter ◀─▶ waiter ◀─▶ waiter ◀─ last
+ *                                    ▲ firstWaiter
+ * ```
+ *
+ * One rule makes mutexes, read/write locks and semaphores: the first waiter is admitted if nobody holds the lock, or if the holders
+ * asked for the same number of permits and one is left. Nobody overtakes, so writers do not starve and tokens only grow.
+ *
+ * Nothing is written before `save`: a command that fails leaves no trace.
+ */
+import { binaryString } from "../../../core/bytes.ts";
+import type { Millis } from "../../../core/machine.ts";
+import type { RecordReader, RecordWriter } from "../../../core/records.ts";
+import { Failure } from "../../../core/reply.ts";
+import { findCollection } from "../../engine/elements.ts";
+import { type Header, LOCK } from "../../engine/header.ts";
+import {
+  elementSpaceToWrite,
+  findKeyToWrite,
+  forgetKey,
+  storeKey,
+  storeKeyQuietly,
+} from "../../engine/keys.ts";
+import type { Rewind } from "../../engine/rewinds.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
+import {
+  type Claim,
+  claimId,
+  decodeClaim,
+  decodeRoot,
+  decodeToken,
+  encodeClaim,
+  encodeToken,
+  lockHeader,
+  ownerId,
+  type Root,
+} from "./records.ts";
+
+/** Waiters that each command checks: more than it can add, so that dead ones do not pile up behind a living one. */
+const SWEPT = 2;
+
+export class Lock {
+  readonly #records: RecordReader;
+  readonly #context: ShardContext;
+  readonly #key: string;
+  readonly #exists: boolean;
+  readonly #space: string;
+  readonly #root: Root;
+  /** What has been read, by token; undefined: it is gone. */
+  readonly #claims = new Map<number, Claim | undefined>();
+  readonly #changed = new Set<Claim>();
+  readonly #removed: Claim[] = [];
+  /** Watchers are told: not of renewals, nor of waiters who come and go. */
+  #news = false;
+
+  static open(records: RecordReader, context: ShardContext, key: string): Lock | Failure {
+    const header = findCollection(records, context, key, LOCK);
+    return header instanceof Failure ? header : new Lock(records, context, key, header);
+  }
+
+  private constructor(records: RecordReader, context: ShardContext, key: string, header: Header | undefined) {
+    this.#records = records;
+    this.#context = context;
+    this.#key = key;
+    this.#exists = header !== undefined;
+    this.#space = elementSpaceToWrite(context, header);
+    this.#root = decodeRoot(header);
+  }
+
+  get root(): Readonly<Root> {
+    return this.#root;
+  }
+
+  /** The claim with this token, while it holds the lock. */
+  holder(token: number): Claim | undefined {
+    const claim = this.#claim(token);
+    return claim !== undefined && claim.granted > 0 && !this.#hasLapsed(claim) ? claim : undefined;
+  }
+
+  /** Those whose lease runs, the oldest first. */
+  *holders(): Generator<Claim, undefined> {
+    for (const claim of this.#granted()) if (!this.#hasLapsed(claim)) yield claim;
+  }
+
+  claimOf(owner: string): Claim | undefined {
+    const record = this.#exists ? this.#records.get(this.#space, ownerId(owner)) : undefined;
+    return record === undefined ? undefined : this.#claim(decodeToken(record));
+  }
+
+  /** Ends the leases that are over, and admits whoever is next. Every write begins with it. */
+  settle(): void {
+    const root = this.#root;
+    if (root.due <= this.#context.time) {
+      root.due = root.until;
+      for (const claim of this.#granted()) {
+        if (this.#hasLapsed(claim)) this.#unlink(claim);
+        else root.due = Math.min(root.due, claim.expiry);
+      }
+    }
+    for (let left = SWEPT; left > 0 && root.waiters > 0; left--) {
+      const claim = this.#claim(Math.max(root.swept, root.firstWaiter))!;
+      root.swept = claim.next;
+      if (this.#hasLapsed(claim)) this.#unlink(claim);
+    }
+    this.#admit();
+  }
+
+  /** A new claim would be granted at once. */
+  isFreeFor(permits: number): boolean {
+    return this.#root.waiters === 0 && this.#hasRoomFor(permits);
+  }
+
+  /** At the end of the line. */
+  add({ owner, permits, value }: Pick<Claim, "owner" | "permits" | "value">, ttl: Millis): Claim {
+    const root = this.#root;
+    const token = this.#context.version;
+    const claim = { token, owner, permits, value, expiry: 0, granted: 0, previous: root.last, next: 0 };
+    this.#claims.set(token, claim);
+    if (root.last === 0) root.first = token;
+    else this.#toChange(root.last).next = token;
+    root.last = token;
+    if (root.waiters++ === 0) root.firstWaiter = token;
+    this.extend(claim, ttl);
+    this.#admit();
+    return claim;
+  }
+
+  /** Its lease ends `ttl` from now. */
+  extend(claim: Claim, ttl: Millis): void {
+    const expiry = this.#context.time + ttl;
+    // Whoever waits for the end of the longer lease would come back too late.
+    if (claim.granted > 0 && expiry < claim.expiry) this.#news = true;
+    claim.expiry = expiry;
+    this.#changed.add(claim);
+    this.#root.until = Math.max(this.#root.until, claim.expiry);
+    if (claim.granted > 0) this.#noteLease(claim);
+  }
+
+  /** The log time is set back: leases keep what they have left, and those that are over stay so. */
+  rewind(rewind: Rewind): void {
+    const root = this.#root;
+    for (let token = root.first; token !== 0;) {
+      const claim = this.#toChange(token);
+      claim.expiry = rewind.setBack(claim.expiry);
+      token = claim.next;
+    }
+    root.due = rewind.setBack(root.due);
+    root.until = rewind.setBack(root.until);
+    this.#news = true;
+  }
+
+  setValue(claim: Claim, value: Uint8Array): void {
+    if (binaryString(claim.value) === binaryString(value)) return;
+    claim.value = value;
+    this.#changed.add(claim);
+    if (claim.granted > 0) this.#announce(claim);
+  }
+
+  remove(claim: Claim): void {
+    this.#unlink(claim);
+    this.#admit();
+  }
+
+  save(records: RecordWriter): void {
+    if (this.#changed.size + this.#removed.length === 0) return;
+    const context = this.#context;
+    const root = this.#root;
+    const old = findKeyToWrite(records, context, this.#key);
+    for (const { token, owner } of this.#removed) {
+      records.delete(this.#space, claimId(token));
+      records.delete(this.#space, ownerId(owner));
+    }
+    for (const claim of this.#changed) {
+      const { token, owner } = claim;
+      records.put(this.#space, claimId(token), encodeClaim(claim));
+      if (token === context.version) records.put(this.#space, ownerId(owner), encodeToken(token));
+    }
+    if (root.first === 0) {
+      forgetKey(records, context, this.#key, old!);
+      return;
+    }
+    if (root.first === root.last) root.until = this.#claim(root.first)!.expiry;
+    const store = this.#news ? storeKey : storeKeyQuietly;
+    store(records, context, this.#key, old, lockHeader(old, context.version, root));
+  }
+
+  #admit(): void {
+    const root = this.#root;
+    while (root.waiters > 0) {
+      const claim = this.#claim(root.firstWaiter)!;
+      if (this.#hasLapsed(claim)) {
+        this.#unlink(claim);
+        continue;
+      }
+      if (!this.#hasRoomFor(claim.permits)) return;
+      root.firstWaiter = claim.next;
+      root.waiters--;
+      root.holders++;
+      this.#announce(claim);
+      this.#noteLease(claim);
+    }
+  }
+
+  #hasRoomFor(permits: number): boolean {
+    const { holders, first } = this.#root;
+    return holders === 0 || (holders < permits && this.#claim(first)!.permits === permits);
+  }
+
+  #announce(holder: Claim): void {
+    holder.granted = this.#context.version;
+    this.#changed.add(holder);
+    this.#news = true;
+  }
+
+  #noteLease({ expiry }: Claim): void {
+    const root = this.#root;
+    root.due = root.holders === 1 ? expiry : Math.min(root.due, expiry);
+  }
+
+  #unlink(claim: Claim): void {
+    const root = this.#root;
+    const { token, previous, next } = claim;
+    if (previous === 0) root.first = next;
+    else this.#toChange(previous).next = next;
+    if (next === 0) root.last = previous;
+    else this.#toChange(next).previous = previous;
+    if (root.firstWaiter === token) root.firstWaiter = next;
+    if (root.swept === token) root.swept = next;
+    if (claim.granted === 0) root.waiters--;
+    else {
+      root.holders--;
+      this.#news = true;
+    }
+    this.#claims.set(token, undefined);
+    this.#changed.delete(claim);
+    this.#removed.push(claim);
+  }
+
+  /** In a read the node's clock counts, as the log time stands still while nothing is written. */
+  #hasLapsed({ expiry }: Claim): boolean {
+    return expiry <= this.#context.clock;
+  }
+
+  *#granted(): Generator<Claim, undefined> {
+    for (let token = this.#root.first; token !== this.#root.firstWaiter;) {
+      const claim = this.#claim(token)!;
+      yield claim;
+      token = claim.next;
+    }
+  }
+
+  #toChange(token: number): Claim {
+    const claim = this.#claim(token)!;
+    this.#changed.add(claim);
+    return claim;
+  }
+
+  #claim(token: number): Claim | undefined {
+    if (this.#exists && !this.#claims.has(token)) {
+      const record = this.#records.get(this.#space, claimId(token));
+      if (record !== undefined) this.#claims.set(token, decodeClaim(token, record));
+    }
+    return this.#claims.get(token);
+  }
+}

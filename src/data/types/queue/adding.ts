@@ -1,0 +1,184 @@
+/** QUEUE.ADD: jobs, with their children, all or none. */
+import { binaryBytes } from "../../../core/bytes.ts";
+import { type Reply, Status } from "../../../core/reply.ts";
+import { copyOf } from "../../engine/header.ts";
+import { endsPiece, type Work } from "../../engine/work.ts";
+import { checkSize, queueWrite } from "./define.ts";
+import { current } from "./due.ts";
+import { isGeneratedId, type Job, type Settings } from "./job.ts";
+import { adopt, create, lift, place, remove } from "./lifecycle.ts";
+import {
+  DEFAULT_ATTEMPTS,
+  DEFAULT_BACKOFF_MS,
+  DEFAULT_KEEP_MS,
+  DEFAULT_MAX_BACKOFF_MS,
+  isFinished,
+  LATEST_TIME,
+  LONGEST_MS,
+  MOST_ADDED,
+  MOST_COUNTED,
+  TOP_PRIORITY,
+} from "./limits.ts";
+import { dataId, type Queue } from "./queue.ts";
+import { refuse, shown, type Words } from "../../engine/argument-reader.ts";
+
+export const SETTINGS_SYNTAX =
+  "[PRIORITY priority] [GROUP group] [ATTEMPTS attempts] [BACKOFF milliseconds] [MAXBACKOFF milliseconds] [KEEP milliseconds]";
+
+export class GivenSettings implements Settings {
+  priority = 0;
+  group = "";
+  attempts = DEFAULT_ATTEMPTS;
+  backoff = DEFAULT_BACKOFF_MS;
+  keep = DEFAULT_KEEP_MS;
+  #maxBackoff: number | undefined;
+
+  get maxBackoff(): number {
+    return this.#maxBackoff ?? Math.max(this.backoff, DEFAULT_MAX_BACKOFF_MS);
+  }
+
+  read(option: string, words: Words): void {
+    if (option === "priority") this.priority = words.integer("PRIORITY", -TOP_PRIORITY, TOP_PRIORITY);
+    else if (option === "group") this.group = words.text("GROUP");
+    else if (option === "attempts") this.attempts = words.integer("ATTEMPTS", 1, MOST_COUNTED);
+    else if (option === "backoff") this.backoff = words.integer("BACKOFF", 0, LONGEST_MS);
+    else if (option === "maxbackoff") this.#maxBackoff = words.integer("MAXBACKOFF", 0, LONGEST_MS);
+    else if (option === "keep") this.keep = words.integer("KEEP", 0, LONGEST_MS);
+    else words.unexpected();
+  }
+}
+
+class Addition {
+  readonly data: Uint8Array;
+  readonly settings = new GivenSettings();
+  id = "";
+  replace = false;
+  delay: number | null = null;
+  at: number | null = null;
+  optional = false;
+  /** The id of a parent that is there already. */
+  parent = "";
+  /** A parent in the same command. */
+  readonly under: Addition | undefined;
+  /** While parsing: children that are still to come. */
+  children = 0;
+  /** Once it has been added. */
+  job: Job | undefined;
+
+  constructor(words: Words, under: Addition | undefined) {
+    this.data = words.bytes("JOB");
+    this.under = under;
+    while (words.more && !words.isAt("job")) this.#read(words.option(), words);
+    const isChild = under !== undefined || this.parent !== "";
+    if (isGeneratedId(this.id)) refuse(`ids like ${shown(this.id)} are the queue's own`);
+    if (this.replace && this.id === "") refuse("REPLACE needs an ID");
+    if (this.replace && (isChild || this.children > 0)) refuse("REPLACE is not for parents and children");
+    if (this.delay !== null && this.at !== null) refuse("DELAY and AT exclude each other");
+    if (under !== undefined && this.parent !== "") refuse("one of the CHILDREN cannot have another PARENT");
+    if (this.optional && !isChild) refuse("only a child can be OPTIONAL");
+  }
+
+  #read(option: string, words: Words): void {
+    if (option === "id") this.id = words.text("ID");
+    else if (option === "replace") this.replace = true;
+    else if (option === "delay") this.delay = words.integer("DELAY", 0, LONGEST_MS);
+    else if (option === "at") this.at = words.integer("AT", 0, LATEST_TIME);
+    else if (option === "parent") this.parent = words.text("PARENT");
+    else if (option === "children") this.children = words.integer("CHILDREN", 0, MOST_ADDED - 1);
+    else if (option === "optional") this.optional = true;
+    else this.settings.read(option, words);
+  }
+
+  setDue({ now, context }: Queue, job: Job): void {
+    job.dueAt = Math.max(this.at ?? 0, now + (this.delay ?? 0));
+    job.isMoved = false;
+    if (context.shard.notesOrigins) job.given = job.dueAt === this.at ? "moment" : "delay";
+  }
+}
+
+function parse(words: Words): Addition[] {
+  const additions: Addition[] = [];
+  const parents: Addition[] = [];
+  do {
+    if (additions.length === MOST_ADDED) refuse(`one command adds at most ${MOST_ADDED} jobs`);
+    const under = parents.at(-1);
+    if (under !== undefined && --under.children === 0) parents.pop();
+    const addition = new Addition(words, under);
+    additions.push(addition);
+    if (addition.children > 0) parents.push(addition);
+  } while (words.accept("job"));
+  if (parents.length > 0) refuse("fewer jobs follow than CHILDREN says");
+  return additions;
+}
+
+const ADDED = new Status("added");
+const DUPLICATE = new Status("duplicate");
+const REPLACED = new Status("replaced");
+
+function* run(queue: Queue, additions: readonly Addition[]): Work {
+  const replies: Reply[] = [];
+  let done = 0;
+  for (const addition of additions) {
+    if (endsPiece(++done)) yield;
+    // The children of a duplicate came with the original.
+    if (addition.under !== undefined && addition.under.job === undefined) continue;
+    const outcome = add(queue, addition);
+    if (addition.under === undefined) replies.push(binaryBytes(addition.job?.id ?? addition.id), outcome);
+    else if (outcome !== ADDED) refuse(`the id ${shown(addition.id)} of a child belongs to another job`);
+  }
+  return replies;
+}
+
+function add(queue: Queue, addition: Addition): Status {
+  checkSize(queue, "the job's data", addition.data);
+  const namesake = addition.id === "" ? undefined : current(queue, addition.id);
+  let parentId = addition.parent;
+  let { optional } = addition;
+  if (namesake !== undefined) {
+    if (!addition.replace) return DUPLICATE;
+    if (namesake.token === 0) return replace(queue, namesake, addition);
+    const waiting = namesake.parent === 0 ? undefined : queue.find(namesake.parent);
+    if (waiting !== undefined && !isFinished(waiting.state)) {
+      parentId = waiting.id;
+      optional = namesake.optional;
+    }
+    // A worker has seen the old data under the old idempotency key, so the new data is another job.
+    if (namesake.state === "active") queue.unname(namesake);
+    else remove(queue, namesake);
+  }
+  const parent = parentId === "" ? addition.under?.job : parentNamed(queue, parentId);
+  const job = create(queue, addition.id, addition.settings, addition.data);
+  addition.setDue(queue, job);
+  job.optional = optional;
+  if (parent !== undefined) adopt(queue, parent, job);
+  place(queue, job);
+  addition.job = job;
+  return ADDED;
+}
+
+function replace(queue: Queue, job: Job, addition: Addition): Status {
+  queue.draft.update(dataId(job), copyOf(addition.data));
+  if (addition.delay !== null || addition.at !== null) {
+    lift(queue, job);
+    addition.setDue(queue, job);
+    place(queue, job);
+  }
+  return REPLACED;
+}
+
+function parentNamed(queue: Queue, id: string): Job {
+  const parent = current(queue, id) ?? refuse(`there is no job ${shown(id)} to be the parent`);
+  if (isFinished(parent.state)) refuse(`the parent ${shown(id)} is ${parent.state}`);
+  if (parent.children >= MOST_ADDED) refuse(`a job has at most ${MOST_ADDED} children`);
+  return parent;
+}
+
+export const addCommand = queueWrite({
+  id: 448,
+  name: "queue.add",
+  syntax: `key data [ID id] [REPLACE] [DELAY milliseconds|AT unix-time-milliseconds] ${SETTINGS_SYNTAX} [PARENT id] [CHILDREN count] [OPTIONAL] [JOB data [JOB data ...]]`,
+  summary: "Adds jobs to a queue",
+  arity: -3,
+  parse,
+  run,
+});

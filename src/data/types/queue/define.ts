@@ -1,0 +1,111 @@
+/** What the commands of queues share: arguments are parsed, the queue is opened, and it is saved unless the command refuses. */
+import type { RecordReader } from "../../../core/records.ts";
+import { Failure, type Reply } from "../../../core/reply.ts";
+import { failureOrNull, keyArg } from "../../engine/arguments.ts";
+import type { Blocking } from "../../engine/blocking.ts";
+import { because } from "../../engine/cannot-merge.ts";
+import type { Args, CommandSpec } from "../../engine/contract.ts";
+import { type CommandFacts, firstKey, readCommand, writeCommand } from "../../engine/define.ts";
+import { findCollection } from "../../engine/elements.ts";
+import { QUEUE } from "../../engine/header.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
+import { isWork, type Work } from "../../engine/work.ts";
+import { settle, settleUnfinished } from "./due.ts";
+import { MOST_AT_ONCE } from "./limits.ts";
+import { Queue } from "./queue.ts";
+import { failureOf, orFailure, parsed, refuse, type Words } from "../../engine/argument-reader.ts";
+
+/** Of each kind, by every write. Commands for many jobs settle as many more, so that settling keeps pace with them. */
+const ALWAYS_SETTLED = 16;
+
+interface Definition<Request, Result> extends CommandFacts {
+  readonly arity: number;
+  readonly summary: string;
+  readonly parse: (words: Words) => Request;
+  readonly waits?: (request: Request, key: Uint8Array) => Blocking | null;
+  readonly run: (queue: Queue, request: Request) => Result;
+}
+
+function common<Request>({ summary, parse, waits, ...facts }: Definition<Request, unknown>) {
+  return {
+    ...facts,
+    ...(waits && {
+      blocking(args: Args) {
+        const request = orFailure(() => parsed(parse, args));
+        return request instanceof Failure ? null : waits(request, args[0]!);
+      },
+    }),
+    doc: ["queue", null, summary] as const,
+    keys: firstKey,
+    peerVersion: 4,
+    cannotMerge: because("both sides of a partition would hand out the same job"),
+    validate: (args: Args) => failureOrNull(orFailure(() => parsed(parse, args))),
+  };
+}
+
+export function open(records: RecordReader, context: ShardContext, key: string, now: number): Queue {
+  const header = findCollection(records, context, key, QUEUE);
+  return header instanceof Failure ? refuse(header) : new Queue(records, context, header, now);
+}
+
+/** A `quiet` one brings about nothing that anybody waits for, and wakes them only if it finds a job dead. */
+export function queueWrite<Request>(
+  definition: Definition<Request, Reply | Work> & { readonly quiet?: true },
+): CommandSpec {
+  const { name, parse, run, quiet = false } = definition;
+  return writeCommand({
+    ...common(definition),
+    cost: { work: "page", written: "arguments", reply: "values" },
+    event: `g ${name}`,
+    *run(records, args, context): Work {
+      try {
+        const key = keyArg(args, 0);
+        const request = parsed(parse, args);
+        const queue = open(records, context, key, context.time);
+        const { dead } = queue.totals;
+        settle(queue, ALWAYS_SETTLED);
+        const result = run(queue, request);
+        const reply = isWork(result) ? yield* result : result;
+        queue.save(records, key, quiet && queue.totals.dead === dead);
+        return reply;
+      } catch (error) {
+        return failureOf(error);
+      }
+    },
+  });
+}
+
+/**
+ * An `overview` settles leases and delays by the reader's clock, on a draft that is thrown away, because log time stands still while nothing is
+ * written. Other reads go by the log alone: a job that they call dead is not completed afterwards.
+ */
+export function queueRead<Request>(
+  definition: Definition<Request, Reply> & { readonly overview?: true },
+): CommandSpec {
+  const { parse, run, overview = false } = definition;
+  return readCommand({
+    ...common(definition),
+    cost: { work: "page", written: "nothing", reply: "values" },
+    run: (records, args, context) =>
+      orFailure(() => {
+        const queue = open(
+          records,
+          context,
+          keyArg(args, 0),
+          overview ? Math.floor(context.clock) : context.time,
+        );
+        if (overview) settleUnfinished(queue, MOST_AT_ONCE);
+        return run(queue, parsed(parse, args));
+      }),
+  });
+}
+
+export const noWords = (): null => null;
+
+/** Data and results are values like any other. */
+export function checkSize({ context }: Queue, what: string, value: Uint8Array | null): void {
+  if (value === null || value.length <= context.maxValueBytes) return;
+  refuse(
+    `string exceeds maximum allowed size: ${what} has ${value.length} bytes, and the keyspace takes ${context.maxValueBytes}`,
+  );
+}

@@ -1,0 +1,217 @@
+/**
+ * The life of a job. It is in the tree of its state, and in no other.
+ *
+ * ```
+ *          its children are done,
+ *          it is first in its group     it is due            take           ack               keep
+ *  add ─▶ blocked ───────────▶ delayed ──────────▶ waiting ───────▶ active ─────▶ completed ──────▶ gone
+ *            ▲                                                       │  │
+ *            ├─────────── release, fail, the lease ends ─────────────┘  │ fail or the lease ends,
+ *            └─────────── retry ─────────────────────────────── dead ◀──┘ without attempts left
+ * ```
+ *
+ * A job passes at once through a state that has nothing to hold it.
+ */
+import { SeededRandom } from "../../engine/random.ts";
+import { copyOf } from "../../engine/header.ts";
+import { Job, type Settings, writer } from "./job.ts";
+import { CHILD_STATES, type ChildState, type JobState } from "./limits.ts";
+import { childId, dataId, groupId, type Queue, resultId } from "./queue.ts";
+
+const LEASE_ENDED = "The lease ended: the worker died, stalled or was cut off.";
+
+/** It is in no state until it is placed. */
+export function create(queue: Queue, name: string, settings: Settings, data: Uint8Array): Job {
+  const job = new Job(++queue.totals.added, name, settings, queue.now);
+  queue.create(job);
+  queue.draft.create(dataId(job), copyOf(data));
+  return job;
+}
+
+/** Takes it out of its state: before any change to what its rank is made of. */
+export function lift(queue: Queue, job: Job): void {
+  queue.trees[job.state].remove(job.rank, job.number);
+}
+
+export function enter(queue: Queue, job: Job, state: JobState): void {
+  job.state = state;
+  queue.trees[state].insert(job.rank, job.number);
+  queue.update(job);
+}
+
+/** Gives a job that is to run the state that it can have now. */
+export function place(queue: Queue, job: Job): void {
+  if (job.isMoved && job.dueAt <= queue.now) confirmMove(queue, job);
+  // A parent that kept its place in a group could wait for a child that stands behind it.
+  if (job.pending > 0) leaveGroup(queue, job);
+  else joinGroup(queue, job);
+  if (job.pending > 0 || job.previous !== 0) enter(queue, job, "blocked");
+  else enter(queue, job, job.dueAt > queue.now ? "delayed" : "waiting");
+}
+
+/** A rewind that has ended may have come from a clock that was behind: the job keeps to the time that it had before. */
+function confirmMove({ context }: Queue, job: Job): void {
+  job.isMoved = false;
+  if (!context.shard.rewinds.some(({ length }) => length === job.endsAt - job.dueAt)) job.dueAt = job.endsAt;
+}
+
+/** What held it, or did not, has changed. */
+export function reconsider(queue: Queue, job: Job): void {
+  lift(queue, job);
+  place(queue, job);
+}
+
+export function start(queue: Queue, job: Job, token: number, leaseMs: number): void {
+  queue.totals.started++;
+  job.attempt++;
+  job.token = token;
+  extend(queue, job, leaseMs);
+}
+
+export function extend(queue: Queue, job: Job, leaseMs: number): void {
+  lift(queue, job);
+  job.endsAt = queue.now + leaseMs;
+  enter(queue, job, "active");
+}
+
+export function complete(queue: Queue, job: Job, result: Uint8Array | null): void {
+  lift(queue, job);
+  queue.totals.completed++;
+  queue.draft.delete(dataId(job));
+  leaveGroup(queue, job);
+  tellParent(queue, job, "completed", result);
+  // The records of children may be many: they are left to the sweep, which has a budget.
+  if (job.settings.keep === 0 && job.children === 0) return queue.delete(job);
+  if (result !== null) queue.draft.create(resultId(job), copyOf(result));
+  job.hasResult = result !== null;
+  job.endsAt = queue.now;
+  enter(queue, job, "completed");
+}
+
+/** Without a delay it has its old place in the line. */
+export function release(queue: Queue, job: Job, delayMs: number): void {
+  lift(queue, job);
+  job.attempt--;
+  if (delayMs > 0) job.dueAt = queue.now + delayMs;
+  place(queue, job);
+}
+
+/** `delayMs` replaces the backoff; infinity: no further attempt. */
+export function fail(queue: Queue, job: Job, error: string, delayMs = backoffOf(queue, job)): void {
+  queue.totals.failed++;
+  endAttempt(queue, job, error, queue.now, queue.now + delayMs);
+}
+
+/**
+ * The first time, the job is handed out again at once. Afterwards it backs off: the jitter parts a job that kills its workers from those that
+ * only ran beside it, and would else die with it.
+ */
+export function expire(queue: Queue, job: Job): void {
+  queue.totals.expired++;
+  const dueAt = job.hasExpired ? job.endsAt + backoffOf(queue, job) : job.dueAt;
+  job.hasExpired = true;
+  endAttempt(queue, job, LEASE_ENDED, job.endsAt, dueAt);
+}
+
+function endAttempt(queue: Queue, job: Job, error: string, at: number, dueAt: number): void {
+  lift(queue, job);
+  job.error = error;
+  if (job.attempt < job.settings.attempts && dueAt !== Infinity) {
+    job.dueAt = dueAt;
+    return place(queue, job);
+  }
+  queue.totals.dead++;
+  leaveGroup(queue, job);
+  if (job.optional) tellParent(queue, job, "dead", null);
+  job.endsAt = at;
+  enter(queue, job, "dead");
+}
+
+/** Doubles with each attempt, plus up to a quarter. The jitter belongs to the attempt, so a read foresees what a write will do. */
+function backoffOf({ salt }: Queue, { settings, number, attempt }: Job): number {
+  const random = new SeededRandom();
+  random.reseed((salt + number) >>> 0, attempt);
+  const doubled = settings.backoff * 2 ** Math.min(attempt - 1, 40);
+  return Math.floor(Math.min(doubled, settings.maxBackoff) * (1 + random.next() / 4));
+}
+
+/** A dead job starts over, at the end of its group. */
+export function revive(queue: Queue, job: Job): void {
+  lift(queue, job);
+  job.attempt = 0;
+  job.hasExpired = false;
+  job.dueAt = queue.now;
+  place(queue, job);
+}
+
+/** From any state. Its children run on. Answers how much work that was, in jobs. */
+export function remove(queue: Queue, job: Job): number {
+  lift(queue, job);
+  leaveGroup(queue, job);
+  tellParent(queue, job, "removed", null);
+  if (job.state !== "completed") queue.draft.delete(dataId(job));
+  if (job.hasResult) queue.draft.delete(resultId(job));
+  for (let position = 0; position < job.children; position++) queue.draft.delete(childId(job, position));
+  queue.delete(job);
+  return 1 + job.children;
+}
+
+function joinGroup(queue: Queue, job: Job): void {
+  if (job.inGroup || job.settings.group === "") return;
+  job.inGroup = true;
+  job.previous = queue.pointer(groupId(job));
+  queue.point(groupId(job), job.number, job.previous !== 0);
+  if (job.previous !== 0) setNext(queue, job.previous, job.number);
+}
+
+function leaveGroup(queue: Queue, job: Job): void {
+  if (!job.inGroup) return;
+  const { previous, next } = job;
+  job.inGroup = false;
+  job.previous = 0;
+  job.next = 0;
+  if (previous !== 0) setNext(queue, previous, next);
+  if (next !== 0) {
+    const follower = queue.job(next);
+    follower.previous = previous;
+    if (previous === 0) reconsider(queue, follower);
+    else queue.update(follower);
+  } else if (previous !== 0) {
+    queue.point(groupId(job), previous, true);
+  } else {
+    queue.draft.delete(groupId(job));
+  }
+}
+
+function setNext(queue: Queue, number: number, next: number): void {
+  const job = queue.job(number);
+  job.next = next;
+  queue.update(job);
+}
+
+/** An active parent keeps its lease, and waits for its children if it is given back. */
+export function adopt(queue: Queue, parent: Job, child: Job): void {
+  child.parent = parent.number;
+  child.position = parent.children++;
+  queue.draft.create(childId(parent, child.position), childRecord(child, "pending", null));
+  queue.update(parent);
+  if (parent.pending++ === 0 && parent.state !== "active") reconsider(queue, parent);
+}
+
+/** The parent gets a copy of the outcome, which has to outlive the child's retention. */
+function tellParent(queue: Queue, child: Job, state: ChildState, result: Uint8Array | null): void {
+  const parent = child.parent === 0 ? undefined : queue.find(child.parent);
+  child.parent = 0;
+  if (parent === undefined) return;
+  queue.draft.update(childId(parent, child.position), childRecord(child, state, result));
+  queue.update(parent);
+  if (--parent.pending === 0 && parent.state === "blocked") reconsider(queue, parent);
+}
+
+function childRecord(child: Job, state: ChildState, result: Uint8Array | null): Uint8Array {
+  writer.binary(child.id);
+  writer.u8(CHILD_STATES.indexOf(state));
+  writer.binary(state === "dead" ? child.error : "");
+  if (result !== null) writer.bytes(result);
+  return writer.finish();
+}

@@ -1,0 +1,184 @@
+/** A queue as one command sees it: its records (RECORDS.md), decoded on demand. The rules are in `lifecycle.ts`. */
+import { invariant } from "../../../core/assert.ts";
+import { ByteReader, CodecError } from "../../../core/bytes.ts";
+import type { RecordReader, RecordWriter } from "../../../core/records.ts";
+import { elementCount, type Header, QUEUE, withCount } from "../../engine/header.ts";
+import { elementSpaceToWrite, findKeyToWrite, storeCollection, storeKeyQuietly } from "../../engine/keys.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
+import { Draft, numberedId } from "../../engine/draft.ts";
+import { isGeneratedId, Job, writer } from "./job.ts";
+import { type JobState, type Total, TOTALS } from "./limits.ts";
+import { Tree } from "./tree.ts";
+
+const SUMMARY = "m";
+const FORMAT = 1;
+
+const jobId = (number: number): string => numberedId("j", number);
+export const dataId = (job: Job): string => numberedId("d", job.number);
+export const resultId = (job: Job): string => numberedId("r", job.number);
+export const childId = (parent: Job, position: number): string => numberedId("c", parent.number) + position;
+export const groupId = (job: Job): string => `g${job.settings.group}`;
+const nameId = (name: string): string => `i${name}`;
+
+export class Queue {
+  readonly draft: Draft;
+  readonly context: ShardContext;
+  /** What is due is decided by it. */
+  readonly now: number;
+  readonly trees: Readonly<Record<JobState, Tree>>;
+  /** When jobs were started, as far back as the rate limit looks. */
+  readonly starts: Tree;
+  readonly schedules: Tree;
+  readonly totals: Record<Total, number> = {
+    added: 0,
+    started: 0,
+    completed: 0,
+    failed: 0,
+    expired: 0,
+    dead: 0,
+  };
+  paused = false;
+  /** Limits; 0: none. */
+  concurrency = 0;
+  rate = 0;
+  per = 0;
+  lastToken = 0;
+  lastSchedule = 0;
+  /** Tells the idempotency keys of this queue from those of others. */
+  readonly salt: number;
+  readonly #header: Header | undefined;
+  readonly #jobs = new Map<number, Job>();
+  #touched = false;
+
+  constructor(records: RecordReader, context: ShardContext, header: Header | undefined, now: number) {
+    const size = header === undefined ? 0 : elementCount(header);
+    const draft = new Draft(records, elementSpaceToWrite(context, header), size);
+    this.draft = draft;
+    this.context = context;
+    this.now = now;
+    this.#header = header;
+    const reader = header === undefined ? undefined : new ByteReader(draft.get(SUMMARY));
+    const format = reader?.u8() ?? FORMAT;
+    if (format !== FORMAT) throw new CodecError(`a queue has format ${format}, this version knows ${FORMAT}`);
+    this.trees = {
+      waiting: new Tree(draft, "W", reader),
+      delayed: new Tree(draft, "D", reader),
+      blocked: new Tree(draft, "B", reader),
+      active: new Tree(draft, "A", reader),
+      completed: new Tree(draft, "C", reader),
+      dead: new Tree(draft, "X", reader),
+    };
+    this.starts = new Tree(draft, "R", reader);
+    this.schedules = new Tree(draft, "S", reader);
+    this.salt = reader?.u32() ?? Math.floor(context.random() * 2 ** 32);
+    if (reader === undefined) return;
+    for (const total of TOTALS) this.totals[total] = reader.varint();
+    this.paused = reader.u8() === 1;
+    this.concurrency = reader.varint();
+    this.rate = reader.varint();
+    this.per = reader.varint();
+    this.lastToken = reader.varint();
+    this.lastSchedule = reader.varint();
+  }
+
+  /** For changes to nothing but the summary. */
+  touch(): void {
+    this.#touched = true;
+  }
+
+  /** A command that changed nothing leaves the key's version alone, and so wakes nobody. */
+  save(records: RecordWriter, key: string, quietly: boolean): void {
+    const { draft, context } = this;
+    if (!draft.changed && !this.#touched) return;
+    if (this.#header === undefined) {
+      // Frees an expired key of this name.
+      findKeyToWrite(records, context, key);
+      draft.create(SUMMARY, this.#summary());
+    } else {
+      draft.update(SUMMARY, this.#summary());
+    }
+    draft.writeTo(records);
+    const old = this.#header;
+    if (quietly && old !== undefined)
+      storeKeyQuietly(records, context, key, old, withCount(old, context.version, draft.size));
+    else storeCollection(records, context, key, old, QUEUE, draft.size);
+  }
+
+  #summary(): Uint8Array {
+    const { waiting, delayed, blocked, active, completed, dead } = this.trees;
+    const trees = [waiting, delayed, blocked, active, completed, dead, this.starts, this.schedules];
+    // Reading a page may throw, which must not leave half a record in the shared writer.
+    for (const tree of trees) void tree.least;
+    writer.u8(FORMAT);
+    for (const tree of trees) tree.summarize(writer);
+    writer.u32(this.salt);
+    for (const total of TOTALS) writer.varint(this.totals[total]);
+    writer.u8(this.paused ? 1 : 0);
+    writer.varint(this.concurrency);
+    writer.varint(this.rate);
+    writer.varint(this.per);
+    writer.varint(this.lastToken);
+    writer.varint(this.lastSchedule);
+    return writer.finish();
+  }
+
+  idempotencyKeyOf({ addedAt, number }: Job): string {
+    return `${this.salt}-${addedAt}-${number}`;
+  }
+
+  find(number: number): Job | undefined {
+    const known = this.#jobs.get(number);
+    if (known !== undefined) return known;
+    const bytes = this.draft.find(jobId(number));
+    if (bytes === undefined) return undefined;
+    const job = Job.decode(number, bytes);
+    this.#jobs.set(number, job);
+    return job;
+  }
+
+  job(number: number): Job {
+    const job = this.find(number);
+    invariant(job !== undefined, "a queue has every job that it refers to");
+    return job;
+  }
+
+  findById(id: string): Job | undefined {
+    const number = isGeneratedId(id) ? Number(id.slice(1)) : this.pointer(nameId(id));
+    return number === 0 ? undefined : this.find(number);
+  }
+
+  create(job: Job): void {
+    this.#jobs.set(job.number, job);
+    this.draft.create(jobId(job.number), job);
+    if (job.name !== "") this.point(nameId(job.name), job.number, false);
+  }
+
+  update(job: Job): void {
+    this.draft.update(jobId(job.number), job);
+  }
+
+  delete(job: Job): void {
+    this.#jobs.delete(job.number);
+    this.draft.delete(jobId(job.number));
+    if (job.name !== "") this.draft.delete(nameId(job.name));
+  }
+
+  /** Frees its id for another job; it goes by its number from now on. */
+  unname(job: Job): void {
+    this.draft.delete(nameId(job.name));
+    job.name = "";
+    this.update(job);
+  }
+
+  /** The number in a record that holds nothing else; 0 without the record. */
+  pointer(id: string): number {
+    const bytes = this.draft.find(id);
+    return bytes === undefined ? 0 : new ByteReader(bytes).varint();
+  }
+
+  point(id: string, number: number, exists: boolean): void {
+    writer.varint(number);
+    if (exists) this.draft.update(id, writer.finish());
+    else this.draft.create(id, writer.finish());
+  }
+}

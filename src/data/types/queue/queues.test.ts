@@ -1,0 +1,171 @@
+import { expect, test, vi } from "vitest";
+import { bytes } from "../../data.testkit.ts";
+import { checkRecords } from "../../engine/records.testkit.ts";
+import { queueCalls } from "./calls.ts";
+import { TestQueue } from "./queues.testkit.ts";
+
+function filled(count: number, options = {}): TestQueue {
+  const queue = new TestQueue();
+  for (let from = 0; from < count; from += 1000) {
+    const length = Math.min(1000, count - from);
+    queue.ask(queueCalls.add(Array.from({ length }, (_, i) => ({ data: bytes(from + i), ...options }))));
+  }
+  return queue;
+}
+
+test("backoff doubles up to its limit, and the last failure makes a dead letter", () => {
+  const queue = filled(1, { attempts: 5, backoff: 100, maxBackoff: 500 });
+  const keys = new Set<string>();
+  for (const least of [100, 200, 400, 500]) {
+    const [job] = queue.take();
+    keys.add(job!.idempotencyKey);
+    expect(queue.ask(queueCalls.fail(job!.receipt, "no"))).toBe("delayed");
+    const { dueIn } = queue.ask(queueCalls.take());
+    expect(dueIn).toBeGreaterThanOrEqual(least);
+    expect(dueIn).toBeLessThan(least * 1.25);
+    queue.time += dueIn!;
+  }
+  expect(keys.size).toBe(1);
+  expect(queue.ask(queueCalls.fail(queue.take()[0]!.receipt, "€".repeat(1000)))).toBe("dead");
+  expect(queue.ask(queueCalls.job("@1"))).toMatchObject({ attempt: 5, error: "€".repeat(682) });
+  expect(queue.say("retry")).toEqual([1, 0]);
+  expect(queue.work()).toEqual(["0"]);
+  expect(queue.ask(queueCalls.stats()).totals).toEqual({
+    added: 1,
+    started: 6,
+    completed: 1,
+    failed: 5,
+    expired: 0,
+    dead: 1,
+  });
+});
+
+test("a job that kills its workers dies alone", () => {
+  const queue = filled(8, { keep: 0 });
+  for (;;) {
+    const { jobs, dueIn } = queue.ask(queueCalls.take({ count: 8, lease: 1000 }));
+    if (dueIn === null) break;
+    if (jobs.every(({ id }) => id !== "@3")) for (const job of jobs) queue.ask(queueCalls.ack(job));
+    queue.time += dueIn;
+  }
+  expect(queue.ask(queueCalls.list("dead")).jobs).toMatchObject([
+    { id: "@3", attempt: 10, error: expect.stringContaining("lease ended") },
+  ]);
+  expect(queue.ask(queueCalls.stats()).totals.completed).toBe(7);
+});
+
+test("a tree of jobs runs from its leaves, also within one group, and results outlive the children", () => {
+  const queue = new TestQueue();
+  const tree =
+    "add root ID r GROUP g CHILDREN 2 JOB a GROUP g KEEP 0 CHILDREN 1 JOB leaf GROUP g JOB b GROUP g OPTIONAL";
+  expect(queue.say(tree)).toEqual(["r", { status: "added" }]);
+  expect(queue.say(tree)).toEqual(["r", { status: "duplicate" }]);
+  expect(queue.work()).toEqual(["leaf"]);
+  queue.say(`fail ${queue.take()[0]!.receipt} DEAD ERROR broken`);
+  queue.say(`ack ${queue.take()[0]!.receipt} RESULT 42`);
+  expect(queue.ask(queueCalls.children("r")).jobs).toEqual([
+    { id: "@2", state: "completed", result: bytes(42), error: null },
+    { id: "@4", state: "dead", result: null, error: "broken" },
+  ]);
+  expect([queue.work(), queue.work()]).toEqual([["root"], []]);
+  queue.expectNoLeak();
+});
+
+test("a lease is over at its end, however many others are still to be settled", () => {
+  const queue = filled(100);
+  const last = queue.take().at(-1)!;
+  queue.time += 1000;
+  expect(queue.say(`mack ${last.receipt}`)).toEqual([0]);
+});
+
+test("a take says when the rate limit lets the next job start", () => {
+  const queue = filled(3);
+  queue.say("limit RATE 2 500");
+  queue.take(1);
+  queue.time += 200;
+  expect(queue.ask(queueCalls.take({ count: 5 }))).toMatchObject({ jobs: [{ id: "@2" }], dueIn: 300 });
+});
+
+test("an empty take changes nothing, and creates no key", () => {
+  for (const queue of [filled(0), filled(1, { delay: 5 })]) {
+    const before = queue.records.dump();
+    queue.take();
+    expect(queue.records.dump()).toEqual(before);
+  }
+});
+
+test("a take fits into what a session remembers, unless one job alone is larger", () => {
+  expect(filled(9, { data: new Uint8Array(20_000) }).take()).toHaveLength(3);
+  expect(filled(2, { data: new Uint8Array(99_000) }).take()).toHaveLength(1);
+});
+
+test("a command reads few records, however many jobs wait or are due", () => {
+  const queue = filled(20_000, { delay: 5 });
+  const get = vi.spyOn(queue.records, "get");
+  queue.say("add now");
+  expect(queue.work()).toEqual(["now"]);
+  expect(get.mock.calls.length).toBeLessThan(20);
+  queue.time += 5;
+  expect(queue.take(1)).toMatchObject([{ id: "@1" }]);
+  expect(get.mock.calls.length).toBeLessThan(200);
+});
+
+test("a cursor outlives its job, and a drain goes in rounds", () => {
+  const queue = filled(1500);
+  const { cursor } = queue.ask(queueCalls.list("waiting", { count: 2 }));
+  queue.take(2);
+  expect(queue.ask(queueCalls.list("waiting", { cursor, count: 1 })).jobs).toMatchObject([{ id: "@3" }]);
+  expect([queue.say("drain"), queue.say("drain WAITING")]).toEqual([
+    [1000, 498],
+    [498, 0],
+  ]);
+  queue.expectNoLeak();
+});
+
+test("a queue is a key like others, and no receipt fits its successor", () => {
+  const queue = filled(2);
+  const [old] = queue.take(1);
+  expect(queue.run("type", "q")).toEqual({ status: "queue" });
+  expect(queue.run("copy", "q", "other")).toBe(1);
+  queue.run("pexpire", "q", 1);
+  queue.time++;
+  queue.say("add new");
+  expect(queue.take()[0]!.idempotencyKey).not.toBe(old!.idempotencyKey);
+  expect(() => queue.ask(queueCalls.ack(old!))).toThrow(/^FENCED/);
+  queue.run("rename", "other", "q");
+  expect(queue.work()).toEqual(["1"]);
+  queue.run("set", "q", "text");
+  expect(queue.say("add x")).toEqual({ error: expect.stringMatching(/^WRONGTYPE/) });
+  checkRecords(queue);
+});
+
+test.each([
+  ["add x PRIORITY 101", "PRIORITY must be a whole number from -100 to 100"],
+  ["add x DELAY 5s", "DELAY must be a whole number"],
+  ["add x DELAY", "DELAY needs a value"],
+  ["add x y\r\n", "syntax error at 'y??'"],
+  ["add x REPLACE", "REPLACE needs an ID"],
+  ["add x ID @7", "the queue's own"],
+  ["add x CHILDREN 2 JOB y", "fewer jobs follow"],
+  ["add x ID a CHILDREN 1 JOB y ID a", "belongs to another job"],
+  ["add x JOB y PARENT nobody", "no job 'nobody'"],
+  ["add x JOB far-too-long", "has 12 bytes, and the keyspace takes 8"],
+  ["ack 17", "'17' is not a receipt"],
+  ["list failed", "a state is one of waiting"],
+  ["schedule s x CRON @daily TZ Mars", "'Mars' is no known time zone"],
+])("%j is refused, and changes nothing", (line, why) => {
+  const queue = filled(1);
+  queue.maxValueBytes = 8;
+  const before = queue.records.dump();
+  expect(queue.say(line)).toEqual({ error: expect.stringContaining(why) });
+  expect(queue.records.dump()).toEqual(before);
+});
+
+test("a parent waits for the job that replaces its dead child", () => {
+  const queue = new TestQueue();
+  queue.say("add parent CHILDREN 1 JOB wrong ID child");
+  queue.say(`fail ${queue.take()[0]!.receipt} DEAD`);
+  queue.say("add corrected ID child REPLACE");
+  expect([queue.work(), queue.work()]).toEqual([["corrected"], ["parent"]]);
+  queue.expectNoLeak();
+});

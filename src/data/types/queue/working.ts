@@ -1,0 +1,266 @@
+/** The commands of workers. A take hands out a receipt with each job, which stands for the lease in all the others. */
+import { binaryBytes, binaryString } from "../../../core/bytes.ts";
+import { Failure, OK, type Reply, Status } from "../../../core/reply.ts";
+import type { Blocking } from "../../engine/blocking.ts";
+import type { CommandSpec } from "../../engine/contract.ts";
+import { MOST_REPLY_BYTES } from "../../engine/remembered.ts";
+import { checkSize, queueWrite } from "./define.ts";
+import { dueIn, nextStart, settle } from "./due.ts";
+import type { Job } from "./job.ts";
+import { complete, extend, fail, release, start } from "./lifecycle.ts";
+import { DEFAULT_LEASE_MS, LONGEST_LEASE_MS, LONGEST_MS, MOST_AT_ONCE, MOST_NOTE_BYTES } from "./limits.ts";
+import { dataId, type Queue } from "./queue.ts";
+import { takenOf } from "./replies.ts";
+import { fireSchedules } from "./schedules.ts";
+import { refuse, type Words } from "../../engine/argument-reader.ts";
+
+/** By a take, besides as many as it asks for. */
+const SETTLED_BY_TAKE = 128;
+/** More than a job needs in a reply besides its data, id and group. */
+const JOB_OVERHEAD_BYTES = 128;
+
+interface Take {
+  count: number;
+  lease: number;
+  wait: number | null;
+}
+
+function parseTake(words: Words): Take {
+  const request: Take = { count: 1, lease: DEFAULT_LEASE_MS, wait: null };
+  while (words.more) {
+    const option = words.option();
+    if (option === "count") request.count = words.integer("COUNT", 1, MOST_AT_ONCE);
+    else if (option === "lease") request.lease = words.integer("LEASE", 1, LONGEST_LEASE_MS);
+    else if (option === "block") request.wait = words.wait();
+    else words.unexpected();
+  }
+  return request;
+}
+
+function take(queue: Queue, { count, lease }: Take): Reply {
+  fireSchedules(queue);
+  settle(queue, SETTLED_BY_TAKE + count);
+  // The version outlives a queue that is deleted, and the queue's own count a move to another shard.
+  const token = Math.max(queue.lastToken + 1, queue.context.version);
+  const jobs: Reply[] = [];
+  // A session repeats only replies that it can remember; the jobs of a lost one would have to wait for their leases.
+  let room = MOST_REPLY_BYTES;
+  while (jobs.length < count && nextStart(queue) <= queue.now) {
+    const job = queue.job(queue.trees.waiting.first);
+    const { group, attempts } = job.settings;
+    const data = queue.draft.get(dataId(job));
+    room -= data.length + job.name.length + group.length + JOB_OVERHEAD_BYTES;
+    if (room < 0 && jobs.length > 0) break;
+    start(queue, job, token, lease);
+    queue.lastToken = token;
+    if (queue.rate > 0) queue.starts.insert(queue.now, queue.totals.started);
+    jobs.push([
+      binaryBytes(job.id),
+      binaryBytes(`${token}-${job.number}`),
+      data,
+      job.attempt,
+      attempts,
+      binaryBytes(queue.idempotencyKeyOf(job)),
+      group === "" ? null : binaryBytes(group),
+      job.addedAt,
+    ]);
+  }
+  return [jobs, dueIn(queue)];
+}
+
+function waitForJobs({ wait }: Take, key: Uint8Array): Blocking | null {
+  if (wait === null) return null;
+  return {
+    timeout: wait,
+    // Jobs that an attempt with an unknown outcome has taken come back when their leases end.
+    repeatable: true,
+    notYet(reply) {
+      const taken = takenOf(reply);
+      return taken.jobs.length > 0 ? null : { retryAfter: taken.dueIn };
+    },
+    undo(reply) {
+      const receipts = takenOf(reply).jobs.map(({ receipt }) => binaryBytes(receipt));
+      return receipts.length === 0 ? null : { name: "queue.release", args: [key, ...receipts] };
+    },
+  };
+}
+
+type Receipt = readonly [token: number, number: number];
+
+const readReceipt = (words: Words): Receipt => words.pair("a receipt");
+
+function findLeased(queue: Queue, [token, number]: Receipt): Job | undefined {
+  const job = queue.find(number);
+  return job?.state === "active" && job.token === token && job.endsAt > queue.now ? job : undefined;
+}
+
+function leased(queue: Queue, receipt: Receipt): Job {
+  return (
+    findLeased(queue, receipt) ??
+    refuse(
+      new Failure(
+        `FENCED The lease ${receipt.join("-")} has ended: it ran out, or its job was settled or removed.`,
+        "fenced",
+      ),
+    )
+  );
+}
+
+interface Ack {
+  readonly receipt: Receipt;
+  readonly result: Uint8Array | null;
+}
+
+const readAck = (words: Words): Ack => ({
+  receipt: readReceipt(words),
+  result: words.accept("result") ? words.bytes("RESULT") : null,
+});
+
+function acknowledge(queue: Queue, job: Job, result: Uint8Array | null): void {
+  checkSize(queue, "the job's result", result);
+  complete(queue, job, result);
+}
+
+interface Fail {
+  readonly receipt: Receipt;
+  error: string;
+  delay: number | undefined;
+}
+
+function parseFail(words: Words): Fail {
+  const request: Fail = { receipt: readReceipt(words), error: "", delay: undefined };
+  while (words.more) {
+    const option = words.option();
+    if (option === "error") request.error = shortened(words.bytes("ERROR"));
+    else if (request.delay !== undefined) words.unexpected();
+    else if (option === "delay") request.delay = words.integer("DELAY", 0, LONGEST_MS);
+    else if (option === "dead") request.delay = Infinity;
+    else words.unexpected();
+  }
+  return request;
+}
+
+/** A failure is never refused for the length of its message. The cut is between two characters of UTF-8. */
+function shortened(error: Uint8Array): string {
+  let end = MOST_NOTE_BYTES;
+  while (end > MOST_NOTE_BYTES - 3 && (error[end] ?? 0) >> 6 === 2) end--;
+  return binaryString(error.subarray(0, end));
+}
+
+// Workers are what empties a queue, so a full disk does not stop them.
+export const workingCommands: readonly CommandSpec[] = [
+  queueWrite({
+    id: 449,
+    name: "queue.take",
+    syntax: "key [COUNT count] [LEASE milliseconds] [BLOCK milliseconds]",
+    summary: "Leases the next jobs to a worker",
+    arity: -2,
+    frees: true,
+    lasting: true,
+    quiet: true,
+    parse: parseTake,
+    waits: waitForJobs,
+    run: take,
+  }),
+  queueWrite({
+    id: 450,
+    name: "queue.ack",
+    syntax: "key receipt [RESULT result]",
+    summary: "Completes a job; a transaction that contains it commits only while the lease holds",
+    arity: -3,
+    frees: true,
+    guard: true,
+    parse: readAck,
+    run(queue, { receipt, result }) {
+      acknowledge(queue, leased(queue, receipt), result);
+      return OK;
+    },
+  }),
+  queueWrite({
+    id: 451,
+    name: "queue.mack",
+    syntax: "key receipt [RESULT result] [receipt ...]",
+    summary: "Completes each of several jobs whose lease holds",
+    arity: -3,
+    frees: true,
+    parse: (words) => words.rest(readAck),
+    run: (queue, acks) =>
+      acks.map(({ receipt, result }) => {
+        const job = findLeased(queue, receipt);
+        if (job !== undefined) acknowledge(queue, job, result);
+        return job === undefined ? 0 : 1;
+      }),
+  }),
+  queueWrite({
+    id: 452,
+    name: "queue.fail",
+    syntax: "key receipt [ERROR message] [DELAY milliseconds|DEAD]",
+    summary: "Ends an attempt: the job is retried after its backoff, or becomes a dead letter",
+    arity: -3,
+    frees: true,
+    guard: true,
+    parse: parseFail,
+    run(queue, { receipt, error, delay }) {
+      const job = leased(queue, receipt);
+      fail(queue, job, error, delay);
+      return new Status(job.state);
+    },
+  }),
+  queueWrite({
+    id: 453,
+    name: "queue.release",
+    syntax: "key receipt [receipt ...] [DELAY milliseconds]",
+    summary: "Gives jobs back without counting the attempt",
+    arity: -3,
+    frees: true,
+    guard: true,
+    parse: (words) => ({
+      receipts: words.rest(readReceipt, "delay"),
+      delay: words.accept("delay") ? words.integer("DELAY", 0, LONGEST_MS) : 0,
+    }),
+    run(queue, { receipts, delay }) {
+      if (receipts.length === 0) refuse("a receipt is missing");
+      for (const receipt of receipts) release(queue, leased(queue, receipt), delay);
+      return OK;
+    },
+  }),
+  queueWrite({
+    id: 454,
+    name: "queue.renew",
+    syntax: "key milliseconds receipt [receipt ...]",
+    summary: "Extends each of several leases that still holds",
+    arity: -4,
+    frees: true,
+    lasting: true,
+    housekeeping: true,
+    quiet: true,
+    parse: (words) => ({
+      lease: words.integer("the lease", 1, LONGEST_LEASE_MS),
+      receipts: words.rest(readReceipt),
+    }),
+    run: (queue, { lease, receipts }) =>
+      receipts.map((receipt) => {
+        const job = findLeased(queue, receipt);
+        if (job !== undefined && job.endsAt < queue.now + lease) extend(queue, job, lease);
+        return job === undefined ? 0 : 1;
+      }),
+  }),
+  queueWrite({
+    id: 455,
+    name: "queue.progress",
+    syntax: "key receipt progress",
+    summary: "Notes how far a job has come",
+    arity: 4,
+    guard: true,
+    parse: (words) => ({
+      receipt: readReceipt(words),
+      progress: words.text("the progress", MOST_NOTE_BYTES),
+    }),
+    run(queue, { receipt, progress }) {
+      const job = leased(queue, receipt);
+      job.progress = progress;
+      queue.update(job);
+      return OK;
+    },
+  }),
+];

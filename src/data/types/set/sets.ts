@@ -1,0 +1,209 @@
+/** Sets: every member is a record of its own. */
+import { binaryString } from "../../../core/bytes.ts";
+import type { RecordReader, RecordWriter } from "../../../core/records.ts";
+import { Failure, SetReply, type Reply } from "../../../core/reply.ts";
+import { keyArg } from "../../engine/arguments.ts";
+import type { Args, CommandSpec } from "../../engine/contract.ts";
+import { firstKey, firstTwoKeys, readCommand, writeCommand } from "../../engine/define.ts";
+import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
+import { removes } from "../../engine/key-events.ts";
+import { findCollection, loadWhole, nameOf, wholeEntries } from "../../engine/elements.ts";
+import { VALUE_TOO_LARGE, WRONG_TYPE } from "../../engine/failures.ts";
+import { elementCount, elementSpace, headerType, SET, type Header } from "../../engine/header.ts";
+import { elementSpaceToWrite, EMPTY, findKeyToWrite, storeCollection } from "../../engine/keys.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
+import { inPieces, mapped, type Work } from "../../engine/work.ts";
+import { moveMember } from "../../shard/transactions/plans.ts";
+
+export function findSetToWrite(
+  records: RecordWriter,
+  context: ShardContext,
+  key: string,
+): Header | undefined | Failure {
+  const header = findKeyToWrite(records, context, key);
+  return header === undefined || headerType(header) === SET ? header : WRONG_TYPE;
+}
+
+function findSet(records: RecordReader, args: Args, context: ShardContext): Header | undefined | Failure {
+  return findCollection(records, context, keyArg(args, 0), SET);
+}
+
+export function hasMember(records: RecordReader, set: Header | undefined, member: string): boolean {
+  return set !== undefined && records.get(elementSpace(set), member) !== undefined;
+}
+
+export function* sadd(records: RecordWriter, args: Args, context: ShardContext): Work {
+  const key = keyArg(args, 0);
+  const set = findSetToWrite(records, context, key);
+  if (set instanceof Failure) return set;
+  for (let i = 1; i < args.length; i++) if (args[i]!.length > context.maxValueBytes) return VALUE_TOO_LARGE;
+
+  const space = elementSpaceToWrite(context, set);
+  let added = 0;
+  yield* inPieces(args.slice(1), (arg) => {
+    const member = binaryString(arg);
+    if (records.get(space, member) !== undefined) return;
+    records.put(space, member, EMPTY);
+    added++;
+  });
+  if (added > 0)
+    storeCollection(records, context, key, set, SET, (set === undefined ? 0 : elementCount(set)) + added);
+  return added;
+}
+
+function* srem(records: RecordWriter, args: Args, context: ShardContext): Work {
+  const key = keyArg(args, 0);
+  const set = findSetToWrite(records, context, key);
+  if (set instanceof Failure) return set;
+  if (set === undefined) return 0;
+  return yield* removeMembers(records, context, key, set, args.slice(1).map(binaryString));
+}
+
+/** How many of them were there. */
+export function* removeMembers(
+  records: RecordWriter,
+  context: ShardContext,
+  key: string,
+  set: Header,
+  members: readonly string[],
+): Generator<void, number, unknown> {
+  const space = elementSpace(set);
+  let removed = 0;
+  yield* inPieces(members, (member) => {
+    if (records.get(space, member) === undefined) return;
+    records.delete(space, member);
+    removed++;
+  });
+  if (removed > 0) storeCollection(records, context, key, set, SET, elementCount(set) - removed);
+  return removed;
+}
+
+function sismember(records: RecordReader, args: Args, context: ShardContext): Reply {
+  const set = findSet(records, args, context);
+  if (set instanceof Failure) return set;
+  return hasMember(records, set, keyArg(args, 1)) ? 1 : 0;
+}
+
+function* smismember(records: RecordReader, args: Args, context: ShardContext): Work {
+  const set = findSet(records, args, context);
+  if (set instanceof Failure) return set;
+  return yield* mapped(args.slice(1), (member) => (hasMember(records, set, binaryString(member)) ? 1 : 0));
+}
+
+function scard(records: RecordReader, args: Args, context: ShardContext): Reply {
+  const set = findSet(records, args, context);
+  if (set instanceof Failure) return set;
+  return set === undefined ? 0 : elementCount(set);
+}
+
+/** Members in byte order. */
+function* smembers(records: RecordReader, args: Args, context: ShardContext): Work {
+  const entries = wholeEntries(records, context, keyArg(args, 0), SET);
+  if (entries instanceof Failure) return entries;
+  return new SetReply(yield* mapped(entries, nameOf));
+}
+
+/** A missing source comes before any wrong type, as in Redis. */
+function* smove(records: RecordWriter, args: Args, context: ShardContext): Work {
+  const from = keyArg(args, 0);
+  const to = keyArg(args, 1);
+  const source = findSetToWrite(records, context, from);
+  if (source === undefined) return 0;
+  const target = findSetToWrite(records, context, to);
+  if (source instanceof Failure) return source;
+  if (target instanceof Failure) return target;
+  const member = keyArg(args, 2);
+  if (from === to) return hasMember(records, source, member) ? 1 : 0;
+  if ((yield* removeMembers(records, context, from, source, [member])) === 0) return 0;
+  if (!hasMember(records, target, member)) {
+    records.put(elementSpaceToWrite(context, target), member, EMPTY);
+    const count = target === undefined ? 0 : elementCount(target);
+    storeCollection(records, context, to, target, SET, count + 1);
+  }
+  return 1;
+}
+
+export const setCommands: readonly CommandSpec[] = [
+  writeCommand({
+    id: 176,
+    name: "sadd",
+    cost: { work: "arguments", written: "arguments", reply: "small" },
+    syntax: "key member [member ...]",
+    doc: ["set", "1.0.0", "Puts members in and counts the new ones"],
+    arity: -3,
+    keys: firstKey,
+    keyFlags: ["RW insert"],
+    event: "s sadd",
+    run: sadd,
+  }),
+  writeCommand({
+    id: 177,
+    name: "srem",
+    cost: { work: "arguments", written: "arguments", reply: "small" },
+    syntax: "key member [member ...]",
+    doc: ["set", "1.0.0", "Takes members out and counts those that were there"],
+    arity: -3,
+    keys: firstKey,
+    keyFlags: ["RW delete"],
+    event: removes("s srem"),
+    frees: true,
+    run: srem,
+  }),
+  writeCommand({
+    id: 184,
+    name: "smove",
+    cost: { work: "constant", written: "arguments", reply: "small" },
+    syntax: "source destination member",
+    doc: ["set", "1.0.0", "Takes a member out of one set and puts it into another"],
+    arity: 4,
+    keys: firstTwoKeys,
+    keyFlags: ["RW access delete", "RW insert"],
+    event: (change) => (change.nth % 2 === 0 ? removes("s srem")(change) : ["s sadd"]),
+    cannotMerge: CANNOT_MERGE.moves,
+    apart: moveMember,
+    run: smove,
+  }),
+  readCommand({
+    id: 178,
+    name: "sismember",
+    cost: { work: "constant", written: "nothing", reply: "small" },
+    syntax: "key member",
+    doc: ["set", "1.0.0", "Tells whether a member is there"],
+    arity: 3,
+    keys: firstKey,
+    keyFlags: ["RO"],
+    run: sismember,
+  }),
+  readCommand({
+    id: 179,
+    name: "smismember",
+    cost: { work: "arguments", written: "nothing", reply: "small" },
+    syntax: "key member [member ...]",
+    doc: ["set", "6.2.0", "Tells for each member whether it is there"],
+    arity: -3,
+    keys: firstKey,
+    run: smismember,
+  }),
+  readCommand({
+    id: 181,
+    name: "scard",
+    cost: { work: "constant", written: "nothing", reply: "small" },
+    syntax: "key",
+    doc: ["set", "1.0.0", "Counts the members"],
+    arity: 2,
+    keys: firstKey,
+    keyFlags: ["RO"],
+    run: scard,
+  }),
+  readCommand({
+    id: 180,
+    name: "smembers",
+    cost: { work: "linear", written: "nothing", reply: "values" },
+    syntax: "key",
+    doc: ["set", "1.0.0", "Reads a whole set"],
+    arity: 2,
+    keys: firstKey,
+    ranges: (records, args, context) => loadWhole(records, context, keyArg(args, 0), SET),
+    run: smembers,
+  }),
+];

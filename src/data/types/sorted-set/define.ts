@@ -1,0 +1,4 @@
+import { commandsOn } from "../../engine/collection-commands.ts";
+import { openSortedSet } from "./sorted-set.ts";
+
+export const { read: sortedSetRead, write: sortedSetWrite } = commandsOn(openSortedSet, { peerVersion: 4 });

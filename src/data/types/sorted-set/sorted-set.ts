@@ -1,0 +1,226 @@
+/** A sorted set as one command sees it (../../RECORDS.md). Changes reach the shard with `save`. */
+import { binaryString } from "../../../core/bytes.ts";
+import type { RecordReader, RecordWriter } from "../../../core/records.ts";
+import { Failure } from "../../../core/reply.ts";
+import { Draft } from "../../engine/draft.ts";
+import { findCollection, MOST_ELEMENTS } from "../../engine/elements.ts";
+import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
+import {
+  elementCount,
+  elementSpace,
+  type Header,
+  newCollectionHeader,
+  SORTED_SET,
+} from "../../engine/header.ts";
+import {
+  elementSpaceToWrite,
+  EMPTY,
+  findKeyToReplace,
+  removeKey,
+  storeCollection,
+  storeKey,
+} from "../../engine/keys.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
+import type { Cursor } from "../../engine/tree/cursor.ts";
+import { compareBytes } from "../../engine/tree/page.ts";
+import { Tree } from "../../engine/tree/tree.ts";
+import { charge, endsPiece, inPieces, PIECE, type Work } from "../../engine/work.ts";
+import type { Scored } from "./arguments.ts";
+import { beyondScore, decodeScore, encodeScore, SCORE_BYTES } from "./scores.ts";
+import type { Ranked, Span } from "./spans.ts";
+
+/** Before a member in the id of its record. These come last in the space. */
+export const MEMBER = "m";
+/** No command reads more of members at once. */
+const MOST_BYTES = 64 * 1024 * 1024;
+
+const idOf = (member: Uint8Array): string => MEMBER + binaryString(member);
+const scoreAt = ({ page, index }: Cursor): number => decodeScore(page.bytes, page.keyStart(index));
+const entryAt = (at: Cursor): Scored => ({ member: at.key(SCORE_BYTES), score: scoreAt(at) });
+
+export class SortedSet implements Ranked {
+  /** Undefined: the key holds no sorted set yet. */
+  readonly header: Header | undefined;
+  readonly #draft: Draft;
+  #opened: Tree | undefined;
+  #indexed: boolean;
+  #cleared = false;
+
+  constructor(records: RecordReader, context: ShardContext, header: Header | undefined) {
+    this.header = header;
+    this.#draft = new Draft(records, elementSpaceToWrite(context, header), header ? elementCount(header) : 0);
+    this.#indexed = this.#draft.size > 1;
+  }
+
+  get #tree(): Tree {
+    return (this.#opened ??= new Tree(this.#draft, "T"));
+  }
+
+  get size(): number {
+    return this.#tree.size;
+  }
+
+  /** Where each member has a record. Null while the set is a single page, which is searched instead. */
+  get indexSpace(): string | null {
+    return this.#indexed && this.header !== undefined ? elementSpace(this.header) : null;
+  }
+
+  score(member: Uint8Array): number | undefined {
+    if (this.#indexed) {
+      const record = this.#draft.find(idOf(member));
+      return record && decodeScore(record);
+    }
+    charge(1);
+    const { page } = this.#tree.at(0);
+    for (let index = 0; index < page.size; index++) {
+      const from = page.keyStart(index) + SCORE_BYTES;
+      const length = page.keyEnd(index) - from;
+      if (length === member.length && compareBytes(page.bytes, from, length, member) === 0)
+        return decodeScore(page.bytes, from - SCORE_BYTES);
+    }
+    return undefined;
+  }
+
+  rank(member: Uint8Array): number | undefined {
+    const score = this.score(member);
+    return score === undefined ? undefined : this.#tree.rank(encodeScore(score, member));
+  }
+
+  at(rank: number): Scored {
+    return entryAt(this.#tree.at(rank));
+  }
+
+  belowScore(score: number, orEqual: boolean): number {
+    return this.#tree.rank(orEqual ? beyondScore(score) : encodeScore(score));
+  }
+
+  belowMember(member: Uint8Array, orEqual: boolean): number {
+    if (this.size === 0) return 0;
+    const tree = this.#tree;
+    const lowest = scoreAt(tree.at(0));
+    if (lowest === scoreAt(tree.at(this.size - 1))) {
+      const key = encodeScore(lowest, member);
+      const at = tree.seek(key);
+      return at.rank + (orEqual && at.valid && at.compare(key) === 0 ? 1 : 0);
+    }
+    // Redis promises nothing where scores differ, but answers rightly if they rise with the members.
+    let low = 0;
+    for (let high = this.size; low < high;) {
+      const middle = Math.floor((low + high) / 2);
+      const found = this.at(middle).member;
+      if (compareBytes(found, 0, found.length, member) < (orEqual ? 1 : 0)) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  /** Ends early when `use` answers false. */
+  *visit({ from, count }: Span, reverse: boolean, use: (entry: Scored) => boolean | void): Work<void> {
+    if (count === 0) return;
+    const at = this.#tree.at(reverse ? from + count - 1 : from);
+    for (let seen = 1; use(entryAt(at)) !== false && seen < count; seen++) {
+      if (endsPiece(seen)) yield;
+      at.move(reverse ? -1 : 1);
+    }
+  }
+
+  *entries(span: Span = { from: 0, count: this.size }, reverse = false): Work<Scored[] | Failure> {
+    if (span.count > MOST_ELEMENTS) return COUNT_TOO_LARGE;
+    const found = new Gathered();
+    yield* this.visit(span, reverse, (entry) => found.add(entry));
+    return found.result;
+  }
+
+  /** `old` is the member's present score. */
+  put(member: Uint8Array, score: number, old?: number): void {
+    if (old !== undefined) this.#tree.delete(encodeScore(old, member));
+    this.#tree.set(encodeScore(score, member), EMPTY);
+    if (this.#indexed) {
+      if (old === undefined) this.#draft.create(idOf(member), encodeScore(score));
+      else this.#draft.update(idOf(member), encodeScore(score));
+    } else if (this.#draft.size > 1) {
+      this.#indexed = true;
+      for (const at = this.#tree.at(0); at.valid; at.move(1))
+        this.#draft.create(idOf(at.key(SCORE_BYTES)), encodeScore(scoreAt(at)));
+    }
+  }
+
+  remove(member: Uint8Array): boolean {
+    const score = this.score(member);
+    if (score === undefined) return false;
+    this.#tree.delete(encodeScore(score, member));
+    if (this.#indexed) this.#draft.delete(idOf(member));
+    return true;
+  }
+
+  /** Only `save` may follow. */
+  *removeSpan(span: Span): Work<void> {
+    // Dropping the space takes constant time.
+    this.#cleared = span.count === this.size && span.count > PIECE;
+    if (this.#cleared) return;
+    if (this.#indexed) yield* this.visit(span, false, ({ member }) => this.#draft.delete(idOf(member)));
+    yield* this.#tree.removeInPieces(span.from, span.count);
+  }
+
+  /** A new set replaces whatever the key holds. */
+  *save(records: RecordWriter, context: ShardContext, keyBytes: Uint8Array): Work<void> {
+    const { header } = this;
+    const draft = this.#draft;
+    const key = binaryString(keyBytes);
+    if (this.#cleared) return removeKey(records, context, key, header!);
+    if (!draft.changed) return;
+    yield* draft.writeInPieces(records);
+    if (header !== undefined) return storeCollection(records, context, key, header, SORTED_SET, draft.size);
+    const old = findKeyToReplace(records, context, key);
+    storeKey(records, context, key, old, newCollectionHeader(SORTED_SET, context.version, draft.size));
+  }
+}
+
+/** Entries for one reply, within the bounds of what is read at once. */
+export class Gathered<T extends Scored = Scored> {
+  readonly entries: T[] = [];
+  #bytes = 0;
+
+  /** False: they are too many. */
+  add(entry: T): boolean {
+    this.entries.push(entry);
+    this.#bytes += entry.member.length;
+    return this.fits;
+  }
+
+  get fits(): boolean {
+    return this.#bytes <= MOST_BYTES && this.entries.length <= MOST_ELEMENTS;
+  }
+
+  get result(): T[] | Failure {
+    return this.fits ? this.entries : COUNT_TOO_LARGE;
+  }
+}
+
+/** A missing key is an empty set. */
+export function openSortedSet(
+  records: RecordReader,
+  context: ShardContext,
+  key: Uint8Array,
+): SortedSet | Failure {
+  const header = findCollection(records, context, binaryString(key), SORTED_SET);
+  return header instanceof Failure ? header : new SortedSet(records, context, header);
+}
+
+/** Whatever the key held is gone. The members are distinct; answers their number. */
+export function* replaceBySortedSet(
+  records: RecordWriter,
+  context: ShardContext,
+  key: Uint8Array,
+  entries: readonly Scored[],
+): Work<number> {
+  if (entries.length === 0) {
+    const old = findKeyToReplace(records, context, binaryString(key));
+    if (old !== undefined) removeKey(records, context, binaryString(key), old);
+    return 0;
+  }
+  const set = new SortedSet(records, context, undefined);
+  yield* inPieces(entries, ({ member, score }) => set.put(member, score));
+  yield* set.save(records, context, key);
+  return entries.length;
+}

@@ -1,0 +1,162 @@
+/** XADD and XTRIM, which share their options. */
+import { binaryBytes, binaryString } from "../../../core/bytes.ts";
+import { optionName } from "../../engine/arguments.ts";
+import type { Args, CommandSpec } from "../../engine/contract.ts";
+import { SYNTAX_ERROR, wrongArity } from "../../engine/failures.ts";
+import type { Work } from "../../engine/work.ts";
+import { CAUSE } from "./causes.ts";
+import { streamWrite } from "./define.ts";
+import { firstIdAt, type Id, idArg, idReply, isSign, LAST_ID, LAST_SEQUENCE } from "./ids.ts";
+import { integer, refuse } from "./refusals.ts";
+import type { Stream, Streams } from "./stream.ts";
+import { countBefore } from "./walks.ts";
+
+/** `~` removes whole blocks, of about the size that they have in Redis. */
+const BLOCK_ENTRIES = 100;
+const BLOCK_BYTES = 4096;
+const DEFAULT_LIMIT = 10_000;
+
+interface Options {
+  keep: { readonly length: number } | { readonly from: Id } | null;
+  roughly: boolean;
+  limit: number | null;
+  creates: boolean;
+  /** Where they end in the arguments. */
+  end: number;
+}
+
+function amount(arg: Uint8Array, option: string): number {
+  const value = integer(arg);
+  return value < 0 ? refuse(`ERR The ${option} argument must be >= 0.`) : value;
+}
+
+function parseOptions(args: Args, adds: boolean): Options {
+  const options: Options = { keep: null, roughly: false, limit: null, creates: true, end: 0 };
+  let at = 1;
+  for (; at < args.length; at++) {
+    const name = optionName(args[at]!);
+    const next = args[at + 1];
+    if (adds && name === "nomkstream") options.creates = false;
+    else if (next && name === "limit") options.limit = amount(args[++at]!, "LIMIT");
+    else if (next && (name === "maxlen" || name === "minid")) {
+      if (options.keep !== null)
+        refuse("ERR syntax error, MAXLEN and MINID options at the same time are not compatible");
+      options.roughly = isSign(next, "~");
+      at += at + 2 < args.length && (options.roughly || isSign(next, "=")) ? 2 : 1;
+      options.keep = name === "minid" ? { from: idArg(args[at]!) } : { length: amount(args[at]!, "MAXLEN") };
+    } else break;
+  }
+  options.end = at;
+  return options;
+}
+
+function checkOptions({ keep, roughly, limit }: Options, adds: boolean): void {
+  if (keep === null && limit)
+    refuse("ERR syntax error, LIMIT cannot be used without specifying a trimming strategy");
+  if (keep === null && !adds) refuse("ERR syntax error, XTRIM must be called with a trimming strategy");
+  if (limit !== null && !roughly)
+    refuse("ERR syntax error, LIMIT cannot be used without the special ~ option");
+}
+
+function parseTrim(args: Args): Options {
+  const options = parseOptions(args, false);
+  if (options.end < args.length) refuse(SYNTAX_ERROR);
+  checkOptions(options, false);
+  return options;
+}
+
+/** The ids that a new entry may get; null: any from the present time on. */
+type Wanted = readonly [lowest: Id, highest: Id] | null;
+
+function parseWanted(arg: Uint8Array | undefined): Wanted {
+  if (arg === undefined || isSign(arg, "*")) return null;
+  const text = binaryString(arg);
+  const anySequence = text.endsWith("-*");
+  const id = idArg(anySequence ? binaryBytes(`${text.slice(0, -1)}0`) : arg);
+  return [id, anySequence ? id + LAST_SEQUENCE : id];
+}
+
+function parseAdd(args: Args): { options: Options; wanted: Wanted; fields: Args } {
+  const options = parseOptions(args, true);
+  const wanted = parseWanted(args[options.end]);
+  checkOptions(options, true);
+  const fields = args.slice(options.end + 1);
+  if (fields.length === 0 || fields.length % 2 === 1) refuse(wrongArity("xadd"));
+  if (wanted?.[1] === 0n) refuse("ERR The ID specified in XADD must be greater than 0-0");
+  return { options, wanted, fields };
+}
+
+function surplus({ entries, entriesAdded }: Stream, { keep, roughly, limit }: Options): number {
+  if (keep === null) return 0;
+  const exact = "from" in keep ? countBefore(entries, keep.from) : Math.max(0, entries.size - keep.length);
+  if (!roughly || exact === 0) return exact;
+  const most = (limit ?? DEFAULT_LIMIT) || Infinity;
+  const count = Math.min(exact, most);
+  if (count === entries.size) return count;
+  const block = Math.min(BLOCK_ENTRIES, most, Math.ceil(BLOCK_BYTES / entries.at(0).value().length));
+  // Blocks are counted from the first entry ever, as Redis fills its nodes.
+  return Math.max(0, count - ((entriesAdded - entries.size + count) % block));
+}
+
+function* add(streams: Streams, args: Args): Work {
+  const { options, wanted, fields } = parseAdd(args);
+  const stream = streams.open(args[0]!);
+  if (!stream.exists && !options.creates) return null;
+  if (stream.lastId === LAST_ID)
+    refuse("ERR The stream has exhausted the last possible ID, unable to add more items");
+  const [lowest, highest] = wanted ?? [firstIdAt(streams.context.time), LAST_ID];
+  const id = lowest > stream.lastId ? lowest : stream.lastId + 1n;
+  if (id > highest)
+    refuse("ERR The ID specified in XADD is equal or smaller than the target stream top item");
+  stream.append(id, fields);
+  const count = surplus(stream, options);
+  yield* stream.entries.removeInPieces(0, count);
+  stream.cause = count > 0 ? CAUSE.addAndTrim : CAUSE.add;
+  return idReply(id);
+}
+
+function* trim(streams: Streams, args: Args): Work {
+  const options = parseTrim(args);
+  const stream = streams.open(args[0]!);
+  const count = surplus(stream, options);
+  yield* stream.entries.removeInPieces(0, count);
+  stream.cause = CAUSE.trim;
+  return count;
+}
+
+export const addingCommands: readonly CommandSpec[] = [
+  streamWrite({
+    id: CAUSE.add,
+    name: "xadd",
+    cost: { work: "linear", written: "arguments", reply: "small" },
+    syntax:
+      "key [NOMKSTREAM] [(MAXLEN|MINID) [=|~] threshold [LIMIT count]] (*|id) field value [field value ...]",
+    doc: ["stream", "5.0.0", "Appends an entry to a stream"],
+    arity: -5,
+    keyFlags: ["RW update"],
+    event: "t xadd",
+    check: parseAdd,
+    run: add,
+  }),
+  streamWrite({
+    id: CAUSE.addAndTrim,
+    name: ".xadd-trim",
+    cost: { work: "linear", written: "arguments", reply: "small" },
+    arity: -5,
+    event: () => ["t xadd", "t xtrim"],
+    run: add,
+  }),
+  streamWrite({
+    id: CAUSE.trim,
+    name: "xtrim",
+    cost: { work: "linear", written: "arguments", reply: "small" },
+    syntax: "key (MAXLEN|MINID) [=|~] threshold [LIMIT count]",
+    doc: ["stream", "5.0.0", "Removes the oldest entries"],
+    arity: -4,
+    keyFlags: ["RW delete"],
+    event: "t xtrim",
+    frees: true,
+    check: parseTrim,
+    run: trim,
+  }),
+];

@@ -1,0 +1,198 @@
+/** A stream as one command sees it (RECORDS.md). Changes reach the shard with `Streams.save`. */
+import { binaryString, ByteReader, ByteWriter, ON_HEAP_BYTES } from "../../../core/bytes.ts";
+import type { RecordReader, RecordWriter } from "../../../core/records.ts";
+import { Failure, type Reply } from "../../../core/reply.ts";
+import type { Args } from "../../engine/contract.ts";
+import { Draft } from "../../engine/draft.ts";
+import { findCollection, MOST_ELEMENTS } from "../../engine/elements.ts";
+import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
+import { elementCount, type Header, newCollectionHeader, STREAM, withCount } from "../../engine/header.ts";
+import {
+  elementSpaceToWrite,
+  findKeyToReplace,
+  storeCollection,
+  storeKey,
+  storeKeyQuietly,
+} from "../../engine/keys.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
+import { Tree } from "../../engine/tree/tree.ts";
+import type { Work } from "../../engine/work.ts";
+import { decodeId, encodeId, type Id, ID_BYTES, idReply } from "./ids.ts";
+import { refuse } from "./refusals.ts";
+import { collect, type Walk } from "./walks.ts";
+
+const SUMMARY = "S";
+const MOST_REPLY_BYTES = 64 * 1024 * 1024;
+
+/** Clients can set counters to anything, and replies hold safe integers. */
+export const incremented = (counter: number): number => Math.min(counter + 1, Number.MAX_SAFE_INTEGER);
+
+/** The streams of one command, each opened once. */
+export class Streams {
+  readonly records: RecordReader;
+  readonly context: ShardContext;
+  readonly #opened = new Map<string, Stream>();
+  #elements = 0;
+  #bytes = 0;
+
+  constructor(records: RecordReader, context: ShardContext) {
+    this.records = records;
+    this.context = context;
+  }
+
+  /** A missing key is an empty stream. */
+  find(key: Uint8Array): Stream | Failure {
+    const name = binaryString(key);
+    const header = findCollection(this.records, this.context, name, STREAM);
+    if (header instanceof Failure) return header;
+    const stream = this.#opened.get(name) ?? new Stream(this, header);
+    this.#opened.set(name, stream);
+    return stream;
+  }
+
+  open(key: Uint8Array): Stream {
+    const stream = this.find(key);
+    return stream instanceof Failure ? refuse(stream) : stream;
+  }
+
+  /** Counts one more element of the reply against its bounds. */
+  charge(bytes: number): void {
+    this.#bytes += bytes;
+    if (++this.#elements > MOST_ELEMENTS || this.#bytes > MOST_REPLY_BYTES) refuse(COUNT_TOO_LARGE);
+  }
+
+  *save(records: RecordWriter): Work<void> {
+    const { context } = this;
+    for (const [key, { header, draft, cause }] of this.#opened) {
+      if (!draft.changed) continue;
+      yield* draft.writeInPieces(records);
+      if (cause !== null) context.shard.history.command = cause;
+      if (header === undefined) {
+        const old = findKeyToReplace(records, context, key);
+        storeKey(records, context, key, old, newCollectionHeader(STREAM, context.version, draft.size));
+      } else if (cause !== null) storeCollection(records, context, key, header, STREAM, draft.size);
+      else storeKeyQuietly(records, context, key, header, withCount(header, context.version, draft.size));
+    }
+  }
+}
+
+export class Stream {
+  readonly command: Streams;
+  readonly header: Header | undefined;
+  readonly draft: Draft;
+  /** The command that watchers are told of. Null for deliveries and acknowledgements, which wake nobody. */
+  cause: number | null = null;
+  /** These four are the summary: call `storeSummary` after a change. */
+  lastId: Id = 0n;
+  maxDeletedId: Id = 0n;
+  entriesAdded = 0;
+  #lastNumber = 0;
+  readonly #trees = new Map<string, Tree>();
+
+  constructor(command: Streams, header: Header | undefined) {
+    this.command = command;
+    this.header = header;
+    const space = elementSpaceToWrite(command.context, header);
+    this.draft = new Draft(command.records, space, header ? elementCount(header) : 0);
+    if (header === undefined) return;
+    const reader = new ByteReader(this.draft.get(SUMMARY));
+    this.lastId = decodeId(reader.raw(ID_BYTES));
+    this.maxDeletedId = decodeId(reader.raw(ID_BYTES));
+    this.entriesAdded = reader.varint();
+    this.#lastNumber = reader.varint();
+  }
+
+  get exists(): boolean {
+    return this.draft.size > 0;
+  }
+
+  get entries(): Tree {
+    return this.tree("E");
+  }
+
+  get groups(): Tree {
+    return this.tree("G");
+  }
+
+  /** 0 without entries. */
+  get firstId(): Id {
+    return this.entries.size === 0 ? 0n : decodeId(this.entries.at(0).key());
+  }
+
+  tree(name: string): Tree {
+    const tree = this.#trees.get(name) ?? new Tree(this.draft, name);
+    this.#trees.set(name, tree);
+    return tree;
+  }
+
+  /** The first change of a new stream. */
+  storeSummary(): void {
+    const writer = new ByteWriter(ON_HEAP_BYTES);
+    writer.raw(encodeId(this.lastId));
+    writer.raw(encodeId(this.maxDeletedId));
+    writer.varint(this.entriesAdded);
+    writer.varint(this.#lastNumber);
+    if (this.exists) this.draft.update(SUMMARY, writer.finish());
+    else this.draft.create(SUMMARY, writer.finish());
+  }
+
+  /** For a group or a consumer: it names their trees. */
+  newNumber(): number {
+    this.#lastNumber++;
+    this.storeSummary();
+    return this.#lastNumber;
+  }
+
+  append(id: Id, fields: Args): void {
+    const writer = new ByteWriter(ON_HEAP_BYTES);
+    for (const word of fields) writer.bytes(word);
+    if (writer.length > this.command.context.maxValueBytes) refuse("ERR Elements are too large to be stored");
+    this.lastId = id;
+    this.entriesAdded = incremented(this.entriesAdded);
+    this.storeSummary();
+    this.entries.set(encodeId(id), writer.finish());
+  }
+
+  has(id: Id): boolean {
+    const key = encodeId(id);
+    const at = this.entries.seek(key);
+    return at.valid && at.compare(key) === 0;
+  }
+
+  entry(id: Id): Reply | undefined {
+    const value = this.entries.get(encodeId(id));
+    return value && this.entryReply(id, value);
+  }
+
+  range(walk: Walk): Work<Reply[]> {
+    return collect(this.entries, walk, (at) => this.entryReply(decodeId(at.key()), at.value()));
+  }
+
+  entryReply(id: Id, value: Uint8Array): Reply {
+    return [idReply(id), this.fieldsOf(value)];
+  }
+
+  fieldsOf(value: Uint8Array): Uint8Array[] {
+    const fields: Uint8Array[] = [];
+    for (const reader = new ByteReader(value); reader.remaining > 0;) {
+      const [name, content] = [reader.bytes(), reader.bytes()];
+      this.command.charge(name.length + content.length);
+      fields.push(name, content);
+    }
+    return fields;
+  }
+
+  /** Whether XDEL has left a gap among the entries, at this id or later. */
+  hasGapFrom(id: Id): boolean {
+    const gap = this.maxDeletedId;
+    return gap !== 0n && gap >= id && this.entries.size > 0 && gap >= this.firstId;
+  }
+
+  /** How many entries were ever added up to this id. Like Redis, it tells only at the ends of the stream. */
+  addedUpTo(id: Id): number | null {
+    const { entriesAdded, lastId, firstId, entries } = this;
+    if (entriesAdded === 0 || id === lastId || (id < lastId && entries.size === 0)) return entriesAdded;
+    if (id > firstId || this.hasGapFrom(0n)) return null;
+    return entriesAdded - entries.size + (id === firstId ? 1 : 0);
+  }
+}

@@ -1,0 +1,66 @@
+/** A stream with its groups as one value, for DUMP and RESTORE. Both functions may `refuse`, before they change anything. */
+import type { RecordReader, RecordWriter } from "../../../core/records.ts";
+import { type Header, newCollectionHeader, STREAM } from "../../engine/header.ts";
+import { findKeyToReplace, storeKey } from "../../engine/keys.ts";
+import type { GroupValue, StreamValue } from "../../commands/rdb/value.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
+import { endsPiece, inPieces, type Work } from "../../engine/work.ts";
+import { Group } from "./group.ts";
+import { decodeId } from "./ids.ts";
+import { Stream, Streams } from "./stream.ts";
+import { collect } from "./walks.ts";
+
+export function* wholeStream(
+  records: RecordReader,
+  context: ShardContext,
+  header: Header,
+): Work<StreamValue> {
+  const stream = new Stream(new Streams(records, context), header);
+  const entries = yield* collect(stream.entries, {}, (at) => ({
+    id: decodeId(at.key()),
+    fields: stream.fieldsOf(at.value()),
+  }));
+  const groups: GroupValue[] = [];
+  for (const group of yield* collect(stream.groups, {}, (at) => new Group(stream, at.key(), at.value()))) {
+    const consumers: GroupValue["consumers"][number][] = [];
+    for (const consumer of yield* group.listConsumers())
+      consumers.push({ ...consumer, pending: yield* group.deliveries({}, consumer) });
+    groups.push({ name: group.name, lastId: group.lastId, entriesRead: group.entriesRead, consumers });
+  }
+  const { lastId, maxDeletedId, entriesAdded } = stream;
+  return { type: "stream", entries, lastId, maxDeletedId, entriesAdded, groups };
+}
+
+export function* replaceByStream(
+  records: RecordWriter,
+  context: ShardContext,
+  key: string,
+  value: StreamValue,
+): Work<null> {
+  const stream = new Stream(new Streams(records, context), undefined);
+  yield* inPieces(value.entries, ({ id, fields }) => stream.append(id, fields));
+  stream.lastId = value.lastId;
+  stream.maxDeletedId = value.maxDeletedId;
+  stream.entriesAdded = value.entriesAdded;
+  stream.storeSummary();
+  let steps = 0;
+  for (const given of value.groups) {
+    const group = new Group(stream, given.name);
+    group.lastId = given.lastId;
+    group.entriesRead = value.lacksCounters === true ? stream.addedUpTo(given.lastId) : given.entriesRead;
+    group.store();
+    for (const { name, seenAt, pending } of given.consumers) {
+      const consumer = group.see(name, seenAt);
+      for (const { id, time, count } of pending) {
+        group.deliver(id, consumer, time, count);
+        if (endsPiece(++steps)) yield;
+      }
+      if (endsPiece(++steps)) yield;
+    }
+    if (endsPiece(++steps)) yield;
+  }
+  yield* stream.draft.writeInPieces(records);
+  const old = findKeyToReplace(records, context, key);
+  storeKey(records, context, key, old, newCollectionHeader(STREAM, context.version, stream.draft.size));
+  return null;
+}

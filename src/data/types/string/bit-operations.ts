@@ -1,0 +1,111 @@
+/** BITOP. Shorter strings count as followed by zeros. */
+import type { RecordWriter } from "../../../core/records.ts";
+import { Failure } from "../../../core/reply.ts";
+import { keyArg, optionName } from "../../engine/arguments.ts";
+import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
+import type { Args, CommandSpec } from "../../engine/contract.ts";
+import { allKeys, writeCommand } from "../../engine/define.ts";
+import { SYNTAX_ERROR } from "../../engine/failures.ts";
+import { EMPTY, findKeyToReplace, removeKey, storeString } from "../../engine/keys.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
+import { findStrings, type Operand, withStrings } from "./string-operands.ts";
+import { answering } from "../../shard/transactions/plans.ts";
+import {
+  atOnce,
+  charge,
+  endsPiece,
+  expectWork,
+  PIECE,
+  PIECE_BYTES,
+  stepsOfBytes,
+  type Work,
+} from "../../engine/work.ts";
+import { binaryString } from "../../../core/bytes.ts";
+
+const ONE_SOURCE = new Failure("ERR BITOP NOT must be called with a single source key.");
+
+function validate(args: Args): Failure | null {
+  const operator = optionName(args[0]!);
+  if (operator === "not") return args.length === 3 ? null : ONE_SOURCE;
+  return ["and", "or", "xor"].includes(operator) ? null : SYNTAX_ERROR;
+}
+
+const stepsOfFolding = (bytes: number): number => Math.floor((2 * PIECE * bytes) / PIECE_BYTES);
+
+function fold(operator: string, target: Uint8Array, source: Uint8Array): void {
+  const { length } = source;
+  if (operator === "and") for (let i = 0; i < length; i++) target[i]! &= source[i]!;
+  else if (operator === "or") for (let i = 0; i < length; i++) target[i]! |= source[i]!;
+  else if (operator === "xor") for (let i = 0; i < length; i++) target[i]! ^= source[i]!;
+  else for (let i = 0; i < length; i++) target[i] = ~source[i]!;
+}
+
+function* combine(args: Args, operands: Iterable<Operand>): Work<Uint8Array | Failure> {
+  const refusal = validate(args);
+  if (refusal !== null) return refusal;
+  const operator = optionName(args[0]!);
+  let result = EMPTY;
+  let shortest = Infinity;
+  let seen = 0;
+  let sincePause = 0;
+  const repeats = new Map<string, number>();
+  for (const key of args.slice(2).map(binaryString)) repeats.set(key, (repeats.get(key) ?? 0) + 1);
+  for (const operand of operands) {
+    if (operand instanceof Failure) return operand;
+    const source = operand ?? EMPTY;
+    // A key that is named many times is refused at its first.
+    const key = binaryString(args[2 + seen]!);
+    const left = repeats.get(key)!;
+    repeats.set(key, left - 1);
+    expectWork(left * stepsOfFolding(source.length));
+    shortest = Math.min(shortest, source.length);
+    if (source.length > result.length) {
+      charge(stepsOfBytes(source.length));
+      const longer = new Uint8Array(source.length);
+      longer.set(result);
+      result = longer;
+    }
+    for (let at = 0; at < source.length; at += PIECE_BYTES) {
+      const piece = source.subarray(at, at + PIECE_BYTES);
+      fold(seen === 0 && operator === "and" ? "or" : operator, result.subarray(at), piece);
+      charge(stepsOfFolding(piece.length));
+      sincePause += piece.length;
+      if (sincePause >= PIECE_BYTES) yield;
+      sincePause %= PIECE_BYTES;
+    }
+    if (endsPiece(++seen)) yield;
+  }
+  return operator === "and" ? result.fill(0, shortest) : result;
+}
+
+function* bitop(records: RecordWriter, args: Args, context: ShardContext): Work {
+  const result = yield* combine(args, findStrings(records, context, args.slice(2)));
+  if (result instanceof Failure) return result;
+  const key = keyArg(args, 1);
+  const old = findKeyToReplace(records, context, key);
+  if (result.length > 0) storeString(records, context, key, old, result, 0);
+  else if (old !== undefined) removeKey(records, context, key, old);
+  return result.length;
+}
+
+export const bitopCommand: CommandSpec = writeCommand({
+  id: 194,
+  name: "bitop",
+  cost: { work: "operands", written: "value", reply: "small" },
+  syntax: "(AND|OR|XOR|NOT) destination key [key ...]",
+  doc: ["bitmap", "2.6.0", "Combines strings bit by bit, and stores the result"],
+  arity: -4,
+  keys: (args) => allKeys(args).slice(1),
+  keyFlags: ["OW update", "RO access"],
+  peerVersion: 4,
+  event: "$ set",
+  cannotMerge: CANNOT_MERGE.moves,
+  validate,
+  apart: (args) =>
+    withStrings(args.slice(2), (operands) => {
+      const result = atOnce(combine(args, operands));
+      if (result instanceof Failure) return answering(result);
+      return answering(result.length, [result.length > 0 ? ["set", args[1]!, result] : ["del", args[1]!]]);
+    }),
+  run: bitop,
+});

@@ -1,0 +1,71 @@
+/**
+ * Keeps a data directory to one process, by the lock of `folder-lock.ts`. The file `lock` in the directory is only a
+ * note that says who holds it, for the error message.
+ */
+import { readFile, mkdir, rm, writeFile } from "node:fs/promises";
+import { hostname } from "node:os";
+import { join } from "node:path";
+import { DiskError } from "../../core/world.ts";
+import { tryLockFolder } from "../world/platform/folder-lock.ts";
+import { diskError } from "./disk/disk-errors.ts";
+import { isOpenElsewhere } from "./leveldb/in-use.ts";
+import { closeToOthers, PRIVATE_FILE, PRIVATE_FOLDER } from "./private.ts";
+
+export interface DirectoryLock {
+  release(): Promise<void>;
+}
+
+/** Creates the directory if need be, and closes it to other users. Rejects with `DiskError`: `locked`, naming the process that has it, or `io`. */
+export async function lockDirectory(path: string): Promise<DirectoryLock> {
+  const note = join(path, "lock");
+  try {
+    await mkdir(path, { recursive: true, mode: PRIVATE_FOLDER });
+    const held = await holdDirectory(path);
+    try {
+      await writeNote(note);
+      await closeToOthers(path);
+    } catch (error) {
+      await held.release();
+      throw error;
+    }
+    return { release: () => release(held, note) };
+  } catch (error) {
+    throw error instanceof DiskError ? error : diskError(path, error as NodeJS.ErrnoException);
+  }
+}
+
+/** A node has to start on a full volume, to delete. */
+async function writeNote(note: string): Promise<void> {
+  try {
+    await writeFile(note, JSON.stringify({ pid: process.pid, host: hostname() }), { mode: PRIVATE_FILE });
+  } catch (error) {
+    if (diskError(note, error as NodeJS.ErrnoException).kind !== "full") throw error;
+  }
+}
+
+/** The lock alone: nothing in the directory changes. */
+export async function holdDirectory(path: string): Promise<DirectoryLock> {
+  const lock = await tryLockFolder(path);
+  // A node of an earlier version may be out of the lock's sight: in another container, or on another Node.js.
+  if (lock !== null && !(await isOpenElsewhere(join(path, "state")))) return lock;
+  await lock?.release();
+  throw new DiskError("locked", path, await describeHolder(join(path, "lock")));
+}
+
+/** The note goes first: once the lock is released, it may be another process's. */
+async function release(held: DirectoryLock, note: string): Promise<void> {
+  await rm(note, { force: true });
+  await held.release();
+}
+
+async function describeHolder(note: string): Promise<string> {
+  let holder = "another process";
+  try {
+    const { pid, host } = JSON.parse(await readFile(note, "utf8")) as { pid: unknown; host: unknown };
+    if (typeof pid === "number") holder = `process ${pid}${host === hostname() ? "" : ` on ${String(host)}`}`;
+  } catch {
+    // The holder has not written its note yet, or has just taken it away: it stays unnamed.
+    holder = "another process";
+  }
+  return `the data directory is in use by ${holder}. Stop it first, or choose another directory.`;
+}

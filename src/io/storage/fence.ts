@@ -1,0 +1,45 @@
+/** `fenced.json`: no node starts from a data directory that has this file. */
+import { type Disk, DiskError, type Done } from "../../core/world.ts";
+import { decodeChecked, encodeChecked } from "./checked-json.ts";
+
+export const FENCE_FILE = "fenced.json";
+
+export type Fence =
+  /** `floor`: where the successor's versions began, if it was made of this directory. */
+  | { readonly why: "replaced"; readonly successor: string; readonly floor?: number }
+  /** `kvorum recover` is writing it. */
+  | { readonly why: "unfinished" };
+
+export class FencedError extends Error {
+  override readonly name = "FencedError";
+  readonly hint: string;
+
+  constructor(fence: Fence) {
+    super(
+      fence.why === "replaced"
+        ? `this node is fenced: kvorum recover has replaced its cluster by cluster ${fence.successor}`
+        : "kvorum recover was interrupted while it wrote this data directory",
+    );
+    this.hint =
+      fence.why === "replaced"
+        ? "Move its data directory away, and start it with an empty one to join the new cluster (docs/RECOVERY.md)."
+        : "Run the same `kvorum recover` again.";
+  }
+}
+
+export const writeFence = (disk: Disk, fence: Fence, done: Done): void =>
+  disk.replace(FENCE_FILE, encodeChecked(fence), done);
+
+/** Throws `DiskError`. */
+export function readFence(disk: Disk): Fence | null {
+  try {
+    const reading = decodeChecked(disk.readNow(FENCE_FILE));
+    // A damaged fence is a fence still.
+    return reading.type === "fields" && reading.isChecked
+      ? (reading.fields as Fence)
+      : { why: "replaced", successor: "unknown" };
+  } catch (error) {
+    if (error instanceof DiskError && error.kind === "missing") return null;
+    throw error;
+  }
+}

@@ -1,0 +1,81 @@
+/**
+ * Reads the tables of an open store again and again, so that damage is found before its place is asked for, or merged into a new table. One
+ * table (2 MiB, 3 to 6 ms of work) every five seconds: less than 0.1% of a core, and 35 GB a day.
+ */
+import { stat } from "node:fs/promises";
+import { untilNextPeriod } from "../../../core/periods.ts";
+import { isHeldByOthers } from "../../world/platform/files.ts";
+import { lacksDescriptors } from "../descriptors.ts";
+import { closeFolder } from "../private.ts";
+import { damageOfTableFile, tablesInUse } from "./verify.ts";
+import type { FileDamage } from "./verify.ts";
+
+const PAUSE_MS = 5000;
+/** A folder that changed less than this before it was listed may have changed again at what its clock takes for the same time. */
+const SETTLED_MS = 1000;
+
+export class Scrubber {
+  readonly #folder: string;
+  readonly #report: (damage: FileDamage) => void;
+  readonly #problem: (error: Error) => void;
+  #left: string[] = [];
+  /** What there was when the folder had last changed. */
+  #listed: { readonly at: number; readonly tables: readonly string[] } | null = null;
+  #timer: NodeJS.Timeout | null = null;
+  #stopped = false;
+
+  /** `report` is called once, and ends it; `problem` when a file cannot be read. */
+  constructor(folder: string, report: (damage: FileDamage) => void, problem: (error: Error) => void) {
+    this.#folder = folder;
+    this.#report = report;
+    this.#problem = problem;
+    this.#rest();
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    if (this.#timer !== null) clearTimeout(this.#timer);
+  }
+
+  #rest(): void {
+    if (this.#stopped) return;
+    this.#timer = setTimeout(() => void this.#look(), untilNextPeriod(PAUSE_MS, Date.now()));
+    // It keeps no process alive.
+    this.#timer.unref();
+  }
+
+  async #look(): Promise<void> {
+    try {
+      const damage = await this.step();
+      if (this.#stopped) return;
+      if (damage === null) this.#rest();
+      else this.#report(damage);
+    } catch (error) {
+      if (lacksDescriptors(error) || isHeldByOthers(error)) this.#rest();
+      else if (!this.#stopped) this.#problem(error as Error);
+    }
+  }
+
+  /** Looks at the next table. */
+  async step(): Promise<FileDamage | null> {
+    if (this.#left.length === 0) this.#left = [...(await this.#list())];
+    const file = this.#left.shift();
+    const damage = file === undefined ? null : await damageOfTableFile(this.#folder, file);
+    if (damage === null) return null;
+    // A table that was given up meanwhile may be half removed.
+    const isInUse = (await tablesInUse(this.#folder))?.includes(damage.file) ?? false;
+    return isInUse ? damageOfTableFile(this.#folder, damage.file) : null;
+  }
+
+  /** A store in which nothing is written keeps its files, and is not listed again. */
+  async #list(): Promise<readonly string[]> {
+    const { mtimeMs: at } = await stat(this.#folder);
+    if (this.#listed?.at === at) return this.#listed.tables;
+    const isSettled = Date.now() - at > SETTLED_MS;
+    // LevelDB makes its files as the umask says.
+    await closeFolder(this.#folder);
+    const tables = await tablesInUse(this.#folder);
+    this.#listed = isSettled && tables !== null ? { at, tables } : null;
+    return tables ?? [];
+  }
+}

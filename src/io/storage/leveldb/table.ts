@@ -1,0 +1,107 @@
+/**
+ * Verifies a table of LevelDB (`000005.ldb`): every block has a checksum, which LevelDB itself does not compare when it reads.
+ *
+ *     block ...   the records
+ *     block       the filter, named by the block after it ("metaindex")
+ *     block
+ *     block       the index: where each block with records is
+ *     footer      48 bytes: where the last two blocks are, and a number that says that this is a table
+ *
+ * A block is its contents, a byte for its compression, and the masked CRC-32C of both.
+ */
+import { CodecError } from "../../../core/bytes.ts";
+import { maskedCrc32c } from "./crc32c.ts";
+import { LevelReader } from "./reader.ts";
+import { decompressSnappy } from "./snappy.ts";
+
+const FOOTER_BYTES = 48;
+const MAGIC = Buffer.from("57fb808b247547db", "hex");
+export const MAGIC_BYTES = MAGIC.length;
+const TRAILER_BYTES = 5;
+const SNAPPY = 1;
+
+interface BlockHandle {
+  readonly offset: number;
+  readonly size: number;
+}
+
+export interface Damage {
+  readonly offset: number;
+  readonly why: string;
+}
+
+/** Whether these are the last bytes of a table that was written to its end. */
+export const endsAsTable = (bytes: Uint8Array): boolean => MAGIC.equals(bytes.subarray(-MAGIC_BYTES));
+
+/** Null when all of it is intact. */
+export function damageOfTable(table: Uint8Array): Damage | null {
+  const footer = table.length - FOOTER_BYTES;
+  if (footer < 0 || !endsAsTable(table)) {
+    return { offset: Math.max(0, footer), why: "the end of the table is not there" };
+  }
+  const visitor = new TableVisitor(table, footer);
+  try {
+    const reader = new LevelReader(table, footer);
+    const metaindex = readHandle(reader);
+    const index = readHandle(reader);
+    for (const handle of [...visitor.handlesIn(metaindex), ...visitor.handlesIn(index)])
+      visitor.check(handle);
+    visitor.checkCoverage();
+    return null;
+  } catch (error) {
+    if (!(error instanceof CodecError)) throw error;
+    return { offset: visitor.offset, why: error.message };
+  }
+}
+
+class TableVisitor {
+  /** Of the block that is looked at. */
+  offset: number;
+  readonly #table: Uint8Array;
+  readonly #footer: number;
+  #checked = 0;
+
+  constructor(table: Uint8Array, footer: number) {
+    this.#table = table;
+    this.#footer = footer;
+    this.offset = footer;
+  }
+
+  check({ offset, size }: BlockHandle): void {
+    const end = offset + size;
+    if (end + TRAILER_BYTES > this.#footer) throw new CodecError("a block is said to be beyond the end");
+    this.offset = offset;
+    const stored = new LevelReader(this.#table, end + 1).u32();
+    if (maskedCrc32c(this.#table, offset, end + 1) !== stored)
+      throw new CodecError("checksum mismatch in a block");
+    this.#checked += size + TRAILER_BYTES;
+  }
+
+  /** Blocks lie one after the other, without a gap. */
+  checkCoverage(): void {
+    this.offset = this.#footer;
+    if (this.#checked !== this.#footer) throw new CodecError("the index does not name every block");
+  }
+
+  /** The values of an index: each the place of a block. */
+  handlesIn(index: BlockHandle): BlockHandle[] {
+    this.check(index);
+    const end = index.offset + index.size;
+    const stored = this.#table.subarray(index.offset, end);
+    const block = this.#table[end] === SNAPPY ? decompressSnappy(stored) : stored;
+    // Behind the entries stand the places where a search may start, and how many there are.
+    const restarts = new LevelReader(block, block.length - 4).u32();
+    const reader = new LevelReader(block.subarray(0, block.length - 4 * (restarts + 1)));
+    const handles: BlockHandle[] = [];
+    while (reader.remaining > 0) {
+      reader.varint();
+      const ownKeyBytes = reader.varint();
+      const valueBytes = reader.varint();
+      reader.take(ownKeyBytes);
+      handles.push(readHandle(new LevelReader(reader.take(valueBytes))));
+    }
+    return handles;
+  }
+}
+
+const readHandle = (reader: LevelReader): BlockHandle => ({ offset: reader.varint(), size: reader.varint() });

@@ -1,0 +1,71 @@
+/**
+ * Fills the index of records with what the store had before this process, or got from a snapshot. Until that is done each new key costs
+ * a look-up, as only a complete index can say that a key is absent.
+ *
+ * The look-ups that the index would have saved drive it: a page is read for every few of them, and costs about what those did. So a space
+ * that nobody asks about is never read, and no load costs much more than twice what it would without.
+ */
+import type { DiskError, Store } from "../../../core/world.ts";
+import type { GroupState } from "./group-state.ts";
+import { idOf, spaceRange, successor } from "./keys.ts";
+import type { RecordIndex } from "./record-index.ts";
+
+export const LOOK_UPS_FOR_A_PAGE = 16;
+export const PAGE_RECORDS = 256;
+const PAGE_BYTES = 128 * 1024;
+
+export interface ScanHost {
+  readonly store: Store;
+  readonly index: RecordIndex;
+  /** Nobody waits for what is being loaded any more. */
+  readonly closing: boolean;
+  /** So many more loads are under way: the store is not closed under them. */
+  loading(by: 1 | -1): void;
+  fail(error: DiskError): void;
+}
+
+/** One space of one generation of one group, in the index. */
+export class IndexedSpace {
+  readonly number: number;
+  /** Every record that the store has of it was noted. */
+  isComplete: boolean;
+  readonly #space: string;
+  readonly #state: GroupState;
+  /** Where the next page begins; null: at the beginning. */
+  #from: Uint8Array | null = null;
+  #lookUps = 0;
+  #reading = false;
+
+  constructor(space: string, state: GroupState, number: number) {
+    this.number = number;
+    this.isComplete = state.beganEmpty;
+    this.#space = space;
+    this.#state = state;
+  }
+
+  /** The store was asked something that a complete index would have known. */
+  onLookUp(host: ScanHost): void {
+    if (++this.#lookUps < LOOK_UPS_FOR_A_PAGE || this.#reading || !host.index.lossless || host.closing)
+      return;
+    this.#lookUps = 0;
+    this.#reading = true;
+    const { durableIndex, prefix } = this.#state;
+    const { from, to } = spaceRange(prefix, this.#space);
+    host.loading(1);
+    const range = { from: this.#from ?? from, to, limit: PAGE_RECORDS, limitBytes: PAGE_BYTES };
+    host.store.range(range, (error, page) => {
+      this.#reading = false;
+      host.loading(-1);
+      if (error !== null) {
+        if (!host.closing) host.fail(error);
+        return;
+      }
+      // What a flush has told the index meanwhile may be newer than this page.
+      if (this.#state.durableIndex !== durableIndex) return;
+      const { entries, more } = page!;
+      for (const { key, value } of entries) host.index.note(this.number, idOf(key), value);
+      if (more) this.#from = successor(entries.at(-1)!.key);
+      else this.isComplete = true;
+    });
+  }
+}

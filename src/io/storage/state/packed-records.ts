@@ -1,0 +1,234 @@
+/**
+ * Small records side by side in blocks of bytes, where the garbage collector has nothing to look at. A cache: it may forget any record at any time.
+ *
+ *     hash -> table -> bucket of 16 slots -> place in a block:  | header | id | value | spare |
+ *
+ * A new value takes the place of the old one if it fits there, so readers get copies. Otherwise it is appended. Once all blocks are full they are
+ * swept in turn, and what was read since the last sweep stays (second chance).
+ *
+ * The hash is no secret. A hash has one slot and a look-up ends with its bucket, so ids that are made to collide only push each other out.
+ */
+import { Slabs } from "../../../core/slabs.ts";
+
+/** An entry's header, by offsets. */
+const HASH = 0; // i32
+const SPACE_LOW = 4; // u32
+const SPACE_HIGH = 8; // u16
+const SIZE = 10; // u16: of the whole entry, a multiple of ALIGNMENT, plus WAS_READ
+const ID_LENGTH = 12; // u16
+const VALUE_LENGTH = 14; // u16
+const HEADER_BYTES = 16;
+
+const WAS_READ = 1;
+const ALIGNMENT = 8;
+const BLOCK_BYTES = 64 * 1024;
+/** Copying a larger one for each reader costs more than an object of its own. */
+const LARGEST_ENTRY = 4096;
+/** A place is 31 bits: the block, and the offset in it in units of ALIGNMENT. */
+const OFFSET_BITS = 13;
+const MOST_BLOCKS = 2 ** (31 - OFFSET_BITS);
+
+/** A bucket is the hashes of its slots, 0 for a free one, and then their places. */
+const SLOTS = 16;
+const BUCKET_WORDS = 2 * SLOTS;
+const BUCKET_BYTES = 4 * BUCKET_WORDS;
+/** Tables grow one by one, and stay so small that it is not felt. */
+const MOST_BUCKETS = 4096;
+/** The lowest bits of a hash choose the bucket, those above them the table. */
+const BUCKET_BITS = Math.log2(MOST_BUCKETS);
+/** The tables get this part of the memory at most. */
+const TABLE_SHARE = 1 / 8;
+
+class Block {
+  readonly bytes: Uint8Array;
+  readonly view: DataView;
+  used = 0;
+
+  constructor(length: number) {
+    this.bytes = new Uint8Array(length);
+    this.view = new DataView(this.bytes.buffer);
+  }
+}
+
+export class PackedRecords {
+  readonly #tables: Int32Array[];
+  readonly #mostTableWords: number;
+  readonly #blocks: Block[] = [];
+  readonly #blockBytes: number;
+  readonly #mostBlocks: number;
+  readonly #largestEntry: number;
+  /** The block that is being filled. */
+  #head = -1;
+  readonly #copies = new Slabs(BLOCK_BYTES);
+
+  /** Memory is taken as it is needed, and not given back. */
+  constructor(limitBytes: number) {
+    const buckets = 2 ** Math.floor(Math.log2(Math.max(1, (limitBytes * TABLE_SHARE) / BUCKET_BYTES)));
+    const none = new Int32Array(0);
+    this.#tables = Array.from({ length: Math.ceil(buckets / MOST_BUCKETS) }, () => none);
+    this.#mostTableWords = Math.min(buckets, MOST_BUCKETS) * BUCKET_WORDS;
+    const left = Math.max(0, limitBytes - buckets * BUCKET_BYTES);
+    this.#blockBytes = Math.min(BLOCK_BYTES, Math.floor(left / 4));
+    this.#mostBlocks = Math.min(MOST_BLOCKS, Math.floor(left / Math.max(1, this.#blockBytes)));
+    this.#largestEntry = Math.min(LARGEST_ENTRY, Math.floor(this.#blockBytes / 2));
+  }
+
+  get bytes(): number {
+    const blockBytes = this.#blocks.length * this.#blockBytes;
+    return this.#tables.reduce((sum, table) => sum + table.byteLength, blockBytes);
+  }
+
+  admits(id: string, value: Uint8Array): boolean {
+    return sizeOf(id, value) <= this.#largestEntry;
+  }
+
+  /** A copy of the value. `space`: a whole number below 2^48. */
+  get(space: number, id: string): Uint8Array | undefined {
+    const hash = hashOf(space, id);
+    const table = this.#tables[this.#tableOf(hash)]!;
+    const slot = slotOf(table, hash, hash);
+    if (slot < 0) return undefined;
+    const place = table[slot + SLOTS]!;
+    const { bytes, view } = this.#blocks[place >>> OFFSET_BITS]!;
+    const at = offsetOf(place);
+    if (view.getUint32(at + SPACE_LOW) + view.getUint16(at + SPACE_HIGH) * 2 ** 32 !== space)
+      return undefined;
+    if (view.getUint16(at + ID_LENGTH) !== id.length) return undefined;
+    for (let i = 0; i < id.length; i++)
+      if (bytes[at + HEADER_BYTES + i] !== id.charCodeAt(i)) return undefined;
+    view.setUint16(at + SIZE, view.getUint16(at + SIZE) | WAS_READ);
+    const length = view.getUint16(at + VALUE_LENGTH);
+    const copy = this.#copies.take(length);
+    copy.set(new Uint8Array(view.buffer, at + HEADER_BYTES + id.length, length));
+    return copy;
+  }
+
+  /** Of a record that it `admits`. */
+  set(space: number, id: string, value: Uint8Array): void {
+    const hash = hashOf(space, id);
+    const place = this.#placeFor(hash, sizeOf(id, value));
+    const { bytes, view } = this.#blocks[place >>> OFFSET_BITS]!;
+    const at = offsetOf(place);
+    view.setUint32(at + SPACE_LOW, space >>> 0);
+    view.setUint16(at + SPACE_HIGH, Math.floor(space / 2 ** 32));
+    view.setUint16(at + ID_LENGTH, id.length);
+    view.setUint16(at + VALUE_LENGTH, value.length);
+    for (let i = 0; i < id.length; i++) bytes[at + HEADER_BYTES + i] = id.charCodeAt(i);
+    bytes.set(value, at + HEADER_BYTES + id.length);
+  }
+
+  delete(space: number, id: string): void {
+    const hash = hashOf(space, id);
+    const table = this.#tables[this.#tableOf(hash)]!;
+    const slot = slotOf(table, hash, hash);
+    if (slot >= 0) table[slot] = 0;
+  }
+
+  #tableOf(hash: number): number {
+    return (hash >>> BUCKET_BITS) & (this.#tables.length - 1);
+  }
+
+  /** The entry of this hash if it is large enough, or else a new one. */
+  #placeFor(hash: number, size: number): number {
+    const table = this.#tables[this.#tableOf(hash)]!;
+    const slot = slotOf(table, hash, hash);
+    if (slot >= 0) {
+      const place = table[slot + SLOTS]!;
+      if (this.#blocks[place >>> OFFSET_BITS]!.view.getUint16(offsetOf(place) + SIZE) >= size) return place;
+      table[slot] = 0;
+    }
+    const block = this.#blockWithRoom(size);
+    const place = placeOf(this.#head, block.used);
+    block.view.setInt32(block.used + HASH, hash);
+    block.view.setUint16(block.used + SIZE, size);
+    block.used += size;
+    this.#enter(hash, place);
+    return place;
+  }
+
+  #enter(hash: number, place: number): void {
+    const number = this.#tableOf(hash);
+    let table = this.#tables[number]!;
+    let slot = slotOf(table, hash, 0);
+    while (slot < 0 && table.length < this.#mostTableWords) {
+      table = this.#tables[number] = doubled(table);
+      slot = slotOf(table, hash, 0);
+    }
+    if (slot < 0) slot = bucketOf(table, hash) + ((hash >>> 28) ^ (place % SLOTS));
+    table[slot] = hash;
+    table[slot + SLOTS] = place;
+  }
+
+  #blockWithRoom(size: number): Block {
+    const head = this.#head < 0 ? null : this.#blocks[this.#head]!;
+    if (head !== null && head.used + size <= this.#blockBytes) return head;
+    this.#head = (this.#head + 1) % this.#mostBlocks;
+    if (this.#head === this.#blocks.length) this.#blocks.push(new Block(this.#blockBytes));
+    else this.#sweep(this.#head);
+    return this.#blocks[this.#head]!;
+  }
+
+  /** Moves what was read to the block's start and forgets the rest. Half of the block becomes free in any case, so one sweep is enough for any entry. */
+  #sweep(number: number): void {
+    const block = this.#blocks[number]!;
+    const { bytes, view } = block;
+    let kept = 0;
+    for (let at = 0, size = 0; at < block.used; at += size) {
+      const marked = view.getUint16(at + SIZE);
+      size = marked & ~WAS_READ;
+      const hash = view.getInt32(at + HASH);
+      const table = this.#tables[this.#tableOf(hash)]!;
+      const slot = slotOf(table, hash, hash);
+      if (slot < 0 || table[slot + SLOTS] !== placeOf(number, at)) continue;
+      if (marked === size || (kept + size) * 2 > this.#blockBytes) {
+        table[slot] = 0;
+        continue;
+      }
+      bytes.copyWithin(kept, at, at + size);
+      view.setUint16(kept + SIZE, size);
+      table[slot + SLOTS] = placeOf(number, kept);
+      kept += size;
+    }
+    block.used = kept;
+  }
+}
+
+const sizeOf = (id: string, value: Uint8Array): number =>
+  (HEADER_BYTES + id.length + value.length + ALIGNMENT - 1) & -ALIGNMENT;
+
+const placeOf = (block: number, offset: number): number => (block << OFFSET_BITS) | (offset / ALIGNMENT);
+const offsetOf = (place: number): number => (place & ((1 << OFFSET_BITS) - 1)) * ALIGNMENT;
+const bucketOf = (table: Int32Array, hash: number): number =>
+  Math.imul(hash, BUCKET_WORDS) & (table.length - 1);
+
+/** The slot in the bucket of `hash` that holds `wanted`, or -1. */
+function slotOf(table: Int32Array, hash: number, wanted: number): number {
+  if (table.length === 0) return -1;
+  const bucket = bucketOf(table, hash);
+  for (let slot = bucket; slot < bucket + SLOTS; slot++) if (table[slot] === wanted) return slot;
+  return -1;
+}
+
+/** Each bucket splits into two, in which its slots keep their positions. */
+function doubled(table: Int32Array): Int32Array {
+  const grown = new Int32Array(Math.max(BUCKET_WORDS, 2 * table.length));
+  for (let bucket = 0; bucket < table.length; bucket += BUCKET_WORDS) {
+    for (let i = 0; i < SLOTS; i++) {
+      const hash = table[bucket + i]!;
+      if (hash === 0) continue;
+      const slot = bucketOf(grown, hash) + i;
+      grown[slot] = hash;
+      grown[slot + SLOTS] = table[bucket + i + SLOTS]!;
+    }
+  }
+  return grown;
+}
+
+/** FNV-1a, and then MurmurHash3's last step, which spreads it over all bits. Never 0. */
+export function hashOf(space: number, id: string): number {
+  let hash = Math.imul(space, 0x9e37_79b1);
+  for (let i = 0; i < id.length; i++) hash = Math.imul(hash ^ id.charCodeAt(i), 0x0100_0193);
+  hash = Math.imul(hash ^ (hash >>> 16), 0x85eb_ca6b);
+  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2_ae35);
+  return hash ^ (hash >>> 16) || 1;
+}

@@ -1,0 +1,178 @@
+/**
+ * One range of a space as it is at the moment of the call: what the layers change, laid over what a snapshot of the store
+ * holds. The result depends on the state alone and never on how much of it has been flushed, because commands that every
+ * replica must execute alike are built on it.
+ */
+import type { LoadedRange, RangeRequest } from "../../../core/records.ts";
+import type { Clock, DiskError, Done, Store, StoreEntry, StoreSnapshot } from "../../../core/world.ts";
+import { idOf, recordKey, spaceRange } from "./keys.ts";
+import { lowerBound } from "./layer.ts";
+import type { Layer, SpaceView } from "./layer.ts";
+
+/** Entries read from the store at once. */
+const PAGE = 1024;
+
+/** Records that are merged in one turn of the event loop. */
+const PIECE = 5000;
+
+/** Takes entries in order until the request is met. `more` is exact: it needs the sight of one further entry. */
+class Result {
+  readonly entries: { readonly id: string; readonly value: Uint8Array }[] = [];
+  more = false;
+  readonly #limit: number;
+  readonly #limitBytes: number;
+  #bytes = 0;
+
+  constructor(limit: number, limitBytes: number) {
+    this.#limit = limit;
+    this.#limitBytes = limitBytes;
+  }
+
+  get full(): boolean {
+    return this.entries.length >= this.#limit || this.#bytes > this.#limitBytes;
+  }
+
+  get missing(): number {
+    return Math.max(0, this.#limit - this.entries.length);
+  }
+
+  get missingBytes(): number {
+    return Math.max(0, this.#limitBytes - this.#bytes);
+  }
+
+  offer(id: string, value: Uint8Array): void {
+    if (this.full) {
+      this.more = true;
+      return;
+    }
+    this.entries.push({ id, value });
+    this.#bytes += id.length + value.length;
+  }
+}
+
+const precedes = ({ reverse }: RangeRequest, a: string, b: string): boolean =>
+  reverse === true ? a > b : a < b;
+
+/** The changes of both layers within the request, as they are now, the newer one first. */
+class Changes {
+  readonly #sources: { readonly view: SpaceView; at: number }[] = [];
+  /** The next one, or null behind the last. */
+  id: string | null = null;
+  readonly #request: RangeRequest;
+
+  constructor(layers: readonly (Layer | null)[], request: RangeRequest) {
+    const { space, from, to, reverse } = request;
+    this.#request = request;
+    for (const layer of layers) {
+      const view = layer?.spaces.get(space)?.view();
+      if (view === undefined) continue;
+      const end = to === undefined ? view.ids.length : lowerBound(view.ids, to);
+      this.#sources.push({ view, at: reverse === true ? end - 1 : lowerBound(view.ids, from) });
+    }
+    this.#find();
+  }
+
+  /** What the next one has made of the record, null: deleted; and goes on to the one behind it. */
+  take(): Uint8Array | null {
+    const id = this.id!;
+    let value: Uint8Array | null | undefined;
+    for (const source of this.#sources) {
+      if (source.view.ids[source.at] !== id) continue;
+      if (value === undefined) value = source.view.valueOf(id);
+      source.at += this.#request.reverse === true ? -1 : 1;
+    }
+    this.#find();
+    return value ?? null;
+  }
+
+  release(): void {
+    for (const { view } of this.#sources) view.release();
+  }
+
+  #find(): void {
+    const { from, to } = this.#request;
+    let first: string | null = null;
+    for (const { view, at } of this.#sources) {
+      const id = view.ids[at];
+      if (id === undefined || id < from || (to !== undefined && id >= to)) continue;
+      if (first === null || precedes(this.#request, id, first)) first = id;
+    }
+    this.id = first;
+  }
+}
+
+/** Reads one range. `layers`: the newer one first; `prefix` is the generation's; `snapshot` was taken with the call. */
+export function loadRange(
+  { store, clock }: { readonly store: Pick<Store, "range">; readonly clock: Clock },
+  snapshot: StoreSnapshot,
+  prefix: Uint8Array,
+  layers: readonly (Layer | null)[],
+  request: RangeRequest,
+  limitBytes: number,
+  done: Done<LoadedRange>,
+): void {
+  const changes = new Changes(layers, request);
+  const result = new Result(request.limit, limitBytes);
+  const { space, reverse = false } = request;
+  let size = 0;
+
+  const finish = (error: DiskError | null): void => {
+    changes.release();
+    if (error === null) done(null, { entries: result.entries, more: result.more });
+    else done(error);
+  };
+  /** Takes the entries and the changes among them, and behind the last page all others; a piece in a turn. */
+  const merge = (entries: readonly StoreEntry[], isLast: boolean, merged: () => void): void => {
+    let at = 0;
+    const go = (): void => {
+      for (let left = PIECE; left > 0; left--) {
+        const entry = entries[at];
+        const stored = entry === undefined ? null : idOf(entry.key);
+        const changed = changes.id;
+        if (result.more || (stored === null && (changed === null || !isLast))) {
+          merged();
+          return;
+        }
+        if (changed !== null && (stored === null || !precedes(request, stored, changed))) {
+          const value = changes.take();
+          if (value !== null) result.offer(changed, value);
+          if (changed === stored) at++;
+        } else {
+          result.offer(stored!, entry!.value);
+          at++;
+        }
+      }
+      clock.defer(go);
+    };
+    go();
+  };
+  const read = (from: string, to: string | undefined): void => {
+    // What was deleted since fills no page: the next one is larger.
+    size = Math.min(PAGE, Math.max(result.missing + 1, 2 * size));
+    store.range(
+      {
+        from: recordKey(prefix, space, from),
+        to: to === undefined ? spaceRange(prefix, space).to : recordKey(prefix, space, to),
+        reverse,
+        limit: size,
+        limitBytes: result.missingBytes,
+        valueless: request.valueless === true,
+        snapshot,
+      },
+      (error: DiskError | null, page) => {
+        if (error !== null || page === undefined) {
+          finish(error);
+          return;
+        }
+        const last = page.entries.at(-1);
+        const isLast = !page.more || last === undefined;
+        merge(page.entries, isLast, () => {
+          if (isLast || result.more) finish(null);
+          else if (reverse) read(from, idOf(last.key));
+          else read(`${idOf(last.key)}\0`, to);
+        });
+      },
+    );
+  };
+  read(request.from, request.to);
+}

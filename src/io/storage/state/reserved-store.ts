@@ -1,0 +1,127 @@
+/**
+ * A store that refuses writes as `full` before the volume is. LevelDB does not survive a full disk well: a write that
+ * fails half way leaves the end of its own log unknown, and only opening it anew helps. So it is not driven into one.
+ */
+import { DiskError } from "../../../core/world.ts";
+import type {
+  Done,
+  Store,
+  StoreEntry,
+  StoreOperation,
+  StoreRange,
+  StoreSnapshot,
+} from "../../../core/world.ts";
+import { isRecordKey } from "./keys.ts";
+
+interface QueuedWrite {
+  readonly operations: readonly StoreOperation[];
+  readonly done: Done;
+}
+
+/** A write goes through LevelDB's log and, later, its tables. A value in a file of its own is written once. */
+const COPIES = 2;
+/** Enough to note up to where a group was applied; what grows the store is mostly larger. */
+const SMALL_BYTES = 8 * 1024;
+
+export class ReservedStore implements Store {
+  readonly #store: Store;
+  readonly #free: (done: Done<number>) => void;
+  readonly #reserveBytes: number;
+  readonly #fileBytes: number;
+  /** Looked at in turn, so that writes keep their order. */
+  readonly #writes: QueuedWrite[] = [];
+  #checking = false;
+  #closing: Done | null = null;
+
+  /**
+   * `reserveBytes` are left to compaction. Deletions, which make room in the end, may use three quarters of them, together
+   * with whatever has to be stored in the same write.
+   */
+  constructor(store: Store, free: (done: Done<number>) => void, reserveBytes: number, fileBytes: number) {
+    this.#store = store;
+    this.#free = free;
+    this.#reserveBytes = reserveBytes;
+    this.#fileBytes = fileBytes;
+  }
+
+  get isStuck(): boolean {
+    return this.#store.isStuck === true;
+  }
+
+  get(key: Uint8Array): Uint8Array | undefined {
+    return this.#store.get(key);
+  }
+
+  write(operations: readonly StoreOperation[], done: Done): void {
+    this.#writes.push({ operations, done });
+    if (this.#checking) return;
+    this.#checking = true;
+    this.#checkNext();
+  }
+
+  range(
+    range: StoreRange,
+    done: Done<{ readonly entries: readonly StoreEntry[]; readonly more: boolean }>,
+  ): void {
+    this.#store.range(range, done);
+  }
+
+  clear(from: Uint8Array, to: Uint8Array, done: Done<Uint8Array | null>): void {
+    this.#store.clear(from, to, done);
+  }
+
+  /** Merging takes room before it gives some back: for deletions meanwhile a quarter of the reserve is enough. */
+  reclaim(done: Done): void {
+    this.#free((error, available = 0) => {
+      if (error !== null) done(error);
+      else if (available < (this.#reserveBytes * 3) / 4 || this.#store.reclaim === undefined) done(null);
+      else this.#store.reclaim(done);
+    });
+  }
+
+  snapshot(): StoreSnapshot {
+    return this.#store.snapshot();
+  }
+
+  /** After the answers to all writes. */
+  close(done: Done): void {
+    if (!this.#checking) this.#store.close(done);
+    else this.#closing = done;
+  }
+
+  #checkNext(): void {
+    const write = this.#writes.shift();
+    if (write === undefined) {
+      this.#checking = false;
+      const closing = this.#closing;
+      this.#closing = null;
+      if (closing !== null) this.#store.close(closing);
+      return;
+    }
+    this.#free((error, available = 0) => {
+      const needed = this.#needs(write.operations);
+      if (error !== null) write.done(error);
+      else if (available >= needed) this.#store.write(write.operations, write.done);
+      else write.done(new DiskError("full", "state", `${available} bytes free, ${needed} needed`));
+      this.#checkNext();
+    });
+  }
+
+  #needs(operations: readonly StoreOperation[]): number {
+    let bytes = 0;
+    let put = 0;
+    let deletes = false;
+    for (const operation of operations) {
+      bytes += operation.key.length * COPIES;
+      if (operation.type === "delete") deletes = true;
+      else {
+        const { key, value } = operation;
+        put += key.length + value.length;
+        bytes += value.length * (value.length >= this.#fileBytes ? 1 : COPIES);
+        // Such a mark lists a dropped space for the purger.
+        deletes ||= value.length === 0 && !isRecordKey(key);
+      }
+    }
+    return bytes + (put > SMALL_BYTES && !deletes ? this.#reserveBytes : this.#reserveBytes / 4);
+  }
+}

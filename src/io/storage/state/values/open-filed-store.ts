@@ -1,0 +1,146 @@
+/** Opens the files of a store: which ones there are, and whether all of them are whole. */
+
+import { binaryString, CodecError } from "../../../../core/bytes.ts";
+import { DiskError } from "../../../../core/world.ts";
+import type { Clock, Done, Random, Store, StoreOperation } from "../../../../core/world.ts";
+import { decodeFormat, encodeFormat, FORMAT_VERSION } from "../control.ts";
+import { FORMAT_KEY, successor, VALUE_FILES_RANGE, VALUE_MARK_KEY } from "../keys.ts";
+import { FiledStore } from "./filed-store.ts";
+import { References } from "./reference.ts";
+import type { Reference } from "./reference.ts";
+import { ValueFolder } from "./value-folder.ts";
+import type { ValueDisk } from "./value-folder.ts";
+
+export interface OpenOptions {
+  readonly store: Store;
+  readonly disk: ValueDisk;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** Values from this size on are put into files. */
+  readonly minBytes: number;
+}
+
+const PAGE = 1024;
+const MARK_BYTES = 16;
+/** Files that are read at once while all of them are verified. */
+const AT_ONCE = 3;
+
+/**
+ * Errors: those of the store and the disk, `corrupt` when a file is damaged or missing, `foreign` when the store is a newer version's. Background
+ * work begins with `start`.
+ */
+export function openFiledStore(options: OpenOptions, done: Done<FiledStore>): void {
+  const { store, disk, clock, random, minBytes } = options;
+  let mark: Uint8Array | null;
+  try {
+    mark = markOf(store);
+  } catch (error) {
+    if (!(error instanceof DiskError)) throw error;
+    clock.defer(() => done(error));
+    return;
+  }
+  const isNew = mark === null;
+  mark ??= random.bytes(MARK_BYTES);
+  // Only now older versions could misread the store, and have to refuse it.
+  const announcement: StoreOperation[] = isNew
+    ? [
+        { type: "put", key: FORMAT_KEY, value: encodeFormat(FORMAT_VERSION) },
+        { type: "put", key: VALUE_MARK_KEY, value: mark },
+      ]
+    : [];
+  const references = new References(mark);
+  const folder = new ValueFolder(disk, clock);
+  const files = new Map<string, Reference>();
+  loadFiles(store, references, VALUE_FILES_RANGE.from, files, (loadError) => {
+    if (loadError !== null) {
+      done(loadError);
+      return;
+    }
+    const used = new Set([...files.values()].map(({ file }) => file));
+    folder.list(used, (listError, found = []) => {
+      if (listError !== null) {
+        done(listError);
+        return;
+      }
+      verify(folder, [...files.values()], (damage) => {
+        if (damage !== null) {
+          done(damage);
+          return;
+        }
+        const leftOver = found.filter((file) => !used.has(file));
+        done(
+          null,
+          new FiledStore({ store, clock, folder, references, minBytes, files, announcement, leftOver }),
+        );
+      });
+    });
+  });
+}
+
+/** Null for a store in which no value was ever put into a file. Throws `DiskError`. */
+function markOf(store: Store): Uint8Array | null {
+  const format = store.get(FORMAT_KEY);
+  if (format === undefined) return null;
+  let version: number;
+  try {
+    version = decodeFormat(format);
+  } catch (error) {
+    if (error instanceof CodecError) throw new DiskError("corrupt", "state", error.message);
+    throw error;
+  }
+  if (version > FORMAT_VERSION) {
+    throw new DiskError(
+      "foreign",
+      "state",
+      `the store has format version ${version}; this Kvorum knows versions up to ${FORMAT_VERSION}`,
+    );
+  }
+  if (version < FORMAT_VERSION) return null;
+  const mark = store.get(VALUE_MARK_KEY);
+  if (mark?.length === MARK_BYTES) return mark;
+  throw new DiskError("corrupt", "state", "what marks references to files is missing");
+}
+
+function loadFiles(
+  store: Store,
+  references: References,
+  from: Uint8Array,
+  files: Map<string, Reference>,
+  done: Done,
+): void {
+  const range = { from, to: VALUE_FILES_RANGE.to, limit: PAGE, limitBytes: Number.MAX_SAFE_INTEGER };
+  store.range(range, (error, page) => {
+    if (error !== null) {
+      done(error);
+      return;
+    }
+    const { entries, more } = page!;
+    for (const { key, value } of entries) {
+      const reference = references.decode(value);
+      if (reference === null) {
+        done(new DiskError("corrupt", "state", "the list of files has an entry that is none"));
+        return;
+      }
+      files.set(binaryString(key.subarray(1)), reference);
+    }
+    if (more) loadFiles(store, references, successor(entries.at(-1)!.key), files, done);
+    else done(null);
+  });
+}
+
+/** Like LevelDB's tables, all files are read before anybody relies on them. */
+function verify(folder: ValueFolder, files: readonly Reference[], done: Done): void {
+  let next = 0;
+  let lanes = AT_ONCE;
+  let failure: DiskError | null = null;
+  const readNext = (): void => {
+    const file = failure === null ? files[next++] : undefined;
+    if (file !== undefined) {
+      folder.read(file, (error) => {
+        failure ??= error;
+        readNext();
+      });
+    } else if (--lanes === 0) done(failure);
+  };
+  for (let i = 0; i < AT_ONCE; i++) readNext();
+}

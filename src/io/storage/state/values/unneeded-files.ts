@@ -1,0 +1,88 @@
+/**
+ * Files that no record refers to any more. Somebody may still read the store as it was when one did: a file goes when all have ended who
+ * began before. Whatever is left when the process ends, the next one finds.
+ */
+import type { Clock, DiskError, Done, TimerHandle } from "../../../../core/world.ts";
+import type { Millis } from "../../../../core/machine.ts";
+
+const RETRY: Millis = 1000;
+
+/** When somebody began to read. */
+export type Moment = number;
+
+interface Unneeded {
+  readonly file: number;
+  readonly since: Moment;
+}
+
+export class UnneededFiles {
+  readonly #clock: Clock;
+  readonly #remove: (file: number, done: Done) => void;
+  readonly #fail: (error: DiskError) => void;
+  /** Rises whenever files are added. */
+  #now: Moment = 0;
+  /** How many began at each moment, the earliest first. */
+  readonly #readers = new Map<Moment, number>();
+  #files: Unneeded[] = [];
+  #busy = false;
+  /** A full disk may need room to remove something. */
+  #retry: TimerHandle | null = null;
+  #stopped: (() => void) | null = null;
+
+  constructor(clock: Clock, remove: (file: number, done: Done) => void, fail: (error: DiskError) => void) {
+    this.#clock = clock;
+    this.#remove = remove;
+    this.#fail = fail;
+  }
+
+  /** Somebody reads what there is now, or what somebody else reads who began at `moment`, until `ended`. */
+  began(moment: Moment = this.#now): Moment {
+    this.#readers.set(moment, (this.#readers.get(moment) ?? 0) + 1);
+    return moment;
+  }
+
+  ended(moment: Moment): void {
+    const left = this.#readers.get(moment)! - 1;
+    if (left > 0) this.#readers.set(moment, left);
+    else {
+      this.#readers.delete(moment);
+      this.#next();
+    }
+  }
+
+  add(files: readonly number[]): void {
+    if (files.length === 0) return;
+    const since = ++this.#now;
+    for (const file of files) this.#files.push({ file, since });
+    this.#next();
+  }
+
+  /** Removes no more files; `done` when none is being removed. */
+  stop(done: () => void): void {
+    this.#stopped = done;
+    this.#retry?.cancel();
+    if (!this.#busy) done();
+  }
+
+  #next(): void {
+    if (this.#busy || this.#retry !== null || this.#stopped !== null) return;
+    const first = this.#files[0];
+    if (first === undefined) return;
+    const [earliest = this.#now] = this.#readers.keys();
+    if (earliest < first.since) return;
+    this.#busy = true;
+    this.#remove(first.file, (error) => {
+      this.#busy = false;
+      if (error === null) this.#files.shift();
+      if (this.#stopped !== null) this.#stopped();
+      else if (error === null) this.#next();
+      else if (error.kind !== "full") this.#fail(error);
+      else {
+        this.#retry = this.#clock.setTimer(RETRY, () => {
+          this.#retry = null;
+          this.#next();
+        });
+      }
+    });
+  }
+}

@@ -1,0 +1,73 @@
+/** Reads the files of an open store again and again, as `io/storage/leveldb/scrubber.ts` does with its tables, and at the same pace. */
+import { untilNextPeriod } from "../../../../core/periods.ts";
+import type { Clock, DiskError, TimerHandle } from "../../../../core/world.ts";
+import type { Millis } from "../../../../core/machine.ts";
+import type { Reference } from "./reference.ts";
+import type { UnneededFiles } from "./unneeded-files.ts";
+import type { ValueFolder } from "./value-folder.ts";
+
+const PAUSE: Millis = 5000;
+/** Between two pauses; the last file may exceed it. */
+const BYTES = 2 * 1024 * 1024;
+
+export class ValueScrubber {
+  readonly #clock: Clock;
+  readonly #folder: ValueFolder;
+  readonly #files: ReadonlyMap<string, Reference>;
+  readonly #unneeded: UnneededFiles;
+  readonly #report: (error: DiskError) => void;
+  /** Records whose files come next in this round. */
+  #left: string[] = [];
+  #timer: TimerHandle | null = null;
+  #stopped = false;
+
+  /** `report` is called once, and ends it. */
+  constructor(
+    clock: Clock,
+    folder: ValueFolder,
+    files: ReadonlyMap<string, Reference>,
+    unneeded: UnneededFiles,
+    report: (error: DiskError) => void,
+  ) {
+    this.#clock = clock;
+    this.#folder = folder;
+    this.#files = files;
+    this.#unneeded = unneeded;
+    this.#report = report;
+  }
+
+  start(): void {
+    this.#timer = this.#clock.setTimer(untilNextPeriod(PAUSE, this.#clock.wall()), () => {
+      if (this.#left.length === 0) this.#left = [...this.#files.keys()];
+      this.#look(BYTES);
+    });
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#timer?.cancel();
+  }
+
+  #look(bytes: number): void {
+    if (this.#stopped) return;
+    const record = bytes > 0 ? this.#left.pop() : undefined;
+    if (record === undefined) {
+      this.start();
+      return;
+    }
+    const reference = this.#files.get(record);
+    if (reference === undefined) {
+      this.#look(bytes);
+      return;
+    }
+    // While it is read it is not removed.
+    const moment = this.#unneeded.began();
+    this.#folder.read(reference, (error) => {
+      this.#unneeded.ended(moment);
+      if (error === null) this.#look(bytes - reference.length);
+      // The file is read in the next round.
+      else if (error.kind === "descriptors") this.#look(0);
+      else if (!this.#stopped) this.#report(error);
+    });
+  }
+}

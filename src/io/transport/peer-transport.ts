@@ -1,0 +1,154 @@
+/**
+ * Who the peers of a node are, and what connects it with them: for the real network and for the simulated one, which differ in what a connection
+ * is. Each node dials every other one and sends on that connection (its *link*); it receives on those that it has accepted.
+ */
+import { invariant } from "../../core/assert.ts";
+import type { NodeId } from "../../core/ids.ts";
+import type { Bytes } from "../../core/pieces.ts";
+import type { Address, Peer, PeerIdentity } from "../../core/world.ts";
+import type { Hello, Incarnation } from "./handshake.ts";
+import { Lives } from "./lives.ts";
+
+interface PeerEnd {
+  readonly isUp: boolean;
+  readonly address: Address;
+  /** The peer is listed with other addresses, perhaps. */
+  list(peer: Peer): void;
+  /** False: the frame was dropped. */
+  send(frame: Bytes): boolean;
+  flush(): void;
+  /** The peer has connected to this node, or does so no more. */
+  peerConnected(incarnation: Incarnation, address: Address | undefined): void;
+  peerDisconnected(): void;
+}
+
+export abstract class PeerTransport<Link extends PeerEnd, Accepted> {
+  protected readonly links = new Map<NodeId, Link>();
+  protected readonly accepted = new Map<NodeId, Accepted>();
+  protected closed = false;
+  #listed = new Map<NodeId, Peer>();
+  #identity: PeerIdentity | null = null;
+  /** Links with frames that wait for the end of the turn. */
+  #unflushed: Link[] = [];
+  readonly #lives = new Map<NodeId, Lives>();
+
+  protected abstract dial(peer: NodeId, listed: Peer): Link;
+  /** The peer is not listed any more: the link ends, which is told if it was up. */
+  protected abstract endLink(peer: NodeId, link: Link): void;
+  /** `replaced`: by a newer connection of the same peer. */
+  protected abstract endAccepted(connection: Accepted, replaced: boolean): void;
+
+  get ownIdentity(): PeerIdentity | null {
+    return this.#identity;
+  }
+
+  get identity(): PeerIdentity {
+    invariant(this.#identity !== null, "a transport without an identity has no peers");
+    return this.#identity;
+  }
+
+  identify(identity: PeerIdentity, peers: ReadonlyMap<NodeId, Peer>): void {
+    invariant(this.#identity === null, "a transport has one identity at a time");
+    this.#identity = identity;
+    this.setPeers(peers);
+  }
+
+  forgetIdentity(): void {
+    if (this.#identity === null) return;
+    this.setPeers(new Map());
+    this.#identity = null;
+  }
+
+  setPeers(peers: ReadonlyMap<NodeId, Peer>): void {
+    if (this.closed) return;
+    const own = this.identity.node;
+    this.#listed = new Map(peers);
+    this.#listed.delete(own);
+    for (const [peer, link] of this.links) {
+      const listed = this.#listed.get(peer);
+      if (listed !== undefined) {
+        link.list(listed);
+        if (!link.isUp && !this.accepted.has(peer)) this.hangUp(peer);
+        continue;
+      }
+      this.links.delete(peer);
+      this.endLink(peer, link);
+    }
+    for (const [peer, connection] of this.accepted) {
+      if (peers.has(peer)) continue;
+      this.accepted.delete(peer);
+      this.endAccepted(connection, false);
+    }
+    for (const peer of this.#lives.keys()) if (!peers.has(peer)) this.#lives.delete(peer);
+    for (const [peer, listed] of this.#listed) {
+      if (listed.onDemand !== true && !this.links.has(peer)) this.links.set(peer, this.dial(peer, listed));
+    }
+  }
+
+  /** Undefined: none that this node knows. */
+  member(node: NodeId): Peer | undefined {
+    return this.#listed.get(node);
+  }
+
+  hangUp(peer: NodeId): void {
+    if (this.#listed.get(peer)?.onDemand !== true) return;
+    const link = this.links.get(peer);
+    const connection = this.accepted.get(peer);
+    this.links.delete(peer);
+    this.accepted.delete(peer);
+    if (link !== undefined) this.endLink(peer, link);
+    if (connection !== undefined) this.endAccepted(connection, false);
+  }
+
+  whereIs(peer: NodeId): Address | null {
+    const link = this.links.get(peer);
+    return link?.isUp === true ? link.address : null;
+  }
+
+  isUp(peer: NodeId): boolean {
+    return this.links.get(peer)?.isUp ?? false;
+  }
+
+  send(to: NodeId, frame: Bytes): boolean {
+    const link = this.links.get(to);
+    return link !== undefined && link.send(frame);
+  }
+
+  linkHasFrames(link: Link): void {
+    this.#unflushed.push(link);
+  }
+
+  flush(): void {
+    for (const link of this.#unflushed) link.flush();
+    if (this.#unflushed.length > 0) this.#unflushed = [];
+  }
+
+  /** False: another process already runs as that node. */
+  admits({ node, incarnation }: Hello): boolean {
+    const lives = this.#lives.get(node) ?? new Lives();
+    this.#lives.set(node, lives);
+    return lives.admit(incarnation, this.accepted.has(node));
+  }
+
+  /** A peer has connected; perhaps anew, before anybody noticed that its former connection was gone. */
+  protected enter({ node, incarnation, address }: Hello, connection: Accepted): void {
+    const former = this.accepted.get(node);
+    this.accepted.set(node, connection);
+    const link = this.links.get(node) ?? this.dial(node, this.#listed.get(node)!);
+    this.links.set(node, link);
+    if (former !== undefined) {
+      this.endAccepted(former, true);
+      link.peerDisconnected();
+    }
+    link.peerConnected(incarnation, address);
+  }
+
+  /** An accepted connection has ended; one that was replaced is not missed. */
+  protected leave(connection: Accepted): void {
+    for (const [peer, present] of this.accepted) {
+      if (present !== connection) continue;
+      this.accepted.delete(peer);
+      this.links.get(peer)?.peerDisconnected();
+    }
+  }
+}

@@ -1,0 +1,94 @@
+import { createHistogram } from "node:perf_hooks";
+import type { Millis } from "../../core/machine.ts";
+import { untilNextPeriod } from "../../core/periods.ts";
+
+/** What the event loop's delays were, in nanoseconds. */
+export interface LoopDelays {
+  readonly count: number;
+  readonly min: number;
+  readonly max: number;
+  readonly mean: number;
+  readonly stddev: number;
+  percentile(percent: number): number;
+  /** Forgets them. */
+  reset(): void;
+}
+
+export interface LoopLag {
+  /**
+   * The longest delay of the event loop in about the last second, in milliseconds. Includes the stall that is going on:
+   * asked in the middle of a long turn, it says how long this turn has been keeping the loop from its timers.
+   */
+  lagMilliseconds(): Millis;
+  /** The longest delay since the previous call. */
+  takeLongest(): Millis;
+  readonly delays: LoopDelays;
+  stop(): void;
+}
+
+const PERIOD: Millis = 20;
+const WINDOW: Millis = 500;
+/** While the loop has next to nothing to do it is looked at this seldom: waking up fifty times a second costs more than all else. */
+const IDLE_PERIOD: Millis = 1000;
+/** The share of a core that an idle process uses at most. */
+const IDLE_SHARE = 0.05;
+
+/**
+ * Measures how late a short timer fires. (`monitorEventLoopDelay` measures the same, but learns of a stall only when it
+ * has ended, which is too late for a lease holder, and wakes an idle process all the time.) The timer does not keep the process alive.
+ */
+export function measureLoopLag(now: () => Millis = () => performance.now()): LoopLag {
+  const delays = createHistogram();
+  let expected = now() + PERIOD;
+  let windowEnds = now() + WINDOW;
+  let current = 0;
+  let previous = 0;
+  let longest = 0;
+  let period = PERIOD;
+  const usedMicroseconds = (): number => {
+    const { user, system } = process.cpuUsage();
+    return user + system;
+  };
+  let used = usedMicroseconds();
+  let usedSince = now();
+
+  const lateness = (): Millis => Math.max(0, now() - expected);
+
+  const look = (): void => {
+    const late = lateness();
+    const time = now();
+    if (time >= windowEnds) {
+      previous = time >= windowEnds + WINDOW ? 0 : current;
+      current = 0;
+      windowEnds = time + WINDOW;
+      // Not the loop's own utilization: that counts the time in which others have the processor.
+      const usedNow = usedMicroseconds();
+      period = (usedNow - used) / 1000 > IDLE_SHARE * (time - usedSince) ? PERIOD : IDLE_PERIOD;
+      used = usedNow;
+      usedSince = time;
+    }
+    current = Math.max(current, late);
+    longest = Math.max(longest, late);
+    delays.record(Math.max(1, Math.round(late * 1e6)));
+    arm();
+  };
+  let timer: NodeJS.Timeout;
+  const arm = (): void => {
+    const delay = period === IDLE_PERIOD ? untilNextPeriod(period, Date.now()) : period;
+    expected = now() + delay;
+    timer = setTimeout(look, delay);
+    timer.unref();
+  };
+  arm();
+
+  return {
+    lagMilliseconds: () => Math.max(lateness(), current, previous),
+    takeLongest() {
+      const taken = longest;
+      longest = 0;
+      return taken;
+    },
+    delays,
+    stop: () => clearTimeout(timer),
+  };
+}

@@ -1,0 +1,146 @@
+/** What can be made of the survivors of one cluster, and what is lost. All of it happens in their working copies. */
+import { type GroupId, SYSTEM_GROUP } from "../../core/ids.ts";
+import { isUnderWay } from "../../core/migration.ts";
+import { withHandoversCalledOff } from "../catalog/handovers.ts";
+import { promisesOf, type Replication } from "../../core/replications.ts";
+import { CatalogApplier } from "../catalog/applier.ts";
+import { applyCatalogCommand } from "../catalog/commands.ts";
+import { isRanged } from "../catalog/ranges.ts";
+import { type Catalog, type CatalogKeyspace, EMPTY_CATALOG } from "../catalog/state.ts";
+import type { Problem } from "../report/diagnosis.ts";
+import { lossesOf } from "./losses.ts";
+import { salvageMerging } from "./merging.ts";
+import { bestCopy } from "./ordered-logs.ts";
+import { OrderedShard } from "./ordered.ts";
+import { salvagePerKey } from "./per-key.ts";
+import { Sieve, withTestimonyOf } from "./quarantined.ts";
+import { settleRanges } from "./ranges.ts";
+import type { Remains, Salvaged } from "./salvaged.ts";
+import { blankBench, type Survivor, takeCopies } from "./survivor.ts";
+import { settleTransactions, type TransactionReport } from "./transactions.ts";
+
+export interface ShardReport extends Pick<Salvaged, "sources" | "keys" | "lastWrite" | "tail"> {
+  readonly keyspace: string;
+  readonly shard: number;
+  readonly replication: Replication;
+  /** How many full members it had, and how many of them are among the survivors. */
+  readonly replicas: number;
+  readonly left: number;
+  /** Quarantined writes that were left out of its log. */
+  readonly skipped: readonly string[];
+}
+
+export interface Examination {
+  readonly survivors: readonly Survivor[];
+  /** The newest that any survivor has, without migrations, and with the layouts that fit the data. */
+  readonly catalog: Catalog;
+  readonly salvaged: ReadonlyMap<GroupId, Salvaged>;
+  readonly shards: readonly ShardReport[];
+  readonly transactions: readonly TransactionReport[];
+  readonly problems: readonly Problem[];
+}
+
+/** Once for these survivors. Empty if none of them has received a catalog. */
+export async function newestCatalog(survivors: readonly Survivor[]): Promise<Catalog> {
+  const best = bestCopy(takeCopies(survivors, SYSTEM_GROUP));
+  if (best === undefined) return EMPTY_CATALOG;
+  const { bench, commands } = best;
+  const applier = new CatalogApplier(bench.records, () => undefined);
+  for (const { index, command } of commands.filter((entry) => entry.index > bench.records.appliedIndex))
+    await bench.change(
+      () => applier.apply(index, command),
+      () => applier.meta(),
+    );
+  return withTestimonyOf(survivors, applier.catalog);
+}
+
+export async function examine(
+  survivors: readonly Survivor[],
+  newest: Catalog,
+  onShard?: (done: number, total: number) => void,
+): Promise<Examination> {
+  const catalog = newest.keyspaces
+    .filter(({ migration }) => isUnderWay(migration))
+    .reduce(
+      (before, { name }) => applyCatalogCommand(before, { type: "migration-cancel", name }).catalog,
+      withHandoversCalledOff(newest),
+    );
+  const found = new Map<Remains, Salvaged>();
+  const ordered = new Map<GroupId, OrderedShard>();
+  const all = [...remainsOf(survivors, catalog)];
+  for (const remains of all) {
+    onShard?.(found.size, all.length);
+    const shard = await salvage(remains);
+    found.set(remains, shard);
+    if (shard instanceof OrderedShard) ordered.set(remains.group.id, shard);
+  }
+  // First, as they may write to keys that then change their shard.
+  const transactions = await settleTransactions(ordered);
+  const keyspaces: CatalogKeyspace[] = [];
+  const ofRanges: Problem[] = [];
+  for (const keyspace of catalog.keyspaces) {
+    if (isRanged(keyspace)) {
+      const { layout, problems } = await settleRanges(
+        keyspace,
+        keyspace.groups.map((id) => ordered.get(id)!),
+      );
+      keyspaces.push({ ...keyspace, layout });
+      ofRanges.push(...problems);
+    } else keyspaces.push(keyspace);
+  }
+  const shards = [...found].map(([remains, shard]) => reportOf(remains, shard));
+  return {
+    survivors,
+    catalog: { ...catalog, keyspaces },
+    salvaged: new Map([...found].map(([{ group }, shard]) => [group.id, shard])),
+    shards,
+    transactions,
+    problems: [...lossesOf({ survivors, catalog: newest, shards, transactions }), ...ofRanges],
+  };
+}
+
+function* remainsOf(survivors: readonly Survivor[], catalog: Catalog): Iterable<Remains> {
+  const groups = new Map(catalog.groups.map((group) => [group.id, group]));
+  for (const keyspace of catalog.keyspaces) {
+    const { external, ordered } = promisesOf(keyspace.replication);
+    if (external === true) continue;
+    for (const id of keyspace.groups) {
+      yield {
+        keyspace,
+        group: groups.get(id)!,
+        sieve: new Sieve(catalog, id, ordered),
+        copies: takeCopies(survivors, id),
+        blank: blankBench(survivors[0]!, id),
+      };
+    }
+  }
+}
+
+async function salvage(remains: Remains): Promise<Salvaged> {
+  const { name, replication } = remains.keyspace;
+  const { ordered, merges } = promisesOf(replication);
+  try {
+    if (ordered) return await OrderedShard.salvage(remains);
+    return await (merges === true ? salvageMerging(remains) : salvagePerKey(remains));
+  } catch (cause) {
+    throw new Error(`the log of ${name}/${remains.group.shard} cannot be applied: ${String(cause)}`, {
+      cause,
+    });
+  }
+}
+
+const reportOf = (
+  { keyspace, group, copies, sieve }: Remains,
+  { sources, keys, lastWrite, tail }: Salvaged,
+): ShardReport => ({
+  keyspace: keyspace.name,
+  shard: group.shard,
+  replication: keyspace.replication,
+  replicas: group.settled.length,
+  left: copies.filter(({ survivor }) => group.settled.includes(survivor.identity.node)).length,
+  sources,
+  keys,
+  lastWrite,
+  tail,
+  skipped: sieve.skipped,
+});

@@ -1,0 +1,87 @@
+/** A shard whose replicas merge: the join of all copies, those of stand-ins included. */
+import { invariant } from "../../core/assert.ts";
+import { replicaId, type ReplicaId, replicaOf } from "../../core/ids.ts";
+import type { StateAnswer } from "../../core/merging.ts";
+import { decodeBatch } from "../../data/shard/batch.ts";
+import { MergingShard } from "../../data/merging/index.ts";
+import { Meta } from "../../data/merging/meta.ts";
+import { gossipCodec } from "../../protocols/gossip/index.ts";
+import { born, recover } from "../../protocols/merging/index.ts";
+import { namesOf, type Remains, type Salvaged } from "./salvaged.ts";
+import type { Copy } from "./survivor.ts";
+import type { Workbench } from "./workbench.ts";
+
+const PAGE_BYTES = 1024 * 1024;
+
+interface Opened {
+  readonly bench: Workbench;
+  readonly shard: MergingShard;
+}
+
+export async function salvageMerging(remains: Remains): Promise<Salvaged> {
+  const replayed: Opened[] = [];
+  for (const copy of remains.copies) replayed.push(await replay(remains, copy));
+  const [largest, ...others] = replayed.sort((a, b) => b.shard.keys - a.shard.keys);
+  const base = largest ?? (await open(remains, remains.blank, replicaId(1)));
+  for (const other of others) await join(base, other);
+  const { bench, shard } = base;
+  const meta = Meta.decode(shard.encodeMeta(), shard.replica);
+  return {
+    bench,
+    sources: namesOf(remains.copies),
+    keys: shard.keys,
+    lastWrite: null,
+    tail: 0,
+    highest: bench.records.appliedIndex,
+    async renew({ node, floor }) {
+      // Under its old id it might number an event a second time. The node is new, so any life will do.
+      const replica = replicaOf(node, 0);
+      meta.clock = { ...meta.clock, node: replica };
+      bench.stamp(floor, meta.encode());
+      return born(replica, true).map((record) => gossipCodec.encodeRecord(record));
+    },
+  };
+}
+
+async function open({ keyspace }: Remains, bench: Workbench, replica: ReplicaId): Promise<Opened> {
+  const shard = new MergingShard(bench.records, {
+    ...bench.stored,
+    replica,
+    conflicts: keyspace.conflicts ?? "latest",
+  });
+  shard.open((await bench.load(shard.opening))[0]!);
+  return { bench, shard };
+}
+
+const change = ({ bench, shard }: Opened, work: () => unknown): Promise<unknown> =>
+  bench.change(work, () => shard.encodeMeta());
+
+async function replay(remains: Remains, { log, bench }: Copy): Promise<Opened> {
+  const { replica, entries, applied } = recover(
+    log.map((bytes) => gossipCodec.decodeRecord(bytes)),
+    bench.records.appliedIndex,
+  );
+  const opened = await open(remains, bench, replica);
+  const { shard } = opened;
+  for (const { index, kind, bytes } of entries) {
+    if (index <= applied) continue;
+    await change(opened, () => {
+      if (kind === "adopt") return shard.adopt(bytes);
+      if (kind === "merge") return bench.finish(shard.merge(bytes));
+      return bench.finish(remains.sieve.start(shard, index, decodeBatch(bytes)));
+    });
+  }
+  return opened;
+}
+
+/** As a new replica is filled: all items page by page, then the knowledge of what was removed. */
+async function join(base: Opened, { bench, shard }: Opened): Promise<void> {
+  for (let from: string | null = ""; from !== null;) {
+    const page: StateAnswer = (await bench.finish(shard.query({ type: "page", from, maxBytes: PAGE_BYTES })))
+      .answer;
+    invariant(page.type === "page", "a query is answered in kind");
+    await change(base, () => base.bench.finish(base.shard.merge(page.delta)));
+    from = page.next;
+  }
+  await change(base, () => base.shard.adopt(shard.summary.context()));
+}

@@ -1,0 +1,131 @@
+/** A shard with one log: its best copy, with all of that log applied, since any entry may have been acknowledged. */
+import type { Reply } from "../../core/reply.ts";
+import { PEER_VERSION } from "../../core/world.ts";
+import { type RunStep, ShardMachine } from "../../data/shard/apply.ts";
+import { decodeBatch, type Operation } from "../../data/shard/batch.ts";
+import { Directory } from "../../data/types/directory/directory.ts";
+import { DIRECTORY, indexSpaceOf } from "../../data/engine/header.ts";
+import { OperationContext } from "../../data/shard/operation-context.ts";
+import { decodeShardState, encodeShardState, type ShardState } from "../../data/engine/shard-state.ts";
+import { claimOf } from "../../data/shard/transactions/holds.ts";
+import type { Step } from "../../data/shard/transactions/steps.ts";
+import type { Stepped } from "../replication/hosting/sentry.ts";
+import { bestCopy, firstLog, type OrderedCopy } from "./ordered-logs.ts";
+import { namesOf, type Rebirth, type Remains, type Salvaged } from "./salvaged.ts";
+import type { Workbench } from "./workbench.ts";
+
+export class OrderedShard implements Salvaged {
+  readonly remains: Remains;
+  readonly bench: Workbench;
+  readonly sources: readonly string[];
+  /** The steps of transactions in its log, which has all that were taken after the time `horizon`. */
+  readonly steps: { readonly step: Step; readonly time: number; readonly writes: readonly string[] }[] = [];
+  horizon = 0;
+  tail = 0;
+  #machine: ShardMachine;
+
+  static async salvage(remains: Remains): Promise<OrderedShard> {
+    const best = bestCopy(remains.copies);
+    // A newcomer that has received nothing yet is no copy of an empty shard.
+    const isCopy =
+      best !== undefined && (best.last > 0 || remains.group.settled.includes(best.survivor.identity.node));
+    const shard = new OrderedShard(remains, isCopy ? best : null);
+    if (isCopy) await shard.#replay(best);
+    return shard;
+  }
+
+  private constructor(remains: Remains, copy: OrderedCopy | null) {
+    this.remains = remains;
+    this.bench = copy?.bench ?? remains.blank;
+    this.sources = namesOf(copy === null ? [] : [copy]);
+    this.#machine = this.#open();
+  }
+
+  get keys(): number {
+    return this.#machine.keys;
+  }
+
+  get lastWrite(): number | null {
+    return this.#machine.logTime || null;
+  }
+
+  get highest(): number {
+    return Math.max(this.state().version, this.bench.records.appliedIndex);
+  }
+
+  /** A copy. */
+  state(): ShardState {
+    return decodeShardState(this.#machine.encodeMeta(), this.bench.records);
+  }
+
+  edit(change: (state: ShardState) => void, index = this.bench.records.appliedIndex + 1): void {
+    const state = this.state();
+    change(state);
+    this.bench.stamp(index, encodeShardState(state));
+    this.#machine = this.#open();
+  }
+
+  async perform(operation: Operation): Promise<Reply> {
+    const { maxValueBytes } = this.remains.keyspace.limits;
+    const batch = { time: 0, seed: 0, maxValueBytes, clusterVersion: PEER_VERSION, operations: [operation] };
+    return (await this.#apply(() => this.#machine.start(batch)))[0]!;
+  }
+
+  async renew(rebirth: Rebirth): Promise<readonly Uint8Array[]> {
+    await this.#renewDirectories(rebirth.floor);
+    this.edit((state) => {
+      state.version = rebirth.floor;
+      // Whoever watches an absent key may have missed its coming and going.
+      state.noteRemovalOfAll();
+    }, rebirth.floor);
+    return firstLog(this.remains.keyspace.replication, rebirth);
+  }
+
+  /** Locks and queues take their tokens from the shard's version; a directory counts by itself. */
+  async #renewDirectories(version: number): Promise<void> {
+    const { bench } = this;
+    const state = this.state();
+    const context = new OperationContext(state, () => undefined);
+    context.beginUnder({ time: state.logTime, seed: 0, maxValueBytes: Infinity }, version);
+    for await (const page of bench.pages({ space: indexSpaceOf(DIRECTORY, state.epoch), from: "" })) {
+      const skip = (): void => {
+        for (const { id } of page) {
+          const directory = new Directory(bench.records, context, id);
+          directory.skipAhead();
+          directory.save(bench.records);
+        }
+      };
+      await bench.change(skip, () => this.#machine.encodeMeta());
+    }
+  }
+
+  async #replay({ start, commands }: OrderedCopy): Promise<void> {
+    const applied = this.bench.records.appliedIndex;
+    if (start > 0) this.horizon = this.#machine.logTime;
+    for (const { index, command } of commands) {
+      const batch = decodeBatch(command);
+      // The seal of a migration has no time.
+      if (batch.time > 0) this.horizon = Math.min(this.horizon, batch.time);
+      for (const operation of batch.operations)
+        if (operation.kind === "transaction" && operation.step !== undefined)
+          this.steps.push({ step: operation.step, time: batch.time, writes: claimOf(operation).writes });
+      if (index <= applied) continue;
+      this.tail++;
+      await this.#apply(() => this.remains.sieve.start(this.#machine, index, batch));
+    }
+  }
+
+  async #apply(start: () => Stepped<RunStep>): Promise<readonly Reply[]> {
+    const { bench } = this;
+    return (
+      await bench.change(
+        () => bench.finish(start()),
+        () => this.#machine.encodeMeta(),
+      )
+    ).replies;
+  }
+
+  #open(): ShardMachine {
+    return new ShardMachine(this.bench.records, { ...this.bench.stored, history: { bytes: 0, changes: 0 } });
+  }
+}

@@ -1,0 +1,68 @@
+/** Quarantined writes in the logs, which would end this process as they ended the nodes. */
+import type { GroupId } from "../../core/ids.ts";
+import type { LogIndex } from "../../core/machine.ts";
+import type { Batch } from "../../data/shard/batch.ts";
+import { EMPTY_DOCKET, type Hold, withTestimony } from "../catalog/quarantine.ts";
+import type { Catalog } from "../catalog/state.ts";
+import { describeOperation, identify, WatchList } from "../quarantine/operations.ts";
+import { stampOf } from "../quarantine/shard-sentry.ts";
+import { skipping } from "../quarantine/watched-runs.ts";
+import type { Case } from "../quarantine/judging/cases.ts";
+import type { Fingerprint } from "../quarantine/judging/fingerprint.ts";
+import type { AnyStep, BatchState, Stepped } from "../replication/hosting/sentry.ts";
+import type { Survivor } from "./survivor.ts";
+
+/** With what only the nodes know: a killer may have cost the system group its majority before that heard of it. */
+export function withTestimonyOf(survivors: readonly Survivor[], catalog: Catalog): Catalog {
+  const kept = survivors.flatMap(({ quarantine }) => quarantine ?? []);
+  if (kept.length === 0) return catalog;
+  const newest = kept.reduce(
+    (best, { docket }) => (docket.version > best.version ? docket : best),
+    catalog.quarantine ?? EMPTY_DOCKET,
+  );
+  const quarantine = kept
+    .flatMap(({ unfiled }) => unfiled)
+    .reduce((docket, testimony) => withTestimony(catalog, docket, testimony), newest);
+  return { ...catalog, quarantine };
+}
+
+/** For the logs of one group. */
+export class Sieve {
+  /** Commands and keys of the writes that were left out. */
+  readonly skipped: string[] = [];
+  readonly #holds: readonly Hold[];
+  readonly #cases: WatchList<Case>;
+
+  /** A replica that merges skips only what it has pledged to: others may have the effect of anything else. */
+  constructor({ quarantine = EMPTY_DOCKET }: Catalog, group: GroupId, isOrdered: boolean) {
+    this.#holds = quarantine.holds.filter((hold) => hold.group === group);
+    const cases = quarantine.cases.filter(
+      ({ state, service }) => isOrdered && state === "quarantined" && service === null,
+    );
+    this.#cases = new WatchList(cases.map((each) => [each.fingerprint, each]));
+  }
+
+  start<Step extends AnyStep>(state: BatchState<Step>, index: LogIndex, batch: Batch): Stepped<Step> {
+    const killers = [...this.#held(index, batch), ...this.#unreached(index, batch)];
+    if (killers.length === 0) return state.start(batch);
+    for (const operation of batch.operations)
+      if (killers.includes(identify(operation))) this.skipped.push(describeOperation(operation));
+    return skipping(killers, batch, (rest) => state.start(rest));
+  }
+
+  #held(index: LogIndex, batch: Batch): Fingerprint[] {
+    return this.#holds
+      .filter((hold) => hold.index === index && hold.stamp === stampOf(batch) && hold.ruling !== "run")
+      .map(({ fingerprint }) => fingerprint);
+  }
+
+  /** Copies that no replica is known to have got to. Those before a hold were harmless, and may have been acknowledged. */
+  #unreached(index: LogIndex, { operations, time }: Batch): Fingerprint[] {
+    if (this.#cases.isEmpty || this.#holds.some((hold) => hold.index > index)) return [];
+    return operations
+      .flatMap((operation) => this.#cases.find(operation) ?? [])
+      .filter(({ until }) => time < until)
+      .map(({ fingerprint }) => fingerprint)
+      .filter((killer) => !this.#holds.some((hold) => hold.index === index && hold.fingerprint === killer));
+  }
+}

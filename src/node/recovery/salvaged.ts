@@ -1,0 +1,39 @@
+/** What becomes of one shard, whatever its protocol. */
+import type { NodeId } from "../../core/ids.ts";
+import type { CatalogGroup, CatalogKeyspace } from "../catalog/state.ts";
+import type { Sieve } from "./quarantined.ts";
+import type { Copy } from "./survivor.ts";
+import type { Workbench } from "./workbench.ts";
+
+export interface Remains {
+  readonly keyspace: CatalogKeyspace;
+  readonly group: CatalogGroup;
+  readonly copies: readonly Copy[];
+  readonly sieve: Sieve;
+  readonly blank: Workbench;
+}
+
+export interface Rebirth {
+  /** The one node of the new cluster. */
+  readonly node: NodeId;
+  /** Versions and log indexes go on from here. */
+  readonly floor: number;
+}
+
+export interface Salvaged {
+  readonly bench: Workbench;
+  /** The nodes whose data it has. Empty: the shard is lost. */
+  readonly sources: readonly string[];
+  readonly keys: number;
+  /** By the wall clock; null: there is none, or the protocol does not tell. */
+  readonly lastWrite: number | null;
+  /** Log entries that were applied without proof that they had been committed. */
+  readonly tail: number;
+  /** Of its versions and log indexes. */
+  readonly highest: number;
+  /** Makes `bench` the state of the new replica, and returns the records of its log. */
+  renew(rebirth: Rebirth): Promise<readonly Uint8Array[]>;
+}
+
+export const namesOf = (copies: readonly Copy[]): string[] =>
+  copies.map(({ survivor }) => survivor.identity.name);

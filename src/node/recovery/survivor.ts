@@ -1,0 +1,74 @@
+/** A data directory that is left of a cluster. Opening and examining it changes it, so `disk` is always a working copy. */
+import { type GroupId, groupId } from "../../core/ids.ts";
+import { DiskError, type World } from "../../core/world.ts";
+import type { EstablishedIdentity } from "../cluster/formation.ts";
+import { DEFAULT_NODE_LIMITS } from "../options.ts";
+import type { BlackBox } from "../quarantine/black-box.ts";
+import { type Kept, readKept } from "../quarantine/clerk.ts";
+import { type OpenStorage, openStorage } from "../storage/open-storage.ts";
+import { type Fence, readFence } from "../../io/storage/fence.ts";
+import { readIdentity, type StoredIdentity } from "../../io/storage/identity.ts";
+import { recoverLog, type RecoveredLog } from "../../io/storage/log/recovery.ts";
+import { promised, Workbench } from "./workbench.ts";
+
+export type Place = Pick<World, "clock" | "disk" | "random">;
+
+export interface Survivor {
+  readonly identity: Pick<EstablishedIdentity, "name" | "cluster" | "node" | "peerVersion">;
+  readonly fence: Fence | null;
+  readonly quarantine: Kept | null;
+  readonly wasTorn: boolean;
+  readonly storage: OpenStorage;
+}
+
+/** What one survivor has of a group. */
+export interface Copy {
+  readonly survivor: Survivor;
+  /** Grows with each migration to another protocol. */
+  readonly era: number;
+  readonly log: readonly Uint8Array[];
+  readonly bench: Workbench;
+}
+
+/** Null: it has never belonged to a cluster. Rejects with `DiskError`, after the very checks of a node that starts. */
+export async function openSurvivor(place: Place, box: Pick<BlackBox, "kept">): Promise<Survivor | null> {
+  const { disk } = place;
+  const stored = await promised<StoredIdentity | null>((done) => readIdentity(disk, done));
+  if (stored === null) throw new DiskError("corrupt", "identity.json", "the file is missing");
+  const { instance, cluster, node } = stored;
+  if (cluster === null || node === null) return null;
+  const quarantine = readKept(box, instance);
+  const { tail, wasTorn = false } = await promised<RecoveredLog>((done) =>
+    recoverLog(disk, "log", instance, () => undefined, done),
+  );
+  if (tail !== null) await promised((done) => tail.file.close(done));
+  const storage = await openOffline(place, instance, stored["served"] === true);
+  return { identity: { ...stored, cluster, node }, fence: readFence(disk), quarantine, wasTorn, storage };
+}
+
+/** Later failures reach whoever waits for the store. */
+export const openOffline = (world: Place, instance: string, hasServed: boolean): Promise<OpenStorage> =>
+  new Promise((resolve, onFailed) => {
+    const ignore = (): void => undefined;
+    const unheard = { waitFor: ignore, onPressure: ignore, onFlushed: ignore };
+    openStorage({ world, instance, hasServed, limits: DEFAULT_NODE_LIMITS, onFailed, ...unheard }, resolve);
+  });
+
+export async function closeOffline({ state, log }: OpenStorage): Promise<void> {
+  await promised((done) => state.close(done));
+  await promised((done) => log.close(done));
+}
+
+/** Once for each group. */
+export const takeCopies = (survivors: readonly Survivor[], group: GroupId): Copy[] =>
+  survivors.flatMap((survivor) => {
+    const era = survivor.storage.recovered.eraOf(group) ?? 0;
+    const log = survivor.storage.recovered.take(group);
+    return log === undefined
+      ? []
+      : { survivor, era, log, bench: new Workbench(survivor.storage.state, group) };
+  });
+
+/** Empty records to build a group in, under a number that no catalog reaches. */
+export const blankBench = ({ storage }: Survivor, group: GroupId): Workbench =>
+  new Workbench(storage.state, groupId(2 ** 31 + group));

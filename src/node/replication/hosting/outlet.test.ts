@@ -1,0 +1,29 @@
+import { expect, test } from "vitest";
+import { LARGE_PAYLOAD_BYTES } from "../../../core/bytes.ts";
+import { groupId, nodeId, writeId } from "../../../core/ids.ts";
+import { type Bytes, joined, partsOf } from "../../../core/pieces.ts";
+import { raftCodec } from "../../../protocols/raft/codec.ts";
+import { Outlet, type OutletHost } from "./outlet.ts";
+
+test("a large command reaches the peers and the log without a copy", () => {
+  const out: Bytes[] = [];
+  const host = {
+    frameStart: () => Uint8Array.of(9),
+    send: (_to: unknown, frame: Bytes) => out.push(frame),
+    persister: { add: (_sink: unknown, _id: unknown, records: readonly Bytes[]) => out.push(...records) },
+  };
+  const outlet = new Outlet(groupId(1), host as unknown as OutletHost, raftCodec, () => undefined);
+  const command = new Uint8Array(LARGE_PAYLOAD_BYTES).fill(7);
+  const entries = [
+    { kind: "command", term: 1, command },
+    { kind: "noop", term: 1 },
+  ];
+  const message = { type: "append", term: 1, round: 0, prevIndex: 0, prevTerm: 0, commit: 0, entries };
+  const record = { type: "entries", start: 1, entries };
+  outlet.send(nodeId(2), message);
+  outlet.persist(writeId(1), [record]);
+
+  expect(out.map((bytes) => partsOf(bytes).includes(command))).toEqual([true, true]);
+  expect(raftCodec.decodeMessage(joined(out[0]!).subarray(1))).toEqual(message);
+  expect(raftCodec.decodeRecord(joined(out[1]!))).toEqual(record);
+});

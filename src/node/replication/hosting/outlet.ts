@@ -1,0 +1,87 @@
+/** What the machine of a replica says to its log and to its peers, as bytes; and what they say to it. */
+import { CodecError } from "../../../core/bytes.ts";
+import { type GroupId, type NodeId, type WriteId, writeId } from "../../../core/ids.ts";
+import type { Codec, Vocabulary } from "../../../core/machine.ts";
+import type { Bytes } from "../../../core/pieces.ts";
+import type { Logger } from "../../../core/world.ts";
+import type { Persister, PersistSink } from "./persister.ts";
+import { encodeEra } from "../era.ts";
+
+export interface OutletHost {
+  readonly logger: Logger;
+  readonly persister: Persister;
+  readonly era?: number;
+  frameStart(group: GroupId, era?: number): Uint8Array;
+  send(to: NodeId, frame: Bytes): void;
+}
+
+type AnyCodec = Pick<
+  Codec<Vocabulary>,
+  "encodeMessage" | "decodeMessage" | "encodeRecord" | "encodeMessageInPieces" | "encodeRecordInPieces"
+>;
+
+export class Outlet {
+  readonly #group: GroupId;
+  readonly #host: OutletHost;
+  readonly #codec: AnyCodec;
+  readonly #frameStart: Uint8Array;
+  readonly #sink: PersistSink;
+  readonly #checkpointSink: PersistSink;
+  /** What was sent last: most messages go to several peers, and are encoded once. */
+  #sent: { readonly message: unknown; readonly frame: Bytes } | null = null;
+
+  constructor(group: GroupId, host: OutletHost, codec: AnyCodec, onPersisted: (upTo: WriteId) => void) {
+    this.#group = group;
+    this.#host = host;
+    this.#codec = codec;
+    this.#frameStart = host.frameStart(group, host.era);
+    this.#sink = { group, onPersisted };
+    this.#checkpointSink = { group, onPersisted: () => undefined };
+  }
+
+  /** Null: it is malformed. */
+  read(from: NodeId, bytes: Uint8Array): unknown {
+    try {
+      return this.#codec.decodeMessage(bytes);
+    } catch (error) {
+      if (!(error instanceof CodecError)) throw error;
+      const problem = error.message;
+      this.#host.logger.warn({ group: this.#group, from, problem }, "dropped a malformed message");
+      return null;
+    }
+  }
+
+  send(to: NodeId, message: unknown): void {
+    let sent = this.#sent;
+    if (sent === null || sent.message !== message) {
+      const frame =
+        this.#codec.encodeMessageInPieces?.(message, this.#frameStart) ??
+        this.#codec.encodeMessage(message, this.#frameStart);
+      sent = this.#sent = { message, frame };
+    }
+    this.#host.send(to, sent.frame);
+  }
+
+  /** Nobody else is sent the last message. */
+  forget(): void {
+    this.#sent = null;
+  }
+
+  persist(id: WriteId, records: readonly unknown[]): void {
+    this.#host.persister.add(this.#sink, id, this.#encoded(records));
+  }
+
+  /** The whole durable description of the replica anew, so that older log segments can be freed. */
+  checkpoint(records: readonly unknown[]): void {
+    const { era = 0 } = this.#host;
+    const encoded = this.#encoded(records);
+    if (era > 0) encoded.unshift(encodeEra(era));
+    this.#host.persister.add(this.#checkpointSink, writeId(0), encoded, true);
+  }
+
+  #encoded(records: readonly unknown[]): Bytes[] {
+    return records.map(
+      (record) => this.#codec.encodeRecordInPieces?.(record) ?? this.#codec.encodeRecord(record),
+    );
+  }
+}

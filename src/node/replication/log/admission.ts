@@ -1,0 +1,187 @@
+/**
+ * Where writes wait, at the leader and before the log, for keys that prepared transactions hold: first come, first served. It goes by the
+ * end of the log, so those who wait follow the holder's last step in the same entry.
+ *
+ * Nothing here is needed for safety: a write that meets a held key when it is applied is refused.
+ */
+import type { NodeId } from "../../../core/ids.ts";
+import type { LogIndex, Millis } from "../../../core/machine.ts";
+import type { Clock } from "../../../core/world.ts";
+import type { OrderedMachine } from "../../../core/ordered.ts";
+import { decodeBatch, type Operation } from "../../../data/shard/batch.ts";
+import type { WatchedKey } from "../../../data/engine/contract.ts";
+import { claimOf, heldSentence, Holds, NO_CLAIM } from "../../../data/shard/transactions/holds.ts";
+import type { Prepared } from "../../../data/shard/transactions/open.ts";
+import type { AttemptId, Claim, Step } from "../../../data/shard/transactions/steps.ts";
+import type { Request } from "../request.ts";
+
+/** Nobody waits longer for a key, nor for one that has been held so long: a shard of its transaction is down then. */
+const LONGEST_WAIT_MS = 3000;
+/** Those who wait are looked at about every second. */
+const NEXT_LOOK_MS = 1100;
+/** Longer than keys are held through a failover. */
+const SHORTEST_WAIT_MS = 800;
+
+/** Also shortly before its deadline, whose error would be indefinite at another node, and name no key. */
+export const hasWaitedEnough = ({ deadline }: Request, since: Millis, now: Millis): boolean =>
+  now - since > (deadline - now < NEXT_LOOK_MS ? SHORTEST_WAIT_MS : LONGEST_WAIT_MS);
+
+export interface AdmissionHost {
+  readonly clock: Clock;
+  /** As far as the log is applied. */
+  prepared(): ReadonlyMap<AttemptId, Prepared>;
+  isOutdated(watched: WatchedKey): boolean;
+  /** What comes after that, in the log or on its way there. */
+  unapplied(): readonly Operation[];
+  order(request: Request): void;
+  /** `endTurn` will be called. */
+  schedule(): void;
+}
+
+interface Waiter {
+  readonly request: Request;
+  readonly claim: Claim;
+  readonly since: Millis;
+}
+
+/** Of a log that is far ahead of its state, as after a restart, only the end is looked at. */
+const MOST_ENTRIES = 256;
+
+export function operationsAfter({ log }: OrderedMachine, applied: LogIndex): Operation[] {
+  const from = Math.max(applied, log.startIndex, log.lastIndex - MOST_ENTRIES);
+  return log.entries
+    .slice(from - log.startIndex)
+    .flatMap((entry) => (entry.kind === "command" ? decodeBatch(entry.command).operations : []));
+}
+
+export const stepOf = (operation: Operation): Step | undefined =>
+  operation.kind === "transaction" ? operation.step : undefined;
+
+export class Admission {
+  readonly #host: AdmissionHost;
+  #held = new Holds<AttemptId>();
+  #heldSince = new Map<AttemptId, Millis>();
+  /** The log may have other steps than those that came by here. */
+  #isOutdated = true;
+  #waiters: Waiter[] = [];
+  #wanted = new Holds<Waiter>();
+  /** Writes without an envelope may be pipelined, and keep their order: the key that those of each node are waiting for. */
+  readonly #lines = new Map<NodeId | null, string>();
+  #mayMoveOn = false;
+
+  constructor(host: AdmissionHost) {
+    this.#host = host;
+  }
+
+  take(request: Request): void {
+    if (this.#isOutdated) this.#update();
+    const { operation } = request;
+    if (this.#held.size + this.#waiters.length === 0 && stepOf(operation) === undefined)
+      this.#host.order(request);
+    else this.#consider({ request, claim: claimOf(operation), since: this.#host.clock.now() });
+  }
+
+  #consider(waiter: Waiter, hasWaited = false): void {
+    const { request, claim, since } = waiter;
+    const step = stepOf(request.operation);
+    const { envelope, serial } = request.operation;
+    const isInLine =
+      serial !== undefined || (step === undefined && envelope === undefined && claim !== NO_CLAIM);
+    const held = this.#held.obstacleTo(claim);
+    const key =
+      (held ?? this.#wanted.obstacleTo(claim))?.key ??
+      (isInLine ? this.#lines.get(request.origin) : undefined);
+    request.heldKey = key ?? null;
+    if (key === undefined) {
+      if (!hasWaited || !this.#willBeRefused(request.operation)) this.#note(step, claim, this.#heldSince);
+      this.#host.order(request);
+      return;
+    }
+    const from = held === null ? since : Math.min(since, this.#heldSince.get(held.holder)!);
+    const waits = step === undefined || ("waits" in step && step.waits);
+    if (!waits || hasWaitedEnough(request, from, this.#host.clock.now())) {
+      // Later: whoever hears of it may write again at once.
+      this.#host.clock.defer(() => request.fail("contended", heldSentence(key)));
+      return;
+    }
+    this.#waiters.push(waiter);
+    this.#wanted.add(waiter, claim);
+    if (isInLine) this.#lines.set(request.origin, key);
+  }
+
+  /** Such a prepare will hold nothing. Otherwise each loser at a contended key would take a round of the log. */
+  #willBeRefused(operation: Operation): boolean {
+    if (operation.kind !== "transaction" || operation.step?.type !== "prepare") return false;
+    return operation.watched.some((watched) => this.#host.isOutdated(watched));
+  }
+
+  #note(step: Step | undefined, claim: Claim, known: ReadonlyMap<AttemptId, Millis>): void {
+    if (step?.type === "prepare") this.#hold(step.id, claim, known);
+    else if (step?.type === "finish") this.#release(step.id);
+  }
+
+  #hold(id: AttemptId, claim: Claim, known: ReadonlyMap<AttemptId, Millis>): void {
+    this.#held.add(id, claim);
+    this.#heldSince.set(id, known.get(id) ?? this.#host.clock.now());
+  }
+
+  #release(id: AttemptId): void {
+    this.#heldSince.delete(id);
+    if (this.#held.delete(id)) this.#wake();
+  }
+
+  #wake(): void {
+    if (this.#waiters.length === 0) return;
+    this.#mayMoveOn = true;
+    this.#host.schedule();
+  }
+
+  #update(): void {
+    const known = this.#heldSince;
+    this.#isOutdated = false;
+    this.#held = new Holds();
+    this.#heldSince = new Map();
+    for (const [id, { claim }] of this.#host.prepared()) this.#hold(id, claim, known);
+    for (const operation of this.#host.unapplied()) {
+      const step = stepOf(operation);
+      if (step !== undefined) this.#note(step, claimOf(operation), known);
+    }
+  }
+
+  /** `operations` null: the entry was not made here. */
+  onApplied(operations: readonly Operation[] | null): void {
+    if (operations === null) this.review();
+    else if (this.#held.size > 0) {
+      for (const step of operations.map(stepOf))
+        if (step?.type === "prepare" && !this.#host.prepared().has(step.id)) this.#release(step.id);
+    }
+  }
+
+  /** A proposal was refused, or time has passed. */
+  review(): void {
+    if (this.#held.size + this.#host.prepared().size > 0) this.#isOutdated = true;
+    this.#wake();
+  }
+
+  onLeaderChange(): void {
+    this.#isOutdated = true;
+  }
+
+  endTurn(): void {
+    if (!this.#mayMoveOn) return;
+    if (this.#isOutdated) this.#update();
+    this.#mayMoveOn = false;
+    for (const waiter of this.#clear()) if (!waiter.request.settled) this.#consider(waiter, true);
+  }
+
+  /** Everybody who waits. */
+  takeAll(): readonly Request[] {
+    return this.#clear().map(({ request }) => request);
+  }
+
+  #clear(): readonly Waiter[] {
+    this.#wanted = new Holds();
+    this.#lines.clear();
+    return this.#waiters.splice(0);
+  }
+}

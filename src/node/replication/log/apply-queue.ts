@@ -1,0 +1,146 @@
+/** What is committed and not applied yet, and how far the state is. One entry at a time is applied, in their order. */
+import type { RequestId } from "../../../core/ids.ts";
+import type { Committed, LogIndex } from "../../../core/machine.ts";
+import type { OrderedVocabulary } from "../../../core/ordered.ts";
+import type { Reply } from "../../../core/reply.ts";
+import type { Operation } from "../../../data/shard/batch.ts";
+import type { ShardRecords } from "../../../io/storage/state/records.ts";
+import type { Applier } from "../hosting/applier.ts";
+import type { Runs } from "./runs.ts";
+import { sealOf } from "./seal.ts";
+
+type Entry = Committed<OrderedVocabulary>;
+export type CommandEntry = Extract<Entry, { readonly kind: "command" }>;
+
+export interface ApplyQueueHost {
+  mayPassSeal(step: number): boolean;
+  onApply(index: LogIndex, command: Uint8Array): void;
+  /** Returns what a command that was proposed here was made of; null: it came from elsewhere. */
+  beginApply(request: RequestId): readonly Operation[] | null;
+  onApplied(entry: CommandEntry, replies: readonly Reply[]): void;
+}
+
+export class ApplyQueue {
+  readonly #host: ApplyQueueHost;
+  readonly #applier: Applier;
+  readonly #records: ShardRecords;
+  readonly #runs: Runs;
+  readonly #meta = (): Uint8Array => this.#applier.meta();
+  #entries: Entry[] = [];
+  #head = 0;
+  #appliedIndex: LogIndex;
+  /** A command waits for records from the disk: nothing else of the group is applied or read until it is done. */
+  #suspended = false;
+  /** Who wants to know when exactly so much is applied. */
+  #awaited: { readonly index: LogIndex; readonly reached: (exactly: boolean) => void } | null = null;
+
+  constructor(host: ApplyQueueHost, applier: Applier, records: ShardRecords, runs: Runs) {
+    this.#host = host;
+    this.#applier = applier;
+    this.#records = records;
+    this.#runs = runs;
+    this.#appliedIndex = records.appliedIndex;
+  }
+
+  get appliedIndex(): LogIndex {
+    return this.#appliedIndex;
+  }
+
+  get isSuspended(): boolean {
+    return this.#suspended;
+  }
+
+  get isEmpty(): boolean {
+    return this.#head >= this.#entries.length;
+  }
+
+  /** The step of the seal that is the next entry, with everything before it applied; null: there is none. */
+  get sealedBy(): number | null {
+    const entry = this.isEmpty || this.#suspended ? undefined : this.#entries[this.#head];
+    return entry?.kind === "command" && entry.index > this.#appliedIndex ? sealOf(entry.command) : null;
+  }
+
+  /** The next entry is not admitted: it is a seal, or holds a write that is quarantined, or on trial elsewhere. */
+  get isHeld(): boolean {
+    const entry = this.isEmpty ? undefined : this.#entries[this.#head];
+    if (entry?.kind !== "command" || entry.index <= this.#appliedIndex) return false;
+    const seal = sealOf(entry.command);
+    if (seal !== null) return !this.#host.mayPassSeal(seal);
+    return this.#applier.admits?.(entry.index, entry.command) === false;
+  }
+
+  add(entries: readonly Entry[]): void {
+    for (const entry of entries) this.#entries.push(entry);
+  }
+
+  /** Applies one entry after the other while `mayApply` says so. */
+  advance(mayApply: () => boolean): void {
+    if (this.#entries.length === 0) return;
+    while (this.#head < this.#entries.length && mayApply()) {
+      if (this.isHeld) break;
+      const entry = this.#entries[this.#head++]!;
+      if (entry.index > this.#appliedIndex) this.#apply(entry);
+    }
+    if (this.isEmpty) {
+      this.#entries.length = 0;
+      this.#head = 0;
+    } else if (this.#head > 1024) {
+      this.#entries = this.#entries.slice(this.#head);
+      this.#head = 0;
+    }
+  }
+
+  #apply(entry: Entry): void {
+    this.#records.begin();
+    if (entry.kind !== "command") {
+      this.#finish(entry.index);
+      return;
+    }
+    this.#host.onApply(entry.index, entry.command);
+    const known = entry.request === null ? null : this.#host.beginApply(entry.request);
+    const run = this.#applier.apply(entry.index, entry.command, known);
+    this.#suspended = true;
+    this.#runs.finish(run, (replies) => {
+      this.#suspended = false;
+      this.#finish(entry.index);
+      this.#host.onApplied(entry, replies);
+    });
+  }
+
+  #finish(index: LogIndex): void {
+    this.#appliedIndex = index;
+    this.#records.applied(index, this.#meta);
+    if (this.#awaited !== null && this.#awaited.index <= index)
+      this.#tellAwaited(this.#awaited.index === index);
+  }
+
+  /** The state was replaced by a snapshot. */
+  onInstalled(): void {
+    this.#appliedIndex = this.#records.appliedIndex;
+    this.#tellAwaited(false);
+    this.#applier.restore();
+  }
+
+  /**
+   * Calls back in the moment in which exactly the entries up to `index` are applied; with false as soon as that cannot be any more, or somebody
+   * else waits for another index.
+   */
+  whenApplied(index: LogIndex, reached: (exactly: boolean) => void): void {
+    this.#awaited?.reached(false);
+    this.#awaited = { index, reached };
+    if (this.#appliedIndex > index) this.#tellAwaited(false);
+    else if (this.#appliedIndex === index && !this.#suspended) this.#tellAwaited(true);
+  }
+
+  #tellAwaited(exactly: boolean): void {
+    const awaited = this.#awaited;
+    this.#awaited = null;
+    awaited?.reached(exactly);
+  }
+
+  stop(): void {
+    this.#tellAwaited(false);
+    this.#entries = [];
+    this.#head = 0;
+  }
+}

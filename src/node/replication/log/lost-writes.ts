@@ -1,0 +1,43 @@
+/** Writes that only a former primary had: as text for people, who may want to do some of them again. */
+import type { Committed } from "../../../core/machine.ts";
+import type { OrderedVocabulary } from "../../../core/ordered.ts";
+import { callsOf, decodeBatch } from "../../../data/shard/batch.ts";
+
+/** One line of what is kept. */
+export interface LostWrite {
+  /** When it was taken, as ISO 8601. */
+  readonly at: string;
+  /** The command and its arguments, as text where they are some. */
+  readonly command: readonly (string | { readonly base64: string })[];
+}
+
+export interface LostWrites {
+  readonly writes: number;
+  /** A `LostWrite` for each as JSON, a line each, in their order. */
+  readonly text: string;
+}
+
+export function describeLost(entries: readonly Committed<OrderedVocabulary>[]): LostWrites {
+  const lines = entries.flatMap((entry) => {
+    if (entry.kind !== "command") return [];
+    const { time, operations } = decodeBatch(entry.command);
+    const at = new Date(time).toISOString();
+    const calls = operations.flatMap(callsOf).filter(({ spec }) => !spec.housekeeping);
+    return calls.map(({ spec, args }) => {
+      const write: LostWrite = { at, command: [spec.name, ...args.map(readable)] };
+      return `${JSON.stringify(write)}\n`;
+    });
+  });
+  return { writes: lines.length, text: lines.join("") };
+}
+
+const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+
+/** As text where it is some, otherwise in base64. */
+function readable(bytes: Uint8Array): string | { readonly base64: string } {
+  try {
+    return utf8.decode(bytes);
+  } catch {
+    return { base64: btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join("")) };
+  }
+}

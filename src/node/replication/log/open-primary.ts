@@ -1,0 +1,29 @@
+import {
+  DEFAULT_PRIMARY_OPTIONS,
+  hosted,
+  Primary,
+  primaryCodec,
+  recover,
+} from "../../../protocols/primary/index.ts";
+import { relayLogFrom } from "../era.ts";
+import type { Opening } from "../protocols.ts";
+import type { OpeningHost } from "../replica.ts";
+import { OrderedReplica } from "./ordered-replica.ts";
+import { PeerSnapshots } from "./peer-snapshots.ts";
+
+/** Backups apply this much later when nothing else is said to them: a write in the meantime goes first. */
+const COMMIT_DELAY_MS = 5;
+
+/** A replica of a group whose first member decides. */
+export function openPrimary(host: OpeningHost, opening: Opening): OrderedReplica {
+  const { group, state, records, recovered, base, shard } = opening;
+  const log = recovered?.map((bytes) => primaryCodec.decodeRecord(bytes)) ?? relayLogFrom(base);
+  const { ack = DEFAULT_PRIMARY_OPTIONS.ack } = shard!.keyspace;
+  const machine = new Primary(
+    { ...DEFAULT_PRIMARY_OPTIONS, commitDelay: COMMIT_DELAY_MS, ack, id: host.self },
+    recover(log, records.appliedIndex),
+  );
+  const snapshots = new PeerSnapshots(group, state, host.snapshotChunkBytes, () => records.appliedIndex);
+  const applier = host.createApplier(group, records);
+  return new OrderedReplica(group, host, hosted(machine), applier, records, snapshots);
+}

@@ -1,0 +1,729 @@
+/**
+ * Hosts the machine of an ordered protocol: gives it inputs, runs its effects, applies what it commits, serves reads from the state.
+ *
+ *   requests --batch--> machine --persist--> persister --(durable)--> held effects: sends, replies
+ *                          |----send-------> transport
+ *                          |----apply------> apply queue --> applier --> replies
+ *
+ * Everything runs on one thread, one step at a time (rules H1-H7 of core/machine.ts).
+ */
+import { InvariantError } from "../../../core/assert.ts";
+import type { ErrorCode } from "../../../core/errors.ts";
+import { type GroupId, type NodeId, type RequestId, type WriteId, requestId } from "../../../core/ids.ts";
+import type { Effect, Input, LogIndex, Millis } from "../../../core/machine.ts";
+import type { GroupMembers } from "../../../core/merging.ts";
+import type {
+  GroupRequest,
+  Members,
+  OrderedMachine,
+  OrderedProtocol,
+  OrderedVocabulary,
+} from "../../../core/ordered.ts";
+import { indexOf } from "../../../core/seen.ts";
+import { changesCommand } from "../../../data/shard/changes.ts";
+import { epochOf } from "../../../protocols/relay/terms.ts";
+import type { ShardRecords } from "../../../io/storage/state/records.ts";
+import type { Applier } from "../hosting/applier.ts";
+import { Outlet } from "../hosting/outlet.ts";
+import { Stepper } from "../hosting/stepper.ts";
+import type { ReplicaDescription } from "../../../core/replica-description.ts";
+import type { Hosted, Place } from "../hosted.ts";
+import type { ReplicaHost } from "../replica.ts";
+import type { Request } from "../request.ts";
+import { ApplyQueue } from "./apply-queue.ts";
+import { Demand } from "./demand.ts";
+import { describeReplica } from "./description.ts";
+import { Drain } from "./drain.ts";
+import { LeaseGate } from "./lease-gate.ts";
+import type { PeerSnapshots } from "./peer-snapshots.ts";
+import { Proposals } from "./proposals.ts";
+import { Reads } from "./reads.ts";
+import { ReplicaTimers } from "./replica-timers.ts";
+import { Runs } from "./runs.ts";
+import { SnapshotTransfers } from "./snapshot-transfers.ts";
+import { Unfinished } from "./unfinished.ts";
+import { Writes } from "./writes.ts";
+
+export type AdminOutcome = { readonly ok: true } | { readonly ok: false; readonly error: ErrorCode };
+
+const asksForChanges = ({ operation }: Request): boolean =>
+  operation.kind === "command" && operation.spec === changesCommand;
+
+export class OrderedReplica implements Hosted {
+  readonly kind = "ordered";
+  readonly group: GroupId;
+  /** Through which nodes the requests come that this replica decides as a leader. */
+  readonly demand: Demand;
+  readonly #host: ReplicaHost;
+  readonly #machine: OrderedMachine;
+  readonly #protocol: OrderedProtocol;
+  readonly #applier: Applier;
+  readonly #records: ShardRecords;
+  /** The end of the log that an earlier process left. */
+  readonly #recoveredUpTo: LogIndex;
+
+  readonly #outlet: Outlet;
+  readonly #stepper: Stepper<Input<OrderedVocabulary>, Effect<OrderedVocabulary>>;
+  readonly #timers: ReplicaTimers;
+
+  readonly #gate: LeaseGate;
+  readonly #proposals = new Proposals();
+  readonly #writes: Writes;
+  readonly #queue: ApplyQueue;
+  readonly #reads: Reads;
+  readonly #snapshots: SnapshotTransfers;
+  #nextRequest = 1;
+  #turn = 0;
+  readonly #admins = new Map<RequestId, (outcome: AdminOutcome) => void>();
+  readonly #leadershipQuestions = new Map<RequestId, (until: Millis | null) => void>();
+  readonly #drain = new Drain();
+  /** The group has gone on from another replica, which may have lacked acknowledged entries of this log. */
+  #missedPromotion = false;
+  #pumping = false;
+  #failure: Error | null = null;
+  #closed = false;
+
+  constructor(
+    group: GroupId,
+    host: ReplicaHost,
+    protocol: OrderedProtocol,
+    applier: Applier,
+    records: ShardRecords,
+    snapshots: PeerSnapshots,
+  ) {
+    this.group = group;
+    this.#host = host;
+    const { machine } = protocol;
+    this.#machine = machine;
+    this.#protocol = protocol;
+    this.#recoveredUpTo = machine.lastIndex;
+    // Where all logs are complete, each replica decides the reads that come in there.
+    this.demand = new Demand(!protocol.logsAreComplete);
+    this.#applier = applier;
+    this.#records = records;
+    this.#outlet = new Outlet(group, host, protocol.codec, (upTo) => this.#onPersisted(upTo));
+    this.#stepper = new Stepper(machine, {
+      clock: host.clock,
+      run: (effect) => this.#run(effect),
+      stepped: () => host.onStep?.(this),
+      failed: (error) => this.fail(error),
+    });
+    this.#timers = new ReplicaTimers(this, host);
+    this.#gate = new LeaseGate(host.self, () => this.#mayAnswer());
+    const { clock, logger } = host;
+    const parts = {
+      clock,
+      logger,
+      guard: (work: () => void) => this.#stepper.guard(work),
+      isStopped: () => this.#isStopped,
+      fail: (error: Error) => this.fail(error),
+      schedule: () => host.schedule(this),
+      onProgress: () => this.#goOn(),
+    };
+    const runs = new Runs(parts, records);
+    this.#queue = new ApplyQueue(
+      {
+        mayPassSeal: (step) => host.mayPassSeal(this, step),
+        onApply: (index, command) => host.onApply?.(this, index, command),
+        beginApply: (request) => this.#proposals.beginApply(request),
+        onApplied: (entry, replies) => {
+          this.#snapshots.storeWhatWaited();
+          this.#writes.onApplied(entry, replies);
+        },
+      },
+      applier,
+      records,
+      runs,
+    );
+    this.#writes = new Writes(this, host, {
+      protocol,
+      proposals: this.#proposals,
+      gate: this.#gate,
+      newRequest: () => this.#newRequest(),
+      needLease: () => this.#needLease(),
+      hasLease: () => this.#mayAnswer(),
+      takesRequests: () => this.#failure === null && !this.#isRetiring,
+      schedule: parts.schedule,
+    });
+    this.#reads = new Reads(
+      {
+        leader: () => machine.leader,
+        leads: () => machine.role === "leader",
+        newRequest: () => this.#newRequest(),
+        ask: (id, lease, clean) => {
+          this.#needLease();
+          this.step({ type: "read", id, lease, ...(clean !== undefined && { clean }) });
+        },
+        lastIndex: () => machine.lastIndex,
+        onIdle: () => this.#snapshots.storeWhatWaited(),
+        ...parts,
+      },
+      this.#queue,
+      applier,
+      records,
+      runs,
+      this.#gate,
+      protocol.logsAreComplete ? new Unfinished(machine) : null,
+    );
+    this.#snapshots = new SnapshotTransfers(
+      group,
+      {
+        isStateInUse: () => this.#queue.isSuspended || this.#reads.areLoading,
+        onInstalled: () => {
+          this.#proposals.onInstalled();
+          this.#stepper.guard(() => this.#queue.onInstalled());
+        },
+        step: (input) => {
+          this.step(input);
+          host.schedule(this);
+        },
+        ...parts,
+      },
+      snapshots,
+    );
+  }
+
+  // What the node asks -------------------------------------------------------------------------------------------
+
+  get isLeader(): boolean {
+    return this.#failure === null && this.#machine.role === "leader" && !this.#isRetiring;
+  }
+
+  /** Leads, and has committed an entry of its own term. */
+  get isReady(): boolean {
+    return this.#failure === null && this.#machine.isReady;
+  }
+
+  get leader(): NodeId | null {
+    const { leader } = this.#machine;
+    const isKnown = this.#failure === null && !(this.#isRetiring && leader === this.#host.self);
+    return isKnown ? leader : null;
+  }
+
+  /** It takes no more requests as a leader, though its machine may still be one. */
+  get #isRetiring(): boolean {
+    return this.#drain.isOn || this.#closed;
+  }
+
+  /** Nothing can be asked of the group yet. */
+  get isWaiting(): boolean {
+    return this.leader === null;
+  }
+
+  /** Why the group may go on without this replica hearing of it, or null. Goes by connections, and so wakes nobody. */
+  get cutOff(): string | null {
+    const { leader } = this;
+    if (leader === null) return "it knows no leader of the shard";
+    if (leader !== this.#host.self && !this.#host.isUp(leader)) return "it cannot reach the shard's leader";
+    if (this.hasViews)
+      return this.#host.followsCatalog() ? null : "it cannot reach the leader of the system group";
+    return this.#hasLostMajority ? "it cannot reach a majority of the shard's replicas" : null;
+  }
+
+  get #hasLostMajority(): boolean {
+    if (this.hasViews || !this.isLeader) return false;
+    const { voters } = this.configuration;
+    const reached = voters.filter((node) => node === this.#host.self || this.#host.isUp(node));
+    return 2 * reached.length <= voters.length;
+  }
+
+  /** False while it only learns, or its disk is full or stalls: then it may be far behind for long. */
+  get getsChanges(): boolean {
+    if (this.isLeader) return true;
+    const isVoter = this.configuration.voters.includes(this.#host.self);
+    const { persister } = this.#host;
+    return isVoter && !this.#records.installing && !persister.full && !persister.isStalled;
+  }
+
+  get appliedIndex(): LogIndex {
+    return this.#queue.appliedIndex;
+  }
+
+  /** The state shows everything that was acknowledged up to then, on this node's clock: a linearizable read has shown it. */
+  get freshAt(): Millis {
+    return this.#reads.freshAt;
+  }
+
+  get #isStopped(): boolean {
+    return this.#failure !== null || this.#closed;
+  }
+
+  get records(): ShardRecords {
+    return this.#records;
+  }
+
+  get failure(): Error | null {
+    return this.#failure;
+  }
+
+  get machine(): OrderedMachine {
+    return this.#machine;
+  }
+
+  get applier(): Applier {
+    return this.#applier;
+  }
+
+  get configuration(): Members {
+    return this.#machine.configuration;
+  }
+
+  /** It can serve linearizable reads. */
+  get servesReads(): boolean {
+    return (this.#protocol.followersRead && this.#machine.frontEndFrom !== null) || this.isLeader;
+  }
+
+  /** The system group says who is who in it; otherwise its members do. */
+  get hasViews(): boolean {
+    return this.#protocol.hasViews;
+  }
+
+  get membersBy(): "log" | "views" {
+    return this.hasViews ? "views" : "log";
+  }
+
+  get neededFrom(): LogIndex {
+    const { lastIndex } = this.#machine;
+    let from = lastIndex;
+    for (const lag of this.#machine.peersLag().values()) from = Math.min(from, lastIndex - lag);
+    return from;
+  }
+
+  describe(): ReplicaDescription {
+    return describeReplica(this);
+  }
+
+  placeOf(request: Request, canLog: boolean): Place {
+    if (request.write) return this.#writes.placeOf(request, canLog);
+    if (this.#failure !== null || (request.leaderOnly && !this.isLeader)) return "leader";
+    if (!this.#asksGroup(request))
+      return this.appliedIndex > 0 || this.#awaitsFirstEntry(request) ? "here" : "leader";
+    // A follower asks its leader for the read index and then serves the read from its own state.
+    if (!this.servesReads || (!this.isLeader && !canLog)) return "leader";
+    return this.leader === null ? "nowhere" : "here";
+  }
+
+  /** A voter of a new shard has it in a moment. By way of the leader, the connection's next read would overtake. */
+  #awaitsFirstEntry({ keepsOrder }: Request): boolean {
+    return keepsOrder && this.configuration.voters.includes(this.#host.self);
+  }
+
+  take(request: Request): void {
+    const origin = request.origin ?? this.#host.self;
+    // The member that has passed it on has woken up, and would miss a leader that sleeps on.
+    if (origin !== this.#host.self && this.isAsleep && this.configuration.voters.includes(origin))
+      this.wake();
+    if (request.write) {
+      this.demand.write(origin);
+      this.#writes.propose(request);
+    } else if (this.#asksGroup(request)) {
+      this.demand.read(origin, this.#turn);
+      this.read(request);
+    } else if (asksForChanges(request) && (this.cutOff !== null || !this.getsChanges))
+      // A watcher at another node would take this replica's silence for that of the shard.
+      request.fail("no-leader");
+    else this.readLocal(request);
+  }
+
+  /** What is here may not be enough for the read. Also a leader has to show that it is one: by then its state is as fresh as can be. */
+  #asksGroup({ consistency, maxStaleness, atLeast, keepsOrder }: Request): boolean {
+    // A position beyond the log may be of another history, and never come. A linearizable read satisfies every session.
+    const isBeyondLog = indexOf(atLeast) > this.#machine.lastIndex + (this.#applier.floor ?? 0);
+    // A follower usually just lags. Once it has caught up, the connection's next read would overtake one that asks.
+    if (isBeyondLog && (!keepsOrder || this.isLeader)) return true;
+    if (consistency !== "stale" || maxStaleness === null) return consistency === "linearizable";
+    return this.#host.clock.now() - this.freshAt > maxStaleness;
+  }
+
+  /** Nobody has asked the group for anything for a while: no timer of it runs. */
+  get isAsleep(): boolean {
+    return this.#machine.isAsleep;
+  }
+
+  start(): void {
+    this.step({ type: "start" });
+  }
+
+  /** The end of its election timeout begins an election. */
+  get isImpatient(): boolean {
+    return this.#failure === null && this.#machine.isImpatient;
+  }
+
+  campaign(): void {
+    this.step({ type: "timer", timer: "election" });
+  }
+
+  /** A request for the group goes by way of this node to its leader, of which nothing is heard while the group sleeps. */
+  wake(): void {
+    if (this.isAsleep) this.step({ type: "wake" });
+    this.#needLease();
+  }
+
+  /** Who looks at the lease keeps it, and those of the others: it is found out who is not there. */
+  #needLease(): void {
+    if (this.#protocol.hasViews) this.#host.leaseUntil(this.group);
+  }
+
+  /** It may have been restarted, and would find out who leads by asking for votes. */
+  onReachable(peer: NodeId): void {
+    if (!this.isLeader) return;
+    if (this.hasViews) this.wake();
+    else this.step({ type: "wake", reachable: peer });
+  }
+
+  onMessage(from: NodeId, bytes: Uint8Array): void {
+    const message = this.#outlet.read(from, bytes);
+    if (message === null) return;
+    if (this.#protocol.asksToRead(message)) this.demand.question(from);
+    this.step({ type: "message", from, message });
+  }
+
+  /** A write, to be ordered with everything else of this turn. Only at the leader, or at a front end. */
+  propose(request: Request): void {
+    this.#writes.propose(request);
+  }
+
+  /** A linearizable read, at the leader or at a follower. */
+  read(request: Request): void {
+    this.#reads.add(request);
+  }
+
+  /** A read of whatever this replica has applied, in log order, as soon as that is what the request wants at least. */
+  readLocal(request: Request): void {
+    this.#reads.addLocal(request);
+  }
+
+  /** An already encoded command (of the catalog), as a log entry of its own. */
+  proposeRaw(command: Uint8Array, request: Request): void {
+    this.#writes.proposeRaw(command, request);
+  }
+
+  /** Orders entries that change nothing, up to an index that `announce` hears before anybody has reached it. Only at the leader. */
+  mark(announce: (index: LogIndex) => void): void {
+    this.#writes.mark(announce);
+  }
+
+  /**
+   * Calls back in the moment in which exactly the entries up to `index` are applied; with false as soon as that cannot be any more, or somebody
+   * else waits for another index.
+   */
+  whenApplied(index: LogIndex, reached: (exactly: boolean) => void): void {
+    if (this.#isStopped) reached(false);
+    else this.#queue.whenApplied(index, reached);
+  }
+
+  administer(request: GroupRequest, done: (outcome: AdminOutcome) => void): void {
+    if (this.hasViews && request.type === "transfer") {
+      this.#host.handOver(this, request.to, done);
+      return;
+    }
+    const id = this.#newRequest();
+    this.#admins.set(id, done);
+    this.step({ type: "admin", id, request });
+  }
+
+  /**
+   * Takes no more requests as a leader, until there is another view, or `resume`. `drained` comes when those that it has are answered, and all
+   * members that can be reached have everything.
+   */
+  drain(drained: () => void): void {
+    this.#drain.begin(drained);
+    this.#writes.dismissWaiting();
+    this.#host.schedule(this);
+  }
+
+  resume(): void {
+    this.#drain.end();
+  }
+
+  /** Without views its own log says who they are. */
+  onMembers({ view, ack, holders, floor = 0 }: GroupMembers): void {
+    this.#writes.floor = floor;
+    // The catalog may have lifted it.
+    if (this.sealedBy !== null) this.#host.schedule(this);
+    if (this.#writes.frontEnd !== null) this.#writes.frontEnd.isWanted = holders.includes(this.#host.self);
+    if (ack !== undefined && this.#protocol.ack !== undefined) this.#protocol.ack = ack;
+    if (view === undefined) return;
+    this.#missedPromotion = epochOf(this.#machine.log.lastTerm) < (view.promotedIn ?? 0);
+    this.#writes.onView(view);
+    this.#drain.onView(view);
+    this.#gate.onView(view, this.#writes.frontEnd !== null);
+    this.step({ type: "view", view });
+  }
+
+  /** This node may answer again, or for longer. */
+  onLease(): void {
+    this.#gate.release((read) => this.read(read));
+  }
+
+  /** Until when nobody else can lead the group, asked of the group; null: this replica does not lead it, or is not sure. */
+  askLeadership(done: (until: Millis | null) => void): void {
+    const id = this.#newRequest();
+    this.#leadershipQuestions.set(id, done);
+    this.step({ type: "read", id, lease: "needed" });
+  }
+
+  onUnreachable(peer: NodeId): void {
+    this.step({ type: "unreachable", peer });
+    // Awake, it steps down. Asleep, it would let the followers on its side of a partition believe that all is quiet.
+    if (this.isAsleep && this.#hasLostMajority) this.wake();
+  }
+
+  /** The end of a turn: what it collected goes to the machine, as one proposal and one read. */
+  flushTurn(): void {
+    this.#turn++;
+    if (this.#isStopped) return;
+    this.#stepper.guard(() => this.#writes.endTurn());
+    this.#reads.endTurn();
+    this.#pump();
+  }
+
+  /** The state is durable up to `index`: the log before it may go. */
+  compact(upTo: LogIndex): void {
+    if (upTo > this.#machine.logStart) this.step({ type: "compact", upTo });
+  }
+
+  /** Writes the whole durable description of the group anew, so that older log segments can be freed. */
+  writeCheckpoint(): void {
+    if (this.#isStopped) return;
+    this.#outlet.checkpoint(this.#machine.checkpoint());
+  }
+
+  /** Stops without a trace in the group: timers, queues. What is pending is answered as `error`. */
+  close(error: ErrorCode): void {
+    if (this.#closed) return;
+    this.#closed = true;
+    this.#stop(error);
+  }
+
+  /** The node's disk has failed, or an invariant broke: this replica takes no further part, and says so. */
+  fail(error: Error): void {
+    if (this.#isStopped) return;
+    this.#failure = error;
+    this.#stop(error instanceof InvariantError ? "internal" : "storage-failed");
+    this.#host.onFailed(this, error);
+  }
+
+  // Migration (src/node/migration/SPEC.md) -----------------------------------------------------------------------
+
+  get era(): number {
+    return this.#host.era ?? 0;
+  }
+
+  /** The step of the committed seal before which the state stands; null: of none. */
+  get sealedBy(): number | null {
+    return this.#records.installing ? null : this.#queue.sealedBy;
+  }
+
+  /** Only at the leader. */
+  seal(step: number): void {
+    this.#writes.seal(step);
+  }
+
+  /** The log ends at its seal for good. Closes, and gives back the writes that were not done, in their order. */
+  abdicate(): readonly Request[] {
+    this.#gate.answerHeldWrites();
+    const writes = this.#writes.takeUndone();
+    this.close("not-leader");
+    return writes;
+  }
+
+  /** This replica is to lead a new era. Were the writes refused, later ones that are on their way here would overtake them. */
+  inherit(writes: readonly Request[]): void {
+    this.#writes.inherit(writes);
+    if (!this.hasViews) this.campaign();
+  }
+
+  // The machine --------------------------------------------------------------------------------------------------
+
+  step(input: Input<OrderedVocabulary>): void {
+    if (this.#isStopped) return;
+    this.#stepper.step(input);
+    this.#outlet.forget();
+    this.#pump();
+  }
+
+  #run(effect: Effect<OrderedVocabulary>): void {
+    // An earlier effect of the same step may have ended it.
+    if (this.#isStopped) return;
+    switch (effect.type) {
+      case "persist":
+        this.#outlet.persist(effect.id, effect.records);
+        this.#host.schedule(this);
+        break;
+      case "send":
+        this.#send(effect.to, effect.message);
+        break;
+      case "apply":
+        this.#queue.add(effect.entries);
+        break;
+      case "answered":
+        this.#writes.onAnswered(effect.id, effect.result, effect.index);
+        break;
+      case "read-ready":
+        for (const id of effect.ids) {
+          const { index, validUntil = null } = effect;
+          if (!this.#reads.onAnswer(id, index, validUntil)) this.#answerLeadership(id, validUntil);
+        }
+        break;
+      case "reply":
+        this.#settle(effect.id, effect.outcome);
+        break;
+      case "leader":
+        this.#timers.noteTerm();
+        this.#writes.onLeaderChange();
+        this.#host.onLeaderChange(this);
+        break;
+      case "set-timer":
+        this.#timers.set(effect.timer, effect.min, effect.max);
+        break;
+      case "cancel-timer":
+        this.#timers.cancel(effect.timer);
+        break;
+      case "diverged":
+        if (effect.applied)
+          this.fail(new InvariantError("its state shows writes that the group does not have"));
+        // What was not applied was not acknowledged either, unless the primary alone was enough: it, or this process before its restart, may have done so.
+        else if (this.#protocol.ack !== "primary" && !this.#missedPromotion) break;
+        // Front ends repeat such writes by themselves: to list what this process has logged would only have them done twice.
+        else if (
+          this.#writes.frontEnd !== null &&
+          effect.entries.every(({ index }) => index > this.#recoveredUpTo)
+        )
+          break;
+        this.#host.onDiverged(this, effect.entries, effect.applied);
+        break;
+      case "synchronised":
+      case "caught-up":
+        this.#host.onViewReport(this, effect);
+        break;
+      case "watch":
+        for (const peer of effect.peers) {
+          if (!this.#host.isUp(peer)) this.step({ type: "unreachable", peer });
+        }
+        break;
+      case "snapshot-load":
+        this.#snapshots.load(effect.peer, effect.snapshot, effect.cursor);
+        break;
+      case "snapshot-store":
+        this.#snapshots.store(effect.snapshot, effect.chunk);
+        break;
+      case "snapshot-release":
+        this.#snapshots.release(effect.peer);
+        break;
+      case "forgotten":
+        this.#host.onForgotten(this, effect.peer, effect.index);
+        break;
+    }
+  }
+
+  #send(to: NodeId, message: unknown): void {
+    if (this.#host.versionOf(to) < this.#protocol.sinceVersion(message)) return;
+    this.#outlet.send(to, message);
+  }
+
+  #onPersisted(upTo: WriteId): void {
+    if (this.#isStopped) return;
+    this.#stepper.release(upTo);
+    this.step({ type: "persisted", upTo });
+    this.#host.schedule(this);
+  }
+
+  // Requests -----------------------------------------------------------------------------------------------------
+
+  #newRequest(): RequestId {
+    return requestId(this.#nextRequest++);
+  }
+
+  #settle(
+    id: RequestId,
+    outcome: { ok: true } | { ok: false; error: ErrorCode; leader?: NodeId | null },
+  ): void {
+    const admin = this.#admins.get(id);
+    if (admin !== undefined) {
+      this.#admins.delete(id);
+      admin(outcome.ok ? { ok: true } : { ok: false, error: outcome.error });
+      return;
+    }
+    this.#answerLeadership(id, null);
+    const reads = this.#reads.takeAsked(id);
+    if (outcome.ok) {
+      this.#proposals.delete(id);
+      return;
+    }
+    const { error, leader = null } = outcome;
+    this.#writes.onRefused(id, error, leader);
+    for (const request of reads) {
+      // A replica outside of the view would refuse the next attempt too.
+      if (error === "not-leader" && this.hasViews) request.leaderOnly = true;
+      request.fail(error, "", leader);
+    }
+  }
+
+  /** Requests whose deadline passed are settled already; what only serves them is forgotten here. */
+  sweep(): void {
+    this.#writes.sweep();
+    this.#reads.sweep();
+  }
+
+  #stop(error: ErrorCode): void {
+    this.#queue.stop();
+    this.#applier.close();
+    this.#snapshots.stop();
+    this.#timers.cancelAll();
+    this.#stepper.stop();
+    const requests = [this.#writes, this.#reads, this.#gate].flatMap((part) => part.takeAll());
+    this.#writes.releaseInherited();
+    const admins = [...this.#admins.values()];
+    const questions = [...this.#leadershipQuestions.values()];
+    this.#admins.clear();
+    this.#leadershipQuestions.clear();
+    // A proposal that is already in the log may still be committed by others: that is not definite, whatever stops us.
+    for (const request of requests) request.fail(request.exposed ? "unknown" : error);
+    for (const done of admins) done({ ok: false, error });
+    for (const done of questions) done(null);
+  }
+
+  // Applying and reading -----------------------------------------------------------------------------------------
+
+  #pump(): void {
+    if (this.#pumping || this.#isStopped) return;
+    this.#pumping = true;
+    this.#stepper.guard(() => this.#pumpQueue());
+    this.#pumping = false;
+    this.#drain.tend(() => this.#writes.areDrained);
+    this.#writes.frontEnd?.tend();
+  }
+
+  #pumpQueue(): void {
+    this.#queue.advance(this.#mayApply);
+    // What is committed goes first: reads that take their time must not hold up writes one after the other.
+    if (this.#queue.isEmpty || (this.#mayApply() && (!this.#queue.isHeld || this.sealedBy !== null)))
+      this.#reads.serve();
+  }
+
+  readonly #mayApply = (): boolean =>
+    !this.#queue.isSuspended &&
+    !this.#records.installing &&
+    !this.#reads.areLoading &&
+    this.#failure === null;
+
+  /** Something has gone on in a turn of its own. */
+  #goOn(): void {
+    this.#pump();
+    this.#host.schedule(this);
+  }
+
+  // Leases -------------------------------------------------------------------------------------------------------
+
+  /** Checked after the state was read or written. */
+  #mayAnswer(): boolean {
+    return !this.#protocol.hasViews || this.#host.clock.now() <= this.#host.leaseUntil(this.group);
+  }
+
+  #answerLeadership(id: RequestId, until: Millis | null): void {
+    const done = this.#leadershipQuestions.get(id);
+    this.#leadershipQuestions.delete(id);
+    done?.(until);
+  }
+}

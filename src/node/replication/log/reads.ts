@@ -1,0 +1,447 @@
+/**
+ * Reads at one replica. The linearizable ones of a turn ask the machine together from which index on the state shows everything that was acknowledged; the others know
+ * what they want to see at least. All wait until the state is there.
+ */
+import type { NodeId, RequestId } from "../../../core/ids.ts";
+import type { LogIndex, Millis } from "../../../core/machine.ts";
+import type { Reply } from "../../../core/reply.ts";
+import { indexOf } from "../../../core/seen.ts";
+import type { Clock } from "../../../core/world.ts";
+import type { ShardRecords } from "../../../io/storage/state/records.ts";
+import type { Applier, EarlyStep, ReadRun, RunStep } from "../hosting/applier.ts";
+import { forOneTurn } from "../hosting/one-turn.ts";
+import type { Request } from "../request.ts";
+import type { ApplyQueue } from "./apply-queue.ts";
+import type { LeaseGate } from "./lease-gate.ts";
+import type { Runs } from "./runs.ts";
+import type { Unfinished } from "./unfinished.ts";
+import { heldSentence, type Obstacle } from "../../../data/shard/transactions/holds.ts";
+import type { AttemptId } from "../../../data/shard/transactions/steps.ts";
+import { hasWaitedEnough } from "./admission.ts";
+import { PendingMap } from "../../../core/pending-map.ts";
+
+/** How long a linearizable read waits for this replica to catch up. */
+const PATIENCE_MS = 500;
+
+/**
+ * Reads that load at the same time at a node, though each replica may always have one. More would take memory for all of them, make none
+ * quicker, and hold up the node while they begin.
+ */
+const MOST_LOADING = 4;
+
+/** After so long, the reads that are still due wait for the next turn, so that many long ones do not add up. */
+const MAX_SERVING_MS = 20;
+/** Reads of constant cost between two looks at the clock. */
+const READS_PER_LOOK = 16;
+
+interface AskedReads {
+  /** Nothing that is still to be applied changes what they read. */
+  readonly clean: boolean;
+  readonly asked: Millis;
+  readonly requests: readonly Request[];
+}
+
+interface WaitingReads {
+  readonly clean: boolean;
+  /** Where the group was not asked, a position (core/seen.ts): its floor may itself be still to be applied. */
+  readonly index: LogIndex;
+  /** What has expired by then (wall clock) is not shown; null: by the moment in which the state is read. */
+  readonly now: Millis | null;
+  /** The log's time has to reach it first. */
+  readonly logTime: Millis;
+  readonly validUntil: Millis | null;
+  readonly since: Millis;
+  /** When the group was asked for the index; null: it was not. */
+  readonly asked: Millis | null;
+  readonly reads: readonly Request[];
+  /** Transactions that hold what is to be read, and have to end first. */
+  readonly obstacles?: readonly Obstacle<AttemptId>[];
+}
+
+/** Any state will do for it, also one without transactions that have been acknowledged. */
+const takesAnyState = ({ consistency, maxStaleness, atLeast }: Request): boolean =>
+  consistency !== "linearizable" && maxStaleness === null && indexOf(atLeast) === 0;
+
+const hasConstantCost = ({ operation }: Request): boolean =>
+  operation.kind === "command" && operation.spec.cost.work === "constant";
+
+export interface ReadsHost {
+  readonly clock: Clock;
+  /** Who leads, as far as this replica knows. */
+  leader(): NodeId | null;
+  leads(): boolean;
+  newRequest(): RequestId;
+  /** `lease`: the leader's is enough; otherwise the others have to confirm that it leads. `clean`: as the machine takes it. */
+  ask(id: RequestId, lease: boolean, clean?: LogIndex): void;
+  lastIndex(): LogIndex;
+  /** There is work for the end of this turn: `endTurn` will be called. */
+  schedule(): void;
+  /** Runs work that may meet a broken invariant or an unreadable disk. */
+  guard(work: () => void): void;
+  /** No read needs the state as it is any more. */
+  onIdle(): void;
+  /** A read has ended in a turn of its own: others, or writes, can go on. */
+  onProgress(): void;
+}
+
+export class Reads {
+  readonly #host: ReadsHost;
+  readonly #queue: ApplyQueue;
+  readonly #applier: Applier;
+  readonly #records: ShardRecords;
+  readonly #runs: Runs;
+  readonly #gate: LeaseGate;
+  /** Null where only the leader knows what was acknowledged. */
+  readonly #unfinished: Unfinished | null;
+  #batch: Request[] = [];
+  #batchAgain: Request[] = [];
+  readonly #asked = new PendingMap<RequestId, AskedReads>();
+  #waiting: WaitingReads[] = [];
+  /** Reads that wait for records from the disk: nothing is applied under them. */
+  #loading = 0;
+  /** Reads that have to load as well, and wait for one of those to be done. */
+  #toLoad: WaitingReads[] = [];
+  /** Reads have had their share of this turn. */
+  #isYielding = false;
+  #freshAt: Millis = -Infinity;
+
+  constructor(
+    host: ReadsHost,
+    queue: ApplyQueue,
+    applier: Applier,
+    records: ShardRecords,
+    runs: Runs,
+    gate: LeaseGate,
+    unfinished: Unfinished | null,
+  ) {
+    this.#host = host;
+    this.#queue = queue;
+    this.#applier = applier;
+    this.#records = records;
+    this.#runs = runs;
+    this.#gate = gate;
+    this.#unfinished = unfinished;
+  }
+
+  /** The state shows everything that was acknowledged up to then, on this node's clock: a linearizable read has shown it. */
+  get freshAt(): Millis {
+    return this.#freshAt;
+  }
+
+  /** What a read of the present state has seen (core/seen.ts). */
+  get #position(): LogIndex {
+    return this.#queue.appliedIndex + (this.#applier.floor ?? 0);
+  }
+
+  get areLoading(): boolean {
+    return this.#loading > 0;
+  }
+
+  /** A linearizable one. */
+  add(request: Request): void {
+    if (this.#batch.length === 0) this.#host.schedule();
+    this.#batch.push(request);
+  }
+
+  /** One of whatever this replica has applied, as soon as that is what the request wants at least. */
+  addLocal(request: Request): void {
+    const index = Math.max(indexOf(request.atLeast), request.keepsOrder ? 1 : 0);
+    // The leader may be sparing this replica; whoever asks it gets the rest at once.
+    if (index > this.#position && this.#asked.size === 0) this.#ask([], true);
+    this.#waiting.push({
+      clean: false,
+      index,
+      now: request.byLogTime ? 0 : null,
+      logTime: 0,
+      validUntil: null,
+      since: this.#host.clock.now(),
+      asked: null,
+      reads: [request],
+    });
+    this.#host.schedule();
+  }
+
+  endTurn(): void {
+    if (this.#batch.length > 0) {
+      const reads = this.#batch;
+      this.#batch = [];
+      const others = this.#askForClean(reads);
+      if (others.length > 0) this.#ask(others, true);
+    }
+    if (this.#batchAgain.length > 0) {
+      const reads = this.#batchAgain;
+      this.#batchAgain = [];
+      this.#ask(reads, false);
+    }
+  }
+
+  /** Gives back those for which the machine has to find out what is committed. */
+  #askForClean(reads: readonly Request[]): readonly Request[] {
+    const applied = this.#queue.appliedIndex;
+    const unfinished = this.#unfinished;
+    if (unfinished === null || this.#host.lastIndex() === applied) return reads;
+    unfinished.update(applied);
+    const clean: Request[] = [];
+    const others: Request[] = [];
+    for (const read of reads) (unfinished.leaves(read.operation, applied) ? clean : others).push(read);
+    if (clean.length > 0) this.#ask(clean, true, this.#host.lastIndex());
+    return others;
+  }
+
+  #ask(requests: readonly Request[], lease: boolean, clean?: LogIndex): void {
+    const id = this.#host.newRequest();
+    this.#asked.set(id, { clean: clean !== undefined, asked: this.#host.clock.now(), requests });
+    this.#host.ask(id, lease, clean);
+  }
+
+  /** The machine's answer. False: it was not asked by these reads. */
+  onAnswer(id: RequestId, index: LogIndex, validUntil: Millis | null): boolean {
+    const asked = this.#asked.get(id);
+    if (asked === undefined) return false;
+    this.#asked.delete(id);
+    this.#waiting.push({
+      clean: asked.clean,
+      index,
+      now: null,
+      logTime: 0,
+      validUntil,
+      since: this.#host.clock.now(),
+      asked: asked.asked,
+      reads: asked.requests,
+    });
+    return true;
+  }
+
+  /** The machine has no answer for them. */
+  takeAsked(id: RequestId): readonly Request[] {
+    const asked = this.#asked.get(id);
+    this.#asked.delete(id);
+    return asked?.requests ?? [];
+  }
+
+  /** Serves all that can be, as often as that makes room for others. */
+  serve(): void {
+    let until: Millis | undefined;
+    while (!this.#queue.isSuspended && !this.#isYielding && this.#waiting.length > 0) {
+      this.#serveOnce((until ??= this.#host.clock.now() + MAX_SERVING_MS));
+      // Some have their answer without loading anything, or need none any more.
+      const free = this.#roomToLoad;
+      if (free <= 0 || this.#toLoad.length === 0) break;
+      this.#waiting.push(...this.#toLoad.splice(0, free));
+    }
+  }
+
+  /** How many more may load. Who waits for that goes on when one of this replica is done. */
+  get #roomToLoad(): number {
+    const room = MOST_LOADING - Math.max(this.#loading, this.#records.loadsAtNode);
+    return this.#loading === 0 ? Math.max(1, room) : room;
+  }
+
+  #obstacleAmong(obstacles: WaitingReads["obstacles"]): Obstacle<AttemptId> | undefined {
+    return obstacles?.find(({ holder }) => this.#applier.prepared.has(holder));
+  }
+
+  #awaitedIndex({ index, asked }: WaitingReads): LogIndex {
+    return asked === null ? index - (this.#applier.floor ?? 0) : index;
+  }
+
+  #isServed(waiting: WaitingReads): boolean {
+    const { logTime, obstacles } = waiting;
+    if (this.#obstacleAmong(obstacles) !== undefined) return false;
+    const index = this.#awaitedIndex(waiting);
+    return index <= this.#queue.appliedIndex && logTime <= this.#applier.logTime;
+  }
+
+  /**
+   * Serves every read whose index has been applied. One that meets a key which has expired by the clock, and not by the log, waits
+   * for the log: its leader orders that, and then nobody sees the key any more, whoever leads and whatever his clock shows. A lease is checked against the clock **after** the reads have seen the
+   * state: whatever pause came before, they then saw it while no other leader could exist.
+   */
+  #serveOnce(until: Millis): void {
+    const due = this.#waiting.filter((waiting) => this.#isServed(waiting));
+    if (due.length === 0) return;
+    if (due.length === this.#waiting.length) this.#waiting.length = 0;
+    else this.#waiting = this.#waiting.filter((waiting) => !this.#isServed(waiting));
+    let count = 0;
+    for (const waiting of due) {
+      const { reads, validUntil, asked, clean } = waiting;
+      // Without a leader the log stands still: a read of whatever there is does not wait for it.
+      const isCutOff = asked === null && this.#host.leader() === null;
+      const now = waiting.now ?? (isCutOff ? 0 : this.#now(clean));
+      const served: Request[] = [];
+      /** Of each that is served: its reply, or what lets a long one answer. */
+      const outcomes: (Reply | (() => void))[] = [];
+      const seen = this.#position;
+      for (let at = 0; at < reads.length; at++) {
+        if (this.#isYielding) {
+          this.#waiting.push({ ...waiting, reads: reads.slice(at) });
+          break;
+        }
+        const request = reads[at]!;
+        if (request.settled) continue;
+        request.heldKey = null;
+        if (this.#applier.prepared.size > 0 && !takesAnyState(request)) {
+          const obstacles = this.#applier.obstaclesTo(
+            request.operation,
+            now,
+            waiting.obstacles !== undefined,
+          );
+          if (obstacles.length > 0) {
+            request.heldKey = obstacles[0]!.key;
+            this.#waiting.push({ ...waiting, obstacles, reads: [request] });
+            continue;
+          }
+        }
+        const run = this.#applier.read(request.operation, now);
+        const step = forOneTurn(this.#host.clock, this.#records, run);
+        const mayBeLong = ++count % READS_PER_LOOK === 0 || !hasConstantCost(request);
+        if (mayBeLong && this.#host.clock.now() > until) this.#yieldTurn();
+        if (step.type === "early") {
+          this.#waiting.push({ ...waiting, now, logTime: step.time, reads: [request] });
+          continue;
+        }
+        // One that has paused holds memory as one that loads does, so it begins again when there is room.
+        if (step.type !== "done" && this.#roomToLoad <= 0) {
+          this.#toLoad.push({ ...waiting, now, reads: [request] });
+          continue;
+        }
+        served.push(request);
+        // For a long one the state stands still from now on, before the clock is checked; what follows only takes time.
+        outcomes.push(
+          step.type === "done"
+            ? step.replies[0]!
+            : this.#readOn(run, step, { ...waiting, now, reads: [request] }),
+        );
+      }
+      if (asked !== null && !this.#gate.isOpen) {
+        this.#gate.holdReads(served.filter((read) => !read.settled));
+      } else if (validUntil !== null && this.#host.clock.now() > validUntil) {
+        this.#batchAgain.push(...served.filter((read) => !read.settled));
+        this.#host.schedule();
+      } else {
+        if (asked !== null && !clean) this.#freshAt = Math.max(this.#freshAt, asked);
+        for (let at = 0; at < served.length; at++) {
+          const outcome = outcomes[at]!;
+          if (typeof outcome === "function") outcome();
+          else served[at]!.succeed(outcome, seen);
+        }
+      }
+    }
+  }
+
+  #yieldTurn(): void {
+    this.#isYielding = true;
+    this.#host.clock.defer(() => {
+      this.#isYielding = false;
+      if (this.#waiting.length > 0) this.#host.guard(() => this.#host.onProgress());
+    });
+  }
+
+  /** What is unfinished may have been applied by others: for them its time has come. */
+  #now(clean: boolean): Millis {
+    const now = this.#host.clock.wall();
+    return clean ? Math.max(now, this.#unfinished!.time) : now;
+  }
+
+  /** The state stands still until the read is done, so that it sees all of one moment. It is not answered before the result is called. */
+  #readOn(
+    run: ReadRun,
+    first: Exclude<RunStep, { readonly type: "done" }>,
+    waiting: WaitingReads,
+  ): () => void {
+    const seen = this.#position;
+    let permitted = false;
+    let settle: (() => void) | null = null;
+    const goOn = (step: RunStep | EarlyStep): void => {
+      // A read that has timed out is given up, so that it holds up its shard no longer.
+      if ((step.type === "load" || step.type === "pause") && !waiting.reads[0]!.settled) {
+        this.#runs.prepareNext(step, (loaded) =>
+          this.#host.guard(() => goOn(forOneTurn(this.#host.clock, this.#records, run, loaded))),
+        );
+        return;
+      }
+      this.#loading--;
+      this.#waiting.push(...this.#toLoad.splice(0, 1));
+      settle = () => {
+        if (step.type === "done") waiting.reads[0]!.succeed(step.replies[0]!, seen);
+        else if (step.type === "early") this.#waiting.push({ ...waiting, logTime: step.time });
+      };
+      if (permitted) settle();
+      if (this.#loading === 0) this.#host.onIdle();
+      this.#host.onProgress();
+    };
+    this.#loading++;
+    goOn(first);
+    return () => {
+      permitted = true;
+      settle?.();
+    };
+  }
+
+  /** Forgets those that nobody waits for any more. */
+  sweep(): void {
+    if (this.#asked.size + this.#waiting.length + this.#toLoad.length === 0) return;
+    for (const [id, { requests }] of this.#asked) {
+      if (requests.every((request) => request.settled)) this.#asked.delete(id);
+    }
+    this.#refuseHeld();
+    const isAwaited = ({ reads }: WaitingReads): boolean => reads.some((read) => !read.settled);
+    this.#waiting = this.#waiting.filter(isAwaited);
+    this.#toLoad = this.#toLoad.filter(isAwaited);
+    if (this.#host.leads()) this.#serveLostPositions();
+    else this.#passOn();
+  }
+
+  /**
+   * Reads that began to wait while this replica followed may have seen entries that were lost with a primary. A
+   * linearizable read shows all that is left of those.
+   */
+  #serveLostPositions(): void {
+    const isLost = (waiting: WaitingReads): boolean =>
+      waiting.asked === null && this.#awaitedIndex(waiting) > this.#host.lastIndex();
+    const lost = this.#waiting.filter(isLost);
+    this.#waiting = this.#waiting.filter((waiting) => !isLost(waiting));
+    for (const { reads } of lost) for (const read of reads) this.add(read);
+  }
+
+  #refuseHeld(): void {
+    const now = this.#host.clock.now();
+    for (const { obstacles, reads, since } of this.#waiting) {
+      const obstacle = this.#obstacleAmong(obstacles);
+      if (obstacle !== undefined && hasWaitedEnough(reads[0]!, since, now))
+        reads[0]!.giveUp("contended", heldSentence(obstacle.key));
+    }
+  }
+
+  /** A follower that catches up, by a snapshot for example, may take minutes: its leader can answer now. */
+  #passOn(): void {
+    const before = this.#host.clock.now() - PATIENCE_MS;
+    const isLate = (waiting: WaitingReads): boolean => !this.#isServed(waiting) && waiting.since < before;
+    const late = this.#waiting.filter(isLate);
+    if (late.length === 0) return;
+    this.#waiting = this.#waiting.filter((waiting) => !isLate(waiting));
+    for (const waiting of late) {
+      if (waiting.asked === null && waiting.obstacles === undefined && waiting.index <= this.#position) {
+        this.#waiting.push({ ...waiting, now: 0, logTime: 0 });
+        continue;
+      }
+      for (const request of waiting.reads) {
+        request.leaderOnly = true;
+        request.fail("not-leader", "", this.#host.leader());
+      }
+    }
+    this.#host.schedule();
+  }
+
+  /** Everybody who waits. */
+  takeAll(): readonly Request[] {
+    const requests = [
+      ...this.#batch.splice(0),
+      ...this.#batchAgain.splice(0),
+      ...[...this.#asked.values()].flatMap((asked) => asked.requests),
+      ...[...this.#waiting.splice(0), ...this.#toLoad.splice(0)].flatMap((waiting) => waiting.reads),
+    ];
+    this.#asked.clear();
+    return requests;
+  }
+}

@@ -1,0 +1,63 @@
+/** The timers of an ordered replica, with election timeouts that allow for slow nodes. */
+import type { Millis } from "../../../core/machine.ts";
+import { MachineTimers } from "../hosting/machine-timers.ts";
+import type { ReplicaHost } from "../replica.ts";
+import type { OrderedReplica } from "./ordered-replica.ts";
+
+/** Turns of nodes that follow each other until a vote is won: asked, durable, answered. */
+const STEPS_OF_ELECTION = 3;
+
+/**
+ * What each step is given, by the number of terms in a row without a leader. Two may be split votes. More suggest that votes come too late,
+ * from slow disks for example, of which no event loop tells: with fixed timeouts nobody would ever win. A minority does not back off, as
+ * pre-vote keeps it from beginning terms.
+ */
+const BACKOFF_MS: readonly Millis[] = [0, 0, 0, 250, 500, 1000, 2000];
+
+/** A leader sets one of these while it is awake, the other when it is asked and sleeps on. */
+const tellsOfCrowd = (timer: string): boolean => timer === "heartbeat" || timer === "crowd";
+
+export class ReplicaTimers extends MachineTimers<string> {
+  readonly #replica: OrderedReplica;
+  readonly #host: ReplicaHost;
+  #term: number;
+  #leaderlessTerms = 0;
+  #countedIn: number | null = null;
+
+  constructor(replica: OrderedReplica, host: ReplicaHost) {
+    super(host.clock, host.random, host.pulses, (timer) => {
+      if (timer === "election" && replica.isImpatient) host.elections.enter(replica);
+      else {
+        // A node that knows no sleep would hear nothing in place of a heartbeat.
+        const crowd = tellsOfCrowd(timer) && host.clusterVersion() >= 4 ? host.crowd.size : 0;
+        replica.step({ type: "timer", timer, late: host.lateness(), crowd });
+      }
+    });
+    this.#replica = replica;
+    this.#host = host;
+    this.#term = replica.machine.term;
+  }
+
+  override set(timer: string, min: Millis, max: Millis): void {
+    if (timer !== "election") {
+      if (tellsOfCrowd(timer)) this.#countedIn = this.#host.crowd.count(this.#countedIn);
+      super.set(timer, min, max);
+      return;
+    }
+    this.noteTerm();
+    const step = Math.max(this.#host.lateness(), BACKOFF_MS[this.#leaderlessTerms]!);
+    const late = STEPS_OF_ELECTION * step;
+    const { leader } = this.#replica.machine;
+    // A leader whose connection has ended is not merely late. Candidates know no leader, and get the full time.
+    if (step > 0 && leader !== null && !this.#host.isUp(leader)) super.set(timer, min, max + step);
+    else super.set(timer, min === 0 ? 0 : min + late, max + 2 * late);
+  }
+
+  /** The term or its leader may have changed. */
+  noteTerm(): void {
+    const { term, leader } = this.#replica.machine;
+    if (leader !== null) this.#leaderlessTerms = 0;
+    else if (term > this.#term && this.#leaderlessTerms < BACKOFF_MS.length - 1) this.#leaderlessTerms++;
+    this.#term = term;
+  }
+}

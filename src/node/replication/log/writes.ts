@@ -1,0 +1,303 @@
+/** Writes at one replica: admitted, batched by turn, proposed to the machine, and answered once they are applied. */
+import { binaryBytes } from "../../../core/bytes.ts";
+import type { ErrorCode } from "../../../core/errors.ts";
+import type { NodeId, RequestId } from "../../../core/ids.ts";
+import type { Ack, LogIndex } from "../../../core/machine.ts";
+import type { OrderedProtocol } from "../../../core/ordered.ts";
+import { Failure, type Reply } from "../../../core/reply.ts";
+import type { View } from "../../../core/views.ts";
+import { BatchBuilder, isLasting } from "../../../data/shard/batch.ts";
+import { internalCall } from "../../../data/shard/internal-call.ts";
+import { OUT_OF_ORDER } from "../../../data/engine/node-sessions.ts";
+import type { Place } from "../hosted.ts";
+import type { ReplicaHost } from "../replica.ts";
+import type { Request } from "../request.ts";
+import { Admission, operationsAfter } from "./admission.ts";
+import type { CommandEntry } from "./apply-queue.ts";
+import { decodeResult, encodeResult, FrontEnd, isBarrier } from "./front-end.ts";
+import type { LeaseGate } from "./lease-gate.ts";
+import type { OrderedReplica } from "./ordered-replica.ts";
+import type { Proposals } from "./proposals.ts";
+import { encodeSeal } from "./seal.ts";
+
+/** So long inherited writes wait for their replica to lead. */
+const INHERITANCE_MS = 500;
+
+const NO_MAJORITY = "The write asks for a majority of its shard's replicas, and fewer are in sync.";
+
+/** What the replica shares with its writes alone. */
+interface Parts {
+  readonly protocol: OrderedProtocol;
+  readonly proposals: Proposals;
+  readonly gate: LeaseGate;
+  newRequest(): RequestId;
+  needLease(): void;
+  hasLease(): boolean;
+  /** It has not failed, and is not retiring. */
+  takesRequests(): boolean;
+  /** `endTurn` will be called. */
+  schedule(): void;
+}
+
+export class Writes {
+  /** Null where only the leader proposes. */
+  readonly frontEnd: FrontEnd | null;
+  /** By the catalog: no command may take a number below it. */
+  floor = 0;
+  readonly #replica: OrderedReplica;
+  readonly #host: ReplicaHost;
+  readonly #parts: Parts;
+  readonly #protocol: OrderedProtocol;
+  readonly #proposals: Proposals;
+  readonly #gate: LeaseGate;
+  readonly #admission: Admission;
+  /** Writes that wait, in their order, until this replica leads the era that it has founded. */
+  #inherited: Request[] | null = null;
+  /** The view is smaller than a majority of the replicas, as its keyspace allows: who asks for one cannot have it. */
+  #lacksMajority = false;
+
+  constructor(replica: OrderedReplica, host: ReplicaHost, parts: Parts) {
+    const { machine, applier } = replica;
+    const { proposals } = parts;
+    this.#replica = replica;
+    this.#host = host;
+    this.#parts = parts;
+    this.#protocol = parts.protocol;
+    this.#proposals = proposals;
+    this.#gate = parts.gate;
+    this.frontEnd =
+      machine.frontEndFrom === undefined
+        ? null
+        : new FrontEnd({
+            clock: host.clock,
+            leads: () => replica.isLeader,
+            isCurrent: () =>
+              parts.takesRequests() && replica.appliedIndex >= (machine.frontEndFrom ?? Infinity),
+            holdsKeys: () => applier.prepared.size > 0,
+            hasLease: () => parts.hasLease(),
+            isIdle: () => proposals.areAnswered,
+            onReady: () => host.onReady(replica),
+          });
+    this.#admission = new Admission({
+      clock: host.clock,
+      schedule: () => parts.schedule(),
+      prepared: () => applier.prepared,
+      isOutdated: (watched) => applier.isOutdated?.(watched) === true,
+      unapplied: () => [
+        ...operationsAfter(machine, replica.appliedIndex),
+        // A proposal of a front end may not have its place in the log yet.
+        ...(this.frontEnd === null ? [] : proposals.underWay),
+        ...proposals.batch,
+      ],
+      order: (request) => this.#collect(request),
+    });
+  }
+
+  placeOf(request: Request, canLog: boolean): Place {
+    if (this.#inherited !== null) return "here";
+    return this.frontEnd?.placeOf(request, canLog) ?? (this.#replica.isLeader ? "here" : "leader");
+  }
+
+  propose(request: Request): void {
+    if (this.#inherited !== null) this.#inherited.push(request);
+    else if (this.frontEnd !== null && !this.#replica.isLeader) this.#collect(request);
+    else this.#admission.take(request);
+  }
+
+  /** The machine commits with the members that there are, so that the writes behind these are not held up. */
+  onView({ members, quorum = 1 }: View): void {
+    this.#lacksMajority = members.length < quorum;
+    if (!this.#lacksMajority) return;
+    // For good: a write that waited for another attempt would be answered when its entry is committed by too few.
+    for (const request of this.#proposals.waiting)
+      if (request.ack === "majority") request.giveUp("unknown", NO_MAJORITY);
+  }
+
+  #collect(request: Request): void {
+    if (this.#lacksMajority && request.ack === "majority") {
+      // Later: whoever hears of it may write again at once.
+      this.#host.clock.defer(() => request.fail("no-quorum", NO_MAJORITY));
+      return;
+    }
+    if (this.#proposals.isBatchEmpty) this.#parts.schedule();
+    this.#proposals.collect(request);
+    if (this.#proposals.isBatchFull) this.#proposeBatch();
+  }
+
+  proposeRaw(command: Uint8Array, request: Request): void {
+    request.exposed = true;
+    const id = this.#parts.newRequest();
+    this.#proposals.add(id, { requests: [request], operations: null });
+    this.#replica.step({ type: "propose", id, command });
+  }
+
+  mark(announce: (index: LogIndex) => void): void {
+    const { othersAhead = 0, ack } = this.#protocol;
+    announce(this.#protocol.machine.lastIndex + othersAhead + 1);
+    const time = this.#host.proposalTime();
+    const command = new BatchBuilder().finish({ time, seed: 0, maxValueBytes: 0 });
+    const choice = ack === undefined ? {} : { ack: this.#proposals.housekeepingAck(ack) };
+    for (let count = 0; count <= othersAhead; count++) {
+      const id = this.#parts.newRequest();
+      this.#proposals.add(id, { requests: [], operations: [] });
+      this.#replica.step({ type: "propose", id, command, ...choice });
+    }
+  }
+
+  seal(step: number): void {
+    this.#parts.needLease();
+    const choice = this.#protocol.ack === undefined ? {} : { ack: "all" as const };
+    this.#replica.step({
+      type: "propose",
+      id: this.#parts.newRequest(),
+      command: encodeSeal(step),
+      ...choice,
+    });
+  }
+
+  endTurn(): void {
+    this.#admission.endTurn();
+    if (!this.#proposals.isBatchEmpty) this.#proposeBatch();
+  }
+
+  #batchAck(usual: Ack): Ack {
+    const asked = this.#proposals.batchAck(usual);
+    // A lasting write may ask for too little: for a majority, or by the protocol of an earlier era.
+    return (this.#replica.era > 0 || asked === "majority") &&
+      usual !== "majority" &&
+      this.#proposals.batch.some(isLasting)
+      ? "all"
+      : asked;
+  }
+
+  #proposeBatch(): void {
+    this.#parts.needLease();
+    if (this.floor > (this.#replica.applier.floor ?? 0)) this.#proposeNewHistory();
+    const { ack } = this.#protocol;
+    const choice = ack === undefined ? {} : { ack: this.#batchAck(ack) };
+    const barrier = this.frontEnd !== null && this.#proposals.batch.some(isBarrier);
+    const id = this.#parts.newRequest();
+    const command = this.#proposals.finishBatch(id, {
+      time: this.#host.proposalTime(),
+      seed: Math.floor(this.#host.random.next() * 2 ** 32),
+      maxValueBytes: this.#host.maxValueBytes(this.#replica.group),
+      clusterVersion: this.#host.clusterVersion(),
+    });
+    // A barrier may have come since the batch was begun.
+    if (this.frontEnd?.isOpen === false) this.onRefused(id, "not-leader", this.#replica.leader);
+    else this.#replica.step({ type: "propose", id, command, barrier, ...choice });
+  }
+
+  /** Goes before every batch until the state shows it, since any one of these entries may be refused or lost. */
+  #proposeNewHistory(): void {
+    if (this.frontEnd?.isOpen === false) return;
+    const call = internalCall(".new-history", binaryBytes(String(this.floor)));
+    const operation = { kind: "command", ...call } as const;
+    const batch = new BatchBuilder();
+    batch.add(operation);
+    const clusterVersion = this.#host.clusterVersion();
+    const command = batch.finish({ time: 0, seed: 0, maxValueBytes: 0, clusterVersion });
+    const id = this.#parts.newRequest();
+    this.#proposals.add(id, { requests: [], operations: [operation] });
+    // The batch behind it waits for as many disks as it wants, and with it for this entry.
+    const choice = this.#protocol.ack === undefined ? {} : { ack: "primary" as const };
+    this.#replica.step({ type: "propose", id, command, ...choice });
+  }
+
+  /** The machine has refused it. The id may also be that of a read. */
+  onRefused(id: RequestId, error: ErrorCode, leader: NodeId | null): void {
+    const proposal = this.#proposals.get(id);
+    this.#proposals.delete(id);
+    if (proposal !== undefined) this.frontEnd?.onRefused();
+    this.#admission.review();
+    for (const request of proposal?.requests ?? []) request.fail(error, "", leader);
+  }
+
+  /** Another member has executed it first. */
+  onAnswered(id: RequestId, result: Uint8Array, index: LogIndex): void {
+    const replies = decodeResult(result);
+    // A write that came out of order is sent again when it hears so, which must happen once: when it is applied here.
+    if (replies.some((reply) => reply instanceof Failure && reply.code === OUT_OF_ORDER.code)) return;
+    this.#answer(this.#proposals.get(id)?.requests ?? [], replies, index);
+  }
+
+  onApplied(entry: CommandEntry, replies: readonly Reply[]): void {
+    const proposal = entry.request === null ? undefined : this.#proposals.get(entry.request);
+    this.#admission.onApplied(proposal?.operations ?? null);
+    this.frontEnd?.onApplied();
+    if (entry.frontEnd !== undefined) this.#answerFrontEnd(entry.frontEnd, entry.index, replies);
+    if (entry.request === null) return;
+    const requests = proposal?.requests ?? [];
+    this.#proposals.delete(entry.request);
+    this.#answer(requests, replies, entry.index);
+  }
+
+  #answer(requests: readonly Request[], replies: readonly Reply[], index: LogIndex): void {
+    // A front end may be answered by another member before its own state has reached the floor.
+    const seen = index + Math.max(this.floor, this.#replica.applier.floor ?? 0);
+    // `onView` has failed the attempts that ask for a majority, but their requests may wait to be repeated.
+    const lacksMajority = this.#lacksMajority;
+    this.#gate.answerWrites(requests, () =>
+      requests.forEach((request, i) => {
+        if (!lacksMajority || request.ack !== "majority") request.succeed(replies[i]!, seen);
+      }),
+    );
+  }
+
+  #answerFrontEnd(frontEnd: NodeId, index: LogIndex, replies: readonly Reply[]): void {
+    if (this.#replica.isLeader) this.#replica.demand.write(frontEnd, replies.length);
+    const result = encodeResult(replies);
+    if (result !== null) this.#replica.step({ type: "executed", index, result });
+  }
+
+  onLeaderChange(): void {
+    this.#admission.onLeaderChange();
+    this.#proposals.onLeaderChange();
+    if (!this.#replica.isLeader) this.dismissWaiting();
+    if (this.#replica.isReady || (this.#replica.leader !== null && !this.#replica.isLeader))
+      this.releaseInherited();
+  }
+
+  dismissWaiting(): void {
+    for (const request of this.#admission.takeAll()) request.fail("not-leader", "", this.#replica.leader);
+  }
+
+  inherit(writes: readonly Request[]): void {
+    this.#inherited = [...writes];
+    this.#host.clock.setTimer(INHERITANCE_MS, () => this.releaseInherited());
+  }
+
+  releaseInherited(): void {
+    const writes = this.#inherited ?? [];
+    this.#inherited = null;
+    for (const request of writes) {
+      if (!this.#replica.isLeader) request.fail("not-leader", "", this.#replica.leader);
+      else if (!request.settled) this.propose(request);
+    }
+  }
+
+  /** All are answered, and the members that can be reached have them. */
+  get areDrained(): boolean {
+    if (!this.#proposals.isBatchEmpty || !this.#proposals.isEmpty || this.#gate.holdsWrites) return false;
+    // Other front ends go on writing.
+    if (this.frontEnd !== null) return true;
+    for (const [peer, lag] of this.#protocol.machine.peersLag())
+      if (lag > 0 && this.#host.isUp(peer)) return false;
+    return true;
+  }
+
+  sweep(): void {
+    this.#proposals.sweep();
+    this.#admission.review();
+  }
+
+  /** Those that were not applied, in their order. */
+  takeUndone(): readonly Request[] {
+    const writes = [...this.#proposals.takeUndone(), ...this.#admission.takeAll()];
+    return writes.sort((a, b) => a.sequence - b.sequence);
+  }
+
+  takeAll(): readonly Request[] {
+    return [...this.#proposals.takeAll(), ...this.#admission.takeAll()];
+  }
+}

@@ -1,0 +1,177 @@
+/**
+ * Reads that ask other replicas whether they see the same. Short ones of one turn share a question, which to the machine and to the others
+ * is one read of all their items.
+ *
+ * ```
+ *   read here ──▶ gathered ──▶ asked ──▶ the same everywhere ──▶ the reply that it had
+ *                                   └──▶ merged here ──▶ read again
+ * ```
+ */
+import type { ErrorCode } from "../../../core/errors.ts";
+import type { Hash64 } from "../../../core/hash64.ts";
+import type { RequestId } from "../../../core/ids.ts";
+import type { LogIndex } from "../../../core/machine.ts";
+import { PendingMap } from "../../../core/pending-map.ts";
+import type { Reply } from "../../../core/reply.ts";
+import type { Seen } from "../../../core/seen.ts";
+import { type MergingShard, type Reading, Trace } from "../../../data/merging/index.ts";
+import type { Request } from "../request.ts";
+import type { Turns } from "./turns.ts";
+
+export interface QuestionParts {
+  readonly state: MergingShard;
+  readonly turns: Turns;
+  appliedIndex(): LogIndex;
+  /** The other holders refuse an answer that is too long for a frame, instead of failing on it. */
+  mayShare(): boolean;
+  newRequest(): RequestId;
+  /** Whether the others see the same: `onReady` or `settle` follows. */
+  ask(id: RequestId, r: number, reading: Uint8Array, digest: Hash64): void;
+}
+
+/** A read that has run here. */
+export interface WideRead {
+  readonly request: Request;
+  /** How often it has asked: what it looks at may grow with what the others answer. */
+  readonly rounds: number;
+  readonly reading: Reading;
+  /** Undefined: it is too long to be kept meanwhile. */
+  reply: Reply | undefined;
+  readonly seen: Seen;
+}
+
+/** `anew`: what it has asked is not answered. */
+type ReadAgain = (read: WideRead, anew: boolean) => void;
+
+/** Reads of one state, which have not been asked about yet. */
+interface Gathering {
+  readonly r: number;
+  readonly index: LogIndex;
+  readonly trace: Trace;
+  readonly reads: WideRead[];
+}
+
+/** One item that differs has all of its question sent, merged and repaired, and each takes a place in the hearsay. */
+const MOST_ITEMS = 16;
+const MOST_BYTES = 4096;
+/** The reply of a read that looked at more is made again instead. */
+const LONGEST_KEPT = 16 << 10;
+
+export class Questions {
+  readonly #parts: QuestionParts;
+  readonly #readAgain: ReadAgain;
+  #gathering: Gathering | null = null;
+  readonly #asked = new PendingMap<RequestId, readonly WideRead[]>();
+  /** What the others had is applied at `index`. */
+  #waiting: { readonly index: LogIndex; readonly reads: readonly WideRead[] }[] = [];
+
+  constructor(parts: QuestionParts, readAgain: ReadAgain) {
+    this.#parts = parts;
+    this.#readAgain = readAgain;
+  }
+
+  /** In the look in which the read has run. */
+  add(read: WideRead, r: number, trace: Trace, alone: boolean): void {
+    const isShort =
+      trace.scopes.length === 0 && trace.points.length <= MOST_ITEMS && trace.bytes <= MOST_BYTES;
+    if (alone || !isShort || (this.#gathering === null && !this.#parts.mayShare())) {
+      this.#ask([read], r, trace);
+      return;
+    }
+    if (this.#gathering !== null && !this.#fits(this.#gathering, r, trace)) this.#askGathered();
+    const gathering = (this.#gathering ??= this.#gather(r));
+    gathering.trace.include(trace);
+    gathering.reads.push(read);
+  }
+
+  /** `merged`: the others had something else, which is applied at `index`. */
+  onReady(id: RequestId, index: LogIndex, merged: boolean): void {
+    const reads = this.#take(id);
+    if (reads === undefined) return;
+    if (index > this.#parts.appliedIndex() && merged) {
+      this.#waiting.push({ index, reads });
+      return;
+    }
+    for (const read of reads) {
+      if (merged || read.reply === undefined) this.#readAgain(read, false);
+      else read.request.succeed(read.reply, read.seen);
+    }
+  }
+
+  onApplied(index: LogIndex): void {
+    if (this.#waiting.length === 0) return;
+    const due = this.#waiting.filter((waiting) => waiting.index <= index);
+    if (due.length === 0) return;
+    this.#waiting = this.#waiting.filter((waiting) => waiting.index > index);
+    for (const { reads } of due) for (const read of reads) this.#readAgain(read, false);
+  }
+
+  /** False: it is no question's. */
+  settle(id: RequestId, error: ErrorCode | null): boolean {
+    const reads = this.#take(id);
+    if (reads === undefined) return false;
+    if (error === "too-large" && reads.length > 1) for (const read of reads) this.#readAgain(read, true);
+    else if (error !== null) for (const { request } of reads) request.fail(error);
+    return true;
+  }
+
+  sweep(): void {
+    for (const [id, reads] of this.#asked) if (areSettled(reads)) this.#asked.delete(id);
+    this.#waiting = this.#waiting.filter(({ reads }) => !areSettled(reads));
+  }
+
+  /** Gives the requests that will not be answered any more. */
+  abandon(): Request[] {
+    const reads = [
+      ...this.#asked.values(),
+      ...this.#waiting.map((waiting) => waiting.reads),
+      this.#gathering?.reads ?? [],
+    ];
+    this.#asked.clear();
+    this.#waiting = [];
+    this.#gathering = null;
+    return reads.flat().map(({ request }) => request);
+  }
+
+  #take(id: RequestId): readonly WideRead[] | undefined {
+    const reads = this.#asked.get(id);
+    if (reads !== undefined) this.#asked.delete(id);
+    return reads;
+  }
+
+  #gather(r: number): Gathering {
+    const parts = this.#parts;
+    // After the looks that wait now.
+    parts.turns.look(null, () => this.#askGathered());
+    return { r, index: parts.appliedIndex(), trace: new Trace(), reads: [] };
+  }
+
+  /** One digest stands for one state. */
+  #fits(gathering: Gathering, r: number, { points, bytes }: Trace): boolean {
+    return (
+      gathering.r === r &&
+      gathering.index === this.#parts.appliedIndex() &&
+      gathering.trace.points.length + points.length <= MOST_ITEMS &&
+      gathering.trace.bytes + bytes <= MOST_BYTES
+    );
+  }
+
+  #askGathered(): void {
+    const gathering = this.#gathering;
+    if (gathering === null) return;
+    this.#gathering = null;
+    this.#ask(gathering.reads, gathering.r, gathering.trace);
+  }
+
+  #ask(reads: readonly WideRead[], r: number, trace: Trace): void {
+    const parts = this.#parts;
+    const id = parts.newRequest();
+    this.#asked.set(id, reads);
+    parts.turns.see(parts.state.describe(trace), ({ what, digest, bytes }) => {
+      if (bytes > LONGEST_KEPT) for (const read of reads) read.reply = undefined;
+      parts.ask(id, r, what, digest);
+    });
+  }
+}
+
+const areSettled = (reads: readonly WideRead[]): boolean => reads.every(({ request }) => request.settled);

@@ -1,0 +1,149 @@
+/** Reads at a merging replica: of its own state, or of what several replicas have; never older than what their session has seen. */
+import { invariant } from "../../../core/assert.ts";
+import type { ErrorCode } from "../../../core/errors.ts";
+import type { RequestId } from "../../../core/ids.ts";
+import type { LogIndex, Millis } from "../../../core/machine.ts";
+import { eventsOf, type Seen } from "../../../core/seen.ts";
+import type { Clock } from "../../../core/world.ts";
+import type { Operation } from "../../../data/shard/batch.ts";
+import { isSameReading, type MergingShard, type ReadRun } from "../../../data/merging/index.ts";
+import type { Sentry } from "../hosting/sentry.ts";
+import type { Request } from "../request.ts";
+import { type QuestionParts, Questions, type WideRead } from "./questions.ts";
+import type { Turns } from "./turns.ts";
+
+interface Parts extends QuestionParts {
+  readonly clock: Clock;
+  readonly sentry: Sentry;
+  /** How many replicas a read asks that does not say so itself. */
+  readonly r: number;
+}
+
+/** What a read that looks at other things after each answer has to be content with. */
+const MAX_ROUNDS = 4;
+/** How long a read waits for what its session has seen elsewhere. */
+const PATIENCE_OF_READS_MS = 500;
+
+export class Reads {
+  /** Reads of sessions that have not found here in time what they had seen elsewhere. */
+  tooFarBehind = 0;
+  readonly #parts: Parts;
+  readonly #clock: Clock;
+  readonly #state: MergingShard;
+  readonly #turns: Turns;
+  readonly #questions: Questions;
+  /** Reads of sessions that have seen more than there is here. */
+  #behind: { readonly request: Request; readonly since: Millis }[] = [];
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+    this.#clock = parts.clock;
+    this.#state = parts.state;
+    this.#turns = parts.turns;
+    this.#questions = new Questions(parts, (read, anew) =>
+      this.#turns.look(read.request, () => this.#readWide(read.request, anew ? null : read, anew)),
+    );
+  }
+
+  read(request: Request): void {
+    if (this.#turns.isOverloaded) {
+      request.fail("overloaded", "Reads wait for the disk.");
+      return;
+    }
+    const r = request.quorum ?? this.#parts.r;
+    if (r <= 1) this.#turns.look(request, () => this.#readHere(request));
+    else this.#turns.look(request, () => this.#readWide(request, null, false));
+  }
+
+  onApplied(index: LogIndex): void {
+    if (this.#behind.length > 0) this.#catchUp();
+    this.#questions.onApplied(index);
+  }
+
+  onReady(id: RequestId, index: LogIndex, merged: boolean): void {
+    this.#questions.onReady(id, index, merged);
+  }
+
+  /** False: it is no read's. */
+  settle(id: RequestId, error: ErrorCode | null): boolean {
+    return this.#questions.settle(id, error);
+  }
+
+  sweep(): void {
+    this.#questions.sweep();
+    this.#catchUp();
+  }
+
+  /** Gives the requests that will not be answered any more. */
+  abandon(): Request[] {
+    return [...this.#questions.abandon(), ...this.#behind.splice(0).map(({ request }) => request)];
+  }
+
+  /** One that is quarantined has its answer before its last step. */
+  #startRead(
+    request: Request,
+    read: Extract<Operation, { readonly kind: "command" }>,
+    trace: boolean,
+  ): ReadRun {
+    return this.#parts.sentry.read(
+      read,
+      this.#state.read(read, Math.floor(this.#clock.wall()), trace),
+      (reply) => {
+        request.succeed(reply, 0);
+        return { type: "done", reply, trace: null } as const;
+      },
+    );
+  }
+
+  #readHere(request: Request): void {
+    if (request.settled || request.operation.kind !== "command" || this.#isBehind(request)) return;
+    const run = this.#startRead(request, request.operation, false);
+    this.#turns.see(run, ({ reply }) => request.succeed(reply, this.seenBy(request)));
+  }
+
+  /** What the session has seen is not here yet: the read waits for it a little, and then looks for another holder. */
+  #isBehind(request: Request): boolean {
+    const events = eventsOf(request.atLeast);
+    if (events === null || events.length === 0 || this.#state.summary.covers(events)) return false;
+    this.#behind.push({ request, since: this.#clock.now() });
+    return true;
+  }
+
+  /** Sessions are told what they have seen now; nobody else carries that along. */
+  seenBy({ atLeast }: Request): Seen {
+    return eventsOf(atLeast) === null ? 0 : this.#state.summary.context();
+  }
+
+  #catchUp(): void {
+    const waiting = this.#behind;
+    this.#behind = [];
+    for (const { request, since } of waiting) {
+      const events = eventsOf(request.atLeast)!;
+      if (request.settled) continue;
+      if (this.#state.summary.covers(events)) this.read(request);
+      else if (this.#clock.now() - since > PATIENCE_OF_READS_MS) {
+        this.tooFarBehind++;
+        request.fail("behind");
+      } else this.#behind.push({ request, since });
+    }
+  }
+
+  /** Reads here, and asks others whether they see the same; after their answer only if that has made the read look at other things. */
+  #readWide(request: Request, before: WideRead | null, alone: boolean): void {
+    if (request.settled || request.operation.kind !== "command") return;
+    if (before === null && this.#isBehind(request)) return;
+    this.#turns.see(this.#startRead(request, request.operation, true), ({ reply, trace }) => {
+      if (request.settled) return;
+      invariant(trace !== null, "a traced read without a trace");
+      const seen = this.seenBy(request);
+      if (before !== null && (before.rounds >= MAX_ROUNDS || isSameReading(trace, before.reading))) {
+        request.succeed(reply, seen);
+        return;
+      }
+      // Without the trace's records, which may be large.
+      const reading = { points: trace.points, scopes: trace.scopes };
+      const read = { request, rounds: (before?.rounds ?? 0) + 1, reading, reply, seen };
+      this.#questions.add(read, request.quorum ?? this.#parts.r, trace, alone);
+    });
+  }
+}

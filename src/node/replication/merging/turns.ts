@@ -1,0 +1,198 @@
+/**
+ * Who may touch the state of a merging replica, and when. The state is at rest unless an entry or a look at it waits for records from the
+ * disk. Entries and looks take turns: an entry never changes what a look is reading.
+ */
+import type { MergingEntry } from "../../../core/merging.ts";
+import type { LoadedRange } from "../../../core/records.ts";
+import type { Clock, DiskError } from "../../../core/world.ts";
+import type { LoadStep } from "../../../data/merging/index.ts";
+import type { PauseStep } from "../../../data/engine/work.ts";
+import type { ShardRecords } from "../../../io/storage/state/records.ts";
+import { forOneTurn } from "../hosting/one-turn.ts";
+import type { Request } from "../request.ts";
+
+interface Parts {
+  /** It is open, and has neither failed nor been closed. */
+  runs(): boolean;
+  /** False: the entry has to wait. */
+  admits(entry: MergingEntry): boolean;
+  apply(entry: MergingEntry): void;
+  guard(work: () => void): void;
+  fail(error: Error): void;
+  /** `pump` will be called. */
+  schedule(): void;
+}
+
+/** Work on the state that may need records from the disk on the way. */
+interface Resumable<Done> {
+  next(loaded?: readonly LoadedRange[]): LoadStep | PauseStep | Done;
+}
+
+const isDone = <Done extends { readonly type: "done" }>(step: LoadStep | PauseStep | Done): step is Done =>
+  step.type === "done";
+
+/** Something to be done when the state is at rest; for a request, or for the machine (null). */
+interface Look {
+  readonly request: Request | null;
+  readonly run: () => void;
+}
+
+/** Entries that are applied before the looks that wait have their turn. */
+const ENTRIES_IN_TURN = 32;
+/** Looks that may wait for the state to be at rest; beyond it a request is refused as overloaded. */
+const MAX_LOOKS = 100_000;
+
+/** Looks that load or have paused at the same time: each may hold much memory. */
+const MAX_LOOKING = 16;
+/** After so long, further looks wait for the next turn, so that many long ones do not add up. */
+const MAX_LOOKING_MS = 20;
+
+export class Turns {
+  readonly #clock: Clock;
+  readonly #records: ShardRecords;
+  readonly #parts: Parts;
+  /** In the order in which they came. */
+  #looks: Look[] = [];
+  #entries: MergingEntry[] = [];
+  #head = 0;
+  /** An entry waits for records from the disk. */
+  #suspended = false;
+  /** Looks that wait for records from the disk. */
+  #looking = 0;
+  /** Looks have had their share of this turn. */
+  #isYielding = false;
+  #pumping = false;
+  #entriesInTurn = 0;
+
+  constructor(clock: Clock, records: ShardRecords, parts: Parts) {
+    this.#clock = clock;
+    this.#records = records;
+    this.#parts = parts;
+  }
+
+  get isOverloaded(): boolean {
+    return this.#looks.length >= MAX_LOOKS;
+  }
+
+  add(entries: readonly MergingEntry[]): void {
+    for (const entry of entries) this.#entries.push(entry);
+  }
+
+  /** Gives the requests whose looks will not come any more. */
+  abandon(): Request[] {
+    const requests = this.#looks.flatMap(({ request }) => request ?? []);
+    this.#looks = [];
+    this.#entries = [];
+    this.#head = 0;
+    return requests;
+  }
+
+  pump(): void {
+    if (this.#pumping || !this.#parts.runs()) return;
+    this.#pumping = true;
+    this.#parts.guard(() => {
+      while (!this.#suspended && this.#parts.runs()) {
+        if (this.#head < this.#entries.length && !this.#isLooksTurn()) {
+          // Looks that wait for the disk are finished first; no new ones begin, or entries might wait for ever.
+          if (this.#looking > 0 || !this.#parts.admits(this.#entries[this.#head]!)) break;
+          this.#entriesInTurn++;
+          const entry = this.#entries[this.#head++]!;
+          if (this.#head >= 1024 || this.#head === this.#entries.length) {
+            this.#entries = this.#entries.slice(this.#head);
+            this.#head = 0;
+          }
+          this.#parts.apply(entry);
+          continue;
+        }
+        if (this.#looks.length === 0 || !this.#mayLook()) break;
+        this.#entriesInTurn = 0;
+        this.#runLooks();
+      }
+    });
+    this.#pumping = false;
+  }
+
+  #mayLook(): boolean {
+    return !this.#isYielding && this.#looking < MAX_LOOKING;
+  }
+
+  #runLooks(): void {
+    const looks = this.#looks;
+    this.#looks = [];
+    const until = this.#clock.now() + MAX_LOOKING_MS;
+    let at = 0;
+    while (at < looks.length && this.#mayLook()) {
+      looks[at++]!.run();
+      if (this.#clock.now() <= until) continue;
+      this.#isYielding = true;
+      this.#clock.defer(() => {
+        this.#isYielding = false;
+        if (!this.#parts.runs()) return;
+        this.pump();
+        this.#parts.schedule();
+      });
+    }
+    if (at < looks.length) this.#looks = looks.slice(at).concat(this.#looks);
+  }
+
+  /** A long queue of entries must not hold up reads either. */
+  #isLooksTurn(): boolean {
+    return this.#entriesInTurn >= ENTRIES_IN_TURN && this.#looking === 0 && this.#looks.length > 0;
+  }
+
+  /** Runs an entry to its end: in this turn unless there is much to do, or records have to be loaded on the way. */
+  resume<Done extends { readonly type: "done" }>(
+    run: Resumable<Done>,
+    done: (step: Done) => void,
+    loaded?: readonly LoadedRange[],
+  ): void {
+    const step = forOneTurn(this.#clock, this.#records, run, loaded);
+    if (isDone(step)) {
+      this.#suspended = false;
+      done(step);
+      return;
+    }
+    this.#suspended = true;
+    this.#prepareNext(step, (ranges) => this.resume(run, done, ranges));
+  }
+
+  /** What has to come before a run goes on: records from the disk, or a later turn. Not called back any more once the replica has stopped. */
+  #prepareNext(step: LoadStep | PauseStep, goOn: (loaded?: readonly LoadedRange[]) => void): void {
+    const next = (error: DiskError | null, loaded?: readonly LoadedRange[]): void => {
+      if (!this.#parts.runs()) return;
+      if (error !== null) {
+        this.#parts.fail(error);
+        return;
+      }
+      this.#parts.guard(() => goOn(loaded));
+      this.pump();
+      this.#parts.schedule();
+    };
+    if (step.type === "load") this.#records.load(step.requests, next);
+    else this.#clock.defer(() => next(null));
+  }
+
+  /** As soon as the state is at rest. */
+  look(request: Request | null, run: () => void): void {
+    this.#looks.push({ request, run });
+    this.#parts.schedule();
+  }
+
+  /** Runs a look to its end; the state stands still until it is done. */
+  see<Done extends { readonly type: "done" }>(
+    run: Resumable<Done>,
+    done: (step: Done) => void,
+    loaded?: readonly LoadedRange[],
+  ): void {
+    const step = forOneTurn(this.#clock, this.#records, run, loaded);
+    if (isDone(step)) {
+      done(step);
+      return;
+    }
+    this.#looking++;
+    this.#prepareNext(step, (ranges) => {
+      this.#looking--;
+      this.see(run, done, ranges);
+    });
+  }
+}

@@ -1,0 +1,117 @@
+/** Writes at a merging replica: batched by turn and by W, proposed to the machine, and answered once enough replicas have them. */
+import type { ErrorCode } from "../../../core/errors.ts";
+import type { GroupId, RequestId } from "../../../core/ids.ts";
+import { PendingMap } from "../../../core/pending-map.ts";
+import type { Reply } from "../../../core/reply.ts";
+import type { Seen } from "../../../core/seen.ts";
+import { MAX_BATCH_BYTES } from "../../../core/sizes.ts";
+import { BatchBuilder, type Operation } from "../../../data/shard/batch.ts";
+import type { ReplicaHost } from "../replica.ts";
+import type { Request } from "../request.ts";
+
+interface Parts {
+  isOpen(): boolean;
+  newRequest(): RequestId;
+  propose(id: RequestId, command: Uint8Array, w: number): void;
+  seenBy(request: Request): Seen;
+  /** `endTurn` will be called. */
+  schedule(): void;
+}
+
+interface Proposal {
+  readonly requests: readonly Request[];
+  /** What the command was made of, until it is applied. */
+  operations: readonly Operation[] | null;
+  replies: readonly Reply[];
+}
+
+interface Gathering {
+  readonly batch: BatchBuilder;
+  requests: Request[];
+  operations: Operation[];
+}
+
+export class Writes {
+  readonly #group: GroupId;
+  readonly #host: ReplicaHost;
+  readonly #parts: Parts;
+  readonly #gathering = new Map<number, Gathering>();
+  readonly #proposals = new PendingMap<RequestId, Proposal>();
+
+  constructor(group: GroupId, host: ReplicaHost, parts: Parts) {
+    this.#group = group;
+    this.#host = host;
+    this.#parts = parts;
+  }
+
+  /** Undefined: nobody waits for it any more. */
+  proposal(id: RequestId): Proposal | undefined {
+    return this.#proposals.get(id);
+  }
+
+  endTurn(): void {
+    for (const [w, gathering] of this.#gathering) {
+      if (gathering.requests.length > 0) this.#proposeBatch(w, gathering);
+    }
+  }
+
+  /** `error`: null when enough replicas have it. */
+  settle(id: RequestId, error: ErrorCode | null): void {
+    const proposal = this.#proposals.get(id);
+    if (proposal === undefined) return;
+    this.#proposals.delete(id);
+    const { requests, replies } = proposal;
+    requests.forEach((request, i) => {
+      if (error === null) request.succeed(replies[i]!, this.#parts.seenBy(request));
+      else request.fail(error);
+    });
+  }
+
+  sweep(): void {
+    for (const [id, { requests }] of this.#proposals) {
+      if (requests.every((request) => request.settled)) this.#proposals.delete(id);
+    }
+  }
+
+  /** Gives the requests that will not be answered any more. */
+  abandon(): Request[] {
+    const requests = [...this.#gathering.values(), ...this.#proposals.values()].flatMap(
+      (each) => each.requests,
+    );
+    this.#gathering.clear();
+    this.#proposals.clear();
+    return requests;
+  }
+
+  /** It joins what else this turn brings for as many replicas. */
+  add(request: Request, w: number): void {
+    const { operation } = request;
+    let gathering = this.#gathering.get(w);
+    if (gathering === undefined) {
+      gathering = { batch: new BatchBuilder(), requests: [], operations: [] };
+      this.#gathering.set(w, gathering);
+    }
+    if (gathering.requests.length === 0) this.#parts.schedule();
+    gathering.batch.add(operation);
+    gathering.requests.push(request);
+    gathering.operations.push(operation);
+    if (gathering.batch.byteLength >= MAX_BATCH_BYTES && this.#parts.isOpen())
+      this.#proposeBatch(w, gathering);
+  }
+
+  #proposeBatch(w: number, gathering: Gathering): void {
+    const { requests, operations } = gathering;
+    gathering.requests = [];
+    gathering.operations = [];
+    for (const request of requests) request.exposed = true;
+    const id = this.#parts.newRequest();
+    this.#proposals.set(id, { requests, operations, replies: [] });
+    const command = gathering.batch.finish({
+      time: this.#host.proposalTime(),
+      seed: Math.floor(this.#host.random.next() * 2 ** 32),
+      maxValueBytes: this.#host.maxValueBytes(this.#group),
+      clusterVersion: this.#host.clusterVersion(),
+    });
+    this.#parts.propose(id, command, w);
+  }
+}

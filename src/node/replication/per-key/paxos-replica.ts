@@ -1,0 +1,348 @@
+/** Hosts the machine of CASPaxos for one shard, with its slots in the state store. */
+import { InvariantError, unreachable } from "../../../core/assert.ts";
+import type { ErrorCode } from "../../../core/errors.ts";
+import { type GroupId, type NodeId, type RequestId, requestId, type WriteId } from "../../../core/ids.ts";
+import type { LogIndex, Millis } from "../../../core/machine.ts";
+import type { GroupMembers } from "../../../core/merging.ts";
+import { everyAcceptor, newcomers } from "../../../core/per-key.ts";
+import type { ReplicaDescription } from "../../../core/replica-description.ts";
+import { Failure, type Reply } from "../../../core/reply.ts";
+import { callsOf, type Operation } from "../../../data/shard/batch.ts";
+import { KeyInterpreter, lastToken, SESSIONS_KEY } from "../../../data/shard/per-key/interpreter.ts";
+import { soleKeyOf } from "../../../data/shard/per-key/refusals.ts";
+import { paxosCodec } from "../../../protocols/paxos/codec.ts";
+import { born, unapplied } from "../../../protocols/paxos/journal.ts";
+import type { Effect, Input, Load, Message, Page, Timer } from "../../../protocols/paxos/messages.ts";
+import { Paxos } from "../../../protocols/paxos/paxos.ts";
+import { DEFAULT_PAXOS_OPTIONS } from "../../../protocols/paxos/site.ts";
+import type { ShardRecords } from "../../../io/storage/state/records.ts";
+import type { Hosted, Place } from "../hosted.ts";
+import { MachineTimers } from "../hosting/machine-timers.ts";
+import { Outlet } from "../hosting/outlet.ts";
+import { Stepper } from "../hosting/stepper.ts";
+import type { Opening } from "../protocols.ts";
+import type { ReplicaHost } from "../replica.ts";
+import type { Request } from "../request.ts";
+import { SessionGate } from "./session-gate.ts";
+import { onKey, runOnShard, type Shard } from "./shard-commands.ts";
+import { loaded, SlotStore } from "./slot-store.ts";
+
+interface Waiting<T> {
+  readonly request: Request;
+  readonly done: (result: T) => void;
+}
+
+/** The machine gives up a little before the node does, which would blame a missing leader. */
+const HEAD_START_MS = 20;
+
+export class PaxosReplica implements Hosted {
+  readonly kind = "per-key";
+  readonly group: GroupId;
+  readonly leader = null;
+  readonly isLeader = false;
+  /** It has no heartbeats, and needs nothing from the controller. */
+  readonly isAsleep = true;
+  /** A proposer needs no state: it serves from its first moment. */
+  readonly isWaiting = false;
+  readonly membersBy = "acceptors";
+  readonly neededFrom = Infinity;
+  readonly machine: Paxos<Operation, Reply>;
+  readonly store: SlotStore;
+  readonly #host: ReplicaHost;
+  readonly #records: ShardRecords;
+  readonly #stepper: Stepper<Input<Operation>, Effect<Reply>>;
+  readonly #timers: MachineTimers<Timer>;
+  readonly #outlet: Outlet;
+  readonly #proposals = new Map<RequestId, Waiting<Reply>>();
+  readonly #pages = new Map<RequestId, Waiting<Page>>();
+  readonly #levellings = new Map<RequestId, (ok: boolean) => void>();
+  readonly #sessions = new SessionGate({
+    lastStored: () => this.#lastStoredToken(),
+    readLast: (request, done) => this.#propose(request, SESSIONS_KEY, onKey("get", SESSIONS_KEY), done),
+  });
+  readonly #interpreter: KeyInterpreter;
+  #members: GroupMembers;
+  #lastRequest = 0;
+  #failure: Error | null = null;
+  #isStopped = false;
+
+  constructor(host: ReplicaHost, { group, records, recovered, shard }: Opening) {
+    this.group = group;
+    this.#host = host;
+    this.#records = records;
+    this.#members = shard!.members;
+    this.store = new SlotStore(records);
+    this.#interpreter = interpreterOf(host, group, () => this.#members.floor ?? 0);
+    this.machine = new Paxos(
+      { ...DEFAULT_PAXOS_OPTIONS, id: host.self, life: Math.floor(host.random.next() * 2 ** 32) },
+      recovered?.map((bytes) => paxosCodec.decodeRecord(bytes)) ?? born(this.#members.acceptors!),
+      this.store,
+      this.#interpreter,
+    );
+    this.#outlet = new Outlet(group, host, paxosCodec, (upTo) => this.#onPersisted(upTo));
+    this.#stepper = new Stepper(this.machine, {
+      clock: host.clock,
+      run: (effect) => this.#run(effect),
+      stepped: () => undefined,
+      failed: (error) => this.fail(error),
+    });
+    this.#timers = new MachineTimers(host.clock, host.random, host.pulses, (timer) =>
+      this.#step({ type: "timer", timer }),
+    );
+  }
+
+  get failure(): Error | null {
+    return this.#failure;
+  }
+
+  /** Each key counts by itself: this is the highest version that was met here. */
+  get commandNumber(): number {
+    return this.#interpreter.highestVersion;
+  }
+
+  get members(): GroupMembers {
+    return this.#members;
+  }
+
+  get appliedIndex(): LogIndex {
+    return this.#records.appliedIndex;
+  }
+
+  start(): void {
+    this.#stepper.guard(() => {
+      for (const entry of unapplied(this.machine.checkpoint(), this.appliedIndex)) this.store.apply(entry);
+    });
+    this.#noteUnreachable();
+    this.#step({ type: "start" });
+    this.flushTurn();
+  }
+
+  /** The way to a leader keeps to one other replica, and so keeps the order of a client's writes. */
+  placeOf({ write }: Request, canLog: boolean): Place {
+    const isAlone = this.#members.holders.length === 1;
+    return this.#failure === null && (canLog || !write || isAlone) ? "here" : "leader";
+  }
+
+  take(request: Request): void {
+    if (this.#isStopped) return request.fail("closing");
+    const { operation } = request;
+    const key = soleKeyOf(operation);
+    const done = (reply: Reply): void => request.succeed(reply, 0);
+    if (key instanceof Failure) done(key);
+    else if (key === null) runOnShard(this.#shardFor(request), callsOf(operation)[0]!, done);
+    else this.#sessions.admit(request, () => this.#propose(request, key, operation, done));
+  }
+
+  /** `done` hears whether every acceptor has all that was decided before. */
+  level(done: (ok: boolean) => void): void {
+    if (this.#isStopped) done(false);
+    else this.#step({ type: "level", id: this.#enrol(this.#levellings, done) });
+  }
+
+  describe(): ReplicaDescription {
+    const { machine, appliedIndex, store } = this;
+    const learners = newcomers(machine.acceptors);
+    const working = machine.isCatchingUp || learners.includes(this.#host.self) ? "catching up" : "holder";
+    return {
+      role: this.#failure === null ? working : "failed",
+      term: machine.acceptors.epoch,
+      leader: null,
+      lastIndex: machine.lastIndex,
+      commitIndex: appliedIndex,
+      appliedIndex,
+      voters: machine.acceptors.members,
+      learners,
+      lag: {},
+      detail: { ...machine.status(), keys: store.keys, slots: store.slots },
+    };
+  }
+
+  onMembers(members: GroupMembers): void {
+    this.#members = members;
+    const acceptors = members.acceptors!;
+    if (acceptors.epoch <= this.machine.acceptors.epoch) return;
+    this.#step({ type: "acceptors", acceptors });
+    this.#noteUnreachable();
+  }
+
+  onMessage(from: NodeId, bytes: Uint8Array): void {
+    const message = this.#outlet.read(from, bytes) as Message | null;
+    if (message !== null) this.#step({ type: "message", from, message });
+  }
+
+  onReachable(peer: NodeId): void {
+    this.#step({ type: "reachable", peer });
+  }
+
+  onUnreachable(peer: NodeId): void {
+    this.#step({ type: "unreachable", peer });
+  }
+
+  wake(): void {
+    // There is no leader to look for.
+  }
+
+  onLease(): void {
+    // Nothing rests on one.
+  }
+
+  sweep(): void {
+    this.#sessions.sweep();
+  }
+
+  flushTurn(): void {
+    this.#stepper.step({ type: "flush", wall: this.#host.clock.wall() });
+    this.#outlet.forget();
+  }
+
+  compact(upTo: LogIndex): void {
+    this.#step({ type: "compact", upTo });
+  }
+
+  writeCheckpoint(): void {
+    if (!this.#isStopped) this.#outlet.checkpoint(this.machine.checkpoint());
+  }
+
+  close(error: ErrorCode): void {
+    if (this.#isStopped) return;
+    this.#isStopped = true;
+    this.#timers.cancelAll();
+    this.#stepper.stop();
+    const waiting = [...this.#proposals.values(), ...this.#pages.values()];
+    this.#proposals.clear();
+    this.#pages.clear();
+    for (const request of new Set(waiting.map((each) => each.request)))
+      request.fail(request.exposed ? "unknown" : error);
+    for (const id of this.#levellings.keys()) taken(this.#levellings, id)(false);
+  }
+
+  fail(error: Error): void {
+    if (this.#isStopped) return;
+    this.#failure = error;
+    this.close(error instanceof InvariantError ? "internal" : "storage-failed");
+    this.#host.onFailed(this, error);
+  }
+
+  #lastStoredToken(): number {
+    let last = 0;
+    // The record may be damaged.
+    this.#stepper.guard(() => (last = lastToken(this.store.get(SESSIONS_KEY)?.value?.content)));
+    return last;
+  }
+
+  #noteUnreachable(): void {
+    const host = this.#host;
+    for (const peer of everyAcceptor(this.machine.acceptors))
+      if (peer !== host.self && !host.isUp(peer)) this.onUnreachable(peer);
+  }
+
+  #shardFor(request: Request): Shard {
+    const { clock, random } = this.#host;
+    return {
+      counts: this.store,
+      mayBeStale: request.consistency === "stale",
+      wall: () => clock.wall(),
+      random: () => random.next(),
+      run: (key, operation, done) => this.#propose(request, key, operation, done),
+      page: (from, limit, done) => {
+        const id = this.#enrol(this.#pages, { request, done });
+        this.#step({ type: "list", id, from, limit, deadline: this.#deadlineOf(request) });
+      },
+    };
+  }
+
+  #propose(request: Request, key: string, command: Operation, done: (reply: Reply) => void): void {
+    if (this.#isStopped) return request.fail("closing");
+    const id = this.#enrol(this.#proposals, { request, done });
+    this.#step({ type: "propose", id, key, command, deadline: this.#deadlineOf(request) });
+  }
+
+  #deadlineOf({ deadline }: Request): Millis {
+    return deadline - this.#host.clock.now() > 10 * HEAD_START_MS ? deadline - HEAD_START_MS : deadline;
+  }
+
+  #enrol<T>(waiting: Map<RequestId, T>, what: T): RequestId {
+    const id = requestId(++this.#lastRequest);
+    waiting.set(id, what);
+    return id;
+  }
+
+  #step(input: Input<Operation>): void {
+    if (this.#isStopped) return;
+    this.#stepper.step(input);
+    this.#host.schedule(this);
+  }
+
+  #onPersisted(upTo: WriteId): void {
+    this.#stepper.guard(() => this.#stepper.release(upTo));
+    this.#step({ type: "persisted", upTo });
+  }
+
+  #run(effect: Effect<Reply>): void {
+    if (this.#isStopped) return;
+    switch (effect.type) {
+      case "persist":
+        return this.#outlet.persist(effect.id, effect.records);
+      case "apply":
+        return this.store.apply(effect.entry);
+      case "send": {
+        const { to, message } = effect;
+        if (to === this.#host.self) return this.#step({ type: "message", from: to, message });
+        return this.#outlet.send(to, message);
+      }
+      case "load-slots":
+      case "load-due":
+        return this.#load(effect);
+      case "exposed": {
+        const { request } = this.#proposals.get(effect.id)!;
+        request.exposed = request.write;
+        return;
+      }
+      case "reply": {
+        const { outcome } = effect;
+        const { request, done } = taken(this.#proposals, effect.id);
+        if (outcome.ok) return done(outcome.result);
+        return outcome.error === "unknown" ? request.fail("unknown") : outOfTime(request);
+      }
+      case "page": {
+        const { request, done } = taken(this.#pages, effect.id);
+        return effect.page === null || request.settled ? outOfTime(request) : done(effect.page);
+      }
+      case "levelled":
+        return taken(this.#levellings, effect.id)(effect.ok);
+      case "moved":
+        return this.#host.onMoved(this.group, effect.epoch);
+      case "set-timer":
+        return this.#timers.set(effect.timer, effect.min, effect.max);
+      default:
+        unreachable(effect);
+    }
+  }
+
+  #load(load: Load): void {
+    this.#records.load([this.store.rangeOf(load)], (error, ranges) => {
+      if (error !== null) this.fail(error);
+      else this.#stepper.guard(() => this.#step(loaded(load, ranges![0]!)));
+    });
+  }
+}
+
+/** To the sentry all commands are reads: they run only at their proposer, and are in no log. */
+function interpreterOf(host: ReplicaHost, group: GroupId, floor: () => number): KeyInterpreter {
+  const sentry = host.sentry(group);
+  return new KeyInterpreter({
+    floor,
+    maxValueBytes: () => host.maxValueBytes(group),
+    guard: (operation, run) => sentry.read(operation, { next: () => lastStep(run()) }, lastStep).next().reply,
+  });
+}
+
+const lastStep = (reply: Reply) => ({ type: "done", reply }) as const;
+
+const outOfTime = (request: Request): void => request.giveUp(request.exposed ? "timeout" : "no-quorum");
+
+function taken<T>(waiting: Map<RequestId, T>, id: RequestId): T {
+  const what = waiting.get(id)!;
+  waiting.delete(id);
+  return what;
+}

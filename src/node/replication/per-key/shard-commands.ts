@@ -1,0 +1,105 @@
+/** SCAN, DBSIZE and RANDOMKEY where a shard has no state as a whole: page by page, and for each key what a quorum says. */
+import { InvariantError } from "../../../core/assert.ts";
+import { binaryBytes, binaryString } from "../../../core/bytes.ts";
+import { Failure, type Reply } from "../../../core/reply.ts";
+import type { Operation } from "../../../data/shard/batch.ts";
+import type { CommandCall } from "../../../data/engine/contract.ts";
+import { internalCall } from "../../../data/shard/internal-call.ts";
+import { SESSIONS_KEY } from "../../../data/shard/per-key/interpreter.ts";
+import { matcher, parseStep } from "../../../data/commands/scans.ts";
+import type { Page } from "../../../protocols/paxos/messages.ts";
+import { together } from "../../../protocols/paxos/together.ts";
+
+/** On behalf of one request. What fails ends the request, and does not call back. */
+export interface Shard {
+  /** What this replica holds. */
+  readonly counts: { readonly keys: number; readonly slots: number };
+  /** The caller is content with that. */
+  readonly mayBeStale: boolean;
+  wall(): number;
+  random(): number;
+  page(from: string, limit: number, done: (page: Page) => void): void;
+  run(key: string, operation: Operation, done: (reply: Reply) => void): void;
+}
+
+const PAGE_KEYS = 1000;
+/** A larger shard is not counted key by key: DBSIZE answers what this replica holds. */
+const MOST_COUNTED = 10_000;
+
+export function runOnShard(shard: Shard, call: CommandCall, done: (reply: Reply) => void): void {
+  const { spec, args } = call;
+  switch (spec.name) {
+    case ".session-open":
+      return shard.run(SESSIONS_KEY, { kind: "command", spec, args }, done);
+    case ".session-close":
+      // The keys that know of it drop it by themselves.
+      return done(0);
+    case ".scan":
+      return scan(shard, call, done);
+    case ".dbsize": {
+      if (shard.mayBeStale || shard.counts.slots > MOST_COUNTED) return done(shard.counts.keys);
+      let count = 0;
+      const add: Visit = (keys, goOn) => {
+        count += keys.length;
+        goOn();
+      };
+      return walk(shard, "", add, () => done(count));
+    }
+    case ".randomkey": {
+      const choose: Visit = (keys, goOn) =>
+        keys.length === 0 ? goOn() : done(binaryBytes(keys[Math.floor(shard.random() * keys.length)]!));
+      return walk(shard, "", choose, () => done(null));
+    }
+    default:
+      throw new InvariantError(`${spec.name} is no command for a whole shard`);
+  }
+}
+
+export const onKey = (name: string, key: string): Operation => ({
+  kind: "command",
+  ...internalCall(name, binaryBytes(key)),
+});
+
+function scan(
+  shard: Shard,
+  { args: [from, count, pattern, type] }: CommandCall,
+  done: (reply: Reply) => void,
+): void {
+  const limit = parseStep(count!, pattern!);
+  if (limit instanceof Failure) return done(limit);
+  if (!["", "string"].includes(binaryString(type!).toLowerCase())) return done([null, []]);
+  existing(shard, binaryString(from!), limit, (keys, next) =>
+    done([next === null ? null : binaryBytes(next), keys.filter(matcher(pattern!)).map(binaryBytes)]),
+  );
+}
+
+type Visit = (keys: readonly string[], goOn: () => void) => void;
+
+function walk(shard: Shard, from: string, visit: Visit, done: () => void): void {
+  existing(shard, from, PAGE_KEYS, (keys, next) =>
+    visit(keys, () => (next === null ? done() : walk(shard, next, visit, done))),
+  );
+}
+
+/** A key on which the acceptors differ, or which seems to have expired, is read: that decides it. */
+function existing(
+  shard: Shard,
+  from: string,
+  limit: number,
+  done: (keys: readonly string[], next: string | null) => void,
+): void {
+  shard.page(from === SESSIONS_KEY ? "\0" : from, limit, ({ keys, next }) => {
+    const wall = shard.wall();
+    const candidates = keys.filter(({ expires }) => expires !== 0);
+    const found = new Set(candidates.map(({ key }) => key));
+    together(
+      candidates.filter(({ expires }) => expires === null || expires <= wall),
+      ({ key }, read) =>
+        shard.run(key, onKey("exists", key), (reply) => {
+          if (reply === 0) found.delete(key);
+          read(true);
+        }),
+      () => done([...found], next),
+    );
+  });
+}

@@ -1,0 +1,77 @@
+/**
+ * The replication protocols as a node runs them: a row each. What they promise to users stands in core/replications.ts.
+ */
+import { InvariantError } from "../../core/assert.ts";
+import { CodecError } from "../../core/bytes.ts";
+import type { GroupId, NodeId } from "../../core/ids.ts";
+import type { LogIndex } from "../../core/machine.ts";
+import type { GroupMembers } from "../../core/merging.ts";
+import type { Replication, ReplicationChoice } from "../../core/replications.ts";
+import { quorumCodec } from "../../protocols/quorum/index.ts";
+import type { ShardRecords } from "../../io/storage/state/records.ts";
+import type { StateStore } from "../../io/storage/state/state-store.ts";
+import { openActive } from "./log/open-active.ts";
+import { openChain } from "./log/open-chain.ts";
+import { openMerging } from "./merging/open-merging.ts";
+import { openOrdered } from "./log/open-ordered.ts";
+import { openPrimary } from "./log/open-primary.ts";
+import { PaxosReplica } from "./per-key/paxos-replica.ts";
+import {
+  ACTIVE_RECORDS,
+  CHAIN_RECORDS,
+  MERGING_RECORDS,
+  NO_RECORDS,
+  PAXOS_RECORDS,
+  PRIMARY_RECORDS,
+  RAFT_RECORDS,
+  type RecordFormat,
+} from "./record-formats.ts";
+import type { OpeningHost, Replica } from "./replica.ts";
+
+/** What a replica begins with. */
+export interface Opening {
+  readonly group: GroupId;
+  readonly state: StateStore;
+  readonly records: ShardRecords;
+  /** What the log has of it; undefined: it is new. */
+  readonly recovered: readonly Uint8Array[] | undefined;
+  /** With whom the group begins, this node among them; empty: it has to learn from others what there is. */
+  readonly founders: readonly NodeId[];
+  /** Only when it founds an era: the state is durable up to there, and the log begins behind it. */
+  readonly base?: LogIndex;
+  /** By the catalog. Null: the catalog is not known yet, or the group is its own. */
+  readonly shard: { readonly keyspace: ReplicationChoice; readonly members: GroupMembers } | null;
+}
+
+export interface Protocol {
+  readonly format: RecordFormat;
+  /** Not started yet. */
+  open(host: OpeningHost, opening: Opening): Replica;
+}
+
+export const PROTOCOLS: Readonly<Record<Replication, Protocol>> = {
+  raft: { format: RAFT_RECORDS, open: openOrdered },
+  primary: { format: PRIMARY_RECORDS, open: openPrimary },
+  chain: { format: CHAIN_RECORDS, open: openChain },
+  active: { format: ACTIVE_RECORDS, open: openActive },
+  gossip: { format: MERGING_RECORDS, open: openMerging },
+  quorum: { format: MERGING_RECORDS, open: openMerging },
+  paxos: { format: PAXOS_RECORDS, open: (host, opening) => new PaxosReplica(host, opening) },
+  // The router hands its requests to the engine: src/node/external.ts.
+  etcd: {
+    format: NO_RECORDS,
+    open: () => {
+      throw new InvariantError("a keyspace in etcd has no replicas");
+    },
+  },
+};
+
+/** The message asks a node that has no replica of the group to stand in for one that has. */
+export function invitesStandIn(message: Uint8Array): boolean {
+  try {
+    return quorumCodec.decodeMessage(message).type === "hint";
+  } catch (error) {
+    if (error instanceof CodecError) return false;
+    throw error;
+  }
+}

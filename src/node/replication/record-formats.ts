@@ -1,0 +1,152 @@
+/**
+ * How replication protocols write what they have to remember into a node's log. The first byte of a record says whose it is: a node that
+ * starts has to read its log before it can know the catalog, which says how each keyspace is replicated.
+ */
+import { InvariantError } from "../../core/assert.ts";
+import { CodecError } from "../../core/bytes.ts";
+import type { LogIndex } from "../../core/machine.ts";
+import { FIRST_MERGING_RECORD } from "../../core/merging.ts";
+import { activeCodec, FIRST_ACTIVE_RECORD, recover as recoverActive } from "../../protocols/active/index.ts";
+import { chainCodec, FIRST_CHAIN_RECORD, recover as recoverChain } from "../../protocols/chain/index.ts";
+import { gossipCodec } from "../../protocols/gossip/index.ts";
+import { recover as recoverMerging } from "../../protocols/merging/index.ts";
+import { FIRST_PAXOS_RECORD, paxosCodec } from "../../protocols/paxos/codec.ts";
+import { unapplied } from "../../protocols/paxos/journal.ts";
+import {
+  FIRST_PRIMARY_RECORD,
+  primaryCodec,
+  recover as recoverPrimary,
+} from "../../protocols/primary/index.ts";
+import type { RelayRecovered } from "../../protocols/relay/recovery.ts";
+import { raftCodec } from "../../protocols/raft/codec.ts";
+import { recover as recoverRaft } from "../../protocols/raft/recovery.ts";
+
+/** What is missing: of the state store its newest writes, or of the log its oldest segments. */
+export interface Gap {
+  readonly lost: "writes" | "segments";
+  readonly why: string;
+}
+
+export interface RecordFormat {
+  /** Records begin with a byte from `first` to `last`. */
+  readonly first: number;
+  readonly last: number;
+  /** Its groups know their members from their own records, and go on before the catalog is known. */
+  readonly standsAlone: boolean;
+  /** Whether these records of one group fit to a state store that has its entries up to `reached`. Null: they do. Throws `CodecError`. */
+  gap(records: readonly Uint8Array[], reached: LogIndex): Gap | null;
+}
+
+export const RAFT_RECORDS: RecordFormat = {
+  first: 0x00,
+  last: 0x0f,
+  standsAlone: true,
+  gap(records, reached) {
+    try {
+      const { start } = recoverRaft(records.map((bytes) => raftCodec.decodeRecord(bytes)));
+      return start.index > reached
+        ? { lost: "writes", why: `the log begins after entry ${start.index}` }
+        : null;
+    } catch (error) {
+      // What it finds wrong with its own records has nothing to do with the store.
+      return { lost: "segments", why: problemOf(error) };
+    }
+  },
+};
+
+/** Of a protocol under views. */
+const viewedRecords = (
+  first: number,
+  recover: (records: readonly Uint8Array[], reached: LogIndex) => RelayRecovered,
+): RecordFormat => ({
+  first,
+  last: first + 0x0f,
+  standsAlone: false,
+  gap(records, reached) {
+    try {
+      const { start } = recover(records, reached);
+      return start.index > reached && !start.isVoid
+        ? { lost: "writes", why: `the log begins after entry ${start.index}` }
+        : null;
+    } catch (error) {
+      return { lost: "segments", why: problemOf(error) };
+    }
+  },
+});
+
+export const PRIMARY_RECORDS = viewedRecords(FIRST_PRIMARY_RECORD, (records, reached) =>
+  recoverPrimary(
+    records.map((bytes) => primaryCodec.decodeRecord(bytes)),
+    reached,
+  ),
+);
+
+export const CHAIN_RECORDS = viewedRecords(FIRST_CHAIN_RECORD, (records, reached) =>
+  recoverChain(
+    records.map((bytes) => chainCodec.decodeRecord(bytes)),
+    reached,
+  ),
+);
+
+export const ACTIVE_RECORDS = viewedRecords(FIRST_ACTIVE_RECORD, (records, reached) =>
+  recoverActive(
+    records.map((bytes) => activeCodec.decodeRecord(bytes)),
+    reached,
+  ),
+);
+
+export const MERGING_RECORDS: RecordFormat = {
+  first: FIRST_MERGING_RECORD,
+  last: FIRST_MERGING_RECORD + 0x0f,
+  standsAlone: false,
+  gap(records, reached) {
+    try {
+      recoverMerging(
+        records.map((bytes) => gossipCodec.decodeRecord(bytes)),
+        reached,
+      );
+      return null;
+    } catch (error) {
+      return { lost: "writes", why: problemOf(error) };
+    }
+  },
+};
+
+export const PAXOS_RECORDS: RecordFormat = {
+  first: FIRST_PAXOS_RECORD,
+  last: FIRST_PAXOS_RECORD + 0x0f,
+  standsAlone: false,
+  gap(records, reached) {
+    const log = records.map((bytes) => paxosCodec.decodeRecord(bytes));
+    try {
+      unapplied(log, reached);
+      return null;
+    } catch (error) {
+      return { lost: log[0]?.type === "base" ? "writes" : "segments", why: problemOf(error) };
+    }
+  },
+};
+
+export const NO_RECORDS: RecordFormat = { first: 0, last: -1, standsAlone: false, gap: () => null };
+
+const FORMATS = [
+  RAFT_RECORDS,
+  PRIMARY_RECORDS,
+  CHAIN_RECORDS,
+  ACTIVE_RECORDS,
+  MERGING_RECORDS,
+  PAXOS_RECORDS,
+];
+
+/** Of a group's records, which are all of one format. */
+export function formatOf([first]: readonly Uint8Array[]): RecordFormat {
+  const byte = first?.[0] ?? -1;
+  const format = FORMATS.find((each) => byte >= each.first && byte <= each.last);
+  if (format === undefined) throw new CodecError(`no known protocol writes records that begin with ${byte}`);
+  return format;
+}
+
+function problemOf(error: unknown): string {
+  if (error instanceof InvariantError) return error.message;
+  throw error;
+}

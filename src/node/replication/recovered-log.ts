@@ -1,0 +1,64 @@
+/** What the log had of each group when the node started: as bytes, since which protocol they are of is known to the catalog. */
+import type { GroupId } from "../../core/ids.ts";
+import type { LogRecord } from "../../io/storage/log/write-ahead-log.ts";
+import { formatOf } from "./record-formats.ts";
+import { decodeEra } from "./era.ts";
+
+export class RecoveredLog {
+  readonly #groups = new Map<GroupId, Uint8Array[]>();
+  readonly #deleted = new Set<GroupId>();
+  readonly #eras = new Map<GroupId, number>();
+
+  /** A checkpoint starts a group's description anew; an empty one says that the group was deleted here. */
+  visit(record: LogRecord): void {
+    if (record.checkpoint) this.#groups.delete(record.group);
+    const era = decodeEra(record.bytes);
+    if (record.checkpoint) this.#eras.set(record.group, era ?? 0);
+    if (era !== null) return;
+    if (record.bytes.length === 0) {
+      this.#deleted.add(record.group);
+      return;
+    }
+    this.#deleted.delete(record.group);
+    const records = this.#groups.get(record.group) ?? [];
+    // A copy: the bytes are a view of a whole segment, which one kept entry would hold in memory.
+    records.push(record.bytes.slice());
+    this.#groups.set(record.group, records);
+  }
+
+  /** A group's records, once; undefined where there are none. */
+  take(group: GroupId): Uint8Array[] | undefined {
+    const records = this.#groups.get(group);
+    this.#groups.delete(group);
+    return records;
+  }
+
+  /** The records of all groups that were not taken yet. */
+  all(): Iterable<readonly [GroupId, readonly Uint8Array[]]> {
+    return this.#groups;
+  }
+
+  /** Of the records that were not taken yet; undefined where there are none. */
+  eraOf(group: GroupId): number | undefined {
+    return this.has(group) ? (this.#eras.get(group) ?? 0) : undefined;
+  }
+
+  has(group: GroupId): boolean {
+    return this.#groups.has(group);
+  }
+
+  /** Groups that have records and were not taken yet. */
+  groups(): GroupId[] {
+    return [...this.#groups.keys()].sort((a, b) => a - b);
+  }
+
+  /** Those of them that need no catalog to go on. */
+  groupsAlone(): GroupId[] {
+    return this.groups().filter((group) => formatOf(this.#groups.get(group)!).standsAlone);
+  }
+
+  /** Groups of which nothing is left but the word that they were deleted here. */
+  deleted(): Iterable<GroupId> {
+    return this.#deleted;
+  }
+}

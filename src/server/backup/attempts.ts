@@ -1,0 +1,58 @@
+/** Work that is repeated after interruptions, and work side by side. */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Amount } from "../../core/amount.ts";
+import { BackupError, Interruption } from "./errors.ts";
+
+export interface Supervision {
+  readonly signal: AbortSignal;
+  /** For how many milliseconds after its first failure a step is tried again. */
+  readonly patience: number;
+  onRetry(reason: string): void;
+  onProgress(task: string, amount?: Amount): void;
+}
+
+const RETRY_MS = 250;
+const LONGEST_RETRY_MS = 5000;
+
+export async function persist<T>(
+  supervision: Supervision,
+  work: (attempt: number) => Promise<T>,
+): Promise<T> {
+  const { signal, patience } = supervision;
+  let deadline: number | undefined;
+  for (let attempt = 1; ; attempt++) {
+    signal.throwIfAborted();
+    try {
+      return await work(attempt);
+    } catch (error) {
+      if (!(error instanceof Interruption)) throw error;
+      deadline ??= performance.now() + patience;
+      if (performance.now() >= deadline)
+        throw new BackupError(error.message, "`kvorum status` shows what the cluster lacks.");
+      supervision.onRetry(error.message);
+      await sleep(Math.min(RETRY_MS * 2 ** attempt, LONGEST_RETRY_MS), undefined, { signal });
+    }
+  }
+}
+
+/** False: the signal came. */
+export const rest = (milliseconds: number, signal: AbortSignal): Promise<boolean> =>
+  sleep(Math.max(milliseconds, 0), true, { signal }).catch(() => false);
+
+/** At most `width` at a time. After a failure none is begun, and those under way end before it is thrown. */
+export async function inParallel<T, R>(
+  items: readonly T[],
+  width: number,
+  work: (item: T) => Promise<R>,
+): Promise<R[]> {
+  const results: R[] = [];
+  const failures: unknown[] = [];
+  const queue = items.entries();
+  const worker = async (): Promise<void> => {
+    for (const [at, item] of queue) if (failures.length === 0) results[at] = await work(item);
+  };
+  const length = Math.min(width, items.length);
+  await Promise.all(Array.from({ length }, () => worker().catch((error: unknown) => failures.push(error))));
+  if (failures.length > 0) throw failures[0];
+  return results;
+}

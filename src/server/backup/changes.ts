@@ -1,0 +1,37 @@
+/**
+ * Changed records of one shard, each with its latest value. So applying one again, or to a state that has it, does no harm.
+ *
+ *     chunk = group varint | (space | id | exists u8 | value, if it does)*        each with its length
+ */
+import { ByteReader, ByteWriter } from "../../core/bytes.ts";
+
+export type Change = readonly [space: string, id: string, value: Uint8Array | null];
+
+/** No space of records: its one value is the meta of an ordered shard. */
+export const META = "";
+
+const ENOUGH_BYTES = 256 * 1024;
+
+export function* encodeChanges(group: number, changes: Iterable<Change>): Generator<Uint8Array> {
+  const writer = new ByteWriter(1024);
+  for (const [space, id, value] of changes) {
+    if (writer.length === 0) writer.varint(group);
+    writer.binary(space);
+    writer.binary(id);
+    writer.u8(value === null ? 0 : 1);
+    if (value !== null) writer.bytes(value);
+    if (writer.length >= ENOUGH_BYTES) yield writer.finish();
+  }
+  if (writer.length > 0) yield writer.finish();
+}
+
+export const groupOfChanges = (chunk: Uint8Array): number => new ByteReader(chunk).varint();
+
+export function decodeChanges(chunk: Uint8Array): Change[] {
+  const reader = new ByteReader(chunk);
+  const changes: Change[] = [];
+  reader.varint();
+  while (reader.remaining > 0)
+    changes.push([reader.binary(), reader.binary(), reader.u8() === 0 ? null : reader.bytes()]);
+  return changes;
+}

@@ -1,0 +1,97 @@
+/**
+ * A chunk is a run of keys, each followed by a piece. Where one ends depends on the keys and elements there, not on their position,
+ * so a change alters only the chunks around it.
+ */
+import { ByteReader, ByteWriter } from "../../core/bytes.ts";
+import { MAX_OPERATION_BYTES } from "../../core/sizes.ts";
+import type { LoadedRecord } from "../../core/records.ts";
+import { linkTo, type Piece, readPiece, writePiece } from "../../data/shard/backup/pieces.ts";
+
+const LEAST_BYTES = 32 * 1024;
+/** Beyond the least, on average. */
+const FURTHER_BYTES = 96 * 1024;
+const ENOUGH_BYTES = 512 * 1024;
+/** Also bounds the records in a chunk, and with them the work of one command. */
+const BYTES_PER_RECORD = 16;
+
+export const MOST_CHUNK_BYTES = MAX_OPERATION_BYTES + 2 * ENOUGH_BYTES;
+
+export function encodeChunk(pieces: readonly Piece[]): Uint8Array {
+  const writer = new ByteWriter(LEAST_BYTES + FURTHER_BYTES);
+  for (const piece of pieces) {
+    writer.binary(piece.key);
+    writePiece(writer, piece);
+  }
+  return writer.finish();
+}
+
+/** Throws `CodecError`. */
+export function decodeChunk(chunk: Uint8Array): Piece[] {
+  const reader = new ByteReader(chunk);
+  const pieces: Piece[] = [];
+  while (reader.remaining > 0) pieces.push(readPiece(reader, reader.binary()));
+  return pieces;
+}
+
+function hashOf(text: string, seed: number): number {
+  let hash = seed;
+  for (let i = 0; i < text.length; i++) {
+    hash = Math.imul(hash ^ text.charCodeAt(i), 0x9e3779b1);
+    hash ^= hash >>> 15;
+  }
+  return hash >>> 0;
+}
+
+/** Takes each key's elements and then its header. */
+export class Chunker {
+  readonly #full: Uint8Array[] = [];
+  #pieces: Piece[] = [];
+  #elements: LoadedRecord[] = [];
+  #follows = "";
+  #bytes = 0;
+  #isDue = false;
+
+  element(key: string, element: LoadedRecord): void {
+    // Only now is it known that the key goes on, so that no last piece is empty.
+    if (this.#isDue) this.#close(key, null);
+    this.#elements.push(element);
+    this.#count(hashOf(element.id, hashOf(key.slice(-32), 1)), element.id.length + element.value.length);
+  }
+
+  header(key: string, header: Uint8Array): void {
+    this.#count(hashOf(key, 2), key.length + header.length);
+    this.#close(key, header);
+  }
+
+  /** The chunks that were completed since the last call. */
+  take(): Uint8Array[] {
+    return this.#full.splice(0);
+  }
+
+  finish(): Uint8Array[] {
+    if (this.#pieces.length > 0) this.#seal();
+    return this.take();
+  }
+
+  #count(hash: number, length: number): void {
+    const bytes = length + BYTES_PER_RECORD;
+    this.#bytes += bytes;
+    this.#isDue ||=
+      this.#bytes >= ENOUGH_BYTES || (this.#bytes >= LEAST_BYTES && hash % FURTHER_BYTES < bytes);
+  }
+
+  #close(key: string, header: Uint8Array | null): void {
+    const piece = { key, follows: this.#follows, elements: this.#elements, header };
+    this.#pieces.push(piece);
+    this.#follows = header === null ? linkTo(piece) : "";
+    this.#elements = [];
+    if (this.#isDue) this.#seal();
+  }
+
+  #seal(): void {
+    this.#full.push(encodeChunk(this.#pieces));
+    this.#pieces = [];
+    this.#bytes = 0;
+    this.#isDue = false;
+  }
+}

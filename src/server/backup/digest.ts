@@ -1,0 +1,62 @@
+/** What a backup holds, apart from all that a restore changes: shards, versions, ids of collections, dots. */
+import { createHash } from "node:crypto";
+import { ByteWriter } from "../../core/bytes.ts";
+import { expireAt, isCollection, withExpiry, withNewCollectionId } from "../../data/engine/header.ts";
+import { shownItem } from "../../data/merging/restoring.ts";
+import { decodeChunk } from "./chunks.ts";
+import type { SavedKeyspace } from "./manifest.ts";
+import type { Repository } from "./repository.ts";
+import { keyPrefixOf } from "./restore.ts";
+
+export interface Digest {
+  readonly keys: number;
+  /** Of the hashes of all keys, so that their order does not matter. */
+  readonly sum: bigint;
+}
+
+/** Without what has expired by `now`. */
+export async function digestOf(
+  repository: Repository,
+  { spec, shards }: SavedKeyspace,
+  now: number,
+): Promise<Digest> {
+  const { name, conflicts } = spec;
+  const lives = (expiry: number): boolean => expiry === 0 || expiry > now;
+  const writer = new ByteWriter(1024, { slabs: true });
+  const digest = { keys: 0, sum: 0n };
+  let hash = createHash("sha256");
+  let hasItems = false;
+  for (const chunk of shards.flat()) {
+    for (const { key, elements, header } of decodeChunk(await repository.get(chunk))) {
+      for (const element of elements) {
+        const {
+          value,
+          expiry,
+          siblings = [],
+        } = conflicts === null
+          ? { value: element.value, expiry: 0, siblings: [] }
+          : shownItem({ conflicts }, element);
+        if (!lives(expiry)) continue;
+        hasItems = true;
+        writer.binary(element.id);
+        writer.bytes(value);
+        writer.varint(expiry);
+        for (const sibling of siblings) writer.bytes(sibling.value);
+      }
+      if (header !== null) writer.binary(key.slice(keyPrefixOf(name).length));
+      if (header !== null && conflicts === null)
+        writer.bytes(
+          isCollection(header) ? withNewCollectionId(header, 0) : withExpiry(header, 0, expireAt(header)),
+        );
+      hash.update(writer.finish());
+      if (header === null) continue;
+      if (conflicts === null ? lives(expireAt(header)) : hasItems) {
+        digest.keys++;
+        digest.sum += BigInt(`0x${hash.digest("hex")}`);
+      }
+      hash = createHash("sha256");
+      hasItems = false;
+    }
+  }
+  return digest;
+}

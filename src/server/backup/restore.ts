@@ -1,0 +1,204 @@
+/** Brings a backup into a cluster. All that can refuse is checked before the first write, and no write replaces a key. */
+import { isDeepStrictEqual } from "node:util";
+import { isMerging, promisesOf } from "../../core/replications.ts";
+import { summaryOf } from "../../node/catalog/keyspace.ts";
+import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
+import { inParallel, persist, type Supervision } from "./attempts.ts";
+import { decodeChunk, encodeChunk } from "./chunks.ts";
+import { type Destination, emptyTally, type RestoreEndpoint, type Tally } from "./endpoint.ts";
+import { BackupError, Interruption } from "./errors.ts";
+import { HIGHEST_FLOOR } from "./fencing.ts";
+import { chunksOf, type Manifest, type SavedKeyspace, type Spec } from "./manifest.ts";
+import type { Repository } from "./repository.ts";
+import { plural } from "../../core/plural.ts";
+
+export interface Transfer {
+  readonly saved: SavedKeyspace;
+  /** What is created if no keyspace has its name. */
+  readonly into: Spec;
+  /** Of whole keys as they are in the backup; a binary string. */
+  readonly prefix: string;
+}
+
+export interface Plan {
+  readonly manifest: Manifest;
+  readonly transfers: readonly Transfer[];
+  readonly code: boolean;
+  readonly users: boolean;
+  /** The destinations may have keys. */
+  readonly merges: boolean;
+  /** Command numbers go on above it. With 0, directories stay as they were, and can be compared. */
+  readonly floor: number;
+}
+
+export interface Restored {
+  readonly keyspaces: ({ readonly name: string } & Pick<Tally, "restored" | "kept" | "expired">)[];
+  readonly users: readonly string[];
+  readonly notes: string[];
+}
+
+const SHARDS_AT_ONCE = 4;
+
+export const keyPrefixOf = (keyspace: string): string =>
+  keyspace === DEFAULT_KEYSPACE ? "" : `${keyspace}:`;
+
+const renamed = ({ saved, into }: Transfer, key: string): string =>
+  keyPrefixOf(into.name) + key.slice(keyPrefixOf(saved.spec.name).length);
+
+function fits(saved: Spec, target: Spec): boolean {
+  if (isMerging(saved.replication) || isMerging(target.replication))
+    return saved.conflicts === target.conflicts;
+  return promisesOf(target.replication).ordered || !promisesOf(saved.replication).ordered;
+}
+
+export class Restore {
+  readonly #endpoint: RestoreEndpoint;
+  readonly #repository: Repository;
+  readonly #plan: Plan;
+  readonly #supervision: Supervision;
+  readonly #bytes: number;
+  #bytesDone = 0;
+
+  constructor(endpoint: RestoreEndpoint, repository: Repository, plan: Plan, supervision: Supervision) {
+    this.#endpoint = endpoint;
+    this.#repository = repository;
+    this.#plan = plan;
+    this.#supervision = supervision;
+    this.#bytes = plan.transfers.reduce((sum, { saved }) => sum + saved.bytes, 0);
+  }
+
+  /** Writes nothing. */
+  async check(): Promise<void> {
+    const { manifest, transfers, merges, code } = this.#plan;
+    for (const transfer of transfers) {
+      const { saved, into, prefix } = transfer;
+      const { spec, hasKeys } = await this.#persist(() =>
+        this.#endpoint.inspect(into.name, renamed(transfer, prefix)),
+      );
+      const aside = `--keyspace ${saved.spec.name} --as NAME restores into a new keyspace.`;
+      if (spec !== null && !fits(saved.spec, spec))
+        throw new BackupError(
+          `${into.name} (${summaryOf(spec)}) cannot hold the backup's keys (${summaryOf(saved.spec)})`,
+          aside,
+        );
+      const found =
+        spec === null
+          ? `${DEFAULT_KEYSPACE} already has keys with the prefix "${into.name}:"`
+          : `${into.name} already has keys${prefix === "" ? "" : " with this prefix"}`;
+      if (hasKeys && !merges)
+        throw new BackupError(
+          `${found}, which may be newer; nothing was restored`,
+          `--merge adds only what is missing. ${aside}`,
+        );
+    }
+    const needed = chunksOf({
+      keyspaces: transfers.map(({ saved }) => saved),
+      code: code ? manifest.code : [],
+    });
+    await this.#repository.verify(needed, this.#supervision.signal, undefined, (done) =>
+      this.#supervision.onProgress("checking the backup", { done, total: needed.length, unit: "chunk" }),
+    );
+  }
+
+  async run(): Promise<Restored> {
+    const { manifest, transfers, code, users } = this.#plan;
+    const notes = [...manifest.notes];
+    if (this.#plan.floor >= HIGHEST_FLOOR)
+      notes.push(
+        "fencing tokens can skip no further: those given out since the backup may repeat, unless --tokens-above names the highest",
+      );
+    const keyspaces: Restored["keyspaces"] = [];
+    for (const { into } of transfers) {
+      const spec = await this.#persist(() => this.#endpoint.create(into));
+      if (summaryOf(spec) !== summaryOf(into))
+        notes.push(`${into.name} is ${summaryOf(spec)} here; it was ${summaryOf(into)}`);
+      if (!isDeepStrictEqual(spec.limits, into.limits))
+        notes.push(`${into.name} has other limits here; they were ${JSON.stringify(into.limits)}`);
+    }
+    for (const transfer of transfers) {
+      const { name } = transfer.into;
+      const { restored, kept, expired, hidden } = await this.#keyspace(transfer);
+      keyspaces.push({ name, restored, kept, expired });
+      if (hidden > 0)
+        notes.push(
+          `${plural(hidden, "key")} of ${name} ${hidden === 1 ? "begins" : "begin"} with the name of ` +
+            `another keyspace, which hides ${hidden === 1 ? "it" : "them"}` +
+            " until `kvorum keyspace take-over`",
+        );
+    }
+    for (const hash of code ? manifest.code : [])
+      notes.push(...(await this.#persist(async () => this.#endpoint.code(await this.#repository.get(hash)))));
+    // Last: the first user closes an open cluster, also to this restore.
+    return {
+      keyspaces,
+      notes,
+      users: users ? await this.#persist(() => this.#endpoint.users(manifest.users)) : [],
+    };
+  }
+
+  async #keyspace(transfer: Transfer): Promise<Tally> {
+    const { saved, into } = transfer;
+    const { manifest } = this.#plan;
+    const destination = {
+      keyspace: into.name,
+      floor: this.#plan.floor,
+      token: `${manifest.id}/${manifest.time}/${saved.spec.name}`,
+    };
+    const total = emptyTally();
+    await this.#persist(() => this.#endpoint.settle(destination));
+    await inParallel(saved.shards, SHARDS_AT_ONCE, (hashes) =>
+      this.#shard(transfer, destination, hashes, total),
+    );
+    await this.#persist(() => this.#endpoint.settle(destination));
+    return total;
+  }
+
+  async #shard(
+    transfer: Transfer,
+    destination: Destination,
+    hashes: readonly string[],
+    total: Tally,
+  ): Promise<void> {
+    const send = async (hash: string, isWanted: (key: string) => boolean) => {
+      this.#supervision.signal.throwIfAborted();
+      const pieces = decodeChunk(await this.#repository.get(hash)).filter(({ key }) => isWanted(key));
+      if (pieces.length === 0) return { pieces, isBroken: false };
+      const chunk = encodeChunk(pieces.map((piece) => ({ ...piece, key: renamed(transfer, piece.key) })));
+      const tally = await this.#persist(() => this.#endpoint.keys(destination, chunk));
+      for (const fate of Object.keys(total) as (keyof Tally)[]) total[fate] += tally[fate];
+      return { pieces, isBroken: tally.broken > 0 };
+    };
+    /** The chunk in which the latest key began. */
+    let start = 0;
+    for (const [at, hash] of hashes.entries()) {
+      const { pieces, isBroken } = await send(hash, (key) => key.startsWith(transfer.prefix));
+      // Its range has moved, for one, and left the earlier pieces behind.
+      if (isBroken) {
+        const earlier = hashes.slice(start, at + 1);
+        await this.#persist(async () => {
+          for (const again of earlier)
+            if ((await send(again, (key) => key === pieces[0]!.key)).isBroken)
+              throw new Interruption(
+                `a collection of ${destination.keyspace} keeps moving, or another restore is writing it`,
+              );
+        });
+      }
+      if (pieces.at(-1)?.follows === "") start = at;
+      this.#advance(`restoring ${destination.keyspace}`, transfer.saved);
+    }
+  }
+
+  /** A chunk is done. It counts for an even part of its keyspace's size, also if a prefix left all its keys out. */
+  #advance(task: string, { bytes, shards }: Transfer["saved"]): void {
+    this.#bytesDone += bytes / shards.reduce((sum, hashes) => sum + hashes.length, 0);
+    this.#supervision.onProgress(task, {
+      done: Math.floor(this.#bytesDone),
+      total: this.#bytes,
+      unit: "byte",
+    });
+  }
+
+  #persist<T>(work: () => Promise<T>): Promise<T> {
+    return persist(this.#supervision, work);
+  }
+}

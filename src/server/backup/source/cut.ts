@@ -1,0 +1,205 @@
+/** Snapshots of ordered shards at one moment (src/server/backup/SPEC.md), and of the replicas of shards that merge. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { inParallel } from "../../backup/attempts.ts";
+import { Interruption } from "../../backup/errors.ts";
+import type { NodeId } from "../../../core/ids.ts";
+import type { RecordReader } from "../../../core/records.ts";
+import { Failure } from "../../../core/reply.ts";
+import { decodeShardState, ShardState } from "../../../data/engine/shard-state.ts";
+import type { ShardInfo } from "../../../node/api.ts";
+import { joined, type Span } from "../../../core/placement/spans.ts";
+import type { Holder, Wanted } from "./holder.ts";
+import { replyOf, succeeded, titleOf } from "./shards.ts";
+import type { Chunks } from "./snapshot-chunks.ts";
+
+/** Well below the time after which a request fails. */
+const PAUSE_LIMITS_MS = [500, 1000, 2000] as const;
+const CATCH_UP_MS = 300;
+const POLL_MS = 2;
+
+/** A meta lists the records of open transactions, whose content is of no interest here. */
+const BLANK_RECORDS: RecordReader = { get: () => new Uint8Array(16), firstByte: () => 0 };
+
+type Position = readonly [commandNumber: number, prepared: number];
+
+/** Or a mark in a journal, which stands for the state there. */
+export interface Snapshot {
+  readonly shard: ShardInfo;
+  readonly at: NodeId;
+  readonly meta: Uint8Array;
+  read(content: Wanted): Chunks;
+}
+
+export interface OrderedSnapshot extends Snapshot {
+  readonly state: ShardState;
+}
+
+export interface Moment {
+  readonly snapshots: readonly OrderedSnapshot[];
+  readonly time: number;
+  readonly pauseMilliseconds: number;
+}
+
+/** A leader is missing, a replica is behind, or writes went on. Journals are unharmed. */
+export class NoMoment extends Interruption {
+  pauseMilliseconds = 0;
+}
+
+export const stateOf = (meta: Uint8Array): ShardState =>
+  meta.length === 0 ? new ShardState() : decodeShardState(meta, BLANK_RECORDS);
+
+/** Journals have a name of their own, as they outlive the snapshots. */
+export const feedOf = (cut: string): string => `${cut}-feed`;
+
+/** Repeats `take` until the replica has reached the command number. */
+async function caughtUp(commandNumber: number, take: () => Promise<Snapshot>): Promise<OrderedSnapshot> {
+  for (const end = performance.now() + CATCH_UP_MS; ; await sleep(POLL_MS)) {
+    const snapshot = await take();
+    const state = stateOf(snapshot.meta);
+    if (state.version >= commandNumber) return { ...snapshot, state };
+    if (performance.now() > end) throw new NoMoment("a replica is behind");
+  }
+}
+
+/** The keys that count at a shard; null: all. A slice that is released and not yet adopted has no owner, and is complete at its target. */
+export function spansOf({ ownership }: ShardState, keyspace: readonly ShardState[]): readonly Span[] | null {
+  if (ownership?.phase !== "receiving") return ownership?.owned ?? null;
+  const isReleased = keyspace.some(
+    (other) => other.ownership?.step === ownership.step && other.ownership.phase === "released",
+  );
+  return isReleased ? joined(ownership.owned ?? [], ownership.slice) : ownership.owned;
+}
+
+export class Cutter {
+  readonly #holder: Holder;
+  readonly #cut: string;
+  readonly #self: NodeId | null;
+  readonly #follows: boolean;
+  #serial = 0;
+
+  constructor(holder: Holder, cut: string, self: NodeId | null, follows = false) {
+    this.#follows = follows;
+    this.#holder = holder;
+    this.#cut = cut;
+    this.#self = self;
+  }
+
+  ordered(shards: readonly ShardInfo[], attempt: number): Promise<Moment> {
+    return this.#moment(shards, attempt, (i, number, earlier) =>
+      this.#takeFrom(shards[i]!, number, earlier?.at ?? this.#self),
+    );
+  }
+
+  /** A later moment of the same replicas, as marks in their journals. */
+  later(earlier: readonly Snapshot[], attempt: number): Promise<Moment> {
+    const shards = earlier.map(({ shard }) => shard);
+    return this.#moment(shards, attempt, (i, number) => caughtUp(number, () => this.mark(earlier[i]!)));
+  }
+
+  mark({ shard, at }: Snapshot): Promise<Snapshot> {
+    return this.#call("mark", shard, at);
+  }
+
+  /** Of each of these nodes, since any of them may be alone with a write. Only the first is followed. */
+  async merging(shard: ShardInfo, nodes: readonly NodeId[]): Promise<Snapshot[]> {
+    if (this.#follows) await this.#call("follow", shard, nodes[0]!);
+    return inParallel(nodes, Infinity, (at) => this.#call("take", shard, at));
+  }
+
+  async #moment(
+    shards: readonly ShardInfo[],
+    attempt: number,
+    take: (index: number, commandNumber: number, earlier?: Snapshot) => Promise<OrderedSnapshot>,
+  ): Promise<Moment> {
+    const positions = () =>
+      inParallel(shards, Infinity, (shard) => this.#positionOf(shard)).catch((error: unknown) => {
+        throw error instanceof Interruption ? new NoMoment(error.message) : error;
+      });
+    const takeAll = (wanted: readonly Position[], earlier: readonly Snapshot[]) =>
+      inParallel([...shards.keys()], Infinity, (i) => take(i, wanted[i]![0], earlier[i]));
+    // Before anybody has to wait: this wakes the shards, finds replicas that keep up, and flushes their overlays.
+    let snapshots = await takeAll(await positions(), []);
+    if (shards.length <= 1) return { snapshots, time: this.#holder.node.wall(), pauseMilliseconds: 0 };
+
+    const limit = PAUSE_LIMITS_MS[Math.min(attempt, PAUSE_LIMITS_MS.length) - 1]!;
+    const start = performance.now();
+    const paused = (): number => Math.min(Math.round(performance.now() - start), limit);
+    this.#holder.tellAll({ type: "pause", cut: this.#cut, groups: shards.map(({ group }) => group), limit });
+    try {
+      let before = await positions();
+      for (;;) {
+        const time = this.#holder.node.wall();
+        const after = await positions();
+        let restless = after.findIndex(
+          ([number, prepared], i) => number !== before[i]![0] || prepared + before[i]![1] > 0,
+        );
+        if (restless < 0) {
+          snapshots = await takeAll(after, snapshots);
+          restless = snapshots.findIndex(({ state }, i) => state.version !== after[i]![0]);
+        }
+        if (restless < 0) return { snapshots, time, pauseMilliseconds: paused() };
+        if (paused() === limit)
+          throw new NoMoment(`${titleOf(shards[restless]!)} did not come to rest within ${limit} ms`);
+        before = after;
+        await sleep(POLL_MS);
+      }
+    } catch (error) {
+      if (error instanceof NoMoment) error.pauseMilliseconds = paused();
+      throw error;
+    } finally {
+      this.#holder.tellAll({ type: "resume", cut: this.#cut });
+    }
+  }
+
+  async #positionOf(shard: ShardInfo): Promise<Position> {
+    const reply = await replyOf(this.#holder.node, shard, ".position", []);
+    if (reply instanceof Failure && reply.code === "contradiction")
+      throw new Interruption(`${shard.keyspace} has migrated to a protocol that merges`);
+    return succeeded<Position>(shard, reply);
+  }
+
+  /** From any replica that has reached the command number. */
+  async #takeFrom(
+    shard: ShardInfo,
+    commandNumber: number,
+    preferred: NodeId | null,
+  ): Promise<OrderedSnapshot> {
+    const leader = this.#holder.node.leaderOf(shard.group) ?? [];
+    let problem = "it has no replicas";
+    for (const at of new Set(
+      shard.replicas.filter((id) => id === preferred).concat(leader, shard.replicas),
+    )) {
+      try {
+        // Before the snapshot, so that no change falls between the two.
+        if (this.#follows) await this.#call("follow", shard, at);
+        return await caughtUp(commandNumber, () => this.#call("take", shard, at));
+      } catch (error) {
+        if (!(error instanceof Interruption)) throw error;
+        problem = error.message;
+      }
+    }
+    throw new Interruption(`${titleOf(shard)}: ${problem}`);
+  }
+
+  async #call(type: "take" | "follow" | "mark", shard: ShardInfo, at: NodeId): Promise<Snapshot> {
+    const holder = this.#holder;
+    const peer = at === this.#self ? null : at;
+    const name = {
+      cut: type === "take" ? this.#cut : feedOf(this.#cut),
+      group: shard.group,
+      serial: ++this.#serial,
+    };
+    return {
+      shard,
+      at,
+      meta: await holder.call(peer, { type, ...name }),
+      async *read(content) {
+        for (let index = 0; ; index++) {
+          const chunk = await holder.call(peer, { type: "read", ...name, content, index });
+          if (chunk.length === 0) return;
+          yield chunk;
+        }
+      },
+    };
+  }
+}

@@ -1,0 +1,57 @@
+/** The moments after a cut, from the journals of the replicas that gave its snapshots (src/server/backup/SPEC.md). */
+import { inParallel } from "../../backup/attempts.ts";
+import { type Cutter, NoMoment, type OrderedSnapshot, type Snapshot } from "./cut.ts";
+import type { Chunks } from "./snapshot-chunks.ts";
+
+/** Then a new cut has a better chance: it may choose other replicas. */
+const MOST_ATTEMPTS = 5;
+
+export interface Step {
+  /** Null: the shards came to no common moment. The changes wait for the next step. */
+  readonly time: number | null;
+  readonly pauseMilliseconds: number;
+  readonly changes: readonly Chunks[];
+}
+
+export class Feed {
+  readonly #cutter: Cutter;
+  readonly #merging: readonly Snapshot[];
+  readonly #checkKeyspaces: () => Promise<void>;
+  #ordered: readonly OrderedSnapshot[];
+  #attempt = 1;
+
+  /** `checkKeyspaces` throws if they are no longer those of the cut. */
+  constructor(
+    cutter: Cutter,
+    ordered: readonly OrderedSnapshot[],
+    merging: readonly Snapshot[],
+    checkKeyspaces: () => Promise<void>,
+  ) {
+    this.#cutter = cutter;
+    this.#ordered = ordered;
+    this.#merging = merging;
+    this.#checkKeyspaces = checkKeyspaces;
+  }
+
+  /** The changes of the step before must have been read. */
+  async next(): Promise<Step> {
+    await this.#checkKeyspaces();
+    // First, so that a moment has nothing from after its time.
+    const merging = await inParallel(this.#merging, Infinity, (earlier) => this.#cutter.mark(earlier));
+    try {
+      const { snapshots, time, pauseMilliseconds } = await this.#cutter.later(this.#ordered, this.#attempt);
+      await this.#checkKeyspaces();
+      const changed = snapshots.filter(({ state }, i) => state.version !== this.#ordered[i]!.state.version);
+      this.#ordered = snapshots;
+      this.#attempt = 1;
+      const changes = [
+        ...changed.map((mark) => mark.read({ type: "changes", withMeta: true })),
+        ...merging.map((mark) => mark.read({ type: "changes", withMeta: false })),
+      ];
+      return { time, pauseMilliseconds, changes };
+    } catch (error) {
+      if (!(error instanceof NoMoment) || ++this.#attempt > MOST_ATTEMPTS) throw error;
+      return { time: null, pauseMilliseconds: error.pauseMilliseconds, changes: [] };
+    }
+  }
+}

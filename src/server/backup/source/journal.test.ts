@@ -1,0 +1,65 @@
+import { expect, test } from "vitest";
+import { decodeChanges } from "../../backup/changes.ts";
+import type { RecordTap } from "../../../core/records.ts";
+import { keySpaceOf, newCollectionHeader, newElementSpace, SET } from "../../../data/engine/header.ts";
+import { Journal } from "./journal.ts";
+import { hiddenChunks, type Ranges } from "./snapshot-chunks.ts";
+
+const KEYS = keySpaceOf(0);
+
+function followed() {
+  const taps = new Set<RecordTap>();
+  const records = {
+    meta: new Uint8Array(0),
+    isAtRest: true,
+    generation: 1,
+    tap(tap: RecordTap) {
+      taps.add(tap);
+      return () => void taps.delete(tap);
+    },
+  };
+  const budget = { bytes: 10_000 };
+  const write = (key: string, bytes = 1): void =>
+    taps.forEach((tap) => tap(KEYS, key, new Uint8Array(bytes)));
+  return { records, budget, taps, write, journal: new Journal(() => records, budget) };
+}
+
+test("a mark takes whole entries, and nothing after them", async () => {
+  const { records, write, journal } = followed();
+  write("earlier");
+  await journal.mark();
+  records.isAtRest = false;
+  write("first half");
+  const marked = journal.mark();
+  write("second half");
+  records.isAtRest = true;
+  await marked;
+  write("later");
+  expect([...journal.take()].map(([, key]) => key)).toEqual(["earlier", "first half", "second half"]);
+});
+
+test.each(["waiting", "replaced"])("after a gap it fails, and costs nothing more: %s", async (why) => {
+  const { records, budget, taps, write, journal } = followed();
+  write("a", why === "waiting" ? 20_000 : 1);
+  if (why === "replaced") records.generation++;
+  await expect(journal.mark()).rejects.toThrow(why);
+  expect(() => journal.take()).toThrow(why);
+  expect([budget.bytes, taps.size]).toEqual([10_000, 0]);
+});
+
+test("an origin has the slice that is arriving, with its elements", async () => {
+  const spaces = { [KEYS]: ["a", "b", "c"], [newElementSpace(7)]: ["member"] };
+  const value = newCollectionHeader(SET, 7, 1);
+  const ranges: Ranges = async ({ space, from }) => ({
+    entries: (spaces[space] ?? []).filter((id) => id >= from).map((id) => ({ id, value })),
+    more: false,
+  });
+  const ids: string[] = [];
+  for await (const chunk of hiddenChunks(ranges, 1, {
+    type: "origin",
+    space: KEYS,
+    arriving: { from: "b", to: "c" },
+  }))
+    ids.push(...decodeChanges(chunk).map(([, id]) => id));
+  expect(ids).toEqual(["b", "member"]);
+});

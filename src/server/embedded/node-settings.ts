@@ -1,0 +1,66 @@
+/** The options of a node in this process: those of `kvorum serve`, as an object. Whatever is wrong is told at once. */
+import { KvorumError } from "../../core/errors.ts";
+import {
+  assembleOptions,
+  contradictions,
+  OPTION_LEAVES,
+  type OptionLeaf,
+  type ServerOptions,
+} from "../options.ts";
+import { containerMemory, fitToMemory } from "../options/memory.ts";
+import type { NodeSettings } from "./settings.ts";
+
+/** Throws a definite `bad-request` that lists every problem. */
+export function readSettings(given: NodeSettings): ServerOptions {
+  const problems: string[] = [];
+  const values = new Map<OptionLeaf, unknown>();
+  const rest = flatten(given);
+  const set = new Set(rest.keys());
+  for (const leaf of OPTION_LEAVES) {
+    const name = leaf.path.join(".");
+    const value = rest.get(name) ?? DEFAULTS.get(name);
+    rest.delete(name);
+    if (value === undefined) {
+      values.set(leaf, leaf.fallback);
+      continue;
+    }
+    const result = leaf.parse(value);
+    if (result.ok) values.set(leaf, result.value);
+    else problems.push(`${name}: ${result.problem}`);
+  }
+  for (const name of rest.keys()) problems.push(`${name}: ${whyUnknown(name)}`);
+  if (typeof given.dataDir !== "string") problems.push("dataDir: it is needed, and is a path");
+  if (problems.length === 0) {
+    // The other half of the container is the application's.
+    const options = fitToMemory(assembleOptions(values), Math.floor(containerMemory() / 2), (path) =>
+      set.has(path),
+    );
+    for (const { problem, advice } of contradictions(options)) problems.push(`${problem}; ${advice}`);
+    if (problems.length === 0) return options;
+  }
+  throw new KvorumError("bad-request", `The node's options are wrong: ${problems.join(". ")}.`);
+}
+
+const DEFAULTS: ReadonlyMap<string, unknown> = new Map([
+  ["respPort", 0],
+  ["httpPort", 0],
+  ["peerPort", 0],
+  // The process is the application's: only its owner may decide that a node can end it.
+  ["quarantine.endAfter", 0],
+]);
+
+/** A section such as `tls` is no option by itself. */
+function whyUnknown(name: string): string {
+  const inner = OPTION_LEAVES.filter(({ path }) => path[0] === name).map(({ path }) => path[1]);
+  return inner.length === 0 ? "there is no such option" : `expected an object with ${inner.join(", ")}`;
+}
+
+function flatten(given: object): Map<string, unknown> {
+  const found = new Map<string, unknown>();
+  for (const [name, value] of Object.entries(given) as [string, unknown][]) {
+    if (typeof value !== "object" || value === null || Array.isArray(value)) found.set(name, value);
+    else for (const [inner, part] of Object.entries(value)) found.set(`${name}.${inner}`, part as unknown);
+  }
+  for (const [name, value] of found) if (value === undefined) found.delete(name);
+  return found;
+}

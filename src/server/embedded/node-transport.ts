@@ -1,0 +1,103 @@
+/** The client's way to a node in the same process: no socket. What the node does not hold itself, it forwards. */
+import { clusterTag, type GroupId, type NodeId } from "../../core/ids.ts";
+import type { Clock } from "../../core/world.ts";
+import { toForwarded } from "../../client/operations.ts";
+import type {
+  ChannelLinkListener,
+  ClientRequest,
+  ClientTransport,
+  KeyspaceDefinition,
+  ReplyListener,
+  TransportListener,
+} from "../../client/transport.ts";
+import { commandNamed } from "../../data/commands/commands.ts";
+import type { AdminResult, KvorumNode, WatchHandle, WatchListener, WatchOptions } from "../../node/api.ts";
+import { runClientRequest } from "../../node/requests/client-request.ts";
+import { ChannelSession } from "../wire/channel-session.ts";
+
+export class NodeTransport implements ClientTransport {
+  readonly #node: KvorumNode;
+  readonly #clock: Pick<Clock, "defer">;
+  #listener: TransportListener | null = null;
+  #asked = false;
+  #closed = false;
+
+  constructor(node: KvorumNode, clock: Pick<Clock, "defer">) {
+    this.#node = node;
+    this.#clock = clock;
+  }
+
+  listen(listener: TransportListener): void {
+    this.#listener = listener;
+    this.refresh();
+  }
+
+  /** Answered once the node is ready. */
+  refresh(): void {
+    if (this.#asked) return;
+    this.#asked = true;
+    this.#node.whenReady(() => this.#clock.defer(() => this.#tell()));
+  }
+
+  #tell(): void {
+    this.#asked = false;
+    const { id, cluster } = this.#node.status();
+    if (this.#closed || id === null) return;
+    const { clusterVersion } = this.#node;
+    const keyspaces = this.#node.keyspaces();
+    this.#listener!.onTopology({
+      nodes: [id],
+      keyspaces,
+      clusterVersion,
+      cluster: clusterTag(cluster ?? ""),
+    });
+  }
+
+  /** Whatever node is named: it is asked here, and forwarded from here. */
+  send(_node: NodeId, request: ClientRequest, done: ReplyListener): void {
+    const { group } = request;
+    let returned = false;
+    runClientRequest(this.#node, toForwarded(request, commandNamed), (reply, seen) => {
+      const answer = (): void => done(reply, this.#node.leaderOf(group), seen);
+      if (returned) answer();
+      else this.#clock.defer(answer);
+    });
+    returned = true;
+  }
+
+  createKeyspace(definition: KeyspaceDefinition, done: (result: AdminResult) => void): void {
+    this.#node.admin({ type: "keyspace-create", spec: definition }, done);
+  }
+
+  watch(_node: NodeId, group: GroupId, options: WatchOptions, listener: WatchListener): WatchHandle {
+    return this.#node.watch(group, options, listener);
+  }
+
+  channels(_node: NodeId, listener: ChannelLinkListener): void {
+    let isOpen = true;
+    let unsentBytes = 0;
+    const session = new ChannelSession({
+      channels: this.#node.channels,
+      send: (notice) => {
+        unsentBytes += notice.length;
+        this.#clock.defer(() => {
+          unsentBytes -= notice.length;
+          if (isOpen) listener.onNotice(notice);
+        });
+      },
+      unsentBytes: () => unsentBytes,
+      refusal: () => null,
+    });
+    const close = (): void => {
+      isOpen = false;
+      session.close();
+    };
+    this.#clock.defer(() =>
+      listener.onOpen({ send: (request) => session.onRequest(request, () => undefined), close }),
+    );
+  }
+
+  close(): void {
+    this.#closed = true;
+  }
+}

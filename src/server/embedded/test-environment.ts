@@ -1,0 +1,93 @@
+/** For a service's own tests: a real node in this process, and clients that stand for the service's processes and can fail as those do. */
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type ClientOptions, type Database, type Keyspaces, openClient } from "../../client/connect.ts";
+import { directories } from "../../client/directory/directory.ts";
+import { KvorumError } from "../../core/errors.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
+import { commandNamed } from "../../data/commands/commands.ts";
+import { startServer } from "../start-server.ts";
+import { packageVersion } from "../../io/package-version.ts";
+import { NodeClock } from "../../io/world/node-clock.ts";
+import { createNodeRandom } from "../../io/world/node-random.ts";
+import { SILENT } from "./create-node.ts";
+import { readSettings } from "./node-settings.ts";
+import { NodeTransport } from "./node-transport.ts";
+import { TestProcess } from "./test-process.ts";
+
+/** What `connect` of the environment has returned. */
+interface Client {
+  close(): void;
+}
+
+export interface TestEnvironment {
+  /** One for each process of the service. Declared keyspaces are created. */
+  connect<const K extends Keyspaces = Record<never, never>>(options?: ClientOptions<K>): Promise<Database<K>>;
+  /** As `kill -9`: it hands nothing over. Its leases in directories end at once, so that the test need not wait for them. */
+  kill(client: Client): Promise<void>;
+  /** As SIGSTOP: it gets no answers and its timers stand still, while time goes on. */
+  pause(client: Client): void;
+  /** It runs on, and does not reach the cluster. */
+  cutOff(client: Client): void;
+  /** Ends a pause or a cut. */
+  restore(client: Client): void;
+  /** Closes all clients and the node, and deletes its data. */
+  close(): Promise<void>;
+}
+
+export async function createTestEnvironment(): Promise<TestEnvironment> {
+  const dataDir = await mkdtemp(join(tmpdir(), "kvorum-test-"));
+  const remove = (): Promise<void> => rm(dataDir, { recursive: true, force: true });
+  // A test that sets `Date` means it, and cannot wait until the step has lasted.
+  const settings = { ...readSettings({ dataDir, peerPort: 0, defaultShards: 1 }), maxClockSkew: Infinity };
+  const server = await startServer(settings, SILENT, packageVersion(), { resp: false, http: false }).catch(
+    async (error: unknown) => {
+      await remove();
+      throw error;
+    },
+  );
+  const { node } = server;
+  const clock = new NodeClock();
+  const processes = new Map<Client, TestProcess>();
+
+  function processOf(client: Client): TestProcess {
+    const found = processes.get(client);
+    if (found !== undefined) return found;
+    throw new KvorumError(
+      "bad-request",
+      "Expected a client that connect() of this environment has returned.",
+    );
+  }
+
+  return {
+    async connect<const K extends Keyspaces>(options?: ClientOptions<K>) {
+      const own = new TestProcess(new NodeTransport(node, clock), clock);
+      const all = { ensure: true, directories, ...options } as ClientOptions<K>;
+      const client = await openClient(own.transport, { clock: own.clock, random: createNodeRandom() }, all);
+      processes.set(client, own);
+      return client;
+    },
+    async kill(client) {
+      const own = processOf(client);
+      own.become("dead");
+      for (const { name, args } of own.leaves.splice(0)) {
+        const reply = await new Promise<Reply>((done) =>
+          node.execute({ spec: commandNamed(name), args }, {}, done),
+        );
+        if (reply instanceof Failure) throw new KvorumError(reply.code ?? "bad-request", reply.message);
+      }
+    },
+    pause: (client) => processOf(client).become("paused"),
+    cutOff: (client) => processOf(client).become("cut off"),
+    restore: (client) => processOf(client).become("running"),
+    async close() {
+      for (const [client, own] of processes) {
+        client.close();
+        own.become("dead");
+      }
+      await server.close();
+      await remove();
+    },
+  };
+}

@@ -1,0 +1,157 @@
+/**
+ * Runs the commands of ordered keyspaces on some rows, as on a shard that has no others, and tells what they changed.
+ *
+ * Commands are numbered from the snapshot's revision times `STEPS`. Whoever changes the same row next has read a later revision, so the
+ * versions of a key and the tokens of a lock only grow.
+ */
+import { invariant } from "../../core/assert.ts";
+import { ByteReader } from "../../core/bytes.ts";
+import type { LoadedRange, RangeRequest, RecordWriter } from "../../core/records.ts";
+import type { Reply } from "../../core/reply.ts";
+import { PEER_VERSION } from "../../core/world.ts";
+import { BatchRun } from "../../data/shard/apply.ts";
+import type { Operation } from "../../data/shard/batch.ts";
+import { elementSpace, expireAt, isCollection, readU64, withCollectionId } from "../../data/engine/header.ts";
+import { OperationContext } from "../../data/shard/operation-context.ts";
+import { KEYS, SESSIONS } from "../../data/engine/remembered.ts";
+import { ShardState } from "../../data/engine/shard-state.ts";
+import { encodeRow, keyOfRow, type Row, type RowName, STEPS } from "./layout.ts";
+import type { Found, Snapshot, Update } from "./store.ts";
+
+class Records implements RecordWriter {
+  readonly #spaces = new Map<string, Map<string, Uint8Array>>();
+
+  space(name: string): Map<string, Uint8Array> {
+    if (!this.#spaces.has(name)) this.#spaces.set(name, new Map());
+    return this.#spaces.get(name)!;
+  }
+
+  get(space: string, id: string): Uint8Array | undefined {
+    return this.space(space).get(id);
+  }
+
+  firstByte(space: string, id: string): number {
+    const record = this.get(space, id);
+    return record === undefined ? -1 : (record[0] ?? 0);
+  }
+
+  put(space: string, id: string, value: Uint8Array): void {
+    this.space(space).set(id, value);
+  }
+
+  delete(space: string, id: string): void {
+    this.space(space).delete(id);
+  }
+
+  /** For MEMORY USAGE of a lock. */
+  load({ space, from, to, reverse, limit }: RangeRequest): LoadedRange {
+    const ids = [...this.space(space).keys()]
+      .filter((id) => id >= from && (to === undefined || id < to))
+      .sort();
+    if (reverse === true) ids.reverse();
+    return {
+      entries: ids.slice(0, limit).map((id) => ({ id, value: this.get(space, id)! })),
+      more: ids.length > limit,
+    };
+  }
+
+  drop(space: string): void {
+    this.#spaces.delete(space);
+  }
+}
+
+const ignore = (): void => undefined;
+const NO_ELEMENTS: Row["elements"] = new Map();
+
+export class Draft {
+  readonly #keyspace: string;
+  readonly #snapshot: Snapshot;
+  readonly #records = new Records();
+  readonly #state = new ShardState({ bytes: Infinity, changes: Infinity });
+  readonly #context = new OperationContext(this.#state, ignore);
+
+  /** `keyspace`: whose sessions these are. */
+  constructor(keyspace: string, snapshot: Snapshot) {
+    this.#keyspace = keyspace;
+    this.#snapshot = snapshot;
+    this.#state.logTime = snapshot.time;
+    this.#state.version = snapshot.revision * STEPS;
+    for (const [at, { name, row }] of snapshot.found.entries()) if (row !== null) this.#add(name, row, at);
+  }
+
+  run(operation: Operation, maxValueBytes: number): Reply {
+    const state = this.#state;
+    // An absent key always has the same version.
+    state.removals.fill(0);
+    const batch = {
+      time: state.logTime,
+      seed: 0,
+      maxValueBytes,
+      clusterVersion: PEER_VERSION,
+      operations: [operation],
+    };
+    const run = new BatchRun(this.#records, state, this.#context, batch, undefined, ignore);
+    let step = run.next();
+    while (step.type !== "done")
+      step = run.next(
+        step.type === "load" ? step.requests.map((range) => this.#records.load(range)) : undefined,
+      );
+    return step.replies[0]!;
+  }
+
+  update(): Update {
+    const { found, revision } = this.#snapshot;
+    const base = revision * STEPS;
+    invariant(this.#state.version < base + STEPS, "too many commands for one revision");
+    const { events } = this.#state.history.after(base, "", Infinity);
+    // A key that came and went is written too: it has used up versions.
+    const touched = new Set(
+      events.flatMap(({ changes }) => changes.map((change) => "key" in change && change.key)),
+    );
+    const writes = [...found, ...this.#openedSessions()]
+      .map((each) => ({ ...each, next: this.#rowOf(each.name) }))
+      .filter(
+        ({ name, row, next }) => (name.kind === "keys" && touched.has(keyOfRow(name))) || !isSame(row, next),
+      );
+    return { writes, events: events.map((event) => ({ ...event, revision: event.revision - base })) };
+  }
+
+  #openedSessions(): Found[] {
+    return [...this.#records.space(SESSIONS).keys()]
+      .filter((id) => !this.#snapshot.found.some(({ name }) => name.kind === "sessions" && name.id === id))
+      .map((id) => ({ name: { keyspace: this.#keyspace, kind: "sessions", id }, row: null, revision: 0 }));
+  }
+
+  #placeOf(name: RowName): readonly [space: string, id: string] {
+    if (name.kind === "keys") return [this.#state.keySpace, keyOfRow(name)];
+    return [name.kind === "sessions" ? SESSIONS : KEYS, name.id];
+  }
+
+  /** Locks that different nodes made at one revision have the same collection id: here each gets its own. */
+  #add(name: RowName, { head, elements }: Row, collectionId: number): void {
+    const isLock = name.kind === "keys" && isCollection(head);
+    const record = isLock ? withCollectionId(head, collectionId) : head;
+    this.#records.put(...this.#placeOf(name), record);
+    const space = isLock ? elementSpace(record) : repliesOf(name);
+    for (const [id, value] of elements) this.#records.put(space, id, value);
+  }
+
+  #rowOf(name: RowName): Row | null {
+    const records = this.#records;
+    const head = records.get(...this.#placeOf(name));
+    if (head === undefined) return null;
+    if (name.kind === "requests") return { expires: readU64(head, 0), head, elements: NO_ELEMENTS };
+    if (name.kind === "sessions")
+      return { expires: new ByteReader(head).varint(), head, elements: records.space(repliesOf(name)) };
+    const expires = Math.min(expireAt(head), Number.MAX_SAFE_INTEGER);
+    return isCollection(head)
+      ? { expires, head: withCollectionId(head, 0), elements: records.space(elementSpace(head)) }
+      : { expires, head, elements: NO_ELEMENTS };
+  }
+}
+
+/** Of a session. */
+const repliesOf = ({ id }: RowName): string => `r${id}`;
+
+const isSame = (a: Row | null, b: Row | null): boolean =>
+  a === null || b === null ? a === b : Buffer.compare(encodeRow(a), encodeRow(b)) === 0;

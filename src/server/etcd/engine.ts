@@ -1,0 +1,180 @@
+/** Serves the keyspaces with replication `etcd` at one node: docs/ETCD.md. All state is in etcd, so nodes need not agree on anything. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { binaryString } from "../../core/bytes.ts";
+import type { GroupId } from "../../core/ids.ts";
+import { isExternal } from "../../core/replications.ts";
+import { Failure, OK, type Reply } from "../../core/reply.ts";
+import type { Logger } from "../../core/world.ts";
+import type { Args } from "../../data/engine/contract.ts";
+import type { History, HistoryLimits } from "../../data/engine/history.ts";
+import type { ExternalStatus } from "../../node/api.ts";
+import type { ExternalEngine, ExternalHost } from "../../node/external.ts";
+import type { Request } from "../../node/replication/request.ts";
+import { rowsOf } from "./admission.ts";
+import { changesAfter, Feed } from "./feed.ts";
+import { Gateway, type GatewaySettings } from "./gateway.ts";
+import { EtcdError } from "./http.ts";
+import { exposing, giveUp, Lane } from "./lane.ts";
+import { Paths } from "./layout.ts";
+import { countKeys, randomKey, scan } from "./listing.ts";
+import { Store } from "./store.ts";
+
+interface EtcdSettings extends GatewaySettings {
+  /** Requests; a slow etcd must leave room for those of other keyspaces. */
+  readonly maxWaiting: number;
+  readonly history: HistoryLimits;
+}
+
+type WholeCommand = (store: Store, keyspace: string, args: Args, request: Request) => Promise<Reply>;
+
+const TEND_MS = 500;
+const IDLE_FEED_MS = 10_000;
+const CATCH_UP_MS = 30_000;
+/** Commands for a whole keyspace at a time: each has a connection of its own. */
+const MOST_WHOLE = 256;
+
+const WHOLE: Readonly<Record<string, WholeCommand>> = {
+  ".scan": scan,
+  ".dbsize": countKeys,
+  ".randomkey": randomKey,
+  ".flush": (store, keyspace, _args, request) => exposing([request], store.flush(keyspace)).then(() => OK),
+  ".changes": (store, keyspace, [after, prefix]) =>
+    changesAfter(store, keyspace, Number(binaryString(after!)), binaryString(prefix!), CATCH_UP_MS),
+};
+
+export class EtcdEngine implements ExternalEngine {
+  readonly #host: ExternalHost;
+  readonly #settings: EtcdSettings;
+  readonly #log: Logger;
+  readonly #store: Store;
+  readonly #lanes = new Map<GroupId, { readonly reads: Lane; readonly writes: Lane }>();
+  readonly #feeds = new Map<GroupId, { readonly feed: Feed; readonly askedAt: number }>();
+  #whole = 0;
+  #lastProblem: string | null = null;
+  #lastError = "";
+  #isClosed = false;
+
+  constructor(host: ExternalHost, settings: EtcdSettings, log: Logger) {
+    this.#host = host;
+    this.#settings = settings;
+    this.#log = log;
+    this.#store = new Store(new Gateway(settings), new Paths(settings.prefix), () => host.wall());
+    void this.#tend();
+  }
+
+  take(request: Request): void {
+    const { outage } = this.#store.gateway;
+    if (this.#isClosed) return request.giveUp("closing");
+    if (outage !== null) return giveUp(request, new EtcdError(outage, true));
+    const { group, operation } = request;
+    const table = this.#host.table();
+    const { name, limits } = table.keyspaceOfGroup(group)!;
+    const isWhole = operation.kind === "command" && Object.hasOwn(WHOLE, operation.spec.name);
+    if (this.#waiting() >= this.#settings.maxWaiting || (isWhole && this.#whole >= MOST_WHOLE))
+      return request.giveUp("overloaded", `${this.#waiting()} requests wait for etcd.`);
+    if (isWhole) {
+      this.#whole++;
+      void WHOLE[operation.spec.name]!(this.#store, name, operation.args, request)
+        .then(
+          (reply) => request.succeed(reply, 0),
+          (error: unknown) => giveUp(request, error),
+        )
+        .finally(() => this.#whole--);
+      return;
+    }
+    const rows = rowsOf(request, name, table);
+    if (rows instanceof Failure) return request.succeed(rows, 0);
+    const lane = (): Lane => new Lane(name, this.#store, this.#host.sentry(group));
+    const lanes = this.#lanes.get(group) ?? { reads: lane(), writes: lane() };
+    this.#lanes.set(group, lanes);
+    lanes[request.write ? "writes" : "reads"].add({ request, rows, maxValueBytes: limits.maxValueBytes });
+  }
+
+  history(group: GroupId): History | null {
+    if (this.#isClosed) return null;
+    const feed =
+      this.#feeds.get(group)?.feed ??
+      new Feed({
+        store: this.#store,
+        keyspace: this.#host.table().keyspaceOfGroup(group)!.name,
+        limits: this.#settings.history,
+        onChanges: () => this.#host.onChanges(group),
+        onError: (error) => this.#onError(error),
+      });
+    this.#feeds.set(group, { feed, askedAt: performance.now() });
+    return feed.history;
+  }
+
+  cutOff(): string | null {
+    const { outage } = this.#store.gateway;
+    return outage === null ? null : `it cannot reach etcd (${outage})`;
+  }
+
+  status(): ExternalStatus {
+    const { clusterId, outage, writeProblem } = this.#store.gateway;
+    return {
+      store: clusterId === null ? null : `${this.#settings.prefix} of cluster ${clusterId}`,
+      problem: outage ?? writeProblem,
+    };
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const { feed } of this.#feeds.values()) feed.close();
+    this.#store.gateway.close();
+  }
+
+  #waiting(): number {
+    let count = this.#whole;
+    for (const { reads, writes } of this.#lanes.values()) count += reads.size + writes.size;
+    return count;
+  }
+
+  /** Removes what has expired, and thereby notices when etcd goes and comes. */
+  async #tend(): Promise<void> {
+    for (let isBehind = false; ;) {
+      if (!isBehind) await sleep(TEND_MS, undefined, { ref: false });
+      if (this.#isClosed) return;
+      this.#forgetUnused();
+      isBehind = false;
+      for (const { name, replication } of this.#host.table().catalog.keyspaces) {
+        try {
+          if (isExternal(replication) && (await this.#store.sweep(name))) isBehind = true;
+        } catch (error) {
+          this.#onError(error);
+          if (this.#store.gateway.outage !== null) break;
+        }
+      }
+      this.#logHealth();
+    }
+  }
+
+  #forgetUnused(): void {
+    for (const group of this.#lanes.keys())
+      if (!this.#host.table().isExternal(group)) this.#lanes.delete(group);
+    for (const [group, { feed, askedAt }] of this.#feeds) {
+      if (performance.now() - askedAt < IDLE_FEED_MS) continue;
+      feed.close();
+      this.#feeds.delete(group);
+    }
+  }
+
+  #logHealth(): void {
+    const { problem } = this.status();
+    if (problem === this.#lastProblem || this.#isClosed) return;
+    this.#lastProblem = problem;
+    if (problem === null) this.#log.info({}, "etcd serves again");
+    else this.#log.error({ problem }, "etcd cannot be used");
+  }
+
+  /** Of work that is repeated anyway. */
+  #onError(error: unknown): void {
+    const problem = String(error);
+    if (problem === this.#lastError) return;
+    this.#lastError = problem;
+    this.#log[error instanceof EtcdError ? "debug" : "error"](
+      { problem },
+      "expiry or a watch in etcd has failed",
+    );
+  }
+}

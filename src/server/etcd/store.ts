@@ -1,0 +1,195 @@
+/** Rows in etcd: read at one revision, and written only if none of them has changed since. */
+import { u64 } from "../../data/engine/header.ts";
+import type { ChangeEvent } from "../../data/engine/history.ts";
+import type { Gateway, Outcome } from "./gateway.ts";
+import { MOST_READ_BYTES, tooMuchRead } from "./http.ts";
+import {
+  decodeRow,
+  encodeChanges,
+  encodeRow,
+  keyOfRow,
+  type Paths,
+  type Row,
+  type RowName,
+} from "./layout.ts";
+import {
+  type Compare,
+  get,
+  MOST_OPS,
+  notWrittenAfter,
+  only,
+  type Op,
+  put,
+  type RangeResponse,
+  remove,
+  within,
+  writtenAt,
+} from "./messages.ts";
+
+/** A row takes up to three of etcd's 128 operations, and the events of a keyspace one. */
+export const MOST_ROWS = 40;
+
+export interface Found {
+  readonly name: RowName;
+  readonly row: Row | null;
+  /** Of its last change; 0 without a row. */
+  readonly revision: number;
+}
+
+export interface Snapshot {
+  readonly revision: number;
+  /** This node's wall clock. */
+  readonly time: number;
+  readonly found: readonly Found[];
+}
+
+export interface Update {
+  readonly writes: readonly (Found & { readonly next: Row | null })[];
+  readonly events: readonly ChangeEvent[];
+}
+
+export class Store {
+  readonly gateway: Gateway;
+  readonly paths: Paths;
+  /** Milliseconds since 1970, by which rows expire. */
+  readonly #wall: () => number;
+
+  constructor(gateway: Gateway, paths: Paths, wall: () => number) {
+    this.#wall = wall;
+    this.gateway = gateway;
+    this.paths = paths;
+  }
+
+  /** Rows that have expired are removed first: a node with a slower clock must not find them afterwards. `known`: just read. */
+  async load(names: readonly RowName[], known: Snapshot | null = null): Promise<Snapshot> {
+    for (let snapshot = known ?? (await this.#read(names)); ; snapshot = await this.#read(names)) {
+      const { time, found } = snapshot;
+      const due = found.filter(({ row }) => row !== null && row.expires !== 0 && row.expires <= time);
+      if (due.length === 0) return snapshot;
+      for (const some of chunks(due, MOST_ROWS))
+        await this.commit({ ...snapshot, found: some }, expiryOf(some));
+    }
+  }
+
+  /** Null: done. Otherwise nothing was written, and this is what the rows are now. */
+  async commit({ revision, found }: Snapshot, { writes, events }: Update): Promise<Snapshot | null> {
+    const { paths } = this;
+    // By path: etcd refuses a transaction that writes a key twice.
+    const ops = new Map<string, Op>();
+    const guards = new Map<string, Compare>();
+    const write = (path: string, value?: Uint8Array): void => void ops.set(path, put(path, value));
+    const erase = (path: string): void => void ops.set(path, remove(only(path)));
+    for (const each of [...found, ...writes]) {
+      const path = paths.row(each.name);
+      guards.set(path, writtenAt(path, each.revision));
+    }
+    for (const { name, row, next } of writes) {
+      // Had it come and gone since the snapshot, its version and fencing token would now go back.
+      if (row === null)
+        for (const path of [paths.removed(name), paths.flushed(name.keyspace)])
+          guards.set(path, notWrittenAfter(path, revision));
+      if (next === null) {
+        erase(paths.row(name));
+        write(paths.removed(name));
+      } else write(paths.row(name), encodeRow(next));
+      const [before, after] = [row?.expires ?? 0, next?.expires ?? 0];
+      if (before !== after && before !== 0) erase(paths.due(name, before));
+      if (before !== after && after !== 0) write(paths.due(name, after));
+    }
+    for (const keyspace of new Set(writes.map(({ name }) => name.keyspace))) {
+      const own = eventsUnder(`${keyspace}:`, events);
+      if (own.length > 0) write(paths.changes(keyspace), encodeChanges(own));
+    }
+    const names = found.map(({ name }) => name);
+    const outcome = await this.gateway.write({
+      compare: [...guards.values()],
+      success: [...ops.values()],
+      // The loser of a race is then a round trip ahead of the winner, so nodes take turns.
+      failure: names.map((name) => get(only(paths.row(name)))),
+    });
+    return outcome.succeeded ? null : snapshotOf(names, outcome, this.#wall());
+  }
+
+  /** Sessions and idempotency keys stay: what was done was done. */
+  async flush(keyspace: string): Promise<void> {
+    const { paths } = this;
+    await this.gateway.write({
+      success: [
+        remove(within(paths.folder(keyspace, "keys"))),
+        put(paths.flushed(keyspace)),
+        put(paths.changes(keyspace), encodeChanges([{ revision: 1, changes: [{ kind: "flush" }] }])),
+      ],
+    });
+  }
+
+  /** Removes some rows that have expired. True: there are more. */
+  async sweep(keyspace: string): Promise<boolean> {
+    const folder = this.paths.folder(keyspace, "due");
+    const range = { ...only(folder), range_end: btoa(folder + u64(this.#wall())), limit: MOST_ROWS };
+    const { revision, ranges } = await this.gateway.read([range]);
+    const { kvs = [], more = false } = ranges[0]!;
+    if (kvs.length === 0) return false;
+    const entries = kvs.map(({ key }) => atob(key));
+    // A key that was flushed and set again has two entries.
+    const names = new Map(
+      entries.map((path) => this.paths.rowOfDue(keyspace, path)).map((name) => [this.paths.row(name), name]),
+    );
+    await this.load([...names.values()]);
+    await this.gateway.write({
+      compare: entries.map((path) => notWrittenAfter(path, revision)),
+      success: entries.map((path) => remove(only(path))),
+    });
+    return more;
+  }
+
+  async #read(names: readonly RowName[]): Promise<Snapshot> {
+    const ranges: RangeResponse[] = [];
+    let revision = 0;
+    let bytes = 0;
+    // An empty transaction would not be linearizable.
+    const paths = names.length === 0 ? [this.paths.changes("")] : names.map((name) => this.paths.row(name));
+    for (const some of chunks(paths, MOST_OPS)) {
+      const outcome = await this.gateway.read(some.map((path) => ({ ...only(path), revision })));
+      revision ||= outcome.revision;
+      ranges.push(...outcome.ranges);
+      for (const { kvs } of outcome.ranges) bytes += Buffer.byteLength(kvs?.[0]?.value ?? "", "base64");
+      if (bytes > MOST_READ_BYTES) throw tooMuchRead();
+    }
+    return snapshotOf(names, { revision, ranges }, this.#wall());
+  }
+}
+
+function snapshotOf(
+  names: readonly RowName[],
+  { revision, ranges }: Omit<Outcome, "succeeded">,
+  time: number,
+): Snapshot {
+  const found = names.map((name, at) => {
+    const stored = ranges[at]!.kvs?.[0];
+    return {
+      name,
+      row: stored === undefined ? null : decodeRow(stored),
+      revision: Number(stored?.mod_revision ?? 0),
+    };
+  });
+  return { revision, time, found };
+}
+
+function expiryOf(due: readonly Found[]): Update {
+  const keys = due.filter(({ name }) => name.kind === "keys");
+  return {
+    writes: due.map((each) => ({ ...each, next: null })),
+    events: [{ revision: 1, changes: keys.map(({ name }) => ({ kind: "expire", key: keyOfRow(name) })) }],
+  };
+}
+
+export const eventsUnder = (prefix: string, events: readonly ChangeEvent[]): ChangeEvent[] =>
+  events
+    .map(({ revision, changes }) => ({
+      revision,
+      changes: changes.filter((change) => change.kind === "flush" || change.key.startsWith(prefix)),
+    }))
+    .filter(({ changes }) => changes.length > 0);
+
+export const chunks = <T>(items: readonly T[], size: number): T[][] =>
+  Array.from({ length: Math.ceil(items.length / size) }, (_, at) => items.slice(at * size, (at + 1) * size));

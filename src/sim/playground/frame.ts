@@ -1,0 +1,144 @@
+/** One moment of a history, as plain data to draw. A node, link, message or operation stays the same object until it changes. */
+import type { Millis, PlainData } from "../../core/machine.ts";
+import type { InterceptAction } from "./history.ts";
+
+/** Names and values, for a table. */
+export type Facts = Readonly<Record<string, string>>;
+
+export interface EntryView {
+  readonly index: number;
+  readonly term: number;
+  readonly kind: "command" | "noop" | "configuration";
+  /** `SET x 1` */
+  readonly text: string;
+  readonly committed: boolean;
+}
+
+export interface ValueView {
+  readonly key: string;
+  /** `1`, `{a, b}`; null: this replica has no value. */
+  readonly value: string | null;
+  /** Paxos: `promised`, `accepted`. Chain: `dirty`. */
+  readonly facts: Facts;
+}
+
+export interface ReplicaView {
+  readonly shard: number;
+  /** In the protocol's words: leader, candidate, primary, head, tail, holder, stand-in, … */
+  readonly role: string;
+  readonly leads: boolean;
+  /** Who leads, as far as this replica knows. */
+  readonly leader: string | null;
+  /** Null where the protocol has neither. */
+  readonly epoch: { readonly name: "term" | "view"; readonly number: number } | null;
+  /** Under views in their order. */
+  readonly members: readonly string[];
+  /** The last entries; empty where replicas share no log. */
+  readonly log: readonly EntryView[];
+  readonly commitIndex: number;
+  /** Of the keys that clients have named. Those of a stand-in are its hints. */
+  readonly values: readonly ValueView[];
+  /** `voted for`, `root` of the hash tree, `hot rumors`, `prepared` transactions, … */
+  readonly facts: Facts;
+}
+
+export interface NodeView {
+  readonly name: string;
+  readonly state: "up" | "starting" | "paused" | "down" | "removed";
+  /** Its id in the cluster, which changes when it loses its disk. */
+  readonly id: number | null;
+  /** What a starting node waits for. */
+  readonly waiting: string | null;
+  /** By shard. Of a node that is down: as they were last. */
+  readonly replicas: readonly ReplicaView[];
+  /** What its subscriber has heard, in that order. */
+  readonly delivered: readonly { readonly channel: string; readonly text: string }[];
+  /** Published messages that have arrived and wait for their turn. */
+  readonly heldBack: readonly string[];
+}
+
+/** One direction of a link with a fault. */
+export interface LinkView {
+  readonly from: string;
+  readonly to: string;
+  readonly cut: boolean;
+  readonly delay: Millis;
+  readonly loss: number;
+}
+
+export interface MessageView {
+  readonly id: number;
+  /** A node or a client. */
+  readonly from: string;
+  readonly to: string;
+  readonly sentAt: Millis;
+  readonly arrivesAt: Millis;
+  /** It vanishes then, on its way or at a node that is down. */
+  readonly lostAt: Millis | null;
+  /** `heartbeat` and `housekeeping` (SWIM, the system group, leases) are the background. */
+  readonly topic: "client" | "protocol" | "heartbeat" | "housekeeping";
+  /** The protocol's own word (`append`, `prepare`, `rumors`); `request` and `reply` for clients; `forward` and `outcome` between nodes. */
+  readonly type: string;
+  /** `append SET x 1` */
+  readonly label: string;
+  readonly shard: number | null;
+  /** The decoded message. */
+  readonly fields: Readonly<Record<string, PlainData>>;
+}
+
+export interface OperationView {
+  /** From 1 on. */
+  readonly id: number;
+  readonly client: string;
+  /** Of the last attempt. */
+  readonly node: string;
+  readonly command: string;
+  readonly requestId: boolean;
+  readonly attempts: number;
+  readonly invokedAt: Millis;
+  readonly completedAt: Millis | null;
+  /** `failed`: it did not happen. `unknown`: it may have. */
+  readonly state: "pending" | "ok" | "failed" | "unknown";
+  /** The reply or the error as text: `OK`, `2`, `(nil)`. */
+  readonly result: string | null;
+  readonly reply: PlainData;
+}
+
+export interface Narration {
+  readonly at: Millis;
+  readonly kind: "action" | "client" | "node";
+  /** The node or client that it is about. */
+  readonly who: string | null;
+  readonly text: string;
+}
+
+/** A Raft follower of shard 0 has heard no leader `since` then, and campaigns within `timeout` of it. */
+export interface Silence {
+  readonly node: string;
+  readonly since: Millis;
+  readonly timeout: Millis;
+}
+
+export interface Frame {
+  readonly time: Millis;
+  readonly nodes: readonly NodeView[];
+  readonly silences: readonly Silence[];
+  readonly links: readonly LinkView[];
+  /** Those in force, with what is left of their counts. */
+  readonly intercepts: readonly InterceptAction[];
+  /** In flight. */
+  readonly messages: readonly MessageView[];
+  readonly operations: readonly OperationView[];
+  /** The latest 200 lines, the oldest first. */
+  readonly narration: readonly Narration[];
+}
+
+export interface Judgement {
+  readonly verdict: "linearizable" | "violated" | "undecided";
+  readonly sentence: string;
+  /** The ids of the operations that contradict each other. */
+  readonly operations: readonly number[];
+}
+
+export const isBackground = ({ topic }: Pick<MessageView, "topic">): boolean =>
+  topic === "heartbeat" || topic === "housekeeping";

@@ -1,0 +1,180 @@
+/** Gives what the visitor's clients saw to the simulator's linearizability checker. An operation and its retries count as one. */
+import type { CommandCall } from "../../data/engine/contract.ts";
+import { internalCall } from "../../data/shard/internal-call.ts";
+import { checkLinearizability } from "../checkers/linearizability.ts";
+import { type Compiled, type Model, REFUSED } from "../checkers/model.ts";
+import type { HistoryEvent, Operation } from "../history/event.ts";
+import { pairOperations } from "../history/pair.ts";
+import { keysOf, parseCommand } from "./command.ts";
+import type { Judgement, OperationView } from "./frame.ts";
+import type { Setup } from "./history.ts";
+import { EMPTY_COPY, runOn, type SingleCopy } from "./single-copy.ts";
+import { bytesOf, plainReply, textOf } from "./text.ts";
+import { initialKeys } from "./world.ts";
+
+interface Seen extends OperationView {
+  readonly calls: readonly CommandCall[];
+  readonly keys: readonly string[];
+  readonly readOnly: boolean;
+}
+
+/** Operations that no key connects with others. */
+interface Part {
+  readonly keys: readonly string[];
+  readonly seen: readonly Seen[];
+}
+
+/** Their replies follow from the values alone: not from time, chance, versions or the order of a hash's fields. */
+const JUDGED: ReadonlySet<string> = new Set(
+  `get set setnx getset getdel mget mset msetnx append strlen incr incrby decr decrby del unlink exists type
+  sadd srem smembers sismember scard smove hset hsetnx hget hmget hgetall hdel hincrby hlen hexists
+  lpush rpush lpop rpop lrange llen lindex lmove zadd zrem zscore zincrby zcard zrank zrange`.split(/\s+/),
+);
+
+const BUDGET = { steps: 50_000, memory: 1_000_000 };
+/** For one judgement with its explanation, which runs between two frames. Running a command counts for 50 steps. */
+const MOST_STEPS = 500_000;
+const MOST_QUOTED = 4;
+
+class TooMuchWork extends Error {}
+
+const isJudged = ({ calls }: Seen): boolean =>
+  calls.every(
+    ({ spec, args }) =>
+      JUDGED.has(spec.name) &&
+      (spec.name !== "set" || args.slice(2).every((arg) => /^(nx|xx|get)$/i.test(textOf(arg)))),
+  );
+
+const undecided = (sentence: string): Judgement => ({ verdict: "undecided", sentence, operations: [] });
+
+export function judge(operations: readonly OperationView[], setup: Setup): Judgement {
+  const seen = operations.flatMap(seenOf);
+  const keyless = seen.find(({ keys }) => keys.length === 0);
+  if (keyless !== undefined) return undecided(`The checker cannot follow ${keyless.command}.`);
+  const parts = partition(seen).filter((part) => part.seen.some(({ state }) => state === "ok"));
+  const checked = parts.filter((part) => part.seen.every(isJudged));
+  const skipped = parts.filter((part) => !checked.includes(part)).flatMap(({ keys }) => keys);
+  const note =
+    skipped.length === 0
+      ? ""
+      : ` Not checked, for commands that the checker does not cover: ${skipped.join(", ")}.`;
+  if (checked.length === 0)
+    return undecided(note.trim() || "There is no answered read or write to check yet.");
+  const work = { left: MOST_STEPS };
+  const initial = initialKeys(setup);
+  let isDecided = true;
+  for (const part of checked) {
+    const culprits = contradictionIn(part, modelOf(part, initial, work));
+    if (culprits === null) isDecided = false;
+    else if (culprits.length > 0)
+      return { verdict: "violated", sentence: explain(culprits), operations: culprits.map(({ id }) => id) };
+  }
+  if (!isDecided) return undecided("Too many operations overlap to try all their orders.");
+  const sentence = `A single copy of the data could have given the same answers.${note}`;
+  return { verdict: "linearizable", sentence, operations: [] };
+}
+
+/** Nothing for what has neither changed nor shown a value. */
+function seenOf(view: OperationView): readonly Seen[] {
+  const command = parseCommand(view.command);
+  if (command.type !== "calls" || view.state === "failed") return [];
+  const { calls } = command;
+  const readOnly = calls.every(({ spec }) => spec.access === "read");
+  const seen = { ...view, calls, readOnly, keys: keysOf(calls).map(textOf) };
+  return readOnly && (view.state !== "ok" || !isJudged(seen)) ? [] : [seen];
+}
+
+function partition(all: readonly Seen[]): readonly Part[] {
+  let groups: (readonly string[])[] = [];
+  for (const { keys } of all) {
+    const touched = groups.filter((group) => keys.some((key) => group.includes(key)));
+    groups = [
+      ...groups.filter((group) => !touched.includes(group)),
+      [...new Set([...touched.flat(), ...keys])],
+    ];
+  }
+  return groups.map((keys) => ({ keys, seen: all.filter((it) => keys.includes(it.keys[0]!)) }));
+}
+
+/** Empty: there is none. Null: undecided. */
+function contradictionIn({ seen }: Part, model: Model<SingleCopy>): readonly Seen[] | null {
+  const events = seen.flatMap(
+    ({ readOnly, state, invokedAt, completedAt, reply }, process): HistoryEvent[] => {
+      const call = { process, f: readOnly ? "read" : "write", key: null };
+      const invoke = { ...call, type: "invoke", value: null, time: invokedAt } as const;
+      return state === "ok"
+        ? [invoke, { ...call, type: "ok", value: JSON.stringify(reply), time: completedAt! }]
+        : [invoke];
+    },
+  );
+  try {
+    // The sort is stable: within a millisecond, answers stay before new requests.
+    const history = pairOperations(events.sort((a, b) => a.time - b.time));
+    const whole = (operations: readonly Operation[]) => [{ label: "keys", operations }];
+    const verdict = checkLinearizability(
+      history,
+      { name: "store", partition: whole, model: () => model },
+      { budget: BUDGET },
+    );
+    if (verdict.ok === false)
+      return seen.filter((_, i) => verdict.evidence.operations.some(({ process }) => process === i));
+    return verdict.ok === true ? [] : null;
+  } catch (error) {
+    if (error instanceof TooMuchWork) return null;
+    throw error;
+  }
+}
+
+function modelOf(
+  { keys, seen }: Part,
+  initial: ReadonlyMap<string, string>,
+  work: { left: number },
+): Model<
+  SingleCopy,
+  Compiled & { readonly calls: readonly CommandCall[]; readonly output: Operation["output"] }
+> {
+  const known = new Map<string, { readonly copy: SingleCopy; readonly output: string }>();
+  const writes = keys
+    .filter((key) => initial.has(key))
+    .map((key) => internalCall("set", bytesOf(key), bytesOf(initial.get(key)!)));
+  return {
+    init: runOn(EMPTY_COPY, writes, keys).copy,
+    compile({ process, outcome, output }) {
+      const { command, calls, readOnly } = seen[Number(process)]!;
+      const expected = outcome === "ok" ? output : null;
+      return {
+        effect: command,
+        signature: JSON.stringify([command, expected]),
+        readOnly,
+        calls,
+        output: expected,
+      };
+    },
+    step(state, { effect, calls, output }) {
+      const situation = state.contents + effect;
+      let next = known.get(situation);
+      work.left -= next === undefined ? 50 * (calls.length + keys.length) : 1;
+      if (work.left < 0) throw new TooMuchWork();
+      if (next === undefined) {
+        const { copy, replies } = runOn(state, calls, keys);
+        next = { copy, output: JSON.stringify(plainReply(calls.length === 1 ? replies[0]! : replies)) };
+        known.set(situation, next);
+      }
+      return output === null || output === next.output ? { ok: true, state: next.copy } : REFUSED;
+    },
+    key: ({ contents }) => contents,
+    describe: ({ contents }) => contents,
+  };
+}
+
+function explain(culprits: readonly Seen[]): string {
+  const clauses = culprits.slice(-MOST_QUOTED).map(({ client, result, command, invokedAt }, i, quoted) => {
+    const when = i === 0 ? "" : quoted[i - 1]!.completedAt! <= invokedAt ? "after that " : "meanwhile ";
+    return `${when}${client} got ${result} for ${command}`;
+  });
+  const earlier =
+    culprits.length > MOST_QUOTED
+      ? `Of ${culprits.length} operations that contradict each other, the last: `
+      : "";
+  return `${earlier}${clauses.join("; ")}. No single copy that runs each operation once could have answered so.`;
+}

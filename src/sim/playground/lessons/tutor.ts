@@ -1,0 +1,69 @@
+/**
+ * Says how a lesson stands in a playground. That depends only on the playground's history and time, so links and stepping back
+ * need no state of their own. The history is followed on a second cluster, which leaves the visitor free to seek in the first.
+ */
+import type { Millis } from "../../../core/machine.ts";
+import type { History } from "../history.ts";
+import { Playground } from "../playground.ts";
+import type { Lesson } from "./lesson.ts";
+import { Progress } from "./progress.ts";
+import type { LessonView, Mark } from "./view.ts";
+
+const isSame = (a: unknown, b: unknown): boolean => a === b || JSON.stringify(a) === JSON.stringify(b);
+
+export class Tutor {
+  readonly #lesson: Lesson;
+  #followed: { readonly seed: number; readonly progress: Progress } | null = null;
+
+  constructor(lesson: Lesson) {
+    this.#lesson = lesson;
+  }
+
+  /** The same object until something in it changes. */
+  view({ history, time }: Playground): LessonView {
+    const { moments } = this.#follow(history, time, () => false);
+    return moments.findLast(({ mark }) => mark.time <= time)!.view;
+  }
+
+  /** Lets time pass, but not beyond the end of the present step. True: it stopped there. */
+  advance(playground: Playground, by: Millis): boolean {
+    const { history, time } = playground;
+    const present = this.view(playground).steps.at(-1)!;
+    const endOfStep = ({ moments }: Progress): Millis | undefined =>
+      moments.find(({ mark, view }) => mark.time > time && view.steps.at(-1) !== present)?.mark.time;
+    const end =
+      endOfStep(this.#follow(history, time + by, (progress) => endOfStep(progress) !== undefined)) ??
+      Infinity;
+    playground.seek(Math.min(end, time + by));
+    return end <= time + by;
+  }
+
+  #follow(history: History, time: Millis, isFarEnough: (progress: Progress) => boolean): Progress {
+    const progress = this.#progressOf(history);
+    while (!isFarEnough(progress)) {
+      const next = history.actions[progress.actions.length];
+      if (progress.checkBy(Math.min(time, next?.at ?? time))) continue;
+      if (next === undefined || next.at > time) break;
+      progress.take(next);
+    }
+    return progress;
+  }
+
+  /** Starts over if the history has branched off before the point that was reached. */
+  #progressOf({ setup: { seed }, actions }: History): Progress {
+    if (this.#followed?.seed === seed) {
+      const { progress } = this.#followed;
+      const isPrefix = progress.actions.every((taken, at) => isSame(taken, actions[at]));
+      if (isPrefix && (actions[progress.actions.length]?.at ?? Infinity) >= progress.time) return progress;
+    }
+    this.#followed = { seed, progress: new Progress(this.#lesson, { ...this.#lesson.setup, seed }) };
+    return this.#followed.progress;
+  }
+}
+
+/** The history as it was at the mark, without what came after. */
+export function rewind({ setup, actions }: History, mark: Mark): Playground {
+  const playground = new Playground({ setup, actions: actions.slice(0, mark.actions) });
+  playground.seek(mark.time);
+  return playground;
+}

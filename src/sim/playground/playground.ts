@@ -1,0 +1,169 @@
+/**
+ * Real nodes on the simulator's network and clock, with a time that goes back and forth. Looking back shows recorded frames; acting
+ * in the past replays the history up to there and gives up what came after.
+ */
+import { type GroupId, groupId } from "../../core/ids.ts";
+import type { Millis } from "../../core/machine.ts";
+import type { MerkleTree } from "../../core/merkle-tree.ts";
+import { hashSlot, shardOfSlot } from "../../core/placement/hash-slot.ts";
+import { checkHistory } from "./fields.ts";
+import type { Frame, Judgement, MessageView, OperationView } from "./frame.ts";
+import { type Action, type History, PlaygroundError } from "./history.ts";
+import { judge } from "./judge.ts";
+import { type Moment, Recording } from "./recording.ts";
+import { bytesOf } from "./text.ts";
+import { replicasAt } from "./world.ts";
+
+/** A step looks so far for something to happen. */
+const LONGEST_STEP_MS = 5000;
+
+/** How many items there are before the first that fails the test, by bisection. */
+function countWhile<T>(items: readonly T[], test: (item: T) => boolean): number {
+  let low = 0;
+  for (let high = items.length; low < high;) {
+    const middle = (low + high) >> 1;
+    if (test(items[middle]!)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+export class Playground {
+  #history: History;
+  #recording: Recording;
+  #time: Millis = 0;
+  #reached: Millis = 0;
+  readonly #judgements = new WeakMap<readonly OperationView[], Judgement>();
+
+  /** Begins at time 0. Throws `PlaygroundError`. */
+  constructor(history: History) {
+    checkHistory(history);
+    this.#history = history;
+    this.#recording = new Recording(history);
+  }
+
+  get history(): History {
+    return this.#history;
+  }
+
+  /** May lie between two milliseconds, for smooth drawing; things happen only at whole ones. */
+  get time(): Millis {
+    return this.#time;
+  }
+
+  /** The furthest time reached, or that of the last action. */
+  get end(): Millis {
+    return Math.max(this.#reached, this.#history.actions.at(-1)?.at ?? 0);
+  }
+
+  /** Time has reached `LIMITS.duration` or `LIMITS.messages`. */
+  get isOver(): boolean {
+    return this.#recording.isFull && this.#time >= this.#recording.world.now;
+  }
+
+  get frame(): Frame {
+    return { ...this.#moment.frame, time: this.#time };
+  }
+
+  get #moment(): Moment {
+    const { moments } = this.#recording;
+    return moments[countWhile(moments, ({ frame }) => frame.time <= this.#time) - 1]!;
+  }
+
+  seek(time: Millis): void {
+    const recording = this.#recording;
+    const wanted = time > 0 ? time : 0;
+    recording.extendTo(wanted);
+    this.#time = recording.isFull ? Math.min(wanted, recording.world.now) : wanted;
+    this.#reached = Math.max(this.#reached, this.#time);
+  }
+
+  advance(by: Millis): void {
+    this.seek(this.#time + by);
+  }
+
+  /** To the next event. False: five seconds have passed without one. */
+  step(background = false): boolean {
+    return this.#forwardUntil(({ isNews }) => background || isNews, LONGEST_STEP_MS);
+  }
+
+  stepBack(background = false): boolean {
+    const moment = this.#recording.moments.findLast(
+      ({ frame, isNews }) => frame.time < this.#time && (background || isNews),
+    );
+    this.#time = moment?.frame.time ?? 0;
+    return moment !== undefined;
+  }
+
+  /** Stops at the first frame that meets the condition, which may be the present one. */
+  runUntil(condition: (frame: Frame) => boolean, within: Millis): boolean {
+    return condition(this.frame) || this.#forwardUntil(({ frame }) => condition(frame), within);
+  }
+
+  #forwardUntil(condition: (moment: Moment) => boolean, within: Millis): boolean {
+    const limit = this.#time + within;
+    while (this.#time < limit && !this.isOver) {
+      this.seek(Math.min(limit, Math.floor(this.#time) + 1));
+      const moment = this.#moment;
+      if (moment.frame.time === this.#time && condition(moment)) return true;
+    }
+    return false;
+  }
+
+  /** Throws `PlaygroundError`, and then keeps the history as it is, with its future. */
+  act(action: Action): void {
+    if (this.isOver)
+      throw new PlaygroundError("This history is as long as one can be: go back, or start again.");
+    const at = Math.floor(this.#time);
+    const { setup, actions } = this.#history;
+    const history = { setup, actions: [...actions.filter((it) => it.at <= at), { at, action }] };
+    checkHistory(history);
+    const recording = this.#live();
+    recording.act(action);
+    this.#recording = recording;
+    this.#reached = this.#time;
+    this.#history = history;
+  }
+
+  /** A recording whose nodes are at the present time. */
+  #live(): Recording {
+    if (this.#recording.world.now <= this.#time) return this.#recording;
+    const recording = new Recording(this.#history);
+    recording.extendTo(this.#time);
+    return recording;
+  }
+
+  /** All that were sent between the two times, inclusive, with what is known of their fate. */
+  messages(from: Millis = 0, to: Millis = this.#time): readonly MessageView[] {
+    const { sent } = this.#recording.traffic;
+    return sent.slice(
+      countWhile(sent, ({ sentAt }) => sentAt < from),
+      countWhile(sent, ({ sentAt }) => sentAt <= to),
+    );
+  }
+
+  /** Of what the clients have seen until now. */
+  judge(): Judgement {
+    const { operations } = this.#moment.frame;
+    const judgement = this.#judgements.get(operations) ?? judge(operations, this.#history.setup);
+    this.#judgements.set(operations, judgement);
+    return judgement;
+  }
+
+  shardOf(key: string): number {
+    return shardOfSlot(hashSlot(bytesOf(key)), this.#history.setup.shards ?? 1);
+  }
+
+  groupOf(shard: number): GroupId {
+    return groupId(shard + 1);
+  }
+
+  /** Of a merging replica that runs. Trees are too large to record: in the past this costs a replay. */
+  hashTree(node: string, shard = 0): MerkleTree | null {
+    this.#recording = this.#live();
+    const replica = replicasAt(this.#recording.world.host(node)).find(
+      ({ group }) => group === this.groupOf(shard),
+    );
+    return replica?.kind === "merging" ? replica.state.summary.tree : null;
+  }
+}
