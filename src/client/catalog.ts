@@ -1,4 +1,4 @@
-/** What the client declares about its keyspaces, held against what the cluster has. */
+/** Compares the keyspaces that the client declares with the cluster's catalog. */
 import { promisesOf } from "../core/replications.ts";
 import { KvorumError } from "../core/errors.ts";
 import { type KeyspaceInfo } from "../node/api.ts";
@@ -7,7 +7,7 @@ import type { KeyspaceDefinition, Topology } from "./transport.ts";
 
 export type Declarations = Readonly<Record<string, Descriptor>>;
 
-/** Every difference between what is declared and what is there, in one definite error; null: there is none. */
+/** Returns one definite error listing all differences from the declaration, or null if there are none. */
 export function drift(declared: Declarations, { keyspaces }: Topology): KvorumError | null {
   const differences = keyspaces.flatMap((actual) => {
     const descriptor = Object.hasOwn(declared, actual.name) ? declared[actual.name] : undefined;
@@ -20,7 +20,9 @@ export function drift(declared: Declarations, { keyspaces }: Topology): KvorumEr
   );
 }
 
-/** Replication is compared even where it is left out: the calls of an ordered keyspace promise more than a merging one keeps. */
+/**
+ * Replication is compared even if omitted: an ordered keyspace's API promises more than a merging one gives.
+ */
 function differencesOf(options: KeyspaceOptions, actual: KeyspaceInfo): string[] {
   const { replication = "raft", replicas, shards, limits, quorum, conflicts, placement, ack } = options;
   // A program that was written before a migration between ordered protocols still starts after it.
@@ -82,7 +84,10 @@ function definitionOf(name: string, descriptor: Descriptor): KeyspaceDefinition 
   };
 }
 
-/** All shards are there, and each has a leader, where it needs one, as far as the node can tell: it knows only of those that it holds. */
+/**
+ * Whether all shards exist and have a leader if they need one. The node knows this only of the shards that it
+ * hosts.
+ */
 export const isServed = (declared: Declarations, { keyspaces, toldBy }: Topology): boolean =>
   keyspaces
     .filter(({ name }) => Object.hasOwn(declared, name))

@@ -1,4 +1,4 @@
-/** A transport and a declaration become a database: the client as its users see it. */
+/** Builds the user-facing database object from a transport and the declared keyspaces. */
 import { KvorumError } from "../core/errors.ts";
 import type { Millis } from "../core/machine.ts";
 import { Caller } from "./calls/caller.ts";
@@ -48,7 +48,7 @@ import type { TransactionOptions } from "./transactions/transact.ts";
 import { checkOptions, type AnyOptionNames, type OptionNames } from "./calls/check-options.ts";
 import { keyspaceNameOf } from "../core/keyspace-name.ts";
 
-/** What a database has besides its keyspaces; `then` would make a promise of it. */
+/** Names that keyspaces cannot have. A `then` member would make the database look like a promise. */
 const RESERVED = ["close", "status", "then"] as const;
 
 type Reserved = { readonly [Name in (typeof RESERVED)[number]]?: never };
@@ -59,7 +59,7 @@ type Reserved = { readonly [Name in (typeof RESERVED)[number]]?: never };
  */
 export type Keyspaces = Readonly<Record<string, Descriptor>>;
 
-/** What a declared keyspace is to its users. `Tx`: the transactions of its database. */
+/** The handle type of a declared keyspace. `Tx` is the transaction type of its database. */
 export type KeyspaceOf<D, Tx = unknown> =
   D extends Register<infer In, infer Out>
     ? RegisterKeyspace<In, Out, ChoicesOf<D>>
@@ -77,7 +77,7 @@ export type KeyspaceOf<D, Tx = unknown> =
                 ? Handle
                 : MergingKeyspaceOf<D>;
 
-/** What a write can choose there besides what all can. */
+/** The extra write options of such a keyspace. */
 type ChoicesOf<D> = D extends Acked ? OfAck : unknown;
 
 type MergingKeyspaceOf<D> =
@@ -106,13 +106,15 @@ export type ClientOptions<K extends Keyspaces> = CallDefaults &
   ReachOptions & {
     /** Default: none, which is enough for directories. */
     readonly keyspaces?: K & Reserved;
-    /** Creates the keyspaces that the cluster does not have. Default: false, and a definite `unknown-keyspace` lists them. */
+    /** Creates missing keyspaces. Default: false, in which case a definite `unknown-keyspace` lists them. */
     readonly ensure?: boolean;
     /** Milliseconds until the opening is given up. Default 10 000. */
     readonly openTimeout?: Millis;
-    /** What `db.directory` needs in a web page: `directories` of `kvorum/client`. In Node.js `connect` has it anyway. */
+    /**
+     * In a web page, pass `directories` from `kvorum/client` to enable `db.directory`. Not needed in Node.js.
+     */
     readonly directories?: typeof directories;
-    /** Bounds and patience of the client's machine. */
+    /** Limits and timeouts of the client's state machine. */
     readonly machine?: Partial<Omit<MachineOptions, keyof ReachOptions>>;
   };
 
@@ -137,9 +139,9 @@ const CLIENT_OPTIONS: OptionNames<ClientOptions<Keyspaces>> = {
 const MACHINE_OPTIONS = Object.fromEntries(Object.keys(DEFAULT_MACHINE_OPTIONS).map((name) => [name, ""]));
 
 interface Controls {
-  /** Settles every open call with what is known, gives up its locks and ephemeral keys, and lets go of the transport. */
+  /** Settles all open calls, releases the client's locks and ephemeral keys, and closes the transport. */
   close(): void;
-  /** Counts of what is going on. */
+  /** Returns counters of the client's current activity. */
   status(): ClientStatus;
 }
 
@@ -150,17 +152,21 @@ export type Transaction<K extends Keyspaces> = {
 
 interface Transactions<K extends Keyspaces> {
   /**
-   * Runs `body`, and does all of its writes or none, over any shards of ordered keyspaces: strictly serializable, and exactly once. If a key
-   * that it has read changes before the commit, `body` runs again, so it should have no other effects. Answers what it returned last.
+   * Runs `body` and commits all of its writes or none, across any shards of ordered keyspaces: strictly
+   * serializable and exactly once. If a key that it read changes before the commit, `body` runs again, so it
+   * should have no other side effects. Resolves to the result of its last run.
    *
-   * Throws what `body` throws, what one of the writes is refused with, or `conflict` when attempts or time have run out; nothing is written
-   * then. Only after an error that is not `definite` may it have committed.
+   * Throws the error of `body` or of a refused write, or `conflict` when attempts or time run out; nothing is
+   * written then. It may have committed only if the error is not `definite`.
    */
   transaction<R>(body: (tx: Transaction<K>) => R | Promise<R>, options?: TransactionOptions): Promise<R>;
 }
 
 interface Directories {
-  /** Says which server of a service owns which key. Needs no declaration: `name` is a key, in the default keyspace or as `keyspace:name`. */
+  /**
+   * Returns a directory, which maps keys to the servers of a service. Needs no declaration: `name` is a key
+   * in the default keyspace, or `keyspace:name`.
+   */
   directory(name: string): Directory;
 }
 
@@ -173,9 +179,9 @@ export type Database<K extends Keyspaces> = {
 const DEFAULT_OPEN_TIMEOUT_MS = 10_000;
 
 /**
- * Opens a client over a transport, which it owns from then on. Compares the cluster's catalog with what `keyspaces` declares:
- * every difference is named in a definite `contradiction`, and a cluster that cannot be reached is `unreachable`.
- * `transportOptions` names what `options` holds for the transport.
+ * Opens a client over a transport and takes ownership of it. Throws a definite `contradiction` that lists
+ * every difference between `keyspaces` and the cluster's catalog, or `unreachable`. `transportOptions` names
+ * the entries of `options` that belong to the transport.
  */
 export async function openClient<const K extends Keyspaces = Record<never, never>>(
   transport: ClientTransport,

@@ -1,4 +1,7 @@
-/** Runs the machine: gives it the time, carries its effects out, and calls each caller back once. No promises here. */
+/**
+ * Drives the client's state machine: supplies the time, executes its effects, and calls each caller back
+ * once.
+ */
 import { unreachable } from "../core/assert.ts";
 import type { KvorumError } from "../core/errors.ts";
 import type { GroupId, NodeId } from "../core/ids.ts";
@@ -17,7 +20,7 @@ import type { Outcome } from "./machine/outcome.ts";
 import type { ClientCommand, ClientTransport, Topology } from "./transport.ts";
 import { PendingMap } from "../core/pending-map.ts";
 
-/** Time and chance for the client. `Clock` and `Random` of a `World` fit. */
+/** The client's clock and random source. Those of a `World` fit. */
 export interface ClientRuntime {
   readonly clock: Pick<Clock, "now" | "setTimer"> & Partial<Pick<Clock, "defer">>;
   readonly random: Pick<Random, "next">;
@@ -25,13 +28,13 @@ export interface ClientRuntime {
 
 export type OutcomeListener = (outcome: Outcome) => void;
 
-/** So long a closed client waits for the answers to its last writes. */
+/** How long a closed client waits for the replies to its last writes. */
 const FAREWELL_MS = 1_000;
 
 export class ClientDriver {
   readonly clock: ClientRuntime["clock"];
   readonly random: ClientRuntime["random"];
-  /** For channels, which find their way by themselves. */
+  /** Exposed for channels, which do their own routing. */
   readonly transport: ClientTransport;
   readonly #machine: ClientMachine;
   readonly #listeners = new PendingMap<number, OutcomeListener>();
@@ -43,7 +46,7 @@ export class ClientDriver {
   #effects: Effect[] = [];
   #running = false;
   #lastId = 0;
-  /** That have no answer yet. */
+  /** The number of unanswered `farewell` writes. */
   #farewells = 0;
   #farewellTimer: TimerHandle | null = null;
   #timer: TimerHandle | null = null;
@@ -75,7 +78,10 @@ export class ClientDriver {
     return id;
   }
 
-  /** Has no effect on a call that is settled. `keepsOutcome`: it goes on while an attempt may have had an effect. */
+  /**
+   * No effect on a settled call. With `keepsOutcome`, the call continues while an attempt may have taken
+   * effect.
+   */
   abort(id: number, why: string, keepsOutcome = false): void {
     this.#step({ type: "abort", id, why, keepsOutcome });
   }
@@ -129,7 +135,7 @@ export class ClientDriver {
     return () => this.#closing.delete(listener);
   }
 
-  /** Watching is not the machine's business: a watch finds its way by itself. */
+  /** Watches bypass the state machine and do their own routing. */
   watch(...watch: Parameters<ClientTransport["watch"]>): WatchHandle {
     return this.transport.watch(...watch);
   }
@@ -144,7 +150,7 @@ export class ClientDriver {
     else this.#farewellTimer = this.clock.setTimer(FAREWELL_MS, () => this.#hangUp());
   }
 
-  /** A write to the command's key that gives back what a lease holds. It is tried once, also by listeners of `onClose`. */
+  /** Sends a write that releases what a lease holds. Tried once, and usable from listeners of `onClose`. */
   farewell(command: ClientCommand, key = command.args[0]!): void {
     const group = this.groupOfKey(key);
     const node = group === null ? undefined : (this.leaderOf(group) ?? this.nodes[0]);

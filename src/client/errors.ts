@@ -1,14 +1,16 @@
 /** Errors of the client that carry more than a code and a sentence. */
 import { KvorumError } from "../core/errors.ts";
 
-/** What a schema, a codec or the client itself has against a value. */
+/** A problem that a schema, a codec or the client found in a value. */
 export interface ValueIssue {
   readonly message: string;
   /** From the value's root; empty where the whole value is meant. */
   readonly path: readonly PropertyKey[];
 }
 
-/** `invalid-value`: definite. The value was not sent, or what is stored cannot be read as a value of this keyspace. */
+/**
+ * `invalid-value` (definite): the value was not sent, or a stored value cannot be decoded for this keyspace.
+ */
 export class InvalidValueError extends KvorumError {
   readonly issues: readonly ValueIssue[];
 
@@ -23,7 +25,7 @@ function sentenceOf({ path, message }: ValueIssue): string {
   return path.length === 0 ? sentence : `${path.map(String).join(".")}: ${sentence}`;
 }
 
-/** `batch-partly-refused`: the batch was done, except for the operations whose result here is a definite error. */
+/** `batch-partly-refused`: the batch was applied, except for operations whose result is a definite error. */
 export class BatchError extends KvorumError {
   /** One for each operation, in order: its result, or the error in its place. */
   readonly results: readonly unknown[];
@@ -38,9 +40,15 @@ export class BatchError extends KvorumError {
   }
 }
 
-/** `compacted`: the cluster has forgotten changes that the watch has not told. Definite: nothing was told wrongly. */
+/**
+ * `compacted` (definite): the cluster discarded changes that the watch had not delivered. All delivered ones
+ * are correct.
+ */
 export class CompactedError extends KvorumError {
-  /** From here on changes are still remembered, as `from`; undefined where the watch had not started everywhere. */
+  /**
+   * The revision from which changes are still retained, for `from`. Undefined if the watch had not started on
+   * all shards.
+   */
   readonly revision: string | undefined;
 
   constructor(detail: string, revision: string | undefined) {

@@ -1,4 +1,4 @@
-/** What `kvorum/client` is everywhere: all but the way to the nodes. */
+/** The exports of `kvorum/client` on all platforms: everything except `connect`. */
 export { ERRORS, type ErrorCode, KvorumError } from "../core/errors.ts";
 export type { Siblings } from "./keyspaces/sibling-register.ts";
 export type {

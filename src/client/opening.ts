@@ -1,4 +1,7 @@
-/** From a transport to a client whose keyspaces are there, are what was declared, and (where it made them) have leaders. */
+/**
+ * Client startup: waits until the keyspaces exist, match their declarations and, if just created, have
+ * leaders.
+ */
 import { ERRORS, type ErrorCode, KvorumError } from "../core/errors.ts";
 import type { Millis } from "../core/machine.ts";
 import type { TimerHandle } from "../core/world.ts";
@@ -46,7 +49,7 @@ function refuseDrift(declared: Declarations, topology: Topology): void {
   if (error !== null) throw error;
 }
 
-/** Waits for it, and asks for it again and again. */
+/** Polls the topology until it satisfies a condition. */
 function topologyWhere(
   driver: ClientDriver,
   deadline: Millis,
@@ -89,7 +92,7 @@ function topologyWhere(
   });
 }
 
-/** Tried until it is done, refused, or the deadline has passed. That it exists already is as good. */
+/** Retries until success, refusal or the deadline. An existing keyspace counts as success. */
 function create(
   transport: ClientTransport,
   { clock }: ClientDriver,

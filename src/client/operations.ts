@@ -1,4 +1,4 @@
-/** The client's requests, by the names of commands, as what nodes understand. */
+/** Converts the client's requests, which name their commands, to the form that nodes execute. */
 import type { NumberedCall } from "../data/shard/batch.ts";
 import type { CommandName } from "../api/command-ids.ts";
 import type { ClientRequest as NodeRequest } from "../node/requests/client-request.ts";

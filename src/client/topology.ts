@@ -1,7 +1,7 @@
 import type { WireTopology } from "../api/wire/messages.ts";
 import type { Topology } from "./transport.ts";
 
-/** What a node has told, as the machine wants it. */
+/** Converts a node's description of the cluster to the state machine's topology. */
 export function topologyFrom({ self, nodes, keyspaces, clusterVersion, cluster }: WireTopology): Topology {
   return {
     nodes: nodes.map(({ id }) => id),

@@ -1,6 +1,6 @@
 /**
- * What the client needs from below: who is there, and a way to bring one request to one node. A socket implements it, and
- * so does a node in the same process. It neither repeats nor decides anything: that is the machine's.
+ * The client's transport interface: reports the topology, and delivers one request to one node. Implemented
+ * over sockets and by an embedded node. Retries and routing are left to the state machine.
  */
 import type { Consistency } from "../core/replications.ts";
 import type { ErrorCode, KvorumError } from "../core/errors.ts";
@@ -53,11 +53,11 @@ export interface ClientRequest {
   readonly envelope: Envelope | null;
   /** For reads that are not linearizable: what the state has to contain; 0: any state will do. */
   readonly atLeast: Seen;
-  /** For stale reads: milliseconds. The state contains what was acknowledged so long before; null: any state will do. */
+  /** For stale reads: the maximum age of the state in milliseconds; null: unbounded. */
   readonly maxStaleness: Millis | null;
-  /** On quorum keyspaces; null: what the keyspace says. */
+  /** For quorum keyspaces; null: the keyspace's setting. */
   readonly quorum: number | null;
-  /** Of writes, where it can be chosen; null: what the keyspace says. */
+  /** For writes that can choose; null: the keyspace's setting. */
   readonly ack: Ack | null;
   readonly traceparent?: string | undefined;
 }
@@ -77,14 +77,14 @@ export interface Topology {
 }
 
 /**
- * The answer to one request. A `Failure` with the code null is the command's own reply; one with a code comes from a node
- * or from the transport. `leader`: who leads the group, where the node knows it. `seen`: the answer comes from a state that
- * contains all of that; null where it is not known.
+ * Receives the reply to one request. A `Failure` with the code null is the command's own reply; one with a
+ * code comes from a node or the transport. `leader`: the group's leader, if the node knows it. `seen`: a
+ * lower bound on the state that answered; null if unknown.
  */
 export type ReplyListener = (reply: Reply, leader: NodeId | null, seen: Seen | null) => void;
 
 export interface TransportListener {
-  /** The catalog as the cluster has it now; the first time when connected, then after changes and `refresh`. */
+  /** Called with the cluster's current catalog on connecting, after changes, and after `refresh`. */
   onTopology(topology: Topology): void;
   /** A node refuses this client for a reason that does not pass by itself, such as a wrong password. */
   onRefused(error: KvorumError): void;
@@ -94,7 +94,7 @@ export interface TransportListener {
   subset?(): readonly NodeId[] | null;
 }
 
-/** Carries the messages of `api/wire/channel-messages.ts` to one process of one node, in order and at most once. */
+/** Carries the messages of `api/wire/channel-messages.ts` to one node process, in order and at most once. */
 export interface ChannelLink {
   send(request: Uint8Array): void;
   /** The listener is not called any more. */
@@ -115,16 +115,16 @@ export interface ClientTransport {
   /** Asks for the present topology; any number of calls may be answered by one `onTopology`. */
   refresh(): void;
   /**
-   * Brings the request to the node at most once; what one turn sends to a node may share a frame. Answers never before it
-   * has returned, at most once, and possibly never. When the connection is lost: `unknown` for what may have left,
-   * `unreachable` for what surely has not. A request that a node refused with a definite error is gone for good.
+   * Sends the request at most once; requests of one turn may share a frame. Calls back asynchronously, at
+   * most once, and possibly never. On a lost connection the error is `unknown` if the request may have been
+   * sent, else `unreachable`. A request refused with a definite error will never take effect.
    */
   send(node: NodeId, request: ClientRequest, done: ReplyListener): void;
   /** Asks any node to create the keyspace. Answers once, as `KvorumNode.admin` does. */
   createKeyspace(definition: KeyspaceDefinition, done: (result: AdminResult) => void): void;
   /**
-   * Watches the shard through this node, as `KvorumNode.watch` does. A watch that is lost ends with `unreachable`, or with any
-   * other error that the client may meet: it goes on elsewhere. What it was told by then, it was told without a gap.
+   * Watches the shard through this node, like `KvorumNode.watch`. A lost watch ends with `unreachable` or
+   * another error, and the client resumes elsewhere. Events delivered until then have no gaps.
    */
   watch(node: NodeId, group: GroupId, options: WatchOptions, listener: WatchListener): WatchHandle;
   /** Opens a link for channels to this node, or to one that stands in for it. A client has one at a time. */

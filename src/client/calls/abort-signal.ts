@@ -6,12 +6,15 @@ export interface AbortSignalLike {
   removeEventListener(type: "abort", listener: () => void): void;
 }
 
-/** One that the client hands out: the program's own `AbortSignal` where it has that type, so that `fetch` takes it. */
+/**
+ * A signal that the client returns. It is the program's own `AbortSignal` type, if any, so `fetch` accepts
+ * it.
+ */
 export type RealAbortSignal = typeof globalThis extends { AbortSignal: { prototype: infer Signal } }
   ? Signal
   : AbortSignalLike & { throwIfAborted(): void };
 
-/** What the caller gave to `abort`, in words. */
+/** Formats the reason that was passed to `abort`. */
 export function abortReason({ reason }: AbortSignalLike): string {
   return reason instanceof Error ? reason.message : `The caller aborted: ${String(reason)}`;
 }
@@ -25,8 +28,8 @@ const SUBSCRIPTIONS = new WeakMap<AbortSignalLike, Subscription>();
 const nothing = (): void => undefined;
 
 /**
- * Calls `listener` when the signal aborts, unless the returned function is called before. All calls that share a
- * signal share one listener on it, which goes with the last of them: Node warns of a leak from the eleventh on.
+ * Calls `listener` when the signal aborts; returns a function that unsubscribes. All calls on a signal share
+ * one event listener, removed with the last of them, because Node warns of a leak beyond ten.
  */
 export function onAbort(signal: AbortSignalLike | undefined, listener: () => void): () => void {
   if (signal === undefined) return nothing;
@@ -48,7 +51,7 @@ function subscribe(signal: AbortSignalLike): Subscription {
 }
 
 /**
- * An internal option, for writes that take something. With it, the signal ends a write only when no attempt can have
- * had an effect, so what it has taken is never lost.
+ * Internal option for writes that take a value, such as a pop. The signal then aborts the write only if no
+ * attempt can have taken effect, so the value is never lost.
  */
 export const KEEPS_OUTCOME: unique symbol = Symbol("keeps its outcome");

@@ -1,4 +1,4 @@
-/** From a call with its options to a promise: the only place where the client has promises and the driver callbacks. */
+/** Turns a call and its options into a promise: the bridge to the driver's callbacks. */
 import { ACKS, isMerging, promisesOf } from "../../core/replications.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { NullArray, type Reply } from "../../core/reply.ts";
@@ -24,15 +24,15 @@ import { nameText } from "./name-text.ts";
 import { checkOptions } from "./check-options.ts";
 
 const DEFAULT_TIMEOUT_MS = 5_000;
-/** Nodes do not wait longer either. */
+/** The same limit that nodes apply. */
 export const LONGEST_TIMEOUT_MS = 600_000;
 const DEFAULT_LIFETIME_MS = 24 * 3_600_000;
 
 export type WriteKind =
-  /** Nothing but reads, in a form that the node takes for a write. */
+  /** Only reads, in a form that the node treats as a write. */
   | "harmless"
   | "plain"
-  /** Done twice, it counts twice. Matters where nothing is exactly-once. */
+  /** Not idempotent. Matters in keyspaces without exactly-once delivery. */
   | "additive"
   /** Depends on a version: never at-least-once. */
   | "conditional";
@@ -74,7 +74,8 @@ export class Caller {
         operation,
         write: false,
         repetition: "read",
-        // What the client asks for by default does not concern keyspaces that merge: they have but one way of reading.
+        // The client's default consistency does not apply to merging keyspaces, which have only one read
+        // mode.
         consistency: merging === null ? consistency : "stale",
         maxStaleness: merging === null ? (maxStaleness ?? null) : null,
         quorum: options.quorum ?? null,
@@ -180,7 +181,7 @@ export class Caller {
     return transact(this, body, options);
   }
 
-  /** By the newest topology: a keyspace may have been made anew since it was declared. */
+  /** Looks in the newest topology, since the keyspace may have been recreated after it was declared. */
   #keyspace(target: Target): KeyspaceInfo | undefined {
     if (target.kind === "shards") return undefined;
     return this.driver.topology?.keyspaces.find(({ name, shardList }) =>
@@ -202,7 +203,7 @@ export class Caller {
     return asked === undefined ? "exactly-once" : null;
   }
 
-  /** `anew`: makes the call again, if its keyspace has migrated to a protocol that merges meanwhile. */
+  /** `anew` repeats the call if its keyspace has meanwhile migrated to a merging protocol. */
   #submit(
     bounds: Bounds,
     call: Omit<CallSpec, "deadline">,
@@ -216,7 +217,7 @@ export class Caller {
     if (signal?.aborted === true) return refusal("aborted", abortReason(signal));
     return new Promise((resolve, reject) => {
       const traceparent = this.#defaults.traceparent?.();
-      // Before the call: its outcome may be there before `submit` returns.
+      // Subscribe first: the call may settle before `submit` returns.
       const unlisten = onAbort(signal, () => driver.abort(id, abortReason(signal!), KEEPS_OUTCOME in bounds));
       const spec = Object.assign(call, { deadline: driver.clock.now() + timeout, traceparent });
       const id = driver.submit(spec, (outcome) => {

@@ -1,10 +1,10 @@
-/** Options that a call does not know. Ignored in silence, `{ ttl: 1000 }` would store a value for ever. */
+/** Detects unknown options. If it were silently ignored, `{ ttl: 1000 }` would store a value forever. */
 import { editDistance } from "../../core/edit-distance.ts";
 import { KvorumError } from "../../core/errors.ts";
 
 /**
- * Every option of `T`, each with the words that other libraries have for it, separated by spaces. A list does not
- * compile while it differs from its type. An entry such as `"add()"` points to a method instead of an option.
+ * Maps every option of `T` to its names in other libraries, separated by spaces. The map must match the type
+ * to compile. An entry such as `"add()"` points to a method instead of an option.
  */
 export type OptionNames<T> = { readonly [Name in NamesOf<T>]: string } & {
   readonly [method: `${string}()`]: string;
@@ -20,8 +20,8 @@ const warned = new Set<string>();
 const meanings = new WeakMap<AnyOptionNames, Map<string, string | null>>();
 
 /**
- * Options of some calls that are near misses in others. Not `ttl`, which locks have: a write that ignored it would
- * store a value for ever.
+ * Options of some calls that are near misses in others. Excludes `ttl`, an option of locks, because a write
+ * that ignored it would store a value forever.
  */
 const OF_OTHER_CALLS = new Set(
   `after before concurrency conflict count end expiresIn from id lease limit max offset pageSize schema share shared
@@ -29,16 +29,16 @@ const OF_OTHER_CALLS = new Set(
 );
 
 /**
- * Throws a definite `bad-request` for an option that is a near miss of one in `known` or `alsoKnown`. Other unknown
- * options may be the program's own, in an object that it uses elsewhere too: each gets one warning. So does an option
- * of another call beside one of this call, since that is how an object looks that several calls share.
+ * Throws a definite `bad-request` for a near miss of an option in `known` or `alsoKnown`. Any other unknown
+ * option gets one warning, since the program may use the object for other purposes too. An option of another
+ * call next to one of this call also only warns: several calls may share the object.
  */
 export function checkOptions(options: unknown, known: AnyOptionNames, alsoKnown = known): void {
   // Also `false` and 0, as of `isTemporary && { expiresIn }`.
   if (options) check(options, known, alsoKnown, true);
 }
 
-/** Of what is to be removed. Refuses every near miss: without one of its bounds a range would cover more. */
+/** Checks a range to be removed. Rejects every near miss, since an ignored bound would widen the range. */
 export function checkRange(range: unknown, known: AnyOptionNames): void {
   if (range) check(range, known, known, false);
 }

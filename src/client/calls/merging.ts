@@ -1,4 +1,4 @@
-/** What keyspaces whose replicas merge cannot keep, and so is refused before anything is sent; and how often their writes are sent. */
+/** Rules for merging keyspaces: which options are rejected before sending, and which writes are retried. */
 import type { KeyspaceInfo } from "../../node/api.ts";
 import type { Delivery, Repetition } from "../machine/outcome.ts";
 import type { ClientOperation } from "../transport.ts";
@@ -7,7 +7,7 @@ import type { ReadOptions, WriteOptions } from "./options.ts";
 
 type Named = Pick<KeyspaceInfo, "name" | "replication">;
 
-/** Why the read contradicts its keyspace; null: it does not. */
+/** Returns why the read's options contradict its keyspace, or null. */
 export function readProblem(
   keyspace: Named,
   operation: ClientOperation,
@@ -25,7 +25,7 @@ export function readProblem(
   return null;
 }
 
-/** The same of a write. */
+/** Like `readProblem`, for a write. */
 export function writeProblem(
   keyspace: Named,
   operation: ClientOperation,

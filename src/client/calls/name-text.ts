@@ -1,9 +1,10 @@
-/** What may stand for a key, a field, an id or any other name. Types do not protect JavaScript, or data from outside. */
+/** Validates keys, fields, ids and other names at run time, for JavaScript callers and external data. */
 import { KvorumError } from "../../core/errors.ts";
 
 /**
- * The text of a name: of a string, a finite number, a bigint, or an object that says what it is, such as a URL or an
- * ObjectId. Anything else is a definite `bad-request`, because unrelated callers would meet under its text.
+ * Converts a name to text. Accepts a string, a finite number, a bigint, or an object with a meaningful
+ * `toString`, such as a URL or an ObjectId. Anything else is a definite `bad-request`, because unrelated
+ * values would collide.
  */
 export function nameText(name: unknown, what = "A key"): string {
   if (typeof name === "string") return name;
@@ -18,7 +19,7 @@ export function nameText(name: unknown, what = "A key"): string {
   );
 }
 
-/** The same of a name that may be left out. */
+/** Like `nameText`, for an optional name. */
 export const optionalNameText = (name: unknown, what: string): string | undefined =>
   name === undefined || name === null ? undefined : nameText(name, what);
 

@@ -11,13 +11,13 @@ const NO_OPTIONS = {};
 /** Writes that store no value, so that a lifetime among their options cannot have been meant for them. */
 const STORES_NOTHING = /del|rem|pop|trim|ack|claim|pexpire|persist/;
 
-/** `R` is what it results in. Made by a keyspace's operations, and only good in that keyspace. */
+/** An operation with result type `R`. Valid only in the keyspace that created it. */
 export class Operation<R> {
   readonly name: CommandName;
   readonly write: boolean;
-  /** As it is inside, with the keyspace's prefix. */
+  /** The full key, with the keyspace's prefix. */
   readonly key: Uint8Array;
-  /** After the key. A promise while a schema is thinking about a value. */
+  /** The arguments after the key. A promise while an asynchronous schema validates a value. */
   readonly rest: Rest;
   readonly decode: (reply: Reply) => R;
   /** The options that it was made with, and those that it knows: see `taking`. */
@@ -40,7 +40,7 @@ export class Operation<R> {
     this.decode = decode;
   }
 
-  /** Notes its options for whoever runs it to check: a single call knows more of them than a batch does. */
+  /** Records the options, to be checked when it runs: a single call accepts more options than a batch. */
   taking<T extends object>(options: T, known: OptionNames<NoInfer<T>>): this {
     this.options = options;
     this.known = known;
@@ -68,7 +68,7 @@ export function checkedCount(count: number): number {
   throw new KvorumError("bad-request", `${count} is not a count: give a whole number from 0 on.`);
 }
 
-/** Rejects with what a schema has against a value. */
+/** Rejects if a schema rejects a value. */
 export function commandsOf(operations: readonly Operation<unknown>[]): Promise<ClientCommand[]> {
   return Promise.all(operations.map(async ({ name, key, rest }) => ({ name, args: [key, ...(await rest)] })));
 }

@@ -1,4 +1,4 @@
-/** What a caller can say about one call. What would contradict itself does not compile. */
+/** Per-call options. Contradictory combinations do not compile. */
 import type { Consistency } from "../../core/replications.ts";
 import type { Ack, Millis } from "../../core/machine.ts";
 import type { AbortSignalLike } from "./abort-signal.ts";
@@ -9,14 +9,18 @@ import type { OptionNames } from "./check-options.ts";
 export interface Bounds {
   /** Milliseconds until the call is over, whatever is known by then; at most ten minutes. */
   readonly timeout?: Millis;
-  /** Aborted before the call was sent: a definite `aborted`. Later: a read is `aborted`, a write `unknown`. */
+  /**
+   * Aborts the call. Before it is sent: a definite `aborted`. Later: `aborted` for reads, `unknown` for
+   * writes.
+   */
   readonly signal?: AbortSignalLike;
 }
 
 /**
- * `linearizable` (default): what was acknowledged before the read began, by anyone. `sequential`: any replica's state that
- * contains everything this client has written and read. `stale`: any replica's state, with `maxStaleness` one that contains
- * what was acknowledged so many milliseconds before the read.
+ * - `linearizable` (default): sees every write that was acknowledged before the read began.
+ * - `sequential`: any replica's state that contains everything this client has written and read.
+ * - `stale`: any replica's state; with `maxStaleness`, one that contains every write acknowledged at least
+ *   that many milliseconds before the read.
  */
 type Freshness =
   | { readonly consistency?: Exclude<Consistency, "stale">; readonly maxStaleness?: never }
@@ -55,49 +59,57 @@ interface Fenced {
 export type WriteOptions = Bounds & Fenced & (Delivered<Delivery> | Keyed);
 
 /**
- * For writes that depend on a version. Not `at-least-once`: a repetition would meet the version that the first attempt left,
- * and report as refused what was done.
+ * Options of writes that depend on a version. Excludes `at-least-once`: a retry would see the version that
+ * the first attempt wrote, and report a successful write as refused.
  */
 export type ConditionalWriteOptions = Bounds & Fenced & (Delivered<"exactly-once" | "at-most-once"> | Keyed);
 
-/** What one write waits for. */
+/** Chooses the durability of one write. */
 export interface OfAck {
-  /** Of keyspaces with `replication: "primary"`: who has this write on disk before it is acknowledged. Default: what the keyspace says. Elsewhere it is a `contradiction`. */
+  /**
+   * For keyspaces with `replication: "primary"`: which replicas must have this write on disk before it is
+   * acknowledged. Default: the keyspace's setting. In other keyspaces it is a `contradiction`.
+   */
   readonly ack?: Ack;
 }
 
 /** How many replicas one call reaches. */
 export interface OfQuorum {
   /**
-   * Of quorum keyspaces: how many replicas a read asks (R), or how many have a write on disk before it is acknowledged (W), from 1 to the keyspace's
-   * replicas. Default: what the keyspace says. On a gossip keyspace it is a `contradiction`.
+   * For quorum keyspaces: how many replicas a read asks (R), or must have a write on disk before it is
+   * acknowledged (W), from 1 to the number of replicas. Default: the keyspace's setting. In a gossip keyspace
+   * it is a `contradiction`.
    */
   readonly quorum?: number;
 }
 
-/** Of keyspaces that merge: their replicas share no order, so no read can ask for the newest state, or for one that it has seen. */
+/**
+ * Read options of merging keyspaces. Their replicas share no order, so a read cannot choose its consistency.
+ */
 export type MergingReadOptions = Bounds &
   OfQuorum &
   Hedging & { readonly consistency?: never; readonly maxStaleness?: never };
 
 /**
- * Of keyspaces that merge: no replica knows what another one has done, so nothing is exactly-once. By default an increment is
- * at-most-once, and everything else, which can be repeated without harm, at-least-once.
+ * Write options of merging keyspaces. Replicas do not coordinate, so nothing is exactly-once. By default
+ * increments are at-most-once, and all other writes, which are idempotent, at-least-once.
  */
 export type MergingWriteOptions = Bounds & OfQuorum & Delivered<"at-most-once" | "at-least-once">;
 
 interface Defaults {
   /** Default 5000 ms. */
   readonly timeout?: Millis;
-  /** Of writes; default exactly-once. Conditional writes are never at-least-once: they are exactly-once then. */
+  /**
+   * Delivery of writes. Default: exactly-once. Conditional writes use exactly-once in place of at-least-once.
+   */
   readonly delivery?: Delivery;
-  /** Of reads; default: never. */
+  /** Milliseconds after which a read is also sent to a second node. Default: never. */
   readonly hedgeAfter?: Millis;
   /** Asked at each call for the W3C `traceparent` of the active span, which nodes with tracing continue. */
   readonly traceparent?: () => string | undefined;
 }
 
-/** What holds for calls that do not say otherwise. */
+/** Defaults for calls that do not override them. */
 export type CallDefaults = Defaults & Freshness;
 
 export const BOUNDS: OptionNames<Bounds> = {
@@ -123,7 +135,7 @@ export const WRITE_OPTIONS: OptionNames<WriteOptions & OfQuorum & OfAck> = {
   ack: "",
 };
 
-/** What other libraries call the time after which something is gone. */
+/** Other libraries' names for a time to live. */
 export const LIFETIME_WORDS =
   "ttl ex px exAt pxAt expire expires expiry expiration expirationTtl expireAt expiresAt expireAfter maxAge lifetime";
 

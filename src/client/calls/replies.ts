@@ -1,4 +1,4 @@
-/** Replies as values. A reply of another kind than the command has is a defect, and says nothing about the outcome. */
+/** Converts replies to values. A reply of an unexpected kind is a bug, and says nothing about the outcome. */
 import { binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { Double, Failure, type Reply, SetReply } from "../../core/reply.ts";
@@ -8,7 +8,7 @@ import { refusalError } from "../machine/outcome.ts";
 const unexpected = (reply: Reply): KvorumError =>
   new KvorumError("internal", `The node sent an unexpected reply: ${typeof reply}.`);
 
-/** Throws what a command in a transaction was refused with. */
+/** Throws the error of a command that was refused inside a transaction. */
 export function accepted(reply: Reply): Reply {
   if (reply instanceof Failure) throw refusalError(reply);
   return reply;

@@ -36,7 +36,10 @@ export class Channel<In, Out = In> {
     this.#topic = topic;
   }
 
-  /** The channel `NAME:topic`, with the same messages and guarantee: one for each room or user, say. Costs nothing. */
+  /**
+   * Returns the channel `NAME:topic`, with the same message type and guarantee, such as one per room or user.
+   * Topics cost nothing to create.
+   */
   topic(topic: string): Channel<In, Out> {
     const own = nameText(topic, "A topic");
     const whole = this.#topic === undefined ? own : `${this.#topic}:${own}`;
@@ -44,9 +47,9 @@ export class Channel<In, Out = In> {
   }
 
   /**
-   * Answers the number of subscribers, as far as the node knows, once the message is on its way. Messages leave in the
-   * order of the calls, awaited or not, and at most once. After a `definite` error nobody hears it; after `unknown` or
-   * `timeout` they may, and it is not sent again.
+   * Publishes a message, and resolves to the number of subscribers that the node knows of. Messages are sent
+   * in call order, awaited or not, and at most once. After a `definite` error no subscriber receives the
+   * message; after `unknown` or `timeout` they may, and it is not resent.
    */
   async publish(message: In, options: Bounds = {}): Promise<number> {
     checkOptions(options, BOUNDS);
@@ -55,7 +58,7 @@ export class Channel<In, Out = In> {
     return publisher.publish(encodeText(this.name), this.#values.encode(message), timeout, signal);
   }
 
-  /** Hears this channel, or with `pattern` those of its topics that match. It begins at once: see `started`. */
+  /** Subscribes to this channel, or with `pattern` to its matching topics. Starts at once: see `started`. */
   subscribe(options: SubscribeOptions = {}): Subscription<Out> {
     checkOptions(options, SUBSCRIBE_OPTIONS);
     const pattern = optionalNameText(options.pattern, "A pattern");
@@ -65,7 +68,7 @@ export class Channel<In, Out = In> {
       isPattern: pattern !== undefined,
       topicAt: encodeText(`${this.#prefix}${this.#declared}:`).length,
       decode: this.#values.decode,
-      // FIFO order does not put a message after those that its publisher has heard.
+      // FIFO order does not order a message after those that its publisher has received.
       onPosition: this.#prefix === "fifo:" ? null : publisherOf(this.#connection, this.#prefix).remember,
     };
     return new Subscription(this.#connection, source, options);

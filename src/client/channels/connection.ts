@@ -31,7 +31,7 @@ export type Answer = Exclude<ChannelNotice, { readonly type: "closing" }>;
 export interface ConnectionUser {
   onOpen(): void;
   onAnswer(answer: Answer): void;
-  /** `isOrderly`: the node has said that it has published nothing of what is unanswered. */
+  /** `isOrderly`: the node has confirmed that it published none of the unanswered messages. */
   onLost(isOrderly: boolean): void;
   /** No node will serve this client: it is closed or refused, or the cluster is too old. */
   onFailed(error: KvorumError): void;
@@ -56,7 +56,7 @@ export class ChannelConnection {
   readonly driver: ClientDriver;
   /** Changes with every link, so with every change of the node. */
   generation = 0;
-  /** Those who wait for the link or for the node, by the id of their request. */
+  /** Users waiting for the link or for a reply, by request id. */
   readonly #users = new Map<number, ConnectionUser>();
   /** The nodes that have failed since one last served. */
   readonly #avoid = new Set<NodeId>();
@@ -80,7 +80,10 @@ export class ChannelConnection {
     return this.#link !== null;
   }
 
-  /** Answers a new id, whose answers go to the user. Opens a link if there is none; never calls back at once. */
+  /**
+   * Returns a new request id whose replies go to `user`. Opens a link if needed; never calls back
+   * synchronously.
+   */
   register(user: ConnectionUser): number {
     this.#users.set(++this.#lastId, user);
     if (this.#isIdle) this.#openAfter(0);
@@ -96,7 +99,7 @@ export class ChannelConnection {
     this.#link?.send(encodeChannelRequest(request));
   }
 
-  /** Goes on at another node, since this one cannot serve. */
+  /** Fails over to another node. */
   leave(): void {
     for (const id of this.#users.keys()) this.send({ type: "unsubscribe", id });
     this.#lose(false);

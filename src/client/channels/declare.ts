@@ -22,7 +22,9 @@ export type ChannelOptions = {
       readonly spread?: "direct";
     }
   | {
-      /** Best effort, passed on from node to node: around broken links, and at a fixed cost to the publisher's node. */
+      /**
+       * Best-effort delivery by gossip: routes around broken links, at a fixed cost to the publisher's node.
+       */
       readonly spread: "rumors";
       readonly order?: never;
     }
@@ -36,7 +38,10 @@ const CHANNEL_OPTIONS: OptionNames<ChannelOptions> = {
 
 export type ChannelOf<In, Out = In> = Opened<Channel<In, Out>>;
 
-/** Messages for whoever is subscribed at that moment. Nothing is stored, so there is nothing for `ensure` to create. */
+/**
+ * Declares a pub/sub channel. Only current subscribers receive a message. Nothing is stored, so `ensure` has
+ * nothing to create.
+ */
 export function channel<S extends StandardSchema>(
   options: CheckedOptions<S, ChannelOptions>,
 ): ChannelOf<InputOf<S>, OutputOf<S>>;

@@ -1,9 +1,10 @@
 /**
- * Publishes a client's messages of one guarantee, in order and at most once. One batch is on its way at a time, so that
- * what a node refuses can be sent again without being overtaken.
+ * Publishes a client's messages of one guarantee, in order and at most once. Only one batch is in flight, so
+ * a refused batch can be resent without being overtaken.
  *
- * After a change of node, the batch names the last messages that the client has published and heard. The new node
- * refuses it as `behind` until it would come after them everywhere (R11 of src/protocols/broadcast/SPEC.md).
+ * After a change of node, the batch names the last messages that the client published and received. The new
+ * node refuses it as `behind` until it would be ordered after them everywhere (R11 of
+ * src/protocols/broadcast/SPEC.md).
  */
 import { type ErrorCode, KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -45,10 +46,13 @@ class Publisher implements ConnectionUser {
   readonly #pending = new Set<Pending>();
   #bytes = 0;
   #batch: readonly Pending[] | null = null;
-  /** Of the batch that is on its way or comes next; null while there is nothing to do. */
+  /** The id of the current or next batch; null while idle. */
   #id: number | null = null;
   #retry: TimerHandle | null = null;
-  /** The newest position of each origin that the next message has to follow, and the cluster in which they count. */
+  /**
+   * Per origin, the latest position that the next message must follow, and the cluster these positions belong
+   * to.
+   */
   readonly #positions = new Map<string, MessagePosition>();
   #cluster: number | undefined;
   /** The generation of the connection whose node is known to follow them. */
@@ -227,7 +231,7 @@ class Publisher implements ConnectionUser {
 
   #retryLater({ code }: Refusal): void {
     const { clock } = this.#connection.driver;
-    // Only a caller who is told can know that the order is no longer kept.
+    // Ordering is abandoned only with an error, so that the caller knows.
     if (code === "behind" && this.#behindFor() >= MAX_BEHIND_MS && this.#pending.size > 0) {
       this.#behind = null;
       this.#positions.clear();
@@ -240,7 +244,7 @@ class Publisher implements ConnectionUser {
     });
   }
 
-  /** Counted for each node anew: a refusal of long ago must not give up the order at the next change of node. */
+  /** Measured per node, so that an old refusal cannot abandon ordering at the next failover. */
   #behindFor(): Millis {
     const { generation, driver } = this.#connection;
     const now = driver.clock.now();
@@ -255,7 +259,7 @@ class Publisher implements ConnectionUser {
   }
 }
 
-/** Refusals that another attempt may not meet: the first two at this node, the others at another one. */
+/** Refusals worth a retry: the first two at the same node, the others at another. */
 const RETRIED: ReadonlySet<string> = new Set(["behind", "overloaded", "closing", "unreachable", "no-leader"]);
 
 const BEHIND =

@@ -1,4 +1,4 @@
-/** The messages of a channel as an async iterator: bounded, at whichever node the client has, and with gaps told. */
+/** A channel's messages as an async iterator, with a bounded buffer, failover, and reported gaps. */
 import { KvorumError, mayPass } from "../../core/errors.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import type { MessagePosition, Publication, Refusal } from "../../api/wire/channel-messages.ts";
@@ -15,11 +15,11 @@ import {
 } from "./connection.ts";
 
 export interface SubscribeOptions {
-  /** Hears the topics that match it, in place of the channel itself. As in Redis: `*`, `?`, `[a-z]`. */
+  /** Subscribes to the matching topics instead of the channel itself. As in Redis: `*`, `?`, `[a-z]`. */
   readonly pattern?: string;
   /** Ends the subscription: a definite `aborted`. */
   readonly signal?: AbortSignalLike;
-  /** About so many bytes wait for the program at most; then the oldest messages give way to a gap. Default 8 MiB. */
+  /** Approximate buffer limit. Beyond it, the oldest messages are replaced by a gap. Default 8 MiB. */
   readonly bufferBytes?: number;
 }
 
@@ -29,8 +29,9 @@ export type ChannelEvent<T> =
   /** Another client has published what the channel's codec cannot read. */
   | { readonly kind: "invalid"; readonly topic: string | undefined; readonly error: InvalidValueError }
   /**
-   * Messages may be missing here. The subscription works again by now, so state that is read after this event lacks
-   * nothing that was missed. `interrupted`: the node was lost or cut off. `overflow`: messages came too fast.
+   * Messages may be missing here. The subscription is already live again, so state read after this event
+   * includes everything missed. `interrupted`: the node was lost or cut off. `overflow`: messages came too
+   * fast.
    */
   | { readonly kind: "gap"; readonly reason: GapReason };
 
@@ -59,14 +60,17 @@ interface Waiter<Value> {
 type Step<T> = IteratorResult<ChannelEvent<T>, undefined>;
 
 const DEFAULT_BUFFER_BYTES = 8 << 20;
-/** What an event takes besides name and message. */
+/** Bytes charged per event, besides name and message. */
 const EVENT_BYTES = 128;
-/** Not for ever: a cluster that was restored gives the same positions out again. */
+/** Positions expire, because a restored cluster reuses them. */
 const REMEMBER_MS = 30_000;
 const MAX_ORIGINS = 256;
 const DONE = { done: true, value: undefined } as const;
 
-/** It tries for ever to reach a node: leaving the loop, `close`, the signal or the client's `close` ends it. */
+/**
+ * A subscription. It reconnects until the loop is left, `close` is called, the signal aborts or the client
+ * closes.
+ */
 export class Subscription<T> implements AsyncIterableIterator<ChannelEvent<T>, undefined, undefined> {
   readonly #connection: ChannelConnection;
   readonly #source: Source<T>;
@@ -78,7 +82,7 @@ export class Subscription<T> implements AsyncIterableIterator<ChannelEvent<T>, u
   readonly #nexts: Waiter<Step<T>>[] = [];
   readonly #starters: Waiter<void>[] = [];
   #state: "starting" | "started" | "over" = "starting";
-  /** To be told once a node has confirmed the subscription again. */
+  /** The gap to report once a node has confirmed the subscription again. */
   #gap: GapReason = "interrupted";
   /** Thrown once, after the buffered events. */
   #error: KvorumError | null = null;
@@ -121,8 +125,9 @@ export class Subscription<T> implements AsyncIterableIterator<ChannelEvent<T>, u
   }
 
   /**
-   * Resolves once a node has confirmed the subscription: what that node delivers from then on is heard, or a gap is
-   * told. No gap is told for a message that never reaches the node: docs/CHANNELS.md says when that happens.
+   * Resolves once a node has confirmed the subscription. From then on, every message that the node delivers
+   * is received or reported as a gap. A message that never reaches the node causes no gap: see
+   * docs/CHANNELS.md.
    */
   started(): Promise<void> {
     return new Promise((resolve, reject) => {

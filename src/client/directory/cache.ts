@@ -1,4 +1,4 @@
-/** The owners of the keys that a client has looked up, kept current by the directory's changes. While those do not come, it stays as it is. */
+/** Caches the owners of keys, and follows the directory's changes. While it is unreachable, entries stay. */
 import type { Millis } from "../../core/machine.ts";
 import { directoryCalls } from "../../data/types/directory/calls.ts";
 import type { Changes, DirectoryServer, Owner } from "../../data/types/directory/replies.ts";
@@ -6,9 +6,9 @@ import { checkKey, type Found, Lookups } from "./lookups.ts";
 import { Poller } from "./poller.ts";
 import type { Remote } from "./remote.ts";
 
-/** Beyond it, the tenth that was looked up first is dropped. */
+/** Beyond this size, the oldest tenth of the entries is evicted. */
 const MOST_CACHED = 1_000_000;
-/** After a failure, and for the servers to settle what is due before a client does it. */
+/** The delay after a failure, and the time that servers get to settle what is due before a client does. */
 const PATIENCE_MS = 500;
 
 type Listener<T> = (value: T) => void;
@@ -63,7 +63,7 @@ export class OwnerCache {
     }
   }
 
-  /** A server's word for who owns a key. It is not kept unless it is newer, and the directory's next word replaces it. */
+  /** Applies a server's hint about a key's owner, if it is newer. The directory's next answer replaces it. */
   correct(key: string, owner: Owner | null): void {
     const known = this.#found.get(key);
     if (known === undefined || known.owners.some(({ token }) => token === owner?.token)) return;

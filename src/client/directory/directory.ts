@@ -1,4 +1,4 @@
-/** A directory as the application has it: docs/DIRECTORY.md. */
+/** The public API of a directory: docs/DIRECTORY.md. */
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import { type DirectoryCall, directoryCalls } from "../../data/types/directory/calls.ts";
@@ -35,11 +35,16 @@ export interface ReportOptions {
 }
 
 export interface RouteOptions {
-  /** Milliseconds after which no further attempt begins. Default 15 000, which outlasts a dead owner's default lease. */
+  /**
+   * Milliseconds after which no new attempt starts. Default 15 000, longer than a dead owner's default lease.
+   */
   readonly timeout?: Millis;
   /** The URL of a proxy, which is tried in place of an owner that cannot be reached. */
   readonly via?: string;
-  /** Whether an error means that the owner was not reached, and the request may be sent again. Default: failures to connect. */
+  /**
+   * Whether an error means that the owner was not reached, so that a retry is safe. Default: connection
+   * failures.
+   */
   readonly unreachable?: (error: unknown) => boolean;
 }
 
@@ -54,9 +59,9 @@ const SETTINGS: OptionNames<DirectorySettings> = {
 };
 
 const ROUTE_TIMEOUT_MS = 15_000;
-/** Of moves, drains and rebalancings. */
+/** The default timeout of moves, drains and rebalancing. */
 const WAIT_TIMEOUT_MS = 60_000;
-/** `route` reports a server no more often. */
+/** `route` reports a server at most once in this period. */
 const REPORT_PERIOD_MS = 1000;
 
 const nameOf = (server: ServerName): string =>
@@ -80,7 +85,10 @@ export class Directory {
     this.#cache = new OwnerCache(this.#remote);
   }
 
-  /** Joins as a server. Its lease is renewed in the background; if that fails, it releases every key and joins again. */
+  /**
+   * Joins as a server. The lease is renewed in the background; if it is lost, the server releases every key
+   * and rejoins.
+   */
   async serve<State = unknown>(
     options: ServeOptions<State>,
     handlers: ServeHandlers<State> = {},
@@ -90,8 +98,8 @@ export class Directory {
   }
 
   /**
-   * The key's owner, which it gets now if it has none; of several, any. From the cache unless it is new to this client or `fresh` is set.
-   * Rejects with `no-server` if none is up.
+   * Returns the key's owner (any one, if shared), assigning one if needed. Uses the cache unless `fresh` is
+   * set. Rejects with `no-server` if no server is up.
    */
   async lookup(key: string, options?: { readonly fresh?: boolean }): Promise<Owner> {
     checkOptions(options, { fresh: "" } satisfies OptionNames<NonNullable<typeof options>>);
@@ -100,26 +108,27 @@ export class Directory {
     );
   }
 
-  /** The same from the cache alone. */
+  /** Like `lookup`, but only from the cache. */
   cached(key: string): Owner | undefined {
     const owners = this.#cache.get(key);
     return owners && this.#anyOf(owners);
   }
 
-  /** As the directory has them now. Assigns none. */
+  /** Reads the key's current owners from the directory, without assigning one. */
   async owners(key: string): Promise<readonly Owner[]> {
     checkKey(key);
     return (await this.#remote.ask(directoryCalls.owners([key]))).keys[0]!.owners;
   }
 
-  /** After a `not-mine`: corrects the cache with the owner that the server named, or else drops the key from it. */
+  /** Call after a `not-mine` error: caches the owner that the server named, or else evicts the key. */
   invalidate(key: string, owner: Owner | null = null): void {
     this.#cache.correct(key, owner);
   }
 
   /**
-   * Sends a request to the key's owner. If `send` throws a `NotMineError`, it is called again with the right one. An owner that cannot be
-   * reached is reported, and tried until the key has another. Any other error is passed on, and so is the last one when time is up.
+   * Sends a request to the key's owner. If `send` throws a `NotMineError`, it is called again with the right
+   * owner. An unreachable owner is reported, and retried until the key is reassigned. Any other error is
+   * rethrown, as is the last one at the timeout.
    */
   async route<R>(
     key: string,
@@ -154,24 +163,35 @@ export class Directory {
     }
   }
 
-  /** Calls back with the key's owners, and again whenever it has others, until the returned function is called. Keeps the key assigned. */
+  /**
+   * Calls `listener` with the key's owners, now and on each change, and keeps the key assigned. Returns a
+   * function that stops this.
+   */
   follow(key: string, listener: (owners: readonly Owner[]) => void): () => void {
     return this.#cache.follow(key, listener);
   }
 
-  /** Calls back with the servers, and again whenever one joins, leaves or changes its status, until the returned function is called. */
+  /**
+   * Calls `listener` with the servers, now and whenever one joins, leaves or changes status. Returns a
+   * function that stops this.
+   */
   followServers(listener: (servers: readonly DirectoryServer[]) => void): () => void {
     return this.#cache.followServers(listener);
   }
 
-  /** Says that this client cannot reach the server. Answers how it stands then; null if it has left. */
+  /**
+   * Reports that this client cannot reach the server. Returns the server's status, or null if it has left.
+   */
   async report(server: ServerName, options: ReportOptions = {}): Promise<ServerInfo | null> {
     checkOptions(options, REPORT_OPTIONS);
     const { reporter = this.#reporter, zone = this.#zone, reached } = options;
     return this.#remote.ask(directoryCalls.report(nameOf(server), reporter, { zone, reached }));
   }
 
-  /** Moves a key with its state, by default to any other server. Answers its owner afterwards: another one if `to` went away meanwhile. */
+  /**
+   * Moves a key with its state, by default to any other server. Returns the new owner, which differs from
+   * `to` if that server left meanwhile.
+   */
   async move(key: string, to?: ServerName, bounds: Bounds = {}): Promise<Owner> {
     checkOptions(bounds, BOUNDS);
     checkKey(key);
@@ -204,7 +224,10 @@ export class Directory {
     await this.#remote.ask(directoryCalls.resume(nameOf(server)));
   }
 
-  /** Evens out load by weight, moving at most `budget` keys (default: by the setting `churn`). Answers how many it planned, when they have moved. */
+  /**
+   * Balances load by weight, moving at most `budget` keys (default: from the setting `churn`). Resolves to
+   * the number of planned moves once they are done.
+   */
   async rebalance({ budget, ...bounds }: Bounds & { readonly budget?: number } = {}): Promise<number> {
     checkOptions(bounds, BOUNDS, { budget: "" });
     const atRest = (): Promise<void> =>
@@ -216,7 +239,7 @@ export class Directory {
     return moves;
   }
 
-  /** Changes those that are given, and answers all. */
+  /** Changes the given settings, and returns all settings. */
   async configure(settings: Partial<DirectorySettings>): Promise<DirectorySettings> {
     checkOptions(settings, SETTINGS);
     return this.#remote.ask(directoryCalls.configure(settings));
@@ -251,7 +274,7 @@ export class Directory {
       if (now - at >= REPORT_PERIOD_MS) this.#reportedAt.delete(name);
     if (this.#reportedAt.has(server)) return;
     this.#reportedAt.set(server, now);
-    // One that fails is made again with the next request that fails.
+    // A failed report is repeated with the next failed request.
     this.#remote.send(directoryCalls.report(server, this.#reporter, { zone: this.#zone }), () => undefined);
   }
 
@@ -285,7 +308,10 @@ export class Directory {
 const mayFindOwner = (error: unknown): boolean =>
   isPassing(error) || (error as KvorumError).code === "no-server";
 
-/** What `db.directory` is made of. A web page passes it to `connect`, so that pages without directories do not bundle them. */
+/**
+ * Implements `db.directory`. Web pages pass it to `connect`, so that pages without directories do not bundle
+ * it.
+ */
 export function directories(caller: Caller, zone: string | undefined): (name: string) => Directory {
   const opened = new Map<string, Directory>();
   return (name) => {

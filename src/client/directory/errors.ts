@@ -4,7 +4,7 @@ import type { Owner } from "../../data/types/directory/replies.ts";
 /** `not-mine`: definite. The request was not begun. */
 export class NotMineError extends KvorumError {
   readonly key: string;
-  /** Whose it is; null if the server cannot tell. */
+  /** The key's actual owner; null if the server does not know. */
   readonly owner: Owner | null;
 
   constructor(key: string, owner: Owner | null = null) {
@@ -25,7 +25,7 @@ const NOT_CONNECTED: readonly unknown[] = [
   "UND_ERR_CONNECT_TIMEOUT",
 ];
 
-/** No connection came about, so the request can be sent again. `fetch` has the reason as its error's cause. */
+/** Whether no connection was established, so that a retry is safe. `fetch` puts the reason in `cause`. */
 export function isUnreachable(error: unknown): boolean {
   return [error, (error as Error | null)?.cause].some((one) => {
     const { code, syscall } = (one ?? {}) as { readonly code?: unknown; readonly syscall?: unknown };

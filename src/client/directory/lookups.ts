@@ -1,4 +1,6 @@
-/** Asks the directory for owners: all keys of one turn together, by a read, and by a write only for those that have none. */
+/**
+ * Batches the owner lookups of one event loop turn: a read for all keys, then a write for unassigned ones.
+ */
 import { KvorumError } from "../../core/errors.ts";
 import { directoryCalls } from "../../data/types/directory/calls.ts";
 import { BATCH, MOST_KEY_BYTES } from "../../data/types/directory/limits.ts";
@@ -7,12 +9,12 @@ import { encodeText } from "../schema/codec.ts";
 import { isPassing } from "../watch/waiting.ts";
 import type { Remote } from "./remote.ts";
 
-/** More would only keep renewals waiting in the shard. */
+/** More batches in flight would only delay lease renewals in the shard. */
 const MOST_BATCHES = 2;
 
 export interface Found {
   readonly owners: readonly Owner[];
-  /** Of the directory, when these were the owners. */
+  /** The directory's version when these owners were read. */
   readonly version: number;
 }
 

@@ -4,7 +4,7 @@ import type { TimerHandle } from "../../core/world.ts";
 import { waitsOf } from "../watch/waiting.ts";
 import type { Remote } from "./remote.ts";
 
-/** Every new key wakes all servers and clients, and concerns one of them: this bounds their reads. */
+/** The minimum time between reads. Every new key wakes all servers and clients, but concerns only one. */
 export const PACE_MS = 25;
 
 /** Calls back with the time after which to read again even without a change. */
@@ -38,7 +38,7 @@ export class Poller {
     });
   }
 
-  /** There is known to be something to read. */
+  /** Called when a change is known to be waiting. */
   hurry(): void {
     this.#readAt(-Infinity);
   }

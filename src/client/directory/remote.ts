@@ -1,4 +1,6 @@
-/** One directory in the cluster: sends the calls of `data/types/directory/calls.ts` to its key. With callbacks, as the simulator needs them. */
+/**
+ * Sends the calls of `data/types/directory/calls.ts` to a directory's key. Uses callbacks for the simulator.
+ */
 import type { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { DirectoryCall } from "../../data/types/directory/calls.ts";
@@ -9,7 +11,7 @@ export type Result<R> =
   | { readonly ok: true; readonly value: R }
   | { readonly ok: false; readonly error: KvorumError };
 
-/** After a failure that passes. */
+/** The delay after a transient failure. */
 export const RETRY_MS = 100;
 
 export class Remote {

@@ -1,6 +1,6 @@
 /**
- * One lease of a server, from its grant to its end: renews it, fetches its orders, and sends its releases. It is counted from when the last
- * confirmed request was sent, less a margin for clocks, as that of a lock is.
+ * One lease of a server, from grant to end: renews it, fetches orders and sends releases. Like a lock's
+ * lease, it counts from when the last confirmed request was sent, minus a margin for clock drift.
  */
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -21,13 +21,13 @@ export interface LeaseTimes {
   readonly handover: Millis;
 }
 
-/** For each order of the backlog that is too much. */
+/** The pause per order by which the backlog exceeds its limit. */
 const PAUSE_PER_ORDER_MS = 1;
 
 type Heartbeat = Omit<Renewal, "lease" | "seen">;
 
 interface Listener {
-  /** Once in each period: what its renewal is to say. */
+  /** Called once per period for the contents of the renewal. */
   heartbeat(): Heartbeat;
   /** No more are fetched until it calls back. */
   onOrders(orders: Orders, obeyed: () => void): void;
@@ -68,7 +68,9 @@ export class ServerLease {
     this.#watchExpiry();
   }
 
-  /** By the clock, not by timers: after a pause those come late. Tells the listener if it finds the lease over. */
+  /**
+   * Checks the clock, since timers fire late after a pause. Notifies the listener if the lease has expired.
+   */
   isHeld(): boolean {
     if (!this.#over && this.#now() >= this.#validUntil)
       this.#lose(new KvorumError("fenced", `The lease of ${this.#times.ttl} ms was not renewed in time.`));
@@ -135,7 +137,8 @@ export class ServerLease {
         this.confirming = false;
         this.#listener.onOrders(reply, () => again(Math.max(PACE_MS, dueIn)));
       };
-      // Until it is confirmed, a state would go to the next owner as it is now. A renewal also settles what is due, and tells of further orders.
+      // Until receipt is confirmed, the next owner would get the state unchanged. A renewal also settles what
+      // is due, and announces further orders.
       const hasState = orders.some(({ state }) => state !== null);
       if (hasState || dueIn === 0 || this.#unconfirmed >= BATCH) this.renew({}, obey);
       else obey();

@@ -1,4 +1,4 @@
-/** What a service says about itself, and what it is told. */
+/** The options and handlers of a server in a directory. */
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import { DEFAULT_HANDOVER_MS, DEFAULT_TTL_MS } from "../../data/types/directory/limits.ts";
@@ -18,13 +18,24 @@ export interface ServeOptions<State = unknown> {
   /** Its share of new keys, and of the load, relative to the others. Default 1. */
   readonly weight?: number;
   readonly zone?: string;
-  /** In any unit that all servers share, reported with each renewal. Without it, rebalancing goes by the number of keys. */
+  /**
+   * The load to report with each renewal, in any unit that all servers share. Without it, rebalancing counts
+   * keys.
+   */
   readonly load?: number | ((requestsPerSecond: number) => number);
-  /** Milliseconds for which the keys of a server that has died have no owner that acts: 100 to a day. Default 5000. */
+  /**
+   * The lease in milliseconds, and so how long a dead server's keys are unserved: 100 to a day. Default 5000.
+   */
   readonly ttl?: Millis;
-  /** Milliseconds before the end of an unrenewed lease at which it counts as lost: at most half of `ttl`. Default: a tenth. */
+  /**
+   * Milliseconds before expiry at which an unrenewed lease counts as lost: at most half of `ttl`. Default: a
+   * tenth.
+   */
   readonly margin?: Millis;
-  /** Milliseconds for a key's running requests and its `released`; then it moves without its state. Default 5000. */
+  /**
+   * Milliseconds allowed for a key's running requests and `released`; then it moves without its state.
+   * Default 5000.
+   */
   readonly handover?: Millis;
   /** Milliseconds without `handle`, `use` or `pin` after which a key is forgotten. Default: never. */
   readonly idle?: Millis;
@@ -52,7 +63,10 @@ export const SERVE_OPTIONS: OptionNames<ServeOptions> = {
 export interface Ownership {
   /** Higher than that of any earlier owner of the key. */
   readonly token: number;
-  /** For `{ fence }` of writes. It holds until `released` has ended, or the lease. That of a shared key admits none. */
+  /**
+   * Pass as `{ fence }` to writes. Valid until `released` or the lease ends. A shared key's fence admits no
+   * write.
+   */
   readonly fence: Fence;
   /** The key has other owners too: only read. */
   readonly shared: boolean;
@@ -61,7 +75,10 @@ export interface Ownership {
 }
 
 export interface ServeHandlers<State = unknown> {
-  /** Requests wait for it. `state` is what the last owner's `released` returned; undefined for a new key, and after a crash. */
+  /**
+   * Called when the server gets a key; requests wait for it. `state` is what the previous owner's `released`
+   * returned, or undefined for a new key and after a crash.
+   */
   acquired?(key: string, state: State | undefined, ownership: Ownership): unknown;
   /** Called when the key's requests have ended. Returns the state for the next owner. */
   released?(key: string, reason: ReleaseReason, ownership: Ownership): State | void | Promise<State | void>;
@@ -70,7 +87,7 @@ export interface ServeHandlers<State = unknown> {
   error?(error: unknown): void;
 }
 
-/** No JSON begins with it. */
+/** Marks a state as raw bytes: no JSON text begins with it. */
 const BYTES_MARK = 0;
 
 export function jsonOrBytes<State>(): Codec<State> {

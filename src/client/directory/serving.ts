@@ -1,4 +1,4 @@
-/** A server in a directory, as the application has it: promises around `Member`. */
+/** The public API of a server in a directory: a promise wrapper around `Member`. */
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Codec } from "../schema/codec.ts";
@@ -114,17 +114,21 @@ export class Serving {
     return this.#member.held(key) !== undefined;
   }
 
-  /** For a request that is done without an `await`: counts it, and answers undefined unless the key is served here at this moment. */
+  /**
+   * For synchronous requests: counts the request and returns the ownership, or undefined if the key is not
+   * served here now.
+   */
   use(key: string): Ownership | undefined {
     const holding = this.#member.use(key);
     return holding && this.#ownerships.get(holding);
   }
 
   /**
-   * Runs a request as the key's owner: at once if the key is here, otherwise when it has arrived. A handover waits for it.
+   * Runs a request as the key's owner, waiting for the key to arrive if needed. A handover waits for the
+   * request.
    *
-   * Rejects with `NotMineError`, without running it, if the key is another server's; with what `acquired` threw; and with `unknown` if the
-   * ownership ended while it ran, since the next owner may not have what it did.
+   * Rejects with `NotMineError`, without running it, if another server owns the key; with the error of
+   * `acquired`; or with `unknown` if ownership ended while it ran, since the next owner may lack its effects.
    */
   async handle<R>(key: string, request: (ownership: Ownership) => R | Promise<R>): Promise<R> {
     let holding = this.#member.use(key);
@@ -142,7 +146,10 @@ export class Serving {
     }
   }
 
-  /** Keeps a key that is here from being idle, as for an open connection, until the returned function is called. It can still move. */
+  /**
+   * Keeps a key from becoming idle, as for an open connection, until the returned function is called. The key
+   * can still move.
+   */
   pin(key: string): () => void {
     let holding = this.#member.holdings.find(key);
     if (holding !== undefined) holding.pins++;
@@ -199,7 +206,8 @@ export class Serving {
     const { owners } = await this.#lookups.ask(key).catch((error: unknown) => {
       throw isPassing(error) || (error as KvorumError).code === "no-server" ? new NotMineError(key) : error;
     });
-    // Under this URL it may still be a predecessor's, and a client that was sent there would come straight back.
+    // The owner under this URL may still be a predecessor; a client redirected there would come straight
+    // back.
     const isHere = owners.some(({ name, url }) => name === this.name && url === this.url);
     if (!isHere || this.status === "closed") throw new NotMineError(key, owners[0]);
     this.#member.lease?.hurry();

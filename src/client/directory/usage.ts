@@ -41,7 +41,10 @@ export class Usage {
   }
 }
 
-/** Enough that each has at most `limit` requests a second; fewer only once they would have half of that, so that the number does not flap. */
+/**
+ * Returns enough owners for each to get at most `limit` requests a second. To avoid flapping, the number
+ * shrinks only when each would get half of that.
+ */
 export function ownersNeeded(owners: number, rateOfOne: number, limit: number): number {
   const needed = (owners * rateOfOne) / limit;
   if (needed > owners) return Math.min(MOST_OWNERS, Math.ceil(needed));

@@ -1,4 +1,4 @@
-/** Who has to be woken when: a binary heap in which each member knows its place, so that cancelling costs as little as setting. */
+/** A timer heap. Each member stores its position, so cancelling is as cheap as setting. */
 import type { Millis } from "../../core/machine.ts";
 
 export interface Sleeper {

@@ -12,7 +12,7 @@ import type { Queued } from "./queue.ts";
 import type { Session } from "./session.ts";
 
 export interface PlacedKey {
-  /** Where it has to lie; null: wherever it does. */
+  /** The keyspace that the key must belong to; null: any. */
   readonly keyspace: string | null;
   readonly key: Uint8Array;
 }
@@ -20,14 +20,17 @@ export interface PlacedKey {
 export type Target =
   /** Where these keys live; they must share a shard. Whole keys, with the prefix of the keyspace. */
   | { readonly kind: "keys"; readonly keyspace: string; readonly keys: readonly Uint8Array[] }
-  /** Of a transaction: any shards of ordered keyspaces. It goes to the one that decides, that of `decider` or else the last one. */
+  /**
+   * A transaction over ordered keyspaces. Sent to the deciding shard: that of `decider`, or else the last
+   * one.
+   */
   | { readonly kind: "shards"; readonly keys: readonly PlacedKey[]; readonly decider: Uint8Array | null }
   | { readonly kind: "group"; readonly group: GroupId };
 
 export interface CallSpec {
   readonly target: Target;
   readonly operation: ClientOperation;
-  /** What the operation is at the node. A transaction of reads is a write there, though repeating it is harmless. */
+  /** Whether the node treats it as a write. A read-only transaction is one, though it is safe to repeat. */
   readonly write: boolean;
   readonly repetition: Repetition;
   readonly consistency: Consistency;
@@ -35,9 +38,9 @@ export interface CallSpec {
   readonly idempotency: IdempotencyEnvelope | null;
   /** Of stale reads, in milliseconds; null: without a bound. */
   readonly maxStaleness: Millis | null;
-  /** On quorum keyspaces; null: what the keyspace says. */
+  /** For quorum keyspaces; null: the keyspace's setting. */
   readonly quorum: number | null;
-  /** Of writes, where it can be chosen; null: what the keyspace says. */
+  /** For writes that can choose; null: the keyspace's setting. */
   readonly ack: Ack | null;
   readonly traceparent?: string | undefined;
   /** On the clock of `step`. */
@@ -59,7 +62,7 @@ export interface CallSpec {
 export class Call implements Sleeper, Queued<Call> {
   readonly spec: CallSpec;
   readonly settle: Settle;
-  /** Grows with every call: who came first. */
+  /** The sequence number of submission. */
   readonly order: number;
   alarmAt: Millis = 0;
   alarmIndex = -1;
@@ -70,19 +73,22 @@ export class Call implements Sleeper, Queued<Call> {
   lane: Lane | null = null;
   /** Sent and not answered. */
   readonly attempts = new Set<number>();
-  /** Answered with an indefinite error: nothing will tell what became of them. */
+  /** The number of attempts that ended with an indefinite error. */
   lost = 0;
   /** The newest attempt. */
   current = 0;
   currentNode: NodeId | null = null;
-  /** The node that left the last attempt unanswered, or has the first of two hedged ones: the next goes elsewhere. */
+  /**
+   * The node for the next attempt to avoid: it left the last one unanswered, or has the first of two hedged
+   * ones.
+   */
   avoid: NodeId | null = null;
   /** The nodes that its attempts keep to; null: all. */
   subset: readonly NodeId[] | null = null;
   hedged = false;
-  /** Why it is to be aborted as soon as no attempt can have had an effect; null: it is not. */
+  /** The reason for a pending abort, which happens once no attempt can have taken effect; null: none. */
   withdrawn: string | null = null;
-  /** Attempts that came to nothing since the call was made; the pauses grow with it. */
+  /** The number of failed attempts, which determines the backoff. */
   failures = 0;
   /** Hints to another leader that were followed without a pause. */
   redirects = 0;
@@ -106,7 +112,7 @@ export class Call implements Sleeper, Queued<Call> {
     return this.lost > 0 || this.attempts.size > 0;
   }
 
-  /** What a call that was never sent has been waiting for. */
+  /** The error code that explains why a call was never sent. */
   get waitsFor(): ErrorCode {
     if (this.lane === null) return "unreachable";
     // Its session could not be opened: nobody there answered.
@@ -120,7 +126,7 @@ export class Call implements Sleeper, Queued<Call> {
   }
 }
 
-/** Who gets the outcome: the application by a number, or a lane that opens a session. */
+/** The recipient of the outcome: an application call by number, or a lane that is opening a session. */
 export type Settle =
   | { readonly kind: "application"; readonly id: number }
   | { readonly kind: "session"; readonly lane: Lane };

@@ -1,4 +1,4 @@
-/** All that the client knows about one shard: who leads it, the session there, and the calls that wait for their turn. */
+/** The client's state for one shard: its leader, the session, and the queued calls. */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
 import type { Seen } from "../../core/seen.ts";
@@ -12,23 +12,23 @@ export class Lane {
   replicas: readonly NodeId[] = [];
   leader: NodeId | null = null;
   /**
-   * Where sequential and stale reads go, and all calls to a shard without a leader: one node as long as it answers, so that they do not
-   * jump between states.
+   * The node for sequential and stale reads, and for all calls to a leaderless shard. It stays the same while
+   * it answers, so that reads do not jump between states.
    */
   reader: NodeId | null = null;
   session: Session | null = null;
   /** The call that opens the next session. */
   opening: Call | null = null;
   /**
-   * What answers have shown so far: of an ordered shard the highest log index, of one that merges all events. Sequential reads, and all reads
-   * where replicas merge, ask for a state that has at least that, at whichever node: so a client reads its own writes, and never
-   * goes back behind what it has read.
+   * The newest state seen in replies: the highest log index of an ordered shard, or all events of a merging
+   * one. Sequential reads, and all reads of merging shards, require at least that state at any node. This
+   * gives read-your-writes and monotonic reads.
    */
   index: LogIndex = 0;
   events: Uint8Array = NO_EVENTS;
   /**
-   * A transaction that another shard has answered is not in `index`. Sequential reads are linearizable until a call whose order is above this
-   * one has told where the log is. 0: nothing is missing.
+   * A transaction answered by another shard is not reflected in `index`. Sequential reads are sent as
+   * linearizable until a call with a higher order has returned the log index. 0: nothing is missing.
    */
   unseenUpTo = 0;
   /** Calls that hold one of the lane's slots. */
@@ -54,7 +54,7 @@ export class Lane {
     else this.events = joinEvents(this.events, seen);
   }
 
-  /** Another cluster has taken the place of the one that gave these answers, and will never have what they showed. */
+  /** Called when another cluster has replaced the old one, since it will never reach the state seen there. */
   forgetSeen(): void {
     this.index = 0;
     this.events = NO_EVENTS;
@@ -83,7 +83,7 @@ export class Lane {
     return ready;
   }
 
-  /** The writes that wait for a session, which is not to be had. */
+  /** The writes that wait for a session that cannot be opened. */
   writesWaiting(): readonly Call[] {
     const writes: Call[] = [];
     for (let call = this.#writes.first; call !== null; call = call.behind) writes.push(call);

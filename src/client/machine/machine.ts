@@ -1,15 +1,18 @@
 /**
- * The client as a pure machine: calls and answers in, requests and outcomes out. No clock, no promise, no chance of its own,
- * so that the same code runs over a socket, in a process with its node, and in the simulator.
+ * The client as a pure state machine: calls and replies in, requests and outcomes out. It has no clock,
+ * promises or random source of its own, so the same code runs over a socket, embedded with a node, and in the
+ * simulator.
  *
- * - **Nothing waits behind another call.** Calls to one shard are sent as they come, up to `maxInFlight`, beyond that in the
- *   order of arrival. Calls that are in flight together have no order: who needs one waits for the first.
- * - **Bounds.** More than `maxCalls` open calls are refused with a definite `overloaded`. A write waits while its session's
- *   window (`SESSION_WINDOW` sequences from the oldest open one on) is full.
- * - **A given-up write is fenced.** When a call of a session is settled as `timeout` or `unknown`, its sequence is released:
- *   as soon as the shard has seen a later write of the session, it refuses late copies. It may *have* happened before that.
+ * - **No head-of-line blocking.** Calls to one shard are sent immediately, up to `maxInFlight`, and then in
+ *   order of arrival. Concurrent calls are unordered: a caller that needs an order awaits the first.
+ * - **Bounds.** More than `maxCalls` open calls are refused with a definite `overloaded`. A write waits while
+ *   its session's window (`SESSION_WINDOW` sequences from the oldest open one) is full.
+ * - **An abandoned write is fenced.** When a call of a session is settled as `timeout` or `unknown`, its
+ *   sequence is released: once the shard has seen a later write of the session, it refuses late copies. The
+ *   write may have been applied before that.
  *
- * What each answer means for a call: the table in `outcome.ts`. A call's states: `call.ts`. A session's: `session.ts`.
+ * See `outcome.ts` for what each reply means for a call, `call.ts` for a call's states, and `session.ts` for
+ * a session's.
  */
 import { unreachable as neverReached } from "../../core/assert.ts";
 import { KvorumError, mayPass } from "../../core/errors.ts";
@@ -69,7 +72,7 @@ export type Input =
 export type Effect =
   | {
       readonly type: "send";
-      /** Of a probe, which belongs to no call: minus its node. */
+      /** The attempt's id. A probe, which belongs to no call, uses its negated node id. */
       readonly attempt: number;
       readonly node: NodeId;
       readonly request: ClientRequest;
@@ -80,7 +83,7 @@ export type Effect =
   | { readonly type: "wake"; readonly at: Millis | null }
   | { readonly type: "refresh" };
 
-/** Hints to another leader that are followed at once; then it is a pause's turn. */
+/** Leader redirects that are followed at once, before backing off. */
 const MAX_REDIRECTS = 3;
 
 export class ClientMachine {
@@ -118,7 +121,7 @@ export class ClientMachine {
     this.#now = now;
     this.#take(input);
     const { next } = this.#alarms;
-    // Moved to a later time, the old wake-up only finds nothing to do; asking anew with every call would cost more.
+    // Do not postpone a wake-up: an early one is harmless, and cheaper than rescheduling on every call.
     if (next === null ? this.#wakeAt !== null : this.#wakeAt === null || next < this.#wakeAt) {
       this.#wakeAt = next;
       this.#effects.push({ type: "wake", at: next });
@@ -128,7 +131,7 @@ export class ClientMachine {
     return effects;
   }
 
-  /** Of a whole key; null while its shard is not known. */
+  /** The shard of a full key; null while unknown. */
   groupOfKey(key: Uint8Array): GroupId | null {
     return this.#routes?.groupOfKey(key) ?? null;
   }
@@ -138,7 +141,7 @@ export class ClientMachine {
     return this.#reach.subset;
   }
 
-  /** As the last answers have it; null also where it is outside of the subset. */
+  /** The leader according to the latest replies; null if unknown or outside the subset. */
   leaderOf(group: GroupId): NodeId | null {
     const leader = this.#lanes.get(group)?.leader ?? null;
     return leader === null || this.subset?.includes(leader) === false ? null : leader;
@@ -234,9 +237,9 @@ export class ClientMachine {
   }
 
   /**
-   * Nodes do not announce new keyspaces, so the topology may be of a time before the call's was created or restored.
-   * The call fails only by a topology that has come well after it: the very next one may have been on its way, or be a
-   * lagging node's.
+   * Nodes do not announce new keyspaces, so the topology may predate the creation or restore of the call's.
+   * The call fails only on a topology received well after it: the next one may have been in flight already,
+   * or come from a lagging node.
    */
   #doubtTopology(call: Call, error: KvorumError): void {
     call.missingSince ??= this.#now;
@@ -279,7 +282,7 @@ export class ClientMachine {
       target: { kind: "group", group: lane.group },
       operation: { kind: "command", name: ".session-open", args: [] },
       write: true,
-      // Done twice, it leaves a session behind that nobody uses and that the shard evicts in its time.
+      // A duplicate only leaves an unused session, which the shard eventually evicts.
       repetition: "at-least-once",
       consistency: "linearizable",
       maxStaleness: null,
@@ -300,7 +303,7 @@ export class ClientMachine {
     const { spec } = call;
     call.state = "flying";
     if (this.#now >= spec.deadline) {
-      // The wake-up is late. It settles the call as what it is: not sent (again).
+      // The wake-up is late. Let it settle the call, without sending (again).
       this.#setAlarm(call, this.#now);
       return;
     }
@@ -334,16 +337,16 @@ export class ClientMachine {
     this.#setAlarm(call, this.#patience(call));
   }
 
-  /** What the state has to have that answers this call. */
+  /** The minimum state that a replica needs to answer this call. */
   #seenBefore(lane: Lane, { write, consistency }: CallSpec): Seen {
     if (this.#routes!.merges(lane.group)) return lane.events;
     return !write && consistency === "sequential" ? lane.index : 0;
   }
 
-  /** Until when the present attempt is left alone. */
+  /** The time at which the current attempt times out. */
   #patience(call: Call): Millis {
     const { repetition, hedgeAfter } = call.spec;
-    // Sent twice, it could be done twice: all that can be done is to wait.
+    // A retry could apply the write twice, so just wait.
     if (repetition === "at-most-once") return Infinity;
     const timeout = this.#options.attemptTimeout;
     if (repetition === "read" && hedgeAfter !== null && !call.hedged) {
@@ -439,7 +442,7 @@ export class ClientMachine {
     if (lane!.session === session) lane!.session = null;
   }
 
-  // Another attempt
+  // Retries
 
   #again(call: Call, error: KvorumError): void {
     call.lastError = error;

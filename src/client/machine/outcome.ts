@@ -1,20 +1,21 @@
 /**
- * The outcome table: what an answer to one attempt says about the call. The rule behind every cell: **a call that may have
- * happened, or may still happen, is never reported as failed, and never as done.**
+ * The outcome table: what the reply to one attempt means for the call. The rule behind every cell: **a call
+ * that may have happened, or may still happen, is never reported as failed, and never as done.**
  *
- * An attempt is *resolved* once its node has answered done, refused, or a definite error. An attempt that was sent and not
- * answered (yet), or answered with an indefinite error, is *unresolved*. "Others" are the other attempts of the same call.
+ * An attempt is *resolved* once its node has answered done, refused, or a definite error. An attempt that is
+ * unanswered, or was answered with an indefinite error, is *unresolved*. "Others" are the other attempts of
+ * the same call.
  *
  * ```
- * an attempt's answer      read      at-most-once   at-least-once         exactly-once (session, idempotency key)
- * ───────────────────────  ────────  ─────────────  ────────────────────  ───────────────────────────────────────
- * done                     done      done           done                  done: it is the one reply, remembered
- * refused by the command   failed    failed         failed ¹              failed: it is the one reply, remembered
- * definite, may pass       again     again          again                 again, same sequence
- * session-expired          again     again          again                 again in a new session ²
- * wrong-shard              again     again          again ³               again where the key is now ²
- * definite, stays          failed    failed         failed ¹              failed ¹
- * indefinite               again     unknown        again                 again, same sequence
+ * an attempt's answer      read      at-most-once   at-least-once   exactly-once (session, idempotency key)
+ * ───────────────────────  ────────  ─────────────  ──────────────  ───────────────────────────────────────
+ * done                     done      done           done            done: it is the one reply, remembered
+ * refused by the command   failed    failed         failed ¹        failed: it is the one reply, remembered
+ * definite, may pass       again     again          again           again, same sequence
+ * session-expired          again     again          again           again in a new session ²
+ * wrong-shard              again     again          again ³         again where the key is now ²
+ * definite, stays          failed    failed         failed ¹        failed ¹
+ * indefinite               again     unknown        again           again, same sequence
  *
  * the deadline passes      timeout   if an attempt is unresolved: timeout; else the last definite error
  * the keyspace is gone     failed    if an attempt is unresolved: unknown; else unknown-keyspace
@@ -23,13 +24,12 @@
  *
  * ¹ `unknown` while others are unresolved: this attempt changed nothing, another one may have.
  * ² `unknown` while others are unresolved: under a new session the shard would not recognise the repetition.
- *
- * ³ The keyspace is another one of that name: what earlier attempts may have done was done to the old one.
+ * ³ The keyspace was recreated under the same name: earlier attempts can only have affected the old one.
  *
  * `conflict` and `fenced` count as refused by the command; `reply-forgotten` is indefinite and final.
  *
- * "May pass": not-leader, no-leader, overwritten, overloaded, disk-full, closing, unreachable, contended. A read changes nothing, so its
- * failure is a failure whatever became of its attempts.
+ * "May pass" (transient): not-leader, no-leader, overwritten, overloaded, disk-full, closing, unreachable,
+ * contended. A read changes nothing, so its failure is definite whatever became of its attempts.
  */
 import { ERRORS, type ErrorCode, KvorumError, mayPass } from "../../core/errors.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
@@ -49,7 +49,7 @@ export type Verdict =
   | {
       readonly type: "again";
       readonly error: KvorumError;
-      /** What it was sent with does not hold any more. */
+      /** The stale state to refresh before the retry. */
       readonly renew: "nothing" | "session" | "route";
     };
 
@@ -100,7 +100,7 @@ export function atMissingKeyspace(repetition: Repetition, unresolved: boolean, e
   return { ok: false, error: new KvorumError("unknown", detail) };
 }
 
-/** The caller no longer wants it. `why` is the caller's word. */
+/** The caller has aborted the call, with the reason `why`. */
 export function atAbort(repetition: Repetition, unresolved: boolean, why: string): Outcome {
   if (repetition === "read" || !unresolved) return { ok: false, error: new KvorumError("aborted", why) };
   return { ok: false, error: new KvorumError("unknown", `${why}; it had been sent by then`) };

@@ -1,4 +1,4 @@
-/** First in, first out, and anyone can leave from the middle at no cost: callers abort and deadlines pass. */
+/** An intrusive FIFO queue with constant-time removal, for calls that are aborted or time out. */
 export interface Queued<T> {
   /** Neighbours in the queue. Kept by `Queue`. */
   before: T | null;

@@ -1,7 +1,8 @@
 /**
- * The nodes that a client keeps to (its subset) or prefers (its zone): docs/MESH.md.
+ * Restricts a client to a subset of nodes, or prefers those of its zone: docs/MESH.md.
  *
- * A node that fails a call is *shunned* until it answers again. Probes find that out, so that no call has to wait for a zone that is down.
+ * A node that fails a call is *shunned* until it answers a probe, so that no call waits for a zone that is
+ * down.
  */
 import type { ErrorCode } from "../../core/errors.ts";
 import type { NodeId } from "../../core/ids.ts";
@@ -14,13 +15,22 @@ import type { Call } from "./call.ts";
 import type { Lane } from "./lane.ts";
 
 export interface ReachOptions {
-  /** `full` (default): connects to whichever node has the key. `subset`: to a few nodes, which pass requests on. `proxy`: to a few proxy nodes. */
+  /**
+   * - `full` (default): connects to whichever node has the key.
+   * - `subset`: connects to a few nodes, which forward requests.
+   * - `proxy`: connects to a few proxy nodes.
+   */
   readonly mesh?: Mesh | undefined;
-  /** How many those few are. Default 3. */
+  /** The number of nodes in the subset. Default 3. */
   readonly subsetSize?: number | undefined;
-  /** Decides the subset. Clients with consecutive indexes, such as the ordinals of pods, load the nodes evenly. Default: a random one. */
+  /**
+   * Selects the subset. Consecutive indexes, such as pod ordinals, load the nodes evenly. Default: random.
+   */
   readonly clientIndex?: number | undefined;
-  /** What any replica can answer goes to one in this zone. Default: the zone of the node that answers first; null: none. */
+  /**
+   * The preferred zone for requests that any replica can answer. Default: that of the first node to answer;
+   * null: none.
+   */
   readonly zone?: string | null | undefined;
 }
 
@@ -82,7 +92,7 @@ export class Reach {
     const index = (this.#index ??= Math.floor(this.#random() * INDEXES));
     if (mesh === "full") return;
     const servers = nodes.filter((node) => (sites?.get(node)?.mesh === "proxy") === (mesh === "proxy"));
-    // Not by a zone that was only told: all clients with the same address would crowd into it.
+    // Ignore a zone learned from a node: all clients with the same address would pile into it.
     const isFirst = (node: NodeId): boolean => given !== undefined && this.#near.has(node);
     const order = [servers.filter(isFirst), servers.filter((node) => !isFirst(node))].flatMap((part) =>
       subsetOrder(part, index),
@@ -101,7 +111,7 @@ export class Reach {
   shun(node: NodeId, now: Millis): void {
     if (this.#shunned.has(node) || (this.#subsets === null && !this.#near.has(node))) return;
     this.#shunned.set(node, now + this.#probeInterval);
-    // With nobody left, all get another chance.
+    // If all nodes are shunned, try them all again.
     if (this.subset === NONE) this.#shunned.clear();
   }
 
@@ -140,7 +150,10 @@ export class Reach {
   }
 }
 
-/** A cheap read that a node answers only if it could serve the call's request. A refusal for its key is a sign of life too. */
+/**
+ * Builds a cheap read that a node answers only if it could serve the call. A refusal of its key also counts
+ * as healthy.
+ */
 export function probeOf({ spec: { target } }: Call, request: ClientRequest): ClientRequest {
   const key = target.kind === "keys" ? target.keys[0]! : new Uint8Array(0);
   const operation = { kind: "command", name: "exists", args: [key] } as const;

@@ -41,7 +41,7 @@ export class Routes {
     return this.#shards.get(group);
   }
 
-  /** Its replicas merge: it has no leader, and any of them takes writes. */
+  /** Whether the shard's replicas merge: it has no leader, and any replica takes writes. */
   merges(group: GroupId): boolean {
     return this.#merging.has(group);
   }
@@ -50,17 +50,19 @@ export class Routes {
     return this.#leaderless.has(group);
   }
 
-  /** Any of its replicas answers linearizable reads by itself. */
+  /** Whether any replica of the shard serves linearizable reads locally. */
   readsLocally(group: GroupId): boolean {
     return this.#readingLocally.has(group);
   }
 
-  /** Its keys may move to another shard. */
+  /** Whether the shard's keys may move to another shard. */
   isRanged(group: GroupId): boolean {
     return this.#keyspaces.get(this.#shards.get(group)?.keyspace ?? "")?.layout !== undefined;
   }
 
-  /** As the nodes do it (`RoutingTable`): the name before the first `:` where there is such a keyspace, else the default one. */
+  /**
+   * Mirrors `RoutingTable`: the name before the first `:` if that keyspace exists, else the default keyspace.
+   */
   #keyspaceOf(key: Uint8Array): string {
     const colon = key.indexOf(COLON);
     if (colon > 0) {
@@ -153,8 +155,9 @@ export class Outages {
 }
 
 /**
- * A node of the client's subset or zone, where it has one. Otherwise the leader for writes and linearizable reads, if one is known and answers; the lane's reader for other reads, and for everything
- * in a shard without a leader; else another replica, else any node: all of them can forward. Null without any node at all.
+ * Chooses a node of the client's subset or zone, if it has one. Otherwise: the leader, if known and
+ * responsive, for writes and linearizable reads; the lane's reader for other reads and for leaderless shards;
+ * else another replica, else any node, since all can forward. Null if there are no nodes.
  */
 export function chooseNode(
   call: Call,

@@ -1,5 +1,5 @@
 /**
- * A client's identity at one shard.
+ * A client's session at one shard.
  *
  * ```
  *            a write needs it            token
@@ -9,8 +9,8 @@
  *      failed, nobody waits       └────────────────────┘
  * ```
  *
- * A session that has expired is replaced, not revived: calls of the old one keep their `Session` and with it their token, so
- * that a repetition can never be taken for a first attempt.
+ * An expired session is replaced, not revived. Its calls keep their `Session` and token, so a retry can never
+ * be mistaken for a first attempt.
  */
 import { SESSION_WINDOW } from "../../data/shard/delivery.ts";
 
@@ -24,7 +24,7 @@ export class Session {
     this.token = token;
   }
 
-  /** The lowest sequence whose outcome is still waited for; the next one to be given where nothing is open. */
+  /** The lowest sequence still awaiting its outcome, or the next one to assign if none is open. */
   get acknowledged(): number {
     while (this.#acknowledged < this.#next && !this.#open.has(this.#acknowledged)) this.#acknowledged++;
     return this.#acknowledged;
@@ -41,7 +41,9 @@ export class Session {
     return sequence;
   }
 
-  /** The outcome is known, or nobody waits for it any more: the shard may forget it, and refuses it from then on. */
+  /**
+   * Releases a settled or abandoned sequence: the shard may forget its reply, and refuses it from then on.
+   */
   release(sequence: number): void {
     this.#open.delete(sequence);
   }
