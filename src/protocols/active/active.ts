@@ -42,7 +42,9 @@ export class Active extends RelayMachine<ActiveVocabulary, Member> {
     settle(this.replica);
   }
 
-  /** The view's first member is the `leader`: hosts leave to it what only one should do. */
+  /**
+   * The view's first member is reported as `leader`, so that hosts give it the tasks that only one should do.
+   */
   get role(): string {
     const role = roleOf(this.replica);
     if (role === "leader" && !this.isReady) return "successor";
@@ -122,7 +124,7 @@ function take(r: Member, input: ActiveInput): void {
 function onMessage(r: Member, from: NodeId, m: ActiveMessage): void {
   switch (m.type) {
     case "cast":
-      // Nobody could feed the first member what it drops from the order: it leaves it with the senders, who repeat it.
+      // No replica can resend what the first member drops, so it ignores the message and the sender retries.
       if (r.reign !== null && isSwamped(r)) return;
       if (m.term === r.term) r.present.multicast?.receive(from, m.message);
       return;
@@ -142,7 +144,7 @@ function onMessage(r: Member, from: NodeId, m: ActiveMessage): void {
   }
 }
 
-/** Ends every step: what has become possible by it, and whether somebody has to look again later. */
+/** Runs at the end of each step: does the work that it enabled, and arms the retry timer if needed. */
 function settle(r: Member): void {
   if (r.takeover !== null) continueTakeover(r, r.takeover);
   joinMulticast(r);
@@ -159,7 +161,7 @@ function settle(r: Member): void {
   serveReads(r);
   if (reign !== null) {
     r.alone.look(r.now, r.commitIndex, copiedUpTo(r));
-    // No write waits for a learner: it gets the rest in the takeover of the view that it joins.
+    // Writes never wait for a learner: it gets the rest during the takeover of the view that it joins.
     if (r.ready) tendLearners(r, reign, reign.start);
     spreadCommit(r);
   }

@@ -1,30 +1,32 @@
 /**
  * Total order without a sequencer, by agreed priorities (ISIS), on top of reliable FIFO broadcast.
  *
- *   offer ──▶ each member proposes a priority above all that it has said ──▶ the highest of a majority is agreed ──▶ held back until it is stable
+ *   offer ──▶ each member proposes a priority above all its earlier ones
+ *         ──▶ the highest proposal of a majority is agreed ──▶ held back until it is stable
  *
- * ISIS waits for the proposals of all members, and so for the slowest. Here a majority is enough, and in return all hear all proposals: a priority is
- * stable when a majority has passed it, and has proposed nothing up to it that is still open. Whatever else is agreed has a proposer among those.
+ * ISIS waits for the proposals of all members, and so for the slowest. Here a majority is enough, and in
+ * return every member receives all proposals: a priority is stable once a majority has passed it and has no
+ * open proposal up to it. Any other agreed priority has a proposer in that majority.
  */
 import { reachedByMajority } from "./majority.ts";
 import type { Note, Request, Seat } from "./messages.ts";
 
-/** What one member has said. */
+/** What is known of one member's offers and proposals. */
 class Voice {
-  /** It proposes only higher priorities from now on. */
+  /** The member will only propose priorities above this. */
   clock = 0;
   offers = 0;
-  /** So many of its offers have an agreed priority. */
+  /** How many of the member's offers have an agreed priority. */
   agreed = 0;
   /** Its proposals from the first open one on, ascending. */
   readonly proposals: { readonly priority: number; readonly seat: Seat; readonly offer: number }[] = [];
-  /** The hold-back queue: its requests, and the agreed priorities of the first of them, which never decrease. */
+  /** The hold-back queue: the member's requests, and the non-decreasing priorities agreed so far. */
   readonly requests: Request[] = [];
   readonly priorities: number[] = [];
 }
 
 export interface AgreedHost {
-  /** To all members, this one included. Does not call back. */
+  /** Broadcasts a note to all members, including this one. Does not call back. */
   say(note: Note): void;
   deliver(seat: Seat, request: Request): void;
 }
@@ -87,16 +89,17 @@ export class AgreedOrder {
     if (seat !== this.#seat || offer <= this.#decided) return;
     const poll = [...(this.#polls.get(offer) ?? []), priority];
     this.#polls.set(offer, poll);
-    // Everybody proposes in the order of our offers, so they get their majorities in that order.
+    // All members propose in the order of our offers, so the offers reach their majorities in that order.
     if (poll.length * 2 <= this.#voices.length) return;
     this.#polls.delete(++this.#decided);
-    // Not below the one before it, which another majority may have raised: a front end's requests keep their order.
+    // Never below the previous priority, which another majority may have raised: a front end's requests must
+    // keep their order.
     this.#lastAgreed = Math.max(this.#lastAgreed, ...poll);
     this.#clock = Math.max(this.#clock, this.#lastAgreed);
     this.#host.say({ type: "agreed", priority: this.#lastAgreed });
   }
 
-  /** We know the agreed priority of everything for which this member proposes, or will propose, up to here. */
+  /** The priority up to which all of this member's proposals, past and future, have a known outcome. */
   #closedUpTo({ proposals, clock }: Voice): number {
     for (let first = proposals[0]; first !== undefined; first = proposals[0]) {
       if (first.offer > this.#voices[first.seat - 1]!.agreed) return first.priority - 1;
@@ -105,7 +108,7 @@ export class AgreedOrder {
     return clock;
   }
 
-  /** By priority, and among equals by seat. */
+  /** Delivers the stable requests, ordered by priority and then by seat. */
   #deliverStable(): void {
     const stable = reachedByMajority(this.#voices.map((voice) => this.#closedUpTo(voice)));
     for (;;) {

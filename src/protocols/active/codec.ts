@@ -1,4 +1,7 @@
-/** Messages and records as bytes, in the frame of ../ordered/codec.ts; and notes, which are the payloads of the broadcast. */
+/**
+ * Binary encoding of messages and records, framed by ../ordered/codec.ts, and of notes, the broadcast's
+ * payloads.
+ */
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import type { Codec } from "../../core/machine.ts";
 import { decodeBroadcastMessage, encodeBroadcastMessage } from "../broadcast/index.ts";
@@ -17,7 +20,7 @@ const MESSAGES = {
 
 const NOTES = { offer: 1, proposal: 2, agreed: 3, clock: 4 } as const satisfies Kinds<Note>;
 
-/** The first byte of a record says whose it is: 0x30 to 0x3f are of this protocol. */
+/** A record's first byte identifies its protocol: 0x30 to 0x3f belong to this one. */
 export const FIRST_ACTIVE_RECORD = 0x30;
 
 export const activeCodec: Codec<ActiveVocabulary> = codecOf({

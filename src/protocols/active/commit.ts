@@ -1,10 +1,13 @@
-/** When an entry is executed. Every member decides that for itself, and waits for no particular other one. */
+/** Decides when an entry is executed. Each member decides for itself and waits for no particular peer. */
 import type { LogIndex } from "../../core/machine.ts";
 import { majorityIn } from "../../core/views.ts";
 import { reachedByMajority } from "./majority.ts";
 import { isUniform, type Member } from "./member.ts";
 
-/** The first member hears of all progress, as it repairs logs; the others when they need it to count a majority. */
+/**
+ * Announces log progress: always to the first member, which repairs logs, and to the others when they need it
+ * to count a majority.
+ */
 export function announceProgress(r: Member, start: LogIndex): void {
   const { present, term, options, commitIndex: commit } = r;
   const match = r.out.durableIndex;
@@ -13,7 +16,7 @@ export function announceProgress(r: Member, start: LogIndex): void {
   const hasLogged = options.answer === "first" && last > present.announced.last;
   if (match < start || !(hasSynced || hasLogged)) return;
   const { members } = r.view!;
-  // Each knows of its own log and the sequencer's, which of three are a majority.
+  // Each member knows its own log and the sequencer's, which are a majority of three.
   const isImplied = options.order === "sequencer" && (majorityIn(r.view!) <= 2 || r.reign !== null);
   const isForAll = (hasSynced && present.announced.match < present.lastUniform) || (hasLogged && !isImplied);
   const have = { type: "have", term, round: 0, match, last, commit, isVoid: false } as const;
@@ -22,7 +25,10 @@ export function announceProgress(r: Member, start: LogIndex): void {
     if (member !== r.id) r.out.sendAfterState(member, have);
 }
 
-/** Durably or not. Every later view has one of them, so only a crash can lose these entries: no partition, and no overload. */
+/**
+ * The index that a majority has logged, durably or not. Every later view includes one of these members, so
+ * only a crash can lose the entries, not a partition or overload.
+ */
 function loggedByMajority(r: Member): LogIndex {
   const { members } = r.view!;
   const sequencer = r.options.order === "sequencer" ? members[0] : null;

@@ -1,4 +1,4 @@
-/** From the total order into the log: every member appends for itself. */
+/** Appends delivered requests to the log. Each member appends for itself. */
 import type { NodeId } from "../../core/ids.ts";
 import type { LogEntry } from "../../core/ordered.ts";
 import { entryBytes } from "../ordered/log.ts";
@@ -18,7 +18,7 @@ export function deliver(r: Member, from: NodeId, request: Request): void {
 
 function place(r: Member, frontEnd: NodeId, { number, uniform, isBarrier, barriers, command }: Write): void {
   const { present } = r;
-  // A barrier has overtaken it. All members see that alike, and its front end has refused it.
+  // A barrier overtook this request. All members see that, and its front end has refused it.
   if (barriers < present.barriers && frontEnd !== r.view!.members[0]) return;
   const entry: LogEntry = { kind: "command", term: r.term, command, ticket: { frontEnd, number, uniform } };
   present.delivered++;
@@ -31,7 +31,7 @@ function place(r: Member, frontEnd: NodeId, { number, uniform, isBarrier, barrie
   if (frontEnd !== r.id && r.requests.term === r.term) refuse(r, r.requests.takeAfter(present.lastOwn));
 }
 
-/** Our disk does not keep up with the order. */
+/** Whether the local disk is falling behind the total order. */
 export const isSwamped = (r: Member): boolean => r.present.unsynced.bytes > r.options.maxUncommittedBytes;
 
 export function appendDelivered(r: Member): void {
@@ -41,7 +41,7 @@ export function appendDelivered(r: Member): void {
   // The first member may have fed us some of them already.
   const lacking = start === null ? Infinity : start + present.delivered - r.log.lastIndex;
   if (lacking > backlog.length || r.installing || (r.reign === null && isSwamped(r))) {
-    // Nobody waits for us: what is dropped here comes from the first member's log, at our own pace.
+    // No one waits for this member: it gets the dropped entries from the first member's log, at its own pace.
     while (present.backlogBytes > r.options.maxInflightBytes)
       present.backlogBytes -= entryBytes(backlog.shift()!);
     return;
@@ -55,7 +55,7 @@ function append(r: Member, entries: readonly LogEntry[]): void {
   const before = r.log.lastIndex;
   r.append(entries);
   if (r.reign === null) return;
-  // To members that keep up they count as sent. One that turns out to lack them is fed like a learner.
+  // Count the entries as sent to members that keep up. A member that lacks them is caught up like a learner.
   for (const member of r.view!.members) {
     const progress = r.peers.get(member);
     if (progress?.state === "replicate" && progress.next > before)

@@ -4,7 +4,7 @@ import type { LogIndex } from "../../core/machine.ts";
 import type { Member } from "./member.ts";
 import type { ActiveInput, Result } from "./messages.ts";
 
-/** The host turns to the first member. */
+/** Refuses the requests, so that the host redirects them to the first member. */
 export function refuse(r: Member, ids: readonly RequestId[]): void {
   const leader = r.reign === null ? r.leader : null;
   for (const id of ids) r.reply(id, { ok: false, error: "not-leader", leader });
@@ -30,7 +30,7 @@ export function propose(r: Member, input: Extract<ActiveInput, { readonly type: 
   multicast!.send({ type: "write", number, uniform, isBarrier, barriers, command });
 }
 
-/** Every member answers the front end of what it has executed. */
+/** Sends the result of an executed request to its front end, as every member does. */
 export function onExecuted(r: Member, index: LogIndex, result: Uint8Array): void {
   if (index <= r.log.startIndex || r.log.termAt(index) !== r.term) return;
   const entry = r.log.at(index);
@@ -45,14 +45,14 @@ export function onResult(r: Member, { number, index, result }: Result): void {
 }
 
 /**
- * Linearizable reads go through the order: whatever anybody has executed comes before a mark that is sent now. One mark is under way at a time, and reads
- * that come meanwhile share the next one.
+ * Orders linearizable reads: a mark sent now follows everything that any member has executed. One mark is in
+ * flight at a time, and reads that arrive meanwhile share the next one.
  */
 export function markReads(r: Member): void {
   const { present, questions } = r;
   if (!questions.areAny || !r.isFrontEnd || present.marking.length > 0) return;
   const ids = questions.takeAll();
-  // Nobody is ahead of the sequencer.
+  // No member is ahead of the sequencer.
   if (r.reign !== null && r.options.order === "sequencer")
     present.marked.push({ place: present.delivered, ids });
   else if (present.multicast!.isFull) for (const id of ids) r.reply(id, { ok: false, error: "overloaded" });
@@ -62,7 +62,10 @@ export function markReads(r: Member): void {
   }
 }
 
-/** The host hears of a read only when the writes before its mark are applied: until then, another term may give their indexes to others. */
+/**
+ * Releases a read only once the writes before its mark are applied: until then, another term may reuse their
+ * indexes.
+ */
 export function serveReads(r: Member): void {
   const { marked } = r.present;
   if (!r.isFrontEnd) refuse(r, [...marked.splice(0).flatMap(({ ids }) => ids), ...r.questions.takeAll()]);

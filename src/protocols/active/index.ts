@@ -1,4 +1,4 @@
-/** Active replication, as its host takes it. */
+/** Adapts active replication to the host's protocol interface. */
 import type { OrderedProtocol } from "../../core/ordered.ts";
 import type { RelayRecovered } from "../relay/recovery.ts";
 import { Active } from "./active.ts";

@@ -1,4 +1,6 @@
-/** The state of one replica. The rules of the protocol are in the files around it; `active.ts` is the door. */
+/**
+ * The state of one replica. The protocol rules are in the neighbouring files; `active.ts` is the entry point.
+ */
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { Committed, LogIndex } from "../../core/machine.ts";
 import type { LogEntry } from "../../core/ordered.ts";
@@ -12,13 +14,16 @@ import type { Multicast } from "./multicast.ts";
 import { OpenRequests } from "./open-requests.ts";
 import type { ActiveOptions } from "./options.ts";
 
-/** What a member knows of the present term. The `n`th write of its order has *place* `n`, and is the `n`th entry behind the term's first. */
+/**
+ * A member's state for the current term. The `n`th write in the term's order has *place* `n`, and is the
+ * `n`th entry after the term's first.
+ */
 export class TermState {
-  /** Null until the term's view is known, and for those who take no part. */
+  /** Null until the term's view is known, and at replicas that do not take part. */
   multicast: Multicast | null = null;
   /** The place of the last write that was delivered. */
   delivered = 0;
-  /** The last delivered ones, which are not in the log yet. */
+  /** Delivered writes that are not in the log yet. */
   readonly backlog: LogEntry[] = [];
   backlogBytes = 0;
   /** In the log, and not on our disk yet. */
@@ -40,10 +45,15 @@ export class TermState {
   askedToRejoin = false;
 }
 
-/** A term's first entry is, and with it everything of earlier terms. */
+/**
+ * Whether the entry needs the disks of a majority. A term's first entry does, which covers all earlier terms.
+ */
 export const isUniform = (entry: LogEntry): boolean => entry.kind !== "command" || entry.ticket!.uniform;
 
-/** Its `reign` is that of the view's first member, who begins terms and feeds those who lag. */
+/**
+ * An active replica. Only the view's first member has a `reign`: it begins terms and catches up lagging
+ * members.
+ */
 export class Member extends Replica<Outbox<ActiveVocabulary>> {
   declare readonly options: ActiveOptions;
   /** An earlier process may have spoken in the multicasts of terms up to this one. */
@@ -65,7 +75,10 @@ export class Member extends Replica<Outbox<ActiveVocabulary>> {
     return this.log.lastTerm === this.term ? (this.history.runs.at(-2)?.last ?? 0) + 1 : null;
   }
 
-  /** It takes part in the multicast, knows what became of its requests of earlier terms, and its log keeps up with the order. */
+  /**
+   * Whether this member can take requests: it is in the multicast, knows the outcome of its requests of
+   * earlier terms, and its log keeps up with the order.
+   */
   get isFrontEnd(): boolean {
     const { start, present } = this;
     if (start === null || present.multicast === null) return false;
@@ -96,7 +109,10 @@ export class Member extends Replica<Outbox<ActiveVocabulary>> {
     for (const id of this.requests.takeAfter(0)) this.reply(id, { ok: false, error: "unknown" });
   }
 
-  /** A request is known by its ticket, however the entry got here. Terms do not decrease along a log: what has not come before a later one never will. */
+  /**
+   * Matches entries to requests by ticket, however the entry arrived. Terms never decrease along a log, so a
+   * request that has not appeared before a later term never will.
+   */
   protected override handOut(index: LogIndex, entry: LogEntry): Committed<ActiveVocabulary> {
     const { requests } = this;
     if (requests.size > 0 && entry.term > requests.term)

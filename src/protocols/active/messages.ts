@@ -1,4 +1,7 @@
-/** The words of the protocol: those with which a term begins and logs are repaired (../primary, ../relay), and those of the multicast. */
+/**
+ * The messages of active replication: those that begin a term and repair logs (../primary, ../relay), and
+ * those of the multicast.
+ */
 import type { Input, LogIndex } from "../../core/machine.ts";
 import type { OrderedVocabulary } from "../../core/ordered.ts";
 import type { BroadcastMessage } from "../broadcast/index.ts";
@@ -21,7 +24,7 @@ export interface Result {
   readonly result: Uint8Array;
 }
 
-/** To the first member: the sender has restarted, and forgotten what it said in this term's multicast. It needs a new term. */
+/** Asks the first member for a new term: the sender has restarted and lost its multicast state. */
 interface Rejoin {
   readonly type: "rejoin";
   readonly term: number;
@@ -42,7 +45,10 @@ export interface Write {
 /** What is put into the total order. A read only marks a place in it, and leaves nothing in the log. */
 export type Request = Write | { readonly type: "read" };
 
-/** A member's place in the view, from 1. The multicast knows members by it, so that the first one is its sequencer. */
+/**
+ * A member's 1-based position in the view. The multicast uses it as the member id, which makes the first
+ * member the sequencer.
+ */
 export type Seat = number;
 
 /** What members broadcast. Under a sequencer there are only offers, whose priority is 0; agreed.ts explains the others. */

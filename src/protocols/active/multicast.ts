@@ -17,16 +17,19 @@ import { decodeNote, encodeNote } from "./codec.ts";
 import type { Note, Request, Seat } from "./messages.ts";
 import type { ActiveOptions } from "./options.ts";
 
-/** What a note weighs in memory beyond its bytes. */
+/** A note's size in memory beyond its bytes. */
 const NOTE_OVERHEAD_BYTES = 256;
 
-/** Stability is learnt in rounds, and not at all until a dead member is dropped: so many times more may be unstable than unanswered. */
+/**
+ * How many times more may be unstable than unanswered. Stability is learnt in rounds, and not at all until a
+ * dead member is dropped.
+ */
 const UNSTABLE_FACTOR = 4;
 
 export interface MulticastHost {
   now(): Millis;
   send(to: NodeId, message: BroadcastMessage): void;
-  /** In the same order at all members, and in that of each sender. */
+  /** Delivers a request, in the same order at all members and in FIFO order per sender. */
   deliver(from: NodeId, request: Request): void;
 }
 
@@ -72,7 +75,7 @@ export class Multicast {
     this.#run();
   }
 
-  /** Too much is kept for a member that does not confirm it. */
+  /** Whether too much is buffered for a member that does not acknowledge it. */
   get isFull(): boolean {
     return this.#unstable.bytes > this.#maxUnstableBytes;
   }
@@ -107,7 +110,7 @@ export class Multicast {
     this.#inputs.push({ type: "publish", id: requestId(this.#published), payload });
   }
 
-  /** What is said meanwhile joins the inputs, and has its turn in the same loop. */
+  /** Processes the queued inputs. Notes sent meanwhile join the queue and are handled in the same loop. */
   #run(): void {
     for (const input of this.#inputs) {
       for (const effect of this.#broadcast.step(this.#host.now(), input)) {

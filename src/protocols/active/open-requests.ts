@@ -1,4 +1,7 @@
-/** The writes that this process has multicast as a front end, until it has applied them itself or knows that it never will. All are of one term. */
+/**
+ * The writes that this process has multicast as a front end, kept until it applies them or knows that it
+ * never will. All belong to one term.
+ */
 import type { RequestId } from "../../core/ids.ts";
 
 interface Open {
@@ -17,7 +20,7 @@ export class OpenRequests {
     return this.#open.size;
   }
 
-  /** Gives it its number. */
+  /** Registers a request and returns its number. */
   add(term: number, id: RequestId, bytes: number): number {
     this.term = term;
     this.bytes += bytes;
@@ -25,7 +28,7 @@ export class OpenRequests {
     return this.#last;
   }
 
-  /** Null: this is not the first answer. */
+  /** Returns the request on its first answer, and null on later ones. */
   answer(number: number): RequestId | null {
     const open = this.#open.get(number);
     if (open === undefined || open.isAnswered) return null;

@@ -13,7 +13,9 @@ export function enterView(r: Member, view: View): void {
   onView(r, view);
 }
 
-/** As soon as the term and its members are known, which is before anybody sends requests in it. */
+/**
+ * Joins the term's multicast as soon as the term and its members are known, before any request is sent in it.
+ */
 export function joinMulticast(r: Member): void {
   const { present, term } = r;
   if (present.multicast !== null || !r.isMember || term === firstTermOf(r.epoch)) return;
@@ -34,7 +36,10 @@ export function joinMulticast(r: Member): void {
   });
 }
 
-/** Only after the first member has heard what we have: in a new term it could not tell whether our disk has gone back in time. */
+/**
+ * Asks for a new term, but only after the first member has seen our log position: in a new term it could not
+ * tell whether our disk was rolled back.
+ */
 function askToRejoin(r: Member): void {
   if (!r.follows || r.present.askedToRejoin) return;
   r.present.askedToRejoin = true;

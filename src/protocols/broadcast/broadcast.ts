@@ -2,12 +2,13 @@
  * Group broadcast. SPEC.md has the rules, the guarantees and the tests that hold them.
  *
  *   publish ──▶ numbered ──▶ sent to all ─┐
- *                                         ├──▶ held back ──(its turn, by the order)──▶ deliver ──(by all)──▶ forgotten
- *   items ──▶ new? ──▶ passed on to all ──┘         │
- *             (passed on: reliable only)            └──(best effort: patience)──▶ lost, told
+ *                                         ├──▶ held back ──(its turn)──▶ deliver ──(by all)──▶ forgotten
+ *   items ──▶ new? ──▶ relayed to all ────┘         │
+ *             (relayed: reliable only)              └──(best effort: timeout)──▶ reported as lost
  *
- * A message goes to all others before it is delivered here: if one correct member delivers it, all do (eager reliable broadcast).
- * What the network loses is found by comparing what members have (`status`), and repaired by whoever has it.
+ * A message goes to all others before it is delivered here: if one correct member delivers it, all do (eager
+ * reliable broadcast). Members detect losses by comparing what they have (`status`), and any member that has
+ * a message repairs it.
  */
 import { invariant, unreachable } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
@@ -25,7 +26,9 @@ import { compare, forget, onStatus } from "./repair.ts";
 import { checkParticipant, heldBack, participantStatus } from "./status.ts";
 import { install, tryToJoin } from "./view.ts";
 
-/** One member. Keeps nothing on disk: a process that starts anew is another member, and needs a view that says so. */
+/**
+ * One member. It keeps nothing on disk: a restarted process is a new member, and needs a view that says so.
+ */
 export class Broadcast {
   readonly #participant: Participant;
 
@@ -47,7 +50,7 @@ export class Broadcast {
     return effects;
   }
 
-  /** It is in the view, and delivers and publishes (R9). */
+  /** Whether this member is in the view, and delivers and publishes (R9). */
   get joined(): boolean {
     return this.#participant.self !== null && this.#participant.joined;
   }
@@ -107,7 +110,8 @@ function take(p: Participant, input: BroadcastInput): void {
 
 function onMessage(p: Participant, from: NodeId, message: BroadcastMessage): void {
   const peer = p.peers.get(from);
-  // Only members are believed: what others still say of one that has left could come too late for the settlement.
+  // Accept messages only from current members: anything else about a departed member could arrive too late
+  // for the settlement.
   if (p.self === null || peer === undefined || peer.member.since !== message.since) return;
   peer.unreachable = false;
   switch (message.type) {
@@ -122,7 +126,7 @@ function onMessage(p: Participant, from: NodeId, message: BroadcastMessage): voi
   }
 }
 
-/** Ends every step: what has become possible by it, and whether there has to be another round. */
+/** Runs at the end of each step: does the work that it enabled, and schedules another round if needed. */
 function settle(p: Participant): void {
   tryToJoin(p);
   advance(p);

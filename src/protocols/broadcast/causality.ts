@@ -1,4 +1,4 @@
-/** Causal order, by what a publisher had delivered before it published. */
+/** Causal order, based on what a publisher had delivered before it published. */
 import type { Member, Position } from "./messages.ts";
 import type { DataItem, Participant } from "./participant.ts";
 import { sameMember, type Sequence, sequenceKey } from "./sequence.ts";
@@ -12,7 +12,7 @@ export function causes(p: Participant, own: Sequence): readonly Position[] {
     .map(({ origin, delivered }) => ({ ...origin, number: delivered }));
 }
 
-/** Everything that its origin had delivered before it is delivered here, by `upTo`. */
+/** Whether all causal predecessors of the item are delivered here, according to `upTo`. */
 export function isCaused(p: Participant, item: DataItem, upTo: (sequence: Sequence) => number): boolean {
   return item.after.every((cause) => {
     const before = p.find(cause, "data");
@@ -40,7 +40,10 @@ export function follows(p: Participant, position: Position): boolean {
   );
 }
 
-/** Of a member that this one does not know: it has left and is settled, or this one never took part. The other ones are yet to come. */
+/**
+ * Whether an unknown member is in the past: it has left and is settled, or this member never took part. Other
+ * unknown members are yet to join.
+ */
 export function isPast(p: Participant, { since }: Member): boolean {
   return since <= p.view!.epoch;
 }

@@ -1,8 +1,9 @@
 /**
- * What was promised, checked on what the members delivered. The definitions are the textbook's (Hadzilacos and Toueg, "Fault-Tolerant Broadcasts
- * and Related Problems", 1993), with one addition: a loss that was told at its place in the log counts as known.
+ * Checks the broadcast guarantees against the members' delivery logs. The definitions are the standard ones
+ * (Hadzilacos and Toueg, "Fault-Tolerant Broadcasts and Related Problems", 1993), with one addition: a loss
+ * reported at its place in the log counts as known.
  *
- * Each checker returns the first contradiction in words, or null.
+ * Each checker returns a description of the first violation, or null.
  */
 import type { Member } from "./messages.ts";
 import type { Reliability } from "./options.ts";
@@ -20,7 +21,7 @@ export type LogEvent =
 /** What one member published, delivered and was told to be lost, in this order. */
 export interface DeliveryLog {
   readonly member: Member;
-  /** It came when others were there already: it takes part in what they publish from some message on. */
+  /** The member joined late, and sees each publisher's messages only from some point on. */
   readonly isLate: boolean;
   readonly events: readonly LogEvent[];
 }
@@ -45,7 +46,7 @@ export function integrity(logs: readonly DeliveryLog[]): string | null {
   return null;
 }
 
-/** Who publishes a message delivers it. For the logs of correct members. */
+/** A publisher delivers its own messages. For the logs of correct members. */
 export function validity(logs: readonly DeliveryLog[]): string | null {
   for (const { member, events } of logs) {
     const delivered = positionsOf(events);
@@ -56,7 +57,10 @@ export function validity(logs: readonly DeliveryLog[]): string | null {
   return null;
 }
 
-/** What one of them delivers, all of them deliver; one who came late, from its first message of each publisher on. */
+/**
+ * A message delivered by one member is delivered by all; by a late member, from its first message of each
+ * publisher on.
+ */
 export function agreement(logs: readonly DeliveryLog[]): string | null {
   const all = new Map<string, { readonly from: Member; readonly number: number; readonly by: Member }>();
   for (const { member, events } of logs)
@@ -84,7 +88,7 @@ export function agreement(logs: readonly DeliveryLog[]): string | null {
   return null;
 }
 
-/** Of one publisher, nothing is delivered before an earlier message is delivered or told to be lost. */
+/** A message is delivered only after its publisher's earlier ones are delivered or reported lost. */
 export function fifo(logs: readonly DeliveryLog[]): string | null {
   for (const { member, events, isLate } of logs) {
     const lasts = new Map<string, number>();
@@ -124,7 +128,7 @@ export function causal(logs: readonly DeliveryLog[], reliability: Reliability = 
   return null;
 }
 
-/** Any two of them deliver what both deliver in the same order. */
+/** Any two members deliver their common messages in the same order. */
 export function total(logs: readonly DeliveryLog[]): string | null {
   const orders = logs.map(({ member, events }) => ({ member, order: positionsOf(events) }));
   for (const [at, one] of orders.entries()) {

@@ -7,11 +7,11 @@ import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import { nodeId } from "../../core/ids.ts";
 import type { BroadcastMessage, Item, Lane, Member, Position, Receipt } from "./messages.ts";
 
-/** Never reused for something else: they are on the wire between versions. */
+/** Message tags. Never reuse one: they are sent between versions. */
 const KIND = { items: 1, status: 2 } as const satisfies Record<BroadcastMessage["type"], number>;
 const LANES: readonly Lane[] = ["data", "order"];
 
-/** The fewest bytes that each can take. */
+/** Minimum encoded sizes. */
 const MIN_POSITION_BYTES = 3;
 const MIN_ITEM_BYTES = 7;
 const MIN_RECEIPT_BYTES = 8;
@@ -123,7 +123,7 @@ function readReceipt(r: ByteReader): Receipt {
   return { origin, lane, start, delivered, have, beyond, holes };
 }
 
-/** Numbers above `from`, as steps. */
+/** Writes ascending numbers above `from` as deltas. */
 function writeAscending(from: number, numbers: readonly number[]): void {
   w.varint(numbers.length);
   let last = from;

@@ -20,7 +20,7 @@ export function publish(p: Participant, { id, payload }: Publish): void {
   }
 }
 
-/** What all items of one lane begin with. */
+/** The header fields common to the items of both lanes. */
 export function head(p: Participant, own: Sequence): Omit<DataItem, "lane" | "after" | "payload"> {
   return {
     origin: own.origin,
@@ -51,7 +51,7 @@ export function receive(p: Participant, from: Peer, item: Item): void {
   keep(p, sequence, item);
 }
 
-/** To all others, before it is delivered here. */
+/** Relays an item to all other members, before it is delivered here. */
 function passOn(p: Participant, from: Peer, item: Item): void {
   const others = [...p.peers.values()].filter(
     (peer) => peer !== from && !sameMember(peer.member, item.origin),

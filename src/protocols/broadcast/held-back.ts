@@ -1,4 +1,4 @@
-/** What a message in the hold-back queue waits for, for people. */
+/** Explains what a message in the hold-back queue is waiting for, for diagnostics. */
 import type { Millis } from "../../core/machine.ts";
 import type { Item, Member, Position } from "./messages.ts";
 import type { Order } from "./options.ts";
@@ -19,7 +19,7 @@ export type WaitingFor =
 export interface HeldBack {
   readonly origin: Member;
   readonly number: number;
-  /** For how long. */
+  /** How long the message has waited. */
   readonly milliseconds: Millis;
   readonly waitsFor: readonly WaitingFor[];
 }

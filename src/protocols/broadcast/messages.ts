@@ -1,4 +1,4 @@
-/** What goes into the machine of group broadcast and what comes out of it. All of it is plain data. */
+/** The inputs, effects and messages of the group broadcast machine, all plain data. */
 import type { ErrorCode } from "../../core/errors.ts";
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -12,7 +12,10 @@ export interface Member {
   readonly since: number;
 }
 
-/** The group, as whoever makes the views has decided. Epochs grow; one epoch is one view, the same for everybody. */
+/**
+ * The group's membership, decided externally. Epochs increase, and an epoch names the same view at all
+ * members.
+ */
 export interface View {
   readonly epoch: number;
   readonly members: readonly Member[];
@@ -47,11 +50,14 @@ export type Item =
   /** The next messages of the total order, in this order. */
   | (ItemHead & { readonly lane: "order"; readonly places: readonly Position[] });
 
-/** What a member has of one lane: a cumulative and selective acknowledgement, whose gaps are negative ones. */
+/**
+ * A member's receipt for one lane: a cumulative and a selective acknowledgement, whose gaps are negative
+ * ones.
+ */
 export interface Receipt {
   readonly origin: Member;
   readonly lane: Lane;
-  /** It takes part from behind this number on. */
+  /** The member takes part in the messages after this number. */
   readonly start: number;
   /** Delivered (or passed over) up to here. */
   readonly delivered: number;
@@ -63,7 +69,10 @@ export interface Receipt {
   readonly holes: readonly number[];
 }
 
-/** `epoch`: the sender's view; `since`: the sender's membership, so that what an earlier one sent is known by it. */
+/**
+ * `epoch` is the sender's view. `since` identifies its membership, which exposes messages from an earlier
+ * one.
+ */
 export type BroadcastMessage =
   | {
       readonly type: "items";
@@ -75,11 +84,11 @@ export type BroadcastMessage =
       readonly type: "status";
       readonly epoch: number;
       readonly since: number;
-      /** Grows with every status of this member: an older one that comes late says nothing. */
+      /** Increases with each status of this member, so that a late older one is ignored. */
       readonly sequence: number;
       /** The sender wants to know what the receiver has. */
       readonly asks: boolean;
-      /** The sender delivers; who came when others were there already begins once it has heard from all of them. */
+      /** Whether the sender delivers. A late joiner starts once it has heard from all members. */
       readonly joined: boolean;
       readonly receipts: readonly Receipt[];
     };

@@ -17,7 +17,7 @@ export interface BroadcastOptions {
    * `overloaded`. Bounds what every member keeps: this many messages of each member, and of each that has left and is not settled.
    */
   readonly maxUnstable: number;
-  /** Best effort: so many messages wait for earlier ones; when one more comes, the one that waited longest waits no longer. */
+  /** Best effort: the size of the hold-back queue. When it overflows, the oldest message stops waiting. */
   readonly maxHeldBack: number;
   /** Best effort: so many numbers behind a gap are remembered of each publisher, to know repetitions. */
   readonly maxRemembered: number;
@@ -25,7 +25,7 @@ export interface BroadcastOptions {
   readonly maxPayloadBytes: number;
   /** A repair carries at most so many bytes of payload, but one message at least. */
   readonly maxRepairBytes: number;
-  /** Best effort: how long a message waits for what should come before it. */
+  /** Best effort: the timeout for which a message waits for its predecessors. */
   readonly patience: Millis;
   /** A round lasts a random time between the two. There are rounds only while something is open. */
   readonly roundMin: Millis;
@@ -43,7 +43,7 @@ export const DEFAULT_BROADCAST_OPTIONS: Omit<BroadcastOptions, "id" | "reliabili
   roundMax: 110,
 };
 
-/** Throws `InvariantError`: options are checked where users give them; here a bad one is a defect. */
+/** Throws `InvariantError`: user input is validated earlier, so a bad option here is a bug. */
 export function checkBroadcastOptions(options: BroadcastOptions): void {
   const { maxUnstable, maxHeldBack, maxRemembered, maxPayloadBytes, maxRepairBytes } = options;
   invariant(

@@ -1,11 +1,11 @@
-/** Whose turn it is, by the order of the group. */
+/** Delivers held-back messages in the group's configured order. */
 import { unreachable } from "../../core/assert.ts";
 import { isCaused } from "./causality.ts";
 import type { Participant } from "./participant.ts";
 import type { Sequence } from "./sequence.ts";
 import { follow, place } from "./sequencer.ts";
 
-/** Delivers all whose turn it is. */
+/** Delivers every message that has become deliverable. */
 export function advance(p: Participant): void {
   if (!p.joined) return;
   switch (p.options.order) {

@@ -1,4 +1,7 @@
-/** The state of one member of the group, and the few primitives that everything else is made of. The rules are in the files around it; `broadcast.ts` is the door. */
+/**
+ * The state of one group member and its primitive updates. The protocol rules are in the neighbouring files;
+ * `broadcast.ts` is the entry point.
+ */
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type {
@@ -14,7 +17,7 @@ import type {
 import type { BroadcastOptions } from "./options.ts";
 import { type Sequence, sequenceKey } from "./sequence.ts";
 
-/** What another member has said of itself. */
+/** The state that another member last reported. */
 export interface Peer {
   readonly member: Member;
   /** Its view, and the number of its status, when it last said what it has. */
@@ -22,7 +25,7 @@ export interface Peer {
   sequence: number;
   joined: boolean;
   receipts: ReadonlyMap<string, Receipt>;
-  /** What it had said before this round. */
+  /** The peer's receipts from before this round. */
   earlier: ReadonlyMap<string, Receipt>;
   unreachable: boolean;
   /** Lazy: until then the last repair is probably on its way to it. */
@@ -37,18 +40,18 @@ export class Participant {
   readonly sequences = new Map<string, Sequence>();
   peers: ReadonlyMap<NodeId, Peer> = new Map();
   view: View | null = null;
-  /** The present view's members, the one that was there first before the others: the first is the sequencer. */
+  /** The current view's members, oldest first. The first is the sequencer. */
   members: readonly Member[] = [];
-  /** Null: it is not in the view. */
+  /** Null if this node is not in the view. */
   self: Member | null = null;
-  /** It delivers and publishes (R9). */
+  /** Whether this member delivers and publishes (R9). */
   joined = false;
-  /** The view since which the present sequencer is one. */
+  /** The view in which the current sequencer took over. */
   reignSince = 0;
   statuses = 0;
   now: Millis = 0;
   started = false;
-  /** A round will come. */
+  /** Whether the round timer is set. */
   armed = false;
   effects: BroadcastEffect[] = [];
 
@@ -75,7 +78,7 @@ export class Participant {
     return false;
   }
 
-  /** Something is waited for: there has to be another round. */
+  /** Whether anything is outstanding, so that another round is needed. */
   isOpen(): boolean {
     if (!this.joined) return true;
     for (const { start, kept, beyond, departed } of this.sequences.values()) {
@@ -85,12 +88,12 @@ export class Participant {
     return false;
   }
 
-  // What it says
+  // Effects
 
   sendItems(to: readonly Peer[], item: Item): void {
     const message = this.items([item]);
     for (const { member, unreachable: isCutOff } of to) {
-      // A reliable one gets it by repair; for the other this is the only chance.
+      // Reliable broadcast repairs this later; best effort has only this one attempt.
       if (isCutOff && this.isReliable) continue;
       this.effects.push({ type: "send", to: member.node, message });
     }
@@ -113,7 +116,7 @@ export class Participant {
     this.effects.push({ type: "deliver", from: origin, number, payload });
   }
 
-  /** Told once, as one range; what is delivered later is behind it. */
+  /** Reports a loss once, as one range. Later deliveries come after it. */
   lose(sequence: Sequence, first: number, last: number, reason: LossReason): void {
     if (first > last) return;
     this.effects.push({ type: "lost", from: sequence.origin, first, last, reason });

@@ -1,4 +1,6 @@
-/** Best effort: what does not come in time, or is too much to hold back, is given up and told (R10). */
+/**
+ * Best effort: gives up on messages that time out or overflow the hold-back queue, and reports them (R10).
+ */
 import type { Item } from "./messages.ts";
 import { advance } from "./order.ts";
 import type { Participant } from "./participant.ts";
@@ -13,7 +15,7 @@ export function expire(p: Participant): void {
   }
 }
 
-/** At most so many wait. */
+/** Enforces the size limit of the hold-back queue. */
 export function keepBound(p: Participant): void {
   while (keptCount(p) > p.options.maxHeldBack) release(p, oldestKept(p)!);
 }
@@ -32,7 +34,7 @@ function keptCount(p: Participant): number {
   return count;
 }
 
-/** Gives up what this one waits for, and with it what does not come; afterwards it is not kept any more. */
+/** Releases a held message by giving up on what it waits for. Afterwards the message is no longer kept. */
 function release(
   p: Participant,
   { sequence, kept: { item } }: { readonly sequence: Sequence; readonly kept: Kept },
@@ -46,7 +48,7 @@ function release(
   advance(p);
 }
 
-/** Goes back along what is here to a message that waits only for what is not here. */
+/** Follows the held dependencies back to a message that waits only for missing ones. */
 function giveUpOneCause(p: Participant, sequence: Sequence, item: Item): void {
   let at = { sequence, item };
   const seen = new Set<Item>();
@@ -77,10 +79,10 @@ function releasePlaced(p: Participant, sequence: Sequence, item: Item): void {
   }
   const first = sequence.firstHeld()!.item;
   if (sequence !== reignOf(p)) {
-    // Somebody numbers who is no sequencer in this view, or not yet.
+    // These numbers come from a member that is not, or not yet, the sequencer in this view.
     p.passOver(sequence, first.number);
   } else if (first.number > sequence.delivered + 1) {
-    // Numbers that were lost; what they were for will not be placed.
+    // These order messages were lost, so the messages that they numbered will not be placed.
     p.passOver(sequence, first.number - 1);
   } else if (first.lane === "order") {
     const place = first.places[sequence.followed]!;

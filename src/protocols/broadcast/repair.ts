@@ -5,7 +5,7 @@ import { sameMember, sequenceKey } from "./sequence.ts";
 
 type Status = BroadcastMessage & { readonly type: "status" };
 
-/** Lazy: what a busy link is trusted to carry. Repeating large messages sooner would only congest it further. */
+/** Lazy: the assumed throughput of a busy link. Resending large messages sooner would only add congestion. */
 const BYTES_PER_MS = 20_000;
 
 const bytesOf = (item: Item): number =>
@@ -62,7 +62,7 @@ function hear(p: Participant, peer: Peer): void {
   }
 }
 
-/** What the peer lacks. Of what others published, only when they do not seem to do it themselves. */
+/** Sends the peer what it lacks; other publishers' messages only if they do not seem to repair them. */
 function repair(p: Participant, peer: Peer): void {
   const items: Item[] = [];
   let bytes = 0;
@@ -79,7 +79,7 @@ function repair(p: Participant, peer: Peer): void {
     for (const number of [...sequence.kept.keys()].sort((a, b) => a - b)) {
       if (number <= receipt.have || has.has(number)) continue;
       const { item, at } = sequence.kept.get(number)!;
-      // It is probably on its way.
+      // The message is probably still in flight.
       if (lazy && p.now - at < roundMin / 2 + bytesOf(item) / BYTES_PER_MS) continue;
       bytes += bytesOf(item);
       if (items.length > 0 && bytes > p.options.maxRepairBytes) break;
@@ -90,14 +90,14 @@ function repair(p: Participant, peer: Peer): void {
   if (items.length > 0) p.effects.push({ type: "send", to: peer.member.node, message: p.items(items) });
 }
 
-/** What all members have delivered nobody will need. */
+/** Drops the messages that all members have delivered. */
 export function forget(p: Participant): void {
   const { epoch } = p.view!;
   for (const [key, sequence] of p.sequences) {
     let stable = sequence.delivered;
     for (const peer of p.peers.values()) {
       const receipt = peer.receipts.get(key);
-      // Of one who has left, a member of the present view takes part or never will.
+      // A member of the current view either has a receipt for a departed publisher or never will.
       if (receipt === undefined && sequence.departed && peer.epoch === epoch) continue;
       stable = Math.min(stable, receipt?.delivered ?? 0);
     }

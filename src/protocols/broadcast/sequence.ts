@@ -4,7 +4,7 @@ import type { Item, Lane, Member, Receipt } from "./messages.ts";
 
 export interface Kept {
   readonly item: Item;
-  /** When it came. */
+  /** When the item arrived. */
   readonly at: Millis;
 }
 
@@ -15,7 +15,7 @@ export const sequenceKey = (origin: Member, lane: Lane): string => `${origin.nod
 export class Sequence {
   readonly origin: Member;
   readonly lane: Lane;
-  /** This member takes part from behind this number on; null while it does not know from where. */
+  /** This member takes part in the messages after this number; null while that is unknown. */
   start: number | null = null;
   /** Received, or given up, up to here without a gap, */
   have = 0;
@@ -25,13 +25,13 @@ export class Sequence {
   delivered = 0;
   /** Every member has delivered them up to here, as far as is known here. */
   stable = 0;
-  /** What is not delivered yet, and in reliable broadcast also what is not stable yet. */
+  /** The undelivered messages, and in reliable broadcast also the unstable ones. */
   readonly kept = new Map<number, Kept>();
   /** Its origin is not in the present view. */
   departed = false;
   /** Its last message, once the members agree on it after it departed. */
   end: number | null = null;
-  /** Without an order: before the end, and nobody has them. */
+  /** Unordered delivery: the numbers before the end that no member has. */
   readonly holes = new Set<number>();
   /** How many places of the next order message have been followed. */
   followed = 0;
@@ -66,13 +66,13 @@ export class Sequence {
     this.#close();
   }
 
-  /** What is not here up to `number` is not waited for any more. */
+  /** Stops waiting for missing messages up to `number`. */
   giveUp(number: number): void {
     this.have = Math.max(this.have, number);
     this.#close();
   }
 
-  /** Nobody will ever know more of it than what is up to `end` and here. */
+  /** Closes the sequence at `end`: no member will ever have more of it than is here. */
   seal(end: number): void {
     this.end = end;
     this.have = end;

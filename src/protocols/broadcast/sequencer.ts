@@ -76,7 +76,7 @@ export function follow(p: Participant): boolean {
   }
 }
 
-/** False: it has to be waited for. */
+/** Returns false if the message at this place must be waited for. */
 function followOne(p: Participant, place: Position): boolean {
   const sequence = p.find(place, "data");
   if (sequence === undefined) return isPast(p, place);

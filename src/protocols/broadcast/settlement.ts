@@ -1,15 +1,15 @@
 /**
- * What becomes of the messages of members that have left. What the members of a view have of them, together, is all that there ever will
- * be: after a member has taken the view it accepts messages only from members, and says what it has in every status. So all
- * members come to the same end, whoever heard what.
+ * Settles the messages of departed members. The union of what a view's members have is final: once in the
+ * view, a member accepts messages only from members, and reports what it has in every status. So all members
+ * compute the same end, whatever each had received.
  */
 import type { Position, Receipt } from "./messages.ts";
 import type { Sequence } from "./sequence.ts";
 
 export interface Settlement {
-  /** The last message of each. */
+  /** The last message of each departed sequence. */
   readonly ends: ReadonlyMap<Sequence, number>;
-  /** What lies before it, and nobody has. */
+  /** The numbers before the end that no member has. */
   readonly holes: ReadonlyMap<Sequence, readonly number[]>;
 }
 

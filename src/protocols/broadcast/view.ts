@@ -31,7 +31,8 @@ export function install(p: Participant, view: View): void {
   }
   const lanes: readonly Lane[] = p.options.order === "total" ? ["data", "order"] : ["data"];
   for (const member of p.members) {
-    // Who was here before it takes part from its first message on; who came later has to be told how far it is.
+    // A member that joined no later than the publisher starts at its first message; a later one must be told
+    // where to start.
     const start = self.since <= member.since ? 0 : null;
     for (const lane of lanes) {
       const key = sequenceKey(member, lane);
@@ -57,7 +58,7 @@ const newPeer = (member: Member): Peer => ({
   repairedBy: -Infinity,
 });
 
-/** This node was out of the group, or is: what it has is from another life. */
+/** Discards the state of an earlier membership: this node is, or was, out of the group. */
 function leave(p: Participant): void {
   for (const sequence of p.lane("data")) p.lose(sequence, sequence.delivered + 1, sequence.last, "excluded");
   p.sequences.clear();
@@ -68,9 +69,9 @@ function leave(p: Participant): void {
 }
 
 /**
- * Who came when others were there takes part from where all of them are, so that nothing can be lost that comes before what it delivers. It
- * delivers nothing before all have taken its view and none has anything open of members that have left; until then it moves along,
- * and holds nobody up.
+ * A late joiner starts from where all other members are, so that no predecessor of what it delivers can be
+ * lost. It delivers nothing until all members have its view and have settled the departed ones. Until then it
+ * follows along without blocking anyone.
  */
 export function tryToJoin(p: Participant): void {
   if (p.joined) return;

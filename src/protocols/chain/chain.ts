@@ -43,7 +43,7 @@ export class Chain extends RelayMachine<ChainVocabulary, Link> {
     return roleOf(this.replica);
   }
 
-  /** The head hears of the next member only, and by what is committed of all others. */
+  /** The head knows only the next member's progress; for the others it uses the commit index. */
   peersLag(): ReadonlyMap<NodeId, number> {
     const { headship, view, log, commitIndex } = this.replica;
     if (headship === null) return new Map();
@@ -132,7 +132,7 @@ function onMessage(r: Link, from: NodeId, m: ChainMessage): void {
   }
 }
 
-/** The head has begun anew, or there is a later view, of which the host will tell. */
+/** Enters a later term: the head has restarted, or the host is about to announce a later view. */
 function enterLaterTerm(r: Link, term: number): void {
   const isLaterView = epochOf(term) > r.epoch;
   invariant(isLaterView || r.headship === null, `two heads in view ${r.epoch}`);
@@ -141,7 +141,7 @@ function enterLaterTerm(r: Link, term: number): void {
   if (isLaterView) r.leader = null;
 }
 
-/** Something should have been answered by now. */
+/** Handles the retry timer: a response is overdue. */
 function retry(r: Link): void {
   r.reportedSynchronised = false;
   greet(r);
@@ -151,7 +151,7 @@ function retry(r: Link): void {
   if (r.headship !== null) repeatReports(r, r.tended);
 }
 
-/** Ends every step: what has become possible by it, and whether somebody has to look again later. */
+/** Runs at the end of each step: does the work that it enabled, and arms the retry timer if needed. */
 function settle(r: Link): void {
   if (r.isLinked) workTheChain(r);
   serveReads(r);

@@ -10,7 +10,7 @@ import { epochOf } from "../relay/terms.ts";
 import type { Link } from "./link.ts";
 import type { MessageOf } from "./messages.ts";
 
-/** Ends every step of a member whose log is a part of the head's, and of the head. */
+/** Runs at the end of each step of the head, and of members whose log is a prefix of the head's. */
 export function workTheChain(r: Link): void {
   r.joinedAt ??= r.log.lastIndex;
   // The next member gives up what our log lacks, and a recruit's may lack anything until it has an entry of this term.
@@ -46,10 +46,10 @@ export function onHeld(r: Link, from: NodeId, m: MessageOf<"held">): void {
   if (r.hears(from) && r.follows) r.heldBefore = Math.max(r.heldBefore, m.upTo);
 }
 
-/** At the tail. Nothing is committed in a view that may come to nothing. */
+/** The tail's commit index. Nothing is committed before the view is established. */
 const committedByAll = (r: Link): LogIndex => (r.view!.established ? r.held : r.commitIndex);
 
-/** The member before us waits for it. */
+/** Reports the commit index to the predecessor. */
 function reportCommit(r: Link): void {
   const { source, commitIndex: commit, term } = r;
   if (source === null || !r.isMember || commit <= r.reportedCommit) return;
@@ -59,14 +59,14 @@ function reportCommit(r: Link): void {
   r.out.sendAfterState(source, { type: "have", term, round: 0, match, last, commit, isVoid: false });
 }
 
-/** Somebody to whom we give our log says what he has of it. */
+/** Handles a receiver's report of its log position. */
 export function onReceiver(r: Link, from: NodeId, m: MessageOf<"have">): void {
   onHave(r, from, m);
   const progress = r.peers.get(from);
   if (from !== r.next || progress === undefined) return;
   r.committedBehind = Math.max(r.committedBehind, m.commit);
   progress.sentCommit = progress.commit;
-  // After a restart it knows less than it did.
+  // A restarted receiver may have forgotten what it was told.
   if (m.round > 0) r.repeats = true;
 }
 
@@ -78,5 +78,5 @@ function reportSynchronised(r: Link): void {
   r.out.emit({ type: "synchronised", epoch: r.epoch });
 }
 
-/** At the tail: nothing was committed before it came, or before its restart, that it does not know to be. */
+/** At the tail: whether it knows of every commit from before it joined or restarted. */
 export const knowsCommit = (r: Link): boolean => r.joinedAt !== null && r.commitIndex >= r.joinedAt;

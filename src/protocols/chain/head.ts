@@ -1,4 +1,4 @@
-/** What only the first member does: it begins a term, and orders what is proposed. */
+/** The head of the chain: begins a term and orders proposals. */
 import { invariant } from "../../core/assert.ts";
 import type { RequestId } from "../../core/ids.ts";
 import { nextReign } from "../relay/terms.ts";

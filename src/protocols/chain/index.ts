@@ -1,4 +1,4 @@
-/** Chain replication, as its host takes it. */
+/** Adapts chain replication to the host's protocol interface. */
 import type { OrderedProtocol } from "../../core/ordered.ts";
 import type { Chain } from "./chain.ts";
 import { chainCodec } from "./codec.ts";

@@ -1,6 +1,6 @@
 /**
- * One member of a chain: a relay that takes the log of the member before it, gives it to the one behind it, and knows in addition what is durable before it, and
- * what is committed behind it.
+ * One member of a chain: a relay that receives the log from its predecessor and forwards it to its successor.
+ * It also tracks what is durable upstream and what is committed downstream.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
@@ -13,7 +13,7 @@ import { Relay } from "../relay/relay.ts";
 import { epochOf } from "../relay/terms.ts";
 import type { ChainVocabulary } from "./messages.ts";
 
-/** What only the head knows. */
+/** State that only the head keeps. */
 interface Headship {
   /** The first entry of this term: with it everything is committed that was before. */
   readonly start: LogIndex;
@@ -23,19 +23,19 @@ export class Link extends Relay<Outbox<ChainVocabulary>> {
   headship: Headship | null = null;
   /** All members before us have the log durably up to here. */
   heldBefore: LogIndex = 0;
-  /** What the next member was told of that, and of us. `repeats`: it may have forgotten. */
+  /** The durable index last sent to the successor. `repeats`: it must be sent again. */
   passed: LogIndex = 0;
   repeats = false;
-  /** Committed, by what those behind us say, and what we told the one before us of that. */
+  /** The commit index reported from downstream, and the one last reported upstream. */
   committedBehind: LogIndex = 0;
   reportedCommit: LogIndex = 0;
   /** Where our log ended when it became a part of the head's in this term: whatever was committed before is in it. Null: it has not yet. */
   joinedAt: LogIndex | null = null;
-  /** The member before us had heard of the view before we did: what it said is taken when we know our place. */
+  /** A `follow` that arrived before its view did. It is handled once we know our position. */
   early: { readonly from: NodeId; readonly message: MessageOf<"follow"> } | null = null;
-  /** Those to whom we give our log in this term have been told. */
+  /** Whether our receivers in this term have been sent `follow`. */
   hasMet = false;
-  /** Those that the head brings up to date. */
+  /** The learners that the head catches up. */
   tended: Learners = { counted: new Set(), reported: new Set() };
 
   constructor(options: RelayOptions, recovered: RelayRecovered) {

@@ -1,4 +1,4 @@
-/** The words of the protocol: those of a relay, with which logs are given and taken, and what a chain says beyond them. */
+/** The messages of chain replication: the relay's, which replicate the log, and the chain's own. */
 import type { Effect, Input, LogIndex, RequestOutcome } from "../../core/machine.ts";
 import type { OrderedVocabulary } from "../../core/ordered.ts";
 import type { RelayMessage, RelayRecord, RelayTimer } from "../relay/messages.ts";

@@ -1,6 +1,7 @@
 /**
- * Linearizable reads, at any member (Terrace and Freedman 2009). What is acknowledged is in every log: who has nothing uncommitted that changes what is read has
- * applied it, or is about to. Otherwise the tail says what is committed; one question at a time, and reads that come meanwhile share the next one.
+ * Linearizable reads at any member (Terrace and Freedman 2009). Every log has all acknowledged writes, so a
+ * member with no uncommitted entry that affects the read can serve it locally. Otherwise it asks the tail for
+ * the commit index. One question is in flight at a time, and reads that arrive meanwhile share the next.
  */
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
@@ -15,7 +16,7 @@ export function onRead(r: Link, id: RequestId, clean: LogIndex | undefined): voi
   else r.questions.add(id);
 }
 
-/** Ends every step: what can be said now of the reads that wait. */
+/** Runs at the end of each step and resolves the waiting reads that it can. */
 export function serveReads(r: Link): void {
   const { questions } = r;
   if (!questions.areAny) return;
@@ -33,7 +34,7 @@ export function askAgain(r: Link): void {
   if (r.isLinked && !r.isTail) r.questions.repeat(r, tailOf(r));
 }
 
-/** At the tail. Who does not know yet what is committed is asked again. */
+/** At the tail: answers with the commit index. If that is not known yet, the asker retries. */
 export function onQuestion(r: Link, from: NodeId, { life, question }: MessageOf<"question">): void {
   if (!r.isTail || !r.isLinked || !r.view!.established || !knowsCommit(r)) return;
   const { term, commitIndex: commit } = r;

@@ -31,7 +31,7 @@ export function onView(r: Link, view: View): void {
   else greet(r);
 }
 
-/** Our place is known, and whoever is before us has not told us yet what its log consists of. */
+/** Whether we know our position but have not yet received our predecessor's `follow`. */
 export function waitsForSource(r: Link): boolean {
   if (r.isLinked || r.source === null) return false;
   return r.isMember || r.view!.established;

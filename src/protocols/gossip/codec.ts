@@ -1,4 +1,7 @@
-/** Messages and records of gossip as bytes; what it shares with other merging protocols is in `merging/codec.ts`. */
+/**
+ * Binary encoding of gossip messages and records. The parts common to all merging protocols are in
+ * `merging/codec.ts`.
+ */
 import { unreachable } from "../../core/assert.ts";
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
 import { mergingCodec, readFlag, writeFlag } from "../merging/codec.ts";
@@ -9,7 +12,10 @@ import type { RumorId, RumorMessage, ToldRumor } from "./messages.ts";
 const RUMORS = 32;
 const FEEDBACK = 33;
 
-/** The least a rumor takes: the lengths of id and payload, and the age. Bounds a count before anything is made of it. */
+/**
+ * The minimum encoded size of a rumor (id length, payload length, age), used to bound a count before
+ * allocating.
+ */
 const MIN_RUMOR_BYTES = 3;
 
 export const gossipCodec: MergingCodec<GossipMessage> = mergingCodec(writeRumorMessage, readRumorMessage);

@@ -41,7 +41,7 @@ export type GossipInput = MergingInput<GossipMessage, GossipTimer>;
 
 export interface GossipOptions extends AntiEntropyOptions, HandoverOptions {
   readonly id: NodeId;
-  /** Of this process's chance: 32 bits that the host has drawn. */
+  /** The seed of this process's random generator: 32 bits drawn by the host. */
   readonly seed: number;
   /** Null: anti-entropy alone. */
   readonly rumors: Omit<RumorOptions, "id"> | null;
@@ -59,7 +59,10 @@ interface News {
   size: number;
 }
 
-/** A rumor is with three nodes within a round, and with many after a few. A shard without writes tells nothing. */
+/**
+ * With these defaults a rumor reaches three nodes in one round and many in a few. A shard without writes
+ * sends no rumors.
+ */
 export const DEFAULT_GOSSIP_OPTIONS: Omit<GossipOptions, "id" | "seed"> = {
   ...DEFAULT_ANTI_ENTROPY,
   ...DEFAULT_HANDOVER,
@@ -86,7 +89,7 @@ export class Gossip implements MergingMachine<GossipMessage, MergingRecord, Goss
   readonly #shared: SharedParts;
   readonly #options: GossipOptions;
   readonly #monger: RumorMonger | null;
-  /** Short deltas since the last round: they become one rumor, and one entry where it is heard. */
+  /** Small deltas since the last round. They become one rumor, and one entry at each receiver. */
   #news: News | null = null;
   #deltasByRumor = 0;
   #isRetired = false;
@@ -133,7 +136,7 @@ export class Gossip implements MergingMachine<GossipMessage, MergingRecord, Goss
     };
   }
 
-  /** What a replica hears of its own rumors tells nothing about when others heard them: the times on them are of other clocks. */
+  /** Always null: the timestamps on rumors come from other clocks, so they do not measure propagation. */
   get times(): null {
     return null;
   }
@@ -235,14 +238,14 @@ export class Gossip implements MergingMachine<GossipMessage, MergingRecord, Goss
 
   // ---- rumors
 
-  /** Rumors to who cannot be reached would only keep themselves alive. */
+  /** Skip unreachable peers: they never answer "already known", so the rumor would never stop. */
   #tellPeers(): void {
     const r = this.#replica;
     const all = r.holders.every((peer) => r.isReachable(peer));
     this.#rumor({ type: "peers", peers: r.reachableHolders(), all });
   }
 
-  /** Also what was applied again after a restart: it may have been lost on its way. */
+  /** Also spreads entries that are replayed after a restart, since their rumor may have been lost. */
   #spread(index: LogIndex, delta: OwnDelta): void {
     if (this.#monger === null) return;
     if (delta instanceof Uint8Array) {
@@ -280,7 +283,7 @@ export class Gossip implements MergingMachine<GossipMessage, MergingRecord, Goss
           r.send(effect.to, effect.message);
           break;
         case "deliver":
-          // When too much waits here anti-entropy brings it.
+          // Drop the rumor if too much is pending: anti-entropy will bring it.
           if (r.isFull) break;
           this.#deltasByRumor++;
           r.append({ type: "merge", delta: effect.rumor.payload }, () => {});
@@ -296,7 +299,7 @@ export class Gossip implements MergingMachine<GossipMessage, MergingRecord, Goss
     }
   }
 
-  // ---- the end
+  // ---- retirement
 
   #retire(): boolean {
     this.#isRetired = true;
@@ -304,7 +307,7 @@ export class Gossip implements MergingMachine<GossipMessage, MergingRecord, Goss
     return true;
   }
 
-  /** The host deletes this replica; who asks meanwhile asks another one. */
+  /** Handles input after retirement: the host is deleting this replica, so clients must ask another one. */
   #takeRetired(input: GossipInput): void {
     if (input.type !== "propose" && input.type !== "read") return;
     this.#replica.emit({ type: "reply", id: input.id, outcome: { ok: false, error: "closing" } });

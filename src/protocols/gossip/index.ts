@@ -1,4 +1,4 @@
-/** Gossip: a protocol of keyspaces that merge. Rumor mongering alone is for others too. */
+/** Gossip, a protocol for merging keyspaces. Rumor mongering is also exported on its own. */
 export { gossipCodec, readRumorMessage, writeRumorMessage } from "./codec.ts";
 export { DEFAULT_GOSSIP_OPTIONS, Gossip } from "./gossip.ts";
 export type { GossipEffect, GossipInput, GossipMessage, GossipOptions, GossipTimer } from "./gossip.ts";

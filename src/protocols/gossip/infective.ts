@@ -7,14 +7,17 @@ export interface Infective {
   readonly rumor: Rumor;
   /** Rounds since it began, along the path to this site and here. */
   age: number;
-  /** Heard in the present round. A contact is judged on the state at the start of a round: it counts as unknown. */
+  /**
+   * First heard in this round. Contacts are judged by the state at the round's start, so it counts as
+   * unknown.
+   */
   fresh: boolean;
   /** Wasted rounds in a row. */
   wasted: number;
-  /** Of the present round: somebody needed it; somebody was told in vain (blind: somebody was told). */
+  /** In this round: a peer needed the rumor; a peer already had it (blind: a peer was told). */
   useful: boolean;
   vain: boolean;
-  /** Who has said that it knows the rumor; null: nobody counts them. */
+  /** The peers known to have the rumor; null if they are not tracked. */
   readonly hearers: Set<NodeId> | null;
 }
 
@@ -42,7 +45,7 @@ export function told({ rumor, age }: Infective): ToldRumor {
   return { id: rumor.id, payload: rumor.payload, age };
 }
 
-/** What a rumor takes in a message, roughly: id and age besides the payload. */
+/** A rumor's approximate size in a message: id, age and payload. */
 export function weight({ rumor }: Infective): number {
   return rumor.payload.length + 2 * rumor.id.length + 8;
 }

@@ -1,8 +1,8 @@
-/** What goes into the machine of rumor mongering and what comes out of it. All of it is plain data. */
+/** The inputs, effects and messages of the rumor-mongering machine, all plain data. */
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 
-/** Names an update for ever, in the whole group. Two updates never share an id; how it is made is the host's own. */
+/** Identifies an update permanently across the group. The host chooses the format; ids must be unique. */
 export type RumorId = string;
 
 export interface Rumor {
@@ -19,7 +19,7 @@ export interface ToldRumor extends Rumor {
 export type RumorMessage =
   /** Push: `rumors` without asking. Pull: nothing but asking; the answer is rumors without asking. Push-pull: both. */
   | { readonly type: "rumors"; readonly rumors: readonly ToldRumor[]; readonly asks: boolean }
-  /** What the receiver of rumors thought of them, if the stop rule wants to know. */
+  /** Feedback on the rumors received, if the stop rule needs it. */
   | {
       readonly type: "feedback";
       readonly needed: readonly RumorId[];
@@ -31,9 +31,9 @@ export type RumorTimer = "round";
 
 export type RumorInput =
   | { readonly type: "start" }
-  /** Whom this node can tell, itself included or not; replaces what was said before. `all`: there is nobody else in the group. */
+  /** Replaces the set of reachable peers, which may include this node. `all`: they are the whole group. */
   | { readonly type: "peers"; readonly peers: readonly NodeId[]; readonly all: boolean }
-  /** There will be an update to spread when the next round begins: it has to come. */
+  /** Schedules the next round, because there will be an update to spread by then. */
   | { readonly type: "expect" }
   /** An update of this node that all others shall hear of. An id that it remembers is ignored. */
   | { readonly type: "spread"; readonly rumor: Rumor }
@@ -61,5 +61,5 @@ export type RumorEffect =
       readonly max: Millis;
     };
 
-/** Chance: uniform in [0, 1), drawn anew by each call. */
+/** A random source: each call draws uniformly from [0, 1). */
 export type Chance = () => number;

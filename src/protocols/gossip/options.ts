@@ -19,7 +19,7 @@ export interface StopRule {
 /** Sizes are bytes. All sites of a group have the same `mode` and `stop`; the limits may differ. */
 export interface RumorOptions {
   readonly id: NodeId;
-  /** Push: who has something hot tells it. Pull: everybody asks, in every round. Push-pull: everybody does both. */
+  /** Push: sites with hot rumors send them. Pull: every site asks in every round. Push-pull: both. */
   readonly mode: "push" | "pull" | "push-pull";
   readonly stop: StopRule;
   /** A site also stops once it has heard from every other one that it knows the rumor: by being told, or by feedback. For small groups. */
@@ -29,11 +29,14 @@ export interface RumorOptions {
   /** A round lasts a random time between the two. */
   readonly roundMin: Millis;
   readonly roundMax: Millis;
-  /** The round after a rumor came to a site that had none begins within this time: who hears first shall tell soon. At most `roundMax`. */
+  /**
+   * An idle site starts a round within this time of hearing a rumor, to pass it on quickly. At most
+   * `roundMax`.
+   */
   readonly firstRoundMax: Millis;
-  /** A rumor ends everywhere after so many rounds (2 or more) along any path, whatever is lost, whoever forgets. */
+  /** A rumor ends after this many rounds (2 or more) along any path, despite message loss or forgetting. */
   readonly maxRounds: number;
-  /** More rumors than this are not infective at a time: the oldest makes room. */
+  /** The maximum number of infective rumors. Beyond it the oldest is removed. */
   readonly maxInfective: number;
   /** How many removed rumors are remembered; those heard of longest ago are forgotten. */
   readonly maxRemembered: number;
@@ -56,7 +59,7 @@ export const DEFAULT_RUMOR_OPTIONS: Omit<RumorOptions, "id"> = {
   maxMessageBytes: 64 << 10,
 };
 
-/** Throws `InvariantError`: options are checked where users give them; here a bad one is a defect. */
+/** Throws `InvariantError`: user input is validated earlier, so a bad option here is a bug. */
 export function checkRumorOptions(options: RumorOptions): void {
   const { stop, roundMin, roundMax } = options;
   const counts = [

@@ -1,6 +1,6 @@
 /**
- * The removed rumors that are still remembered, at most `limit`: who is heard of again stays, who was heard of longest ago
- * is forgotten. A forgotten rumor that comes again is taken for a new one.
+ * An LRU set of removed rumors, of at most `limit` ids. A forgotten rumor that arrives again is treated as
+ * new.
  */
 import type { RumorId } from "./messages.ts";
 
@@ -8,7 +8,7 @@ export class Remembered {
   readonly #limit: number;
   /** In the order in which they were last heard of. */
   readonly #ids = new Set<RumorId>();
-  /** Goes on where it was: a new iterator would have to skip the places of all that were forgotten. */
+  /** Kept between evictions: a new iterator would have to skip all deleted slots. */
   #oldest: Iterator<RumorId, undefined> | null = null;
 
   constructor(limit: number) {

@@ -43,7 +43,7 @@ export class RumorMonger {
   readonly #infective = new Map<RumorId, Infective>();
   readonly #removed: Remembered;
   #peers: readonly NodeId[] = [];
-  /** Where this site itself stands in the list, or behind its end. */
+  /** This site's position in the peer list, or past its end. */
   #self = 0;
   #now: Millis = 0;
   #started = false;
@@ -140,7 +140,7 @@ export class RumorMonger {
     }
   }
 
-  /** Who only pushes has nothing to do while nothing is hot. */
+  /** Arms the round timer. A push-only site needs none while no rumor is hot. */
   #arm(): void {
     if (this.#armed) return;
     if (this.#options.mode === "push" && this.#infective.size === 0 && !this.#expecting) {
@@ -168,7 +168,7 @@ export class RumorMonger {
     const others = this.#others();
     if (others === 0 || (!asks && this.#infective.size === 0)) return;
     const hot = mode === "pull" ? [] : this.#tell(NOTHING);
-    // Nobody is left whom the hearers could tell: at this age they keep it to themselves.
+    // If this round reaches every site, send the rumors with an age at which receivers do not pass them on.
     const isForAll = this.#knowsAll && fanout >= others;
     const rumors = isForAll ? hot.map((rumor) => ({ ...rumor, age: maxRounds - 1 })) : hot;
     const message: RumorMessage = { type: "rumors", rumors, asks };
@@ -198,7 +198,7 @@ export class RumorMonger {
   }
 
   #judge(from: NodeId, id: RumorId, useful: boolean): void {
-    // The stop rule's word for a blind site is said when it tells; feedback from a site with another rule is no news.
+    // A blind site counts a round when it sends, and ignores feedback from sites with another stop rule.
     const it = this.#options.stop.feedback ? this.#infective.get(id) : undefined;
     if (it === undefined) return;
     it.hearers?.add(from);
@@ -214,7 +214,7 @@ export class RumorMonger {
       this.#effects.push({ type: "send", to: from, message: { type: "feedback", needed, unneeded } });
     if (!asks) return;
     const known = new Set(unneeded);
-    // In push-pull both have met somebody who knew it already; it need not be told back.
+    // In push-pull, both sides have met a site that already knew the rumor, so it need not be sent back.
     for (const id of unneeded) {
       const it = this.#infective.get(id);
       if (it !== undefined) it.vain = true;
@@ -228,7 +228,7 @@ export class RumorMonger {
       });
   }
 
-  /** True: this site did not know it when the round began. */
+  /** Receives a rumor. Returns true if this site did not know it when the round began. */
   #hear(from: NodeId, { id, payload, age }: ToldRumor): boolean {
     const it = this.#infective.get(id);
     if (it !== undefined) {
@@ -241,13 +241,13 @@ export class RumorMonger {
     }
     const rumor = { id, payload };
     this.#effects.push({ type: "deliver", from, rumor });
-    // Its next round would be one too many: it is known here, and not passed on.
+    // The rumor has reached `maxRounds`: remember it, but do not pass it on.
     if (age + 1 >= this.#options.maxRounds) this.#removed.add(id);
     else this.#infect(rumor, age, from);
     return true;
   }
 
-  /** `from`: who told it; null: it began here. */
+  /** Makes a rumor infective. `from` is its sender, or null if it started here. */
   #infect(rumor: Rumor, age: number, from: NodeId | null): void {
     if (this.#infective.size >= this.#options.maxInfective) this.#makeRoom();
     const it = infective(rumor, age, this.#options.countHearers);
@@ -261,7 +261,7 @@ export class RumorMonger {
     return this.#peers.every((peer, at) => at === this.#self || hearers.has(peer));
   }
 
-  /** The oldest is known to the most. */
+  /** Evicts the oldest rumor, which the most sites already know. */
   #makeRoom(): void {
     let oldest: Infective | null = null;
     for (const it of this.#infective.values()) if (oldest === null || it.age > oldest.age) oldest = it;
@@ -274,7 +274,7 @@ export class RumorMonger {
     this.#effects.push({ type: "removed", id, reason });
   }
 
-  /** What was hot when the round began, as much as fits; what does not fit comes first the next time. */
+  /** The rumors that were hot when the round began, as many as fit. The rest go first next time. */
   #tell(known: ReadonlySet<RumorId>): readonly ToldRumor[] {
     const { stop, maxMessageBytes } = this.#options;
     const chosen: Infective[] = [];

@@ -28,7 +28,7 @@ import type { Host } from "./replica.ts";
 
 type AntiEntropyTimer = "exchange" | "patience";
 
-/** Leaves in one message: while they are looked up and joined, nothing else is done to the shard. */
+/** The maximum leaves per message. The shard does nothing else while they are looked up and joined. */
 const MAX_LEAVES = 128;
 /** Questions of others that wait for the state at a time; more are not answered. */
 const MAX_ANSWERING = 16;
@@ -38,9 +38,9 @@ const EAGER_INTERVAL: Millis = 50;
 interface Session {
   readonly id: number;
   readonly peer: NodeId;
-  /** Whose answers these are; null before the first. */
+  /** The replica that is answering; null before its first answer. */
   source: ReplicaId | null;
-  /** What the other knew then. */
+  /** The peer's causal context at its first answer. */
   context: Uint8Array | null;
   isSourceReady: boolean;
   readonly walk: MerkleWalk;
@@ -48,11 +48,11 @@ interface Session {
   readonly differing: Map<number, Hash64>;
   /** Asked for and not yet answered. */
   readonly fetching: Set<number>;
-  /** To be given to the other. */
+  /** Leaves to push to the peer. */
   readonly giving: number[];
   /** Sent, not yet answered. */
   isPushing: boolean;
-  /** A merge was refused: what the other knows must not be adopted. */
+  /** A merge was refused, so the peer's context must not be adopted. */
   isBroken: boolean;
 }
 
@@ -292,7 +292,7 @@ export class AntiEntropy {
 
   #onSame(message: AntiEntropyMessage & { readonly type: "same" }): void {
     const { tree } = this.#host.summary;
-    // Writes may have come in the meantime: the answer is about another tree then.
+    // The tree may have changed through writes since the request was sent.
     const isSame = tree.has(ROOT, message.root.high, message.root.low);
     if (isSame) {
       this.#counts.same++;
@@ -316,7 +316,7 @@ export class AntiEntropy {
     if (wasAsking && !session.walk.isAsking) this.#advance(session);
   }
 
-  /** One thing at a time: what differs is exchanged before more is asked for, so that little has to be remembered. */
+  /** Exchanges the known differences before asking for more, which keeps the session's state small. */
   #advance(session: Session): void {
     if (session !== this.#session) return;
     this.#wait();
@@ -374,7 +374,10 @@ export class AntiEntropy {
     });
   }
 
-  /** Whatever differed has been taken from the other; whatever did not was equal at a moment after it said what it knows. */
+  /**
+   * Completes the exchange: every differing leaf was fetched, and every other one was equal at some moment
+   * after the peer sent its context.
+   */
   #complete(session: Session): void {
     this.#interval = this.#options.interval;
     if (session.isBroken) this.#counts.givenUp++;
@@ -401,7 +404,10 @@ export class AntiEntropy {
     this.#end();
   }
 
-  /** What differs now is what is on its way: to fetch it as well would cost more than the writes themselves. */
+  /**
+   * Whether writes are recent. Differences are then mostly in flight, and fetching them too would cost more
+   * than the writes did.
+   */
   #isHot(): boolean {
     const { now, isReady } = this.#host;
     const { calm, postponed } = this.#options;

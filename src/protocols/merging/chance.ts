@@ -1,4 +1,6 @@
-/** A small generator for the decisions of one machine: whom to contact, how to name a session. Not for secrets. */
+/**
+ * A small seeded random generator for a machine's choices, such as peers and session ids. Not cryptographic.
+ */
 
 /** Uniform in [0, 1), drawn anew by each call. */
 export type Chance = () => number;

@@ -1,6 +1,7 @@
 /**
- * What all merging protocols say and write, as bytes: one byte of kind, then the fields in the order of `messages.ts`. Numbers are
- * varints, payloads have their length before them. Decoded payloads are views of the frame, not copies. What is malformed throws `CodecError`.
+ * Binary encoding of the messages and records common to all merging protocols: a tag byte, then the fields in
+ * the order of `messages.ts`. Numbers are varints and payloads are length-prefixed. Decoded payloads are
+ * views of the frame, not copies. Malformed input throws `CodecError`.
  */
 import { unreachable } from "../../core/assert.ts";
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
@@ -20,7 +21,10 @@ import {
 import type { SharedMessage } from "./messages.ts";
 import type { EntryKind, MergingRecord } from "./records.ts";
 
-/** Never reused for something else: they are on disks and, during an upgrade, on the wire between versions. A protocol's own are from 32 on. */
+/**
+ * Tags. Never reuse one: they are stored on disk and sent between versions. Protocol-specific tags start at
+ * 32.
+ */
 const KIND = {
   compare: 1,
   same: 2,
@@ -42,7 +46,10 @@ export interface MergingCodec<M> {
   decodeRecord(bytes: Uint8Array): MergingRecord;
 }
 
-/** A protocol's codec, from how its own messages are written, their kind first, and read behind their kind. */
+/**
+ * Builds a protocol's codec from the writer of its own messages, which writes the tag, and their reader,
+ * which starts after the tag.
+ */
 export function mergingCodec<Own extends { readonly type: string }>(
   write: (w: ByteWriter, message: Own) => void,
   read: (r: ByteReader, kind: number) => Own,

@@ -1,6 +1,7 @@
 /**
- * A replica that is no holder (it stands in for one, or was one) gives all that it has to every holder, page by page, and retires. Nothing is forgotten
- * before it was acknowledged as durable: a page that is not is sent again, a handover that breaks off begins anew.
+ * Hinted handoff. A replica that is not a holder (a stand-in, or a former holder) sends all its data to every
+ * holder, page by page, and retires. Nothing is dropped before it is acknowledged as durable: unacknowledged
+ * pages are resent, and an interrupted handover restarts.
  */
 import { unreachable } from "../../core/assert.ts";
 import type { NodeId, ReplicaId } from "../../core/ids.ts";
@@ -10,18 +11,21 @@ import type { HandoverMessage } from "./messages.ts";
 import type { HandoverOptions } from "./options.ts";
 import type { Host } from "./replica.ts";
 
-/** So many times a page is sent before the next holder has its turn. */
+/** How often a page is sent before moving on to the next holder. */
 const ATTEMPTS = 3;
-/** A holder that has taken everything, and lacks what came since, waits longer each time: twice, up to so many times. */
+/**
+ * The cap on the backoff factor, which doubles each time a holder has taken everything but lacks newer
+ * writes.
+ */
 const MAX_BACKOFF = 64;
 
 interface Giving {
   readonly id: number;
   readonly to: NodeId;
-  /** This replica's own log ended here when it began. */
+  /** The end of this replica's log when the handover began. */
   readonly upTo: LogIndex;
   readonly last: { readonly context: Uint8Array; readonly ready: boolean };
-  /** Who takes it; null until the first page is acknowledged. */
+  /** The receiving replica; null until the first page is acknowledged. */
   receiver: ReplicaId | null;
   number: number;
   /** The page that waits to be acknowledged; null while it is read. */
@@ -116,12 +120,12 @@ export class Handover {
     return { to: this.#giving?.to ?? null, page: this.#giving?.number ?? null, given };
   }
 
-  // ---- who takes
+  // ---- the receiver
 
   #onPage(from: NodeId, message: HandoverMessage & { readonly type: "handover" }): void {
     const host = this.#host;
     const { session, number, to, delta, last } = message;
-    // The pages before were taken by another life of this node's replica: this one lacks them.
+    // Refuse a page if the earlier ones went to a previous incarnation of this replica.
     const isOurs = to === null ? number === 0 : to === host.replica;
     if (!host.isHolder || !isOurs || host.isFull) return;
     const answer = (taken: boolean): void =>
@@ -137,7 +141,7 @@ export class Handover {
     });
   }
 
-  // ---- who gives
+  // ---- the sender
 
   #beginNext(): void {
     const host = this.#host;
@@ -164,14 +168,14 @@ export class Handover {
     this.#readPage(this.#giving);
   }
 
-  /** Can be given something now. */
+  /** Whether the holder can be sent data now. */
   #isOpen(holder: NodeId): boolean {
     const given = this.#given.get(holder);
     if (!this.#host.isReachable(holder)) return false;
     return given === undefined || (given.upTo < this.#host.lastIndex && given.notBefore <= this.#host.now);
   }
 
-  /** Nothing waits to be applied, and every holder has all, but for those that are away for too long. */
+  /** Whether nothing is left to apply and all holders have everything, except those absent for too long. */
   #isDone(): boolean {
     const { lastIndex, appliedIndex, holders, now } = this.#host;
     if (appliedIndex < lastIndex) return false;

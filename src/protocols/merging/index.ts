@@ -1,4 +1,4 @@
-/** What all merging protocols share, as their hosts need it. */
+/** The parts common to all merging protocols that their hosts need. */
 export type { MergingCodec } from "./codec.ts";
 export type { AntiEntropyOptions, HandoverOptions } from "./options.ts";
 export { born, recover } from "./records.ts";

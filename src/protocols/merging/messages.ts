@@ -1,7 +1,7 @@
 /**
- * What replicas of a merging group say to each other under any protocol. Everything is idempotent: it may come late, twice or never.
- * `session` is drawn by who begins, and never drawn again; `source` and `to` are lives of replicas, so that an answer of a replica that was
- * lost and began anew is not taken for one of the old.
+ * The messages common to all merging protocols. All are idempotent and may be delayed, duplicated or lost.
+ * The initiator draws a unique `session`. `source` and `to` name replica incarnations, so that an answer from
+ * a recreated replica is not mistaken for one from its predecessor.
  */
 import type { Hash64 } from "../../core/hash64.ts";
 import type { ReplicaId } from "../../core/ids.ts";
@@ -15,7 +15,7 @@ export type AntiEntropyMessage =
       readonly shape: MerkleShape;
       readonly root: Hash64;
     }
-  /** The answerer's root was this one too, and it knew `context`. `ready`: the answerer is. */
+  /** The roots are equal. `context` is the responder's causal context, and `ready` whether it is ready. */
   | {
       readonly type: "same";
       readonly session: number;
@@ -55,8 +55,9 @@ export type AntiEntropyMessage =
 
 export type HandoverMessage =
   /**
-   * A page of all that a replica has which is no holder (any more). `to`: who took the pages before; null only with the first. `last`: what the giver
-   * knew when it began, and whether it was ready; null before the last page.
+   * One page of a handover from a replica that is not a holder. `to` is the replica that took the earlier
+   * pages (null on the first). `last`, set on the final page, has the sender's context and readiness when it
+   * began.
    */
   | {
       readonly type: "handover";
@@ -77,10 +78,15 @@ export type HandoverMessage =
 
 export type SharedMessage = AntiEntropyMessage | HandoverMessage;
 
-/** `exchange`: anti-entropy begins. `patience`: an exchange heard nothing. `handover`: begin, or send again. */
+/**
+ * `exchange` starts anti-entropy, `patience` times out an exchange, `handover` starts or retries a handover.
+ */
 export type SharedTimer = "exchange" | "patience" | "handover";
 
-/** Unique for ever as far as chance goes: an answer to an earlier life's session must not be taken for one to the present. */
+/**
+ * Draws a session id that is unique with high probability, so that an answer to an earlier incarnation's
+ * session is not accepted.
+ */
 export function drawSession(chance: () => number): number {
   return Math.floor(chance() * 2 ** 26) * 2 ** 26 + Math.floor(chance() * 2 ** 26);
 }

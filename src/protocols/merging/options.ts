@@ -15,7 +15,7 @@ export interface AntiEntropyOptions {
    */
   readonly calm: Millis;
   readonly postponed: Millis;
-  /** An exchange in which nothing was heard for so long is given up. */
+  /** The timeout of an exchange in which nothing is heard. */
   readonly patience: Millis;
   /** Families of hashes in one message. */
   readonly maxFamilies: number;
@@ -49,7 +49,7 @@ export const DEFAULT_HANDOVER: HandoverOptions = {
   hintTtl: 3 * 3600 * 1000,
 };
 
-/** Throws `InvariantError`: options are checked where users give them; here a bad one is a defect. */
+/** Throws `InvariantError`: user input is validated earlier, so a bad option here is a bug. */
 export function checkMergingOptions(options: AntiEntropyOptions & HandoverOptions): void {
   const { interval, maxInterval, maxFamilies, maxMessageBytes } = options;
   const times = [

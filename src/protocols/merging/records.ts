@@ -1,4 +1,4 @@
-/** What a replica of a merging shard keeps in its log, and the way back from records to its durable state. */
+/** The log records of a merging replica, and recovery of its durable state from them. */
 import { invariant, unreachable } from "../../core/assert.ts";
 import type { ReplicaId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
@@ -15,9 +15,9 @@ export interface EntryRecord {
 }
 
 export type MergingRecord =
-  /** The first of all. */
+  /** The first record of every log. */
   | { readonly type: "born"; readonly replica: ReplicaId; readonly founder: boolean }
-  /** Has had all that some other holder had. */
+  /** The replica has received everything that some other holder had. */
   | { readonly type: "ready" }
   | EntryRecord;
 
@@ -32,7 +32,10 @@ export interface MergingRecovered {
   readonly lastIndex: LogIndex;
 }
 
-/** What every new replica is given. `founder`: the group begins with it, so there is nothing that it could have missed. */
+/**
+ * The initial records of a new replica. `founder`: the group starts with it, so it cannot have missed
+ * anything.
+ */
 export function born(replica: ReplicaId, founder: boolean): readonly MergingRecord[] {
   return [{ type: "born", replica, founder }];
 }

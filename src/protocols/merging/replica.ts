@@ -1,6 +1,7 @@
 /**
- * What every merging protocol is built on: one replica with a log of its own, the members of its group, and the effects of the
- * present step. Entries of one step are persisted with one write and handed out together, in the order of their indexes (M1, M2).
+ * The base of every merging protocol: one replica with its own log, its group's members, and the effects of
+ * the current step. A step's entries are persisted in one write and applied together, in index order (M1,
+ * M2).
  */
 import { invariant, unreachable } from "../../core/assert.ts";
 import type { NodeId, ReplicaId, RequestId, WriteId } from "../../core/ids.ts";
@@ -21,7 +22,7 @@ import type { Chance } from "./chance.ts";
 import type { EntryRecord, MergingRecord, MergingRecovered } from "./records.ts";
 import { PendingMap } from "../../core/pending-map.ts";
 
-/** An entry weighs this beyond its bytes; an estimate on the safe side. */
+/** A conservative estimate of an entry's size beyond its bytes. */
 const ENTRY_OVERHEAD_BYTES = 32;
 
 export type Change =
@@ -34,13 +35,13 @@ export type Applied = (delta: OwnDelta | null, taken: boolean) => void;
 
 export interface ReplicaSettings {
   readonly id: NodeId;
-  /** Of this process's chance: 32 bits that the host has drawn. */
+  /** The seed of this process's random generator: 32 bits drawn by the host. */
   readonly seed: number;
   /** Entries that wait to be applied, in bytes; beyond it nothing more is accepted. */
   readonly maxPendingBytes: number;
 }
 
-/** What the parts of a machine use; `M` and `T` are the messages and timers of the part. */
+/** The interface that a machine offers its parts. `M` and `T` are a part's messages and timers. */
 export interface Host<M, T extends string> {
   readonly id: NodeId;
   readonly replica: ReplicaId;
@@ -72,12 +73,14 @@ export class MergingReplica<M, T extends string> implements Host<M, T> {
   started = false;
   members: GroupMembers = { holders: [], fallbacks: [] };
   readonly #maxPendingBytes: number;
-  /** Below it the log of the previous life is not yet part of the state again. */
+  /** Until this index is applied, the previous incarnation's log is not fully replayed. */
   readonly #recoveredIndex: LogIndex;
   readonly #unreachable = new Set<NodeId>();
-  /** Since the last compaction. */
+  /** The entries since the last compaction. */
   #entries: EntryRecord[];
-  /** The entry before them. It stays in the log as the proof that the state has come so far: see `recover`. */
+  /**
+   * The entry before `#entries`. It stays in the log as proof that the state has reached it: see `recover`.
+   */
   #before: EntryRecord | undefined;
   #logBytes = 0;
   #ready: boolean;
@@ -89,7 +92,7 @@ export class MergingReplica<M, T extends string> implements Host<M, T> {
   #lastWrite: WriteId = writeId(0);
   #lastQuery: QueryId = 0;
   readonly #queries = new Map<QueryId, (answer: StateAnswer) => void>();
-  /** Of the present step. */
+  /** The records of the current step. */
   #records: MergingRecord[] = [];
   #handedOut: MergingEntry[] = [];
   #effects: MergingEffect<M, MergingRecord, T>[] = [];
@@ -115,7 +118,7 @@ export class MergingReplica<M, T extends string> implements Host<M, T> {
     this.#entries = this.#entries.filter((entry) => entry.index > recovered.applied);
   }
 
-  // ---- what it knows
+  // ---- queries
 
   get holders(): readonly NodeId[] {
     return this.members.holders;
@@ -129,7 +132,10 @@ export class MergingReplica<M, T extends string> implements Host<M, T> {
     return this.members.holders.includes(this.id);
   }
 
-  /** The state is what it was when the process before this one stopped, or later. Before that this replica has forgotten what it has told others. */
+  /**
+   * Whether the state has caught up with the previous process's. Until then, the replica lacks updates that
+   * it has already sent to others.
+   */
   get isRecovered(): boolean {
     return this.#appliedIndex >= this.#recoveredIndex;
   }
@@ -168,7 +174,7 @@ export class MergingReplica<M, T extends string> implements Host<M, T> {
     return this.holders.filter((peer) => peer !== this.id && this.isReachable(peer));
   }
 
-  // ---- what it does
+  // ---- actions
 
   send(to: NodeId, message: M): void {
     this.#effects.push({ type: "send", to, message });
@@ -212,9 +218,9 @@ export class MergingReplica<M, T extends string> implements Host<M, T> {
     this.#records.push({ type: "ready" });
   }
 
-  // ---- what it is told
+  // ---- inputs
 
-  /** The first step of a process: what was durable and is not part of the state is handed out again. */
+  /** The first step of a process: replays the durable entries that the state lacks. */
   start(): void {
     this.started = true;
     if (this.#entries.length > 0)

@@ -1,4 +1,7 @@
-/** What every merging machine has besides its own part: anti-entropy among holders, and the handover of what this node should not hold. */
+/**
+ * The parts common to every merging machine: anti-entropy among holders, and handover of data that this node
+ * should not hold.
+ */
 import { unreachable } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { PlainData } from "../../core/machine.ts";
@@ -53,7 +56,8 @@ export class SharedParts {
       case "compare":
       case "ask":
       case "fetch":
-        // Until the log is applied again, this replica lacks what it told in its life before. Who asks now would take it for removed.
+        // Until its log is replayed, this replica lacks updates that its previous incarnation sent, and a
+        // peer would treat them as removed.
         if (this.#host.isRecovered) this.#antiEntropy.onMessage(from, message);
         return;
       case "same":

@@ -12,7 +12,7 @@ interface FramedVocabulary extends OrderedVocabulary {
   readonly record: { readonly type: string };
 }
 
-/** The first byte of each type. Never reused for something else: they are on disks and, during an upgrade, on the wire between versions. */
+/** The tag byte of each type. Never reuse a tag: tags are stored on disk and sent between versions. */
 export type Kinds<T extends { readonly type: string }> = Readonly<Record<T["type"], number>>;
 
 /** What comes behind the frame. */

@@ -5,13 +5,13 @@ import type { LogEntry, Members } from "../../core/ordered.ts";
 import { membersProblem } from "./members.ts";
 import { checkedNodeId, readFlag, writeFlag } from "./wire.ts";
 
-/** Never reused for something else. */
+/** Entry tags. Never reuse one. */
 const COMMAND = 0;
 const NOOP = 1;
 const CONFIGURATION = 2;
 const TICKETED = 3;
 
-/** The least an entry takes: term and kind. Bounds a count before anything is made of it. */
+/** The minimum encoded size of an entry (term and kind), used to bound a count before allocating. */
 const MIN_ENTRY_BYTES = 2;
 
 export function writeEntries(w: ByteWriter, entries: readonly LogEntry[]): void {
@@ -36,7 +36,7 @@ export function writeEntries(w: ByteWriter, entries: readonly LogEntry[]): void 
   }
 }
 
-/** Their terms do not decrease, and lie between these two. */
+/** Reads entries whose terms must be non-decreasing and between `fromTerm` and `toTerm`. */
 export function readEntries(r: ByteReader, fromTerm: number, toTerm: number): readonly LogEntry[] {
   const count = r.varint();
   if (count > r.remaining / MIN_ENTRY_BYTES) throw new CodecError(`${count} entries in ${r.remaining} bytes`);

@@ -4,7 +4,9 @@ import type { LogIndex } from "../../core/machine.ts";
 export class Inflight {
   readonly #lastIndexes: LogIndex[] = [];
   readonly #sizes: number[] = [];
-  /** Those between are under way. The arrays keep their length: to shrink and grow costs more than all else that is done here. */
+  /**
+   * The bounds of the appends in flight. The arrays keep their length, as resizing would dominate the cost.
+   */
   #head = 0;
   #tail = 0;
   #bytes = 0;

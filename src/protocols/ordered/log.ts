@@ -6,7 +6,7 @@ import { invariant } from "../../core/assert.ts";
 import type { LogIndex } from "../../core/machine.ts";
 import type { LogEntry } from "../../core/ordered.ts";
 
-/** What an entry weighs beyond its payload, in memory and on the wire; an estimate on the safe side. */
+/** A conservative estimate of an entry's size beyond its payload, in memory and on the wire. */
 const ENTRY_OVERHEAD_BYTES = 32;
 
 export function entryBytes(entry: LogEntry): number {
@@ -46,7 +46,7 @@ export class Log {
     return last === undefined ? this.#startTerm : last.term;
   }
 
-  /** What the entries in memory weigh. */
+  /** The size of the entries in memory. */
   get bytes(): number {
     return this.#bytes;
   }

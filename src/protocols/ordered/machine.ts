@@ -1,4 +1,7 @@
-/** What is asked of a machine between its steps, answered from the state of its replica. Protocols extend it by their steps and by what only they know. */
+/**
+ * The base class of log-based machines: answers the host's queries from the replica's state. Protocols add
+ * their step function and their own queries.
+ */
 import { invariant } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Effect, Input, LogIndex, Millis, PlainData } from "../../core/machine.ts";

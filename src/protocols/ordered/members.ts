@@ -1,6 +1,9 @@
 import type { Members } from "../../core/ordered.ts";
 
-/** What is wrong with them, or null: ids in range and ascending, no voter among the learners. */
+/**
+ * Describes why the members are invalid, or returns null. Ids must be in range and ascending, and no voter
+ * may be a learner.
+ */
 export function membersProblem({ voters, outgoing, learners }: Members): string | null {
   for (const list of [voters, outgoing, learners]) {
     for (let i = 0; i < list.length; i++) {

@@ -6,7 +6,7 @@ import { invariant } from "../../core/assert.ts";
 import { type NodeId, type WriteId, writeId } from "../../core/ids.ts";
 import type { Effect, LogIndex, Vocabulary } from "../../core/machine.ts";
 
-/** What protocols may share puts in only what all of them say. */
+/** The outbox as shared code sees it: it can add only effects that are common to all protocols. */
 export type Outlet<V extends Vocabulary> = Omit<Outbox<V>, "take">;
 
 export class Outbox<V extends Vocabulary> {
@@ -24,7 +24,7 @@ export class Outbox<V extends Vocabulary> {
   #logWrite = 0;
   #logWrites: { readonly write: number; upTo: LogIndex }[] = [];
 
-  /** Nothing has to wait for it. */
+  /** Whether the last write of the hard state is durable. */
   get isStateDurable(): boolean {
     return this.#stateWrite <= this.#persistedWrite;
   }
@@ -42,12 +42,12 @@ export class Outbox<V extends Vocabulary> {
     this.emit({ type: "send", to, message });
   }
 
-  /** Held until the hard state is durable: for whatever speaks in its name. */
+  /** Sends a message that depends on the hard state, once that is durable. */
   sendAfterState(to: NodeId, message: V["message"]): void {
     this.#sendAfter(to, message, this.#stateWrite);
   }
 
-  /** Held until hard state and log are durable: for whatever vouches for the log. */
+  /** Sends a message that acknowledges the log, once hard state and log are durable. */
   sendAfterLog(to: NodeId, message: V["message"]): void {
     this.#sendAfter(to, message, Math.max(this.#stateWrite, this.#logWrite));
   }
@@ -62,7 +62,7 @@ export class Outbox<V extends Vocabulary> {
     else this.emit({ type: "send", to, message, after: writeId(write) });
   }
 
-  /** Of the hard state. It goes first: entries of a term are never durable without that term. */
+  /** Records the hard state. It is written first, so that entries are never durable before their term. */
   recordState(record: V["record"]): WriteId {
     const records = (this.#records ??= []);
     if (this.#stateWrite === this.#nextWrite) records[0] = record;
@@ -71,20 +71,20 @@ export class Outbox<V extends Vocabulary> {
     return writeId(this.#stateWrite);
   }
 
-  /** Of the log, which ends at `upTo` with it. */
+  /** Records a log change after which the log ends at `upTo`. */
   recordLog(record: V["record"], upTo: LogIndex): void {
     this.#logWrite = this.record(record);
     this.#logWrites.push({ write: this.#logWrite, upTo });
   }
 
-  /** Nothing waits for it, unless the caller does. */
+  /** Adds a record that no message waits for, unless the caller uses the returned write. */
   record(record: V["record"]): WriteId {
     if (this.#records === null) this.#records = [record];
     else this.#records.push(record);
     return writeId(this.#nextWrite);
   }
 
-  /** What was written behind `index` does not count for what takes its place. */
+  /** Notes a truncation: earlier writes beyond `index` do not make the replacing entries durable. */
   truncateTo(index: LogIndex): void {
     this.durableIndex = Math.min(this.durableIndex, index);
     for (const write of this.#logWrites) write.upTo = Math.min(write.upTo, index);

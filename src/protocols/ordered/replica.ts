@@ -1,6 +1,6 @@
 /**
- * What a replica has under every protocol with one log for all: a term, the log, who leads, what is committed and applied, and the primitives that change them.
- * Protocols extend it by their own state.
+ * The replica state common to all single-log protocols: term, log, leader, commit and applied indexes, and
+ * their primitive updates. Protocols extend it with their own state.
  */
 import { invariant } from "../../core/assert.ts";
 import type { NodeId, RequestId } from "../../core/ids.ts";
@@ -10,7 +10,7 @@ import { entryBytes, type Log } from "./log.ts";
 import type { Outlet } from "./outbox.ts";
 import { PendingEntries } from "./pending.ts";
 
-/** What all these protocols say and write alike. */
+/** The messages and records common to these protocols. */
 interface CommonVocabulary extends OrderedVocabulary {
   readonly message: never;
   /** Replaces everything from `start` on: truncation and append in one record. */
@@ -44,7 +44,7 @@ export abstract class LogReplica<
   leader: NodeId | null = null;
   commitIndex: LogIndex;
   appliedIndex: LogIndex;
-  /** What the entries behind `commitIndex` weigh. */
+  /** The size of the entries after `commitIndex`. */
   uncommittedBytes: number;
   readonly pending = new PendingEntries();
   now: Millis = 0;
@@ -70,7 +70,7 @@ export abstract class LogReplica<
   /** The state is being replaced by a snapshot. */
   abstract get installing(): boolean;
 
-  /** By what hosts tell one leader from another. */
+  /** The number by which hosts tell successive leaders apart. */
   get epoch(): number {
     return this.term;
   }
@@ -81,7 +81,7 @@ export abstract class LogReplica<
 
   announceLeader(): void {
     const { leader, epoch, ready } = this;
-    // Nobody has led in a term that a crash could undo.
+    // Do not announce leadership in a term that a crash could undo.
     if (leader === this.id && !this.out.isStateDurable) return;
     const last = this.#announced;
     if (last !== null && last.leader === leader && last.epoch === epoch && last.ready === ready) return;

@@ -1,4 +1,4 @@
-/** What the codecs of ordered protocols have in common. */
+/** Encoding helpers shared by the codecs of ordered protocols. */
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
 import { nodeId } from "../../core/ids.ts";

@@ -1,4 +1,4 @@
-/** Answers proposers, this node's own among them: rules A1 to A5 of SPEC.md. */
+/** The acceptor: answers proposers, including this node's own. Rules A1 to A5 of SPEC.md. */
 import type { NodeId } from "../../core/ids.ts";
 import { type Ballot, compare, isSame, NO_BALLOT, successor } from "./ballot.ts";
 import {
@@ -12,7 +12,7 @@ import {
 } from "./messages.ts";
 import type { Site } from "./site.ts";
 
-/** Beyond these, questions of other nodes are dropped; they come again. */
+/** Beyond these limits, requests from other nodes are dropped. The senders retry. */
 const MOST_UNSYNCED_BYTES = 64 * 1024 * 1024;
 const MOST_LISTINGS = 64;
 

@@ -4,11 +4,11 @@ import { type NodeId, nodeId } from "../../core/ids.ts";
 export interface Ballot {
   readonly round: number;
   readonly node: NodeId;
-  /** Drawn when the proposer starts, so that it need not store which ballots it has used. */
+  /** The proposer's incarnation, drawn at start so that it need not store which ballots it has used. */
   readonly life: number;
 }
 
-/** Below all others. */
+/** Lower than every real ballot. */
 export const NO_BALLOT: Ballot = { round: 0, node: nodeId(0), life: 0 };
 
 export const compare = (a: Ballot, b: Ballot): number =>
@@ -25,13 +25,13 @@ export const successor = ({ round, node, life }: Ballot): Ballot => ({
   life,
 });
 
-/** Of a promise: its proposer is between its two phases. */
+/** Whether a promised ballot shows that its proposer is between `prepare` and `accept`. */
 export const isPrepared = ({ round }: Ballot): boolean => round > 0 && round % 2 === 0;
 
-/** Beyond the few accepts of a rival that may be under way. */
+/** A lead large enough to pass the few accepts that a rival may have in flight. */
 const LEAD = 8;
 const MOST_DOUBLINGS = 7;
 
-/** The more often a proposer has lost, the further it goes beyond the others. */
+/** A round above `round`, by a margin that grows with the proposer's losses. */
 export const roundAbove = (round: number, losses: number): number =>
   round - (round % 2) + LEAD * 2 ** Math.min(losses, MOST_DOUBLINGS);

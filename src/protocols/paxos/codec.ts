@@ -7,7 +7,10 @@ import type { Ballot } from "./ballot.ts";
 import type { Change, Entry, Floor, Message, Part, Slot, Standing, Value } from "./messages.ts";
 
 export const FIRST_PAXOS_RECORD = 0x40;
-/** No message of another protocol begins with it: a node without a replica looks for quorum's hints in whatever comes. */
+/**
+ * No other protocol's message starts with this byte: a node without a replica looks for quorum hints in every
+ * message.
+ */
 const MESSAGE = 0x4f;
 
 /** The position is the number on the wire and on disk. */
@@ -206,7 +209,7 @@ function readStanding(r: ByteReader): Standing {
   return { acceptors: { epoch, members, next, joined }, floor: readFloor(r), round: r.varint() };
 }
 
-/** Frames and the log copy what it makes, or soon let go of it. */
+/** A shared writer: frames and the log copy its output or release it soon. */
 const writer = new ByteWriter(1024, { slabs: true });
 
 export const paxosCodec = {

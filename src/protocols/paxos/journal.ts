@@ -29,7 +29,10 @@ export const born = (acceptors: Acceptors): readonly Entry[] => [
   },
 ];
 
-/** The entries that a store lacks which has those up to `reached`. Throws `InvariantError` if they do not fit together. */
+/**
+ * The entries missing from a store that has applied up to `reached`. Throws `InvariantError` if log and store
+ * are inconsistent.
+ */
 export function unapplied(log: readonly Entry[], reached: LogIndex): readonly Entry[] {
   const [base] = log;
   invariant(base?.type === "base", "the log has lost its beginning");
@@ -48,7 +51,7 @@ export class Journal {
   #round: number;
   readonly #store: SlotReader;
   readonly #emit: (effect: Effect<never>) => void;
-  /** A base, and what the store may lack after a crash. */
+  /** A base entry, followed by the entries that the store may lack after a crash. */
   #log: Entry[];
   #logBytes: number;
   /** Null: nothing has changed since the last entry. */
@@ -82,7 +85,7 @@ export class Journal {
     return this.#floor;
   }
 
-  /** No promise here is for a higher one. */
+  /** An upper bound on the rounds promised here. */
   get round(): number {
     return Math.max(this.#round, this.#floor.round);
   }

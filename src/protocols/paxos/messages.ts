@@ -1,10 +1,10 @@
-/** What the machines of a shard store, tell each other, and exchange with their host. Keys are binary strings. */
+/** The stored state, messages, inputs and effects of a shard's CASPaxos machines. Keys are binary strings. */
 import type { NodeId, RequestId, WriteId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
 import type { Acceptors, Content, Legacy } from "../../core/per-key.ts";
 import type { Ballot } from "./ballot.ts";
 
-/** What is proposed for a key. */
+/** The value proposed for a key. */
 export interface Value {
   readonly content: Content;
   /** The last proposal of each node that has gone into it, the oldest first. */
@@ -13,7 +13,7 @@ export interface Value {
   readonly horizon: number;
 }
 
-/** What an acceptor has of a key. */
+/** An acceptor's state for one key. */
 export interface Slot {
   readonly promised: Ballot;
   /** `NO_BALLOT` without a value. */
@@ -69,7 +69,7 @@ export type Answer =
   | { readonly type: "accepted" }
   | { readonly type: "refused"; readonly promised: Ballot };
 
-/** Names a question: the life of its asker, and a number within that. */
+/** Identifies a request: the sender's incarnation and a number within it. */
 export interface Tag {
   readonly life: number;
   readonly id: number;
@@ -79,14 +79,14 @@ export interface Part extends Tag {
   readonly body: Question | Answer;
 }
 
-/** All that one turn has for a peer. */
+/** Everything sent to one peer in one turn. */
 export interface Message {
   readonly epoch: number;
   readonly floor: Floor;
   readonly parts: readonly Part[];
 }
 
-/** What an acceptor stores beside its slots. */
+/** An acceptor's stored state other than its slots. */
 export interface Standing {
   readonly acceptors: Acceptors;
   readonly floor: Floor;
@@ -96,7 +96,7 @@ export interface Standing {
 
 export type Change =
   | { readonly type: "put"; readonly key: string; readonly slot: Slot }
-  /** Of a slot that exists: its value is not logged again. */
+  /** A promise for an existing slot, whose value is not logged again. */
   | { readonly type: "promise"; readonly key: string; readonly ballot: Ballot }
   | { readonly type: "delete"; readonly key: string }
   | { readonly type: "clear" };

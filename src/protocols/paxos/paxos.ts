@@ -169,7 +169,7 @@ export class Paxos<Command, Result> {
 
   #onMessage(from: NodeId, { epoch, floor, parts }: Message): void {
     const { journal, options } = this.#site;
-    // Whoever is behind hears from the catalog soon, and questions are repeated.
+    // Drop messages of another epoch: the lagging side soon hears from the catalog, and requests are retried.
     if (epoch !== journal.acceptors.epoch) return;
     journal.raiseFloor(floor);
     for (const part of parts) {
@@ -183,9 +183,9 @@ export class Paxos<Command, Result> {
     const site = this.#site;
     const { epoch } = site.journal.acceptors;
     if (acceptors.epoch <= epoch) return;
-    // What was said in the old epoch leaves under its number.
+    // Flush first, so that messages of the old epoch carry its number.
     site.flush();
-    // While it was no acceptor, keys may have been forgotten of which it still has values.
+    // While this node was not an acceptor, keys for which it still has values may have been forgotten.
     const wasLeftOut = (acceptors.joined[site.options.id] ?? Infinity) > epoch;
     site.journal.enter(acceptors, wasLeftOut);
     if (wasLeftOut) this.#walks.fellBehind();

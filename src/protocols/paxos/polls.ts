@@ -1,4 +1,4 @@
-/** One question to all acceptors, repeated until enough of them have answered. */
+/** A poll sends one request to all acceptors and repeats it until enough of them have answered. */
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Acceptor } from "./acceptor.ts";
@@ -14,7 +14,7 @@ type AnswerTo<Q extends Question> = Q["type"] extends "list"
     ? Answer
     : Holding;
 
-/** Null: it has failed; `refusedFor` is the highest promise that stood against it. */
+/** `answers` is null on failure; `refusedFor` is then the highest conflicting promise. */
 type Done<A> = (answers: readonly A[] | null, refusedFor: Ballot) => void;
 
 interface Poll {
@@ -33,7 +33,7 @@ interface Poll {
 
 const LEAST_PATIENCE_MS = 10;
 const MOST_PATIENCE_MS = 1000;
-/** In units of patience. */
+/** In phase timeouts. */
 const FIRST_REPETITION = 4;
 const LONGEST_SILENCE_MS = 1000;
 /** A large value is given time to arrive before it is sent again. */
@@ -44,7 +44,7 @@ export class Polls {
   readonly #acceptor: Acceptor;
   readonly #open = new Map<number, Poll>();
   #last = 0;
-  /** Of an `accept`, with the disks; smoothed. */
+  /** The smoothed round-trip time of an `accept`, including the disks. */
   #roundTrip: Millis = 0;
 
   constructor(site: Site, acceptor: Acceptor) {
@@ -56,7 +56,7 @@ export class Polls {
     return this.#open.size;
   }
 
-  /** Long enough for one phase of a healthy proposer. */
+  /** The phase timeout: long enough for one phase of a healthy proposer. */
   get patience(): Millis {
     return Math.min(MOST_PATIENCE_MS, Math.max(LEAST_PATIENCE_MS, 2 * this.#roundTrip));
   }
@@ -85,7 +85,7 @@ export class Polls {
     this.#open.delete(id);
   }
 
-  /** Once, and without an answer. */
+  /** Sends a request once, expecting no answer. */
   tell(question: Question): void {
     for (const node of this.#site.everyone) this.#ask(node, 0, question);
   }
@@ -96,7 +96,7 @@ export class Polls {
     if (answer.type === "refused") {
       poll.refusing.push(from);
       poll.refusedFor = higher(poll.refusedFor, answer.promised);
-      // The acceptor that would tip the balance may be dead without anybody knowing.
+      // Shorten the deadline: the acceptor with the deciding answer may be dead without anyone knowing.
       poll.until = Math.min(poll.until, this.#site.now + this.patience);
     } else {
       poll.agreeing.push(from);
@@ -111,7 +111,7 @@ export class Polls {
       if (!hasAnswered(poll, peer)) this.#ask(peer, poll.id, poll.question);
   }
 
-  /** Time has passed, or a peer is gone. */
+  /** Rechecks the open polls after a tick or the loss of a peer. */
   review(): void {
     for (const poll of Array.from(this.#open.values())) {
       if (this.#open.has(poll.id)) this.#judge(poll);
@@ -119,7 +119,7 @@ export class Polls {
     }
   }
 
-  /** Answers of two epochs do not add up. */
+  /** Fails all open polls, since answers from two epochs cannot be combined. */
   failAll(): void {
     for (const poll of Array.from(this.#open.values())) this.#close(poll, null);
   }
@@ -151,7 +151,7 @@ export class Polls {
     if (this.#open.delete(poll.id)) poll.done(answers, poll.refusedFor);
   }
 
-  /** The time that a partition lasted says little about the network. */
+  /** Updates the round-trip estimate. Samples are capped, as a partition says little about normal latency. */
   #measure(took: Millis): void {
     this.#roundTrip += (Math.min(took, 4 * this.patience) - this.#roundTrip) / 8;
   }

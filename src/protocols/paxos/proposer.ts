@@ -31,7 +31,7 @@ import type { Site } from "./site.ts";
 export interface Job<Command, Result> {
   readonly command: Command;
   readonly deadline: Millis;
-  /** What it answers if the proposal of that round has gone into the key's history. */
+  /** The result to return if the proposal of that round made it into the key's history. */
   readonly attempts: { readonly round: number; readonly result: Result }[];
   exposed(): void;
   done(outcome: Outcome<Result>): void;
@@ -47,14 +47,14 @@ export interface Refresher {
   refresh(key: string, done: Refresh["done"]): void;
 }
 
-/** All that waits for one key. */
+/** The queue of work for one key. */
 interface Lane<Command, Result> {
   readonly key: string;
   readonly jobs: Set<Job<Command, Result>>;
   readonly refreshes: Set<Refresh>;
   poll: number | null;
   yieldsUntil: Millis | null;
-  /** Since its last `prepare`. */
+  /** Yields since the last `prepare`. */
   yields: number;
   /** Rounds lost or yielded since its last success. */
   losses: number;
@@ -65,10 +65,10 @@ interface Lane<Command, Result> {
 
 const MOST_JOBS_IN_ROUND = 1024;
 const MOST_YIELDS = 2;
-/** In units of patience. */
+/** In phase timeouts. */
 const LONGEST_YIELD = 4;
 export const CHORE_TIMEOUT_MS = 10_000;
-/** Proposals that were given up, and are remembered one by one. */
+/** How many abandoned proposals are remembered individually. */
 const MOST_UNDECIDED = 1024;
 const NOTHING = new Uint8Array(0);
 
@@ -78,9 +78,12 @@ export class Proposer<Command, Result> implements Refresher {
   readonly #interpreter: Interpreter<Command, Result>;
   readonly #lanes = new Map<string, Lane<Command, Result>>();
   readonly #ready = new Set<Lane<Command, Result>>();
-  /** Keys whose last `accept` from here has not reached a quorum. Every other one has, so no memory is needed for keys at rest. */
+  /**
+   * Keys whose last `accept` from this node has not reached a quorum. All others have, so idle keys need no
+   * memory.
+   */
   readonly #undecided = new Set<string>();
-  /** The same is not known of rounds up to this one. */
+  /** For rounds up to this one, it is unknown whether the `accept` reached a quorum. */
   #trustedAbove = 0;
 
   constructor(site: Site, polls: Polls, interpreter: Interpreter<Command, Result>) {
@@ -89,7 +92,7 @@ export class Proposer<Command, Result> implements Refresher {
     this.#interpreter = interpreter;
   }
 
-  /** Keys for which something waits. */
+  /** The number of keys with waiting work. */
   get size(): number {
     return this.#lanes.size;
   }
@@ -102,7 +105,7 @@ export class Proposer<Command, Result> implements Refresher {
     this.#laneOf(key).refreshes.add({ deadline: this.#site.now + CHORE_TIMEOUT_MS, done });
   }
 
-  /** This node's acceptor has accepted a value: whoever was given way to has had its turn. */
+  /** The local acceptor has accepted a value, so the rival that we yielded to has had its turn. */
   onAccepted(key: string): void {
     const lane = this.#lanes.get(key);
     if (lane !== undefined && lane.yieldsUntil !== null) this.#again(lane);
@@ -114,7 +117,7 @@ export class Proposer<Command, Result> implements Refresher {
     this.#undecided.clear();
   }
 
-  /** Time has passed, or a peer is gone. */
+  /** Rechecks the waiting keys after a tick or the loss of a peer. */
   review(): void {
     const site = this.#site;
     for (const lane of this.#lanes.values()) {
@@ -268,7 +271,7 @@ export class Proposer<Command, Result> implements Refresher {
     this.#ready.add(lane);
   }
 
-  /** False: nothing is left, and the lane is gone. */
+  /** Drops overdue jobs. Returns false if none is left and the lane was removed. */
   #dropOverdue(lane: Lane<Command, Result>): boolean {
     const { now } = this.#site;
     for (const job of lane.jobs)
@@ -308,7 +311,7 @@ export class Proposer<Command, Result> implements Refresher {
   }
 }
 
-/** Those of earlier attempts are always among them. */
+/** The jobs of the next round, which always include those of earlier attempts. */
 function firstJobs<Command, Result>({ jobs }: Lane<Command, Result>): readonly Job<Command, Result>[] {
   const first: Job<Command, Result>[] = [];
   for (const job of jobs) if (first.push(job) === MOST_JOBS_IN_ROUND) break;

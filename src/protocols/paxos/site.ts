@@ -1,4 +1,7 @@
-/** What the parts of one machine share: who and when it is, its journal, and what it has to say at the end of the turn. */
+/**
+ * The context shared by the parts of one machine: identity, time, journal, and the messages to send at the
+ * end of the turn.
+ */
 import type { NodeId, WriteId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import { everyAcceptor } from "../../core/per-key.ts";
@@ -8,19 +11,19 @@ import type { Effect, Entry, Load, Part, SlotReader, Timer } from "./messages.ts
 
 export interface PaxosOptions {
   readonly id: NodeId;
-  /** Drawn at each start, below 2^32. */
+  /** The incarnation: drawn at each start, below 2^32. */
   readonly life: number;
   /** An empty slot stays for so long, so that a proposer in doubt still finds its mark. */
   readonly grace: Millis;
   /** Keys that a sweep or a walk deals with at a time. */
   readonly pageKeys: number;
-  /** Marks in a value. */
+  /** The maximum number of marks in a value. */
   readonly mostMarks: number;
 }
 
 export const DEFAULT_PAXOS_OPTIONS = { grace: 5000, pageKeys: 512, mostMarks: 16 } as const;
 
-/** Since the machine was made. */
+/** Counters since the machine was created. */
 export interface PaxosCounts {
   prepares: number;
   accepts: number;
@@ -33,7 +36,7 @@ export interface PaxosCounts {
 
 type Mail = Map<NodeId, Part[]>;
 
-/** A listing travels alone. */
+/** The size of a message part. A listing is always sent alone. */
 export function sizeOf(body: Part["body"]): number {
   if (body.type === "listing") return MAX_BATCH_BYTES;
   const value = "value" in body ? body.value : null;

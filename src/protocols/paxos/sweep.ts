@@ -8,9 +8,9 @@ import { CHORE_TIMEOUT_MS, type Refresher } from "./proposer.ts";
 import type { Site } from "./site.ts";
 import { together } from "./together.ts";
 
-/** What falls due within this time shares a sweep. */
+/** Slots that fall due within this time share one sweep. */
 const SHORTEST_REST_MS = 50;
-/** The wall clock may be set meanwhile. */
+/** Bounded, because the wall clock may be changed meanwhile. */
 const LONGEST_REST_MS = 60_000;
 
 export class Sweep {
@@ -18,7 +18,7 @@ export class Sweep {
   readonly #site: Site;
   readonly #polls: Polls;
   readonly #proposer: Refresher;
-  /** The earliest that was noted since the last look at the heap. */
+  /** The earliest due time noted since the heap was last read. */
   #due = NEVER;
   /** At work, or resting after a failure. */
   #isBusy = false;
@@ -59,7 +59,10 @@ export class Sweep {
     else together(slots, ([key, slot], done) => this.#free(key, slot, done), finished);
   }
 
-  /** Every acceptor sweeps, as it may be the only one with a slot; one after the other, so that mostly the first does it all. */
+  /**
+   * Every acceptor sweeps, as it may be the only one with a slot. They are staggered, so that the first
+   * usually does all the work.
+   */
   get #cutoff(): number {
     const { wall, everyone, options, isUp } = this.#site;
     return wall - (everyone.filter(isUp).indexOf(options.id) * options.grace) / 2;
@@ -76,7 +79,7 @@ export class Sweep {
     return site.journal.acceptors.next === null && site.everyone.every(site.isUp);
   }
 
-  /** Those that have not changed since they were loaded, as far as they fit into memory. */
+  /** The due slots that are unchanged since they were loaded, as many as fit in memory. */
   #slotsOf(ripe: readonly Due[]): readonly (readonly [string, Slot])[] {
     const slots: [string, Slot][] = [];
     let bytes = 0;

@@ -16,7 +16,7 @@ const MOST_TRIES = 3;
 /** Catching up is not urgent: after each page it rests twice as long as that took, up to this. */
 const LONGEST_REST_MS = 2000;
 
-/** Up to where all listings are complete. */
+/** Merges the listings into a page, up to the key through which all of them are complete. */
 function pageOf(listings: readonly Listing[]): Page {
   const [last] = listings.flatMap(({ slots, more }) => (more ? [slots.at(-1)!.key] : [])).sort();
   const found = new Map<string, Listed[]>();
@@ -64,7 +64,7 @@ export class Walks {
     this.#walk("level", this.#site.journal.acceptors.epoch, "", 1, done);
   }
 
-  /** Others may have decided without this acceptor. */
+  /** Notes that values may have been decided without this acceptor. */
   fellBehind(): void {
     this.#isBehind = true;
   }
@@ -75,7 +75,7 @@ export class Walks {
     goOn?.();
   }
 
-  /** Begins what is to be done, if it can be. */
+  /** Starts the next pending walk, if possible. */
   tend(): void {
     const site = this.#site;
     if (this.#isWalking || !site.isQuorum(site.isUp)) return;
@@ -91,7 +91,10 @@ export class Walks {
     }
   }
 
-  /** A newcomer where there is one: the move does not end while it is down, or before it has everything. */
+  /**
+   * Whether this node drives the move. A new acceptor is preferred, so that the move cannot end while it is
+   * down or incomplete.
+   */
   #isMover(): boolean {
     const { journal, options, isUp } = this.#site;
     const joining = newcomers(journal.acceptors);

@@ -1,11 +1,11 @@
 /**
- * How long what is acknowledged is on the primary's disk alone: it would be lost with it. One entry at a time is followed, from its commit until another member has
- * it.
+ * Measures how long acknowledged writes exist only on the primary's disk, and would be lost with it. One
+ * entry at a time is tracked, from its commit until another member has it.
  */
 import type { LogIndex, Millis } from "../../core/machine.ts";
 import type { TimeAlone } from "../../core/ordered.ts";
 
-/** So many of the latest are remembered. */
+/** How many recent samples are kept. */
 const MOST = 200;
 
 export class Alone {
@@ -14,7 +14,7 @@ export class Alone {
   readonly #times: Millis[] = [];
   #next = 0;
 
-  /** Another one may have taken its place, or the others may be others: everybody has all up to `index`. */
+  /** Restarts tracking, as the primary or the members may have changed. All have the log up to `index`. */
   begin(index: LogIndex): void {
     this.#committed = index;
     this.#followed = null;

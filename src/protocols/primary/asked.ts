@@ -1,7 +1,7 @@
-/** What the uncommitted entries of a reign ask for, in runs of entries that ask for the same. */
+/** The acknowledgement levels that a primary's uncommitted entries require, in runs of equal level. */
 import type { Ack, LogIndex } from "../../core/machine.ts";
 
-/** Up to where the log is durable at so many. */
+/** The durable index at each acknowledgement level. */
 export type Durable = Readonly<Record<Ack, LogIndex>>;
 
 export class Asked {
@@ -25,7 +25,7 @@ export class Asked {
     return index;
   }
 
-  /** Nobody asks any more for what is committed. */
+  /** Drops the runs that are committed. */
   committed(index: LogIndex): void {
     while (this.#runs.length > 0 && this.#runs[0]!.last <= index) this.#runs.shift();
   }

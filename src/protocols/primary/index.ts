@@ -1,4 +1,4 @@
-/** Primary-backup replication, as its host takes it. */
+/** Adapts primary-backup replication to the host's protocol interface. */
 import type { OrderedProtocol } from "../../core/ordered.ts";
 import { primaryCodec } from "./codec.ts";
 import type { PrimaryMessage } from "./messages.ts";

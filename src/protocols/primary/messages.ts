@@ -1,11 +1,11 @@
 /**
- * The words of the protocol: those of a relay, with which logs are given and taken, and what a new primary says on its way to a reign.
+ * The messages of primary-backup replication: the relay's, which replicate the log, and those of a takeover.
  */
 import type { Effect, Input, LogIndex, RequestOutcome } from "../../core/machine.ts";
 import type { OrderedVocabulary } from "../../core/ordered.ts";
 import type { RelayMessage, RelayRecord, RelayTimer } from "../relay/messages.ts";
 
-/** Who is about to reign asks every other member what it has. From then on it hears nobody of an earlier term. */
+/** A new primary asks each other member for the end of its log. The member then ignores earlier terms. */
 interface Ask {
   readonly type: "ask";
   readonly term: number;

@@ -48,7 +48,7 @@ export class Primary extends RelayMachine<PrimaryVocabulary, Replica<Outbox<Prim
     settle(this.replica);
   }
 
-  /** What proposals ask for that do not say. May be changed at any time, and counts from the next proposal on. */
+  /** The default acknowledgement level. It may change at any time, and applies from the next proposal. */
   get ack(): Ack {
     return this.replica.ack;
   }
@@ -120,7 +120,7 @@ export function onMessage(r: Replica, from: NodeId, m: PrimaryMessage): void {
     case "stale":
       return;
     case "lost":
-      // It may not have heard of this reign yet.
+      // The sender may not have heard of this term yet.
       onLost(r, from);
       return;
     case "tell":
@@ -143,13 +143,15 @@ export function onMessage(r: Replica, from: NodeId, m: PrimaryMessage): void {
   }
 }
 
-/** Said by whoever reigns in the view, or is about to, or lends him its log. */
+/**
+ * Handles a message from the view's primary, its successor, or the member that the successor fetches from.
+ */
 function onReigning(
   r: Replica,
   from: NodeId,
   m: Extract<PrimaryMessage, { readonly type: "ask" | "fetch" | "follow" | "append" | "snapshot" }>,
 ): void {
-  // Of an earlier life of the primary.
+  // Ignore messages from an earlier incarnation of the primary.
   if (m.term < r.term) return;
   if (m.term > r.term) {
     invariant(r.reign === null, `two primaries in view ${r.epoch}: ${r.id} and ${from}`);
@@ -177,7 +179,7 @@ function onReigning(
   }
 }
 
-/** Something should have been answered by now. */
+/** Handles the retry timer: a response is overdue. */
 export function retry(r: Replica): void {
   if (r.takeover !== null) {
     r.takeover.retries++;
@@ -190,7 +192,7 @@ export function retry(r: Replica): void {
   if (r.reign !== null) repeatReports(r, r.reign);
 }
 
-/** Ends every step: what has become possible by it, and whether somebody has to look again later. */
+/** Runs at the end of each step: does the work that it enabled, and arms the retry timer if needed. */
 function settle(r: Replica): void {
   if (r.takeover !== null) continueTakeover(r, r.takeover);
   const { reign } = r;

@@ -1,6 +1,7 @@
 /**
- * Linearizable reads. The primary knows what is committed, and its backups ask it. That nobody has gone on without them, their hosts know by their own
- * leases: who is left out, or gets another primary, has none before anything is acknowledged there (V3 to V5).
+ * Linearizable reads. The primary knows the commit index, and backups ask it. Host leases rule out stale
+ * views: a node that is excluded, or gets another primary, loses its lease before the new view acknowledges
+ * anything (V3 to V5).
  */
 import type { NodeId } from "../../core/ids.ts";
 import { learnCommit } from "../relay/following.ts";
@@ -8,7 +9,7 @@ import type { MessageOf } from "./messages.ts";
 import type { Replica } from "./replica.ts";
 import { roleOf } from "./status.ts";
 
-/** Ends every step: what can be said now of the reads that wait. */
+/** Runs at the end of each step and resolves the waiting reads that it can. */
 export function serveReads(r: Replica): void {
   const { questions } = r;
   if (!questions.areAny) return;
@@ -20,7 +21,7 @@ export function serveReads(r: Replica): void {
   }
 }
 
-/** Who does not know yet what is committed is asked again. */
+/** Answers with the commit index. If that is not known yet, the asker retries. */
 export function onQuestion(r: Replica, from: NodeId, { life, question }: MessageOf<"question">): void {
   if (!r.ready) return;
   const { term, commitIndex: commit } = r;

@@ -1,4 +1,4 @@
-/** What a primary does: begins its reign, takes proposals, commits, and takes learners in. */
+/** The primary role: starting a term, proposals, advancing the commit index, and admitting learners. */
 import { invariant } from "../../core/assert.ts";
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { Ack, LogIndex } from "../../core/machine.ts";
@@ -9,7 +9,7 @@ import { Asked, type Durable } from "./asked.ts";
 import type { Replica } from "./replica.ts";
 
 export class Reign implements Learners {
-  /** Of the first entry of this reign. Nothing is committed before that one is. */
+  /** The index of this term's first entry. Nothing is committed until that entry is. */
   readonly start: LogIndex;
   readonly asked: Asked;
   /** Where the log ended when we took it over: any of it may have been acknowledged, whatever the commit index. */
@@ -28,7 +28,7 @@ export function beginReign(r: Replica): void {
   invariant(!r.isVoid, "who has no state cannot reign");
   r.takeover = null;
   r.leader = r.id;
-  // Who goes on still knows what its entries ask for.
+  // A continuing primary keeps the acknowledgement levels of its entries.
   const reign = new Reign(
     r.log.lastIndex + 1,
     r.reign?.asked ?? new Asked(),
@@ -42,7 +42,7 @@ export function beginReign(r: Replica): void {
   feedAll(r);
 }
 
-/** Everybody is told anew what our log consists of. A snapshot that is on its way to somebody goes on. */
+/** Sends our term history to all peers again. Snapshot transfers in progress continue. */
 export function meetEverybody(r: Replica): void {
   const { members, learners } = r.view!;
   meetAll(
@@ -63,7 +63,10 @@ export function propose(r: Replica, id: RequestId, command: Uint8Array, ack: Ack
   feedAll(r);
 }
 
-/** Commits what has what it asks for, everything before it included. Our own disk always counts, and so do learners that are nearly there. */
+/**
+ * Commits the longest prefix whose entries have their required acknowledgements. The local disk and nearly
+ * caught-up learners are always required.
+ */
 export function advanceCommit(r: Replica, reign: Reign): void {
   if (!r.view!.established || r.commitIndex === r.log.lastIndex) return;
   let index = reign.asked.satisfied(durableAt(r));

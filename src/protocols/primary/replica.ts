@@ -1,4 +1,7 @@
-/** The state of one replica: a relay that may reign, or be about to. The rules of the protocol are in the files around it; `primary.ts` is the door. */
+/**
+ * The state of one replica: a relay that may be the primary or be taking over. The protocol rules are in the
+ * neighbouring files; `primary.ts` is the entry point.
+ */
 import type { NodeId } from "../../core/ids.ts";
 import type { Ack } from "../../core/machine.ts";
 import type { Outlet } from "../ordered/outbox.ts";
@@ -13,11 +16,14 @@ import type { Reign } from "./reign.ts";
 import type { Takeover } from "./takeover.ts";
 
 export class Replica<Out extends Outlet<PrimaryVocabulary> = Outlet<PrimaryVocabulary>> extends Relay<Out> {
-  /** Set while we are about to reign. */
+  /** Set during a takeover. */
   takeover: Takeover | null = null;
-  /** Set while we reign. Then everybody else gets our log; otherwise only the one that takes over, when it needs what we have. */
+  /**
+   * Set while this replica is the primary, which replicates to all others. Any other replica sends its log
+   * only to a successor that needs it.
+   */
   reign: Reign | null = null;
-  /** What proposals ask for that do not say. */
+  /** The default acknowledgement level of proposals. */
   ack: Ack;
   readonly alone = new Alone();
 
@@ -26,7 +32,7 @@ export class Replica<Out extends Outlet<PrimaryVocabulary> = Outlet<PrimaryVocab
     this.ack = options.ack;
   }
 
-  /** Reigns, and everything that was acknowledged before is committed. */
+  /** Whether this replica is the primary and has committed everything acknowledged before its term. */
   get ready(): boolean {
     return this.reign !== null && this.commitIndex >= this.reign.start;
   }
@@ -48,7 +54,7 @@ export class Replica<Out extends Outlet<PrimaryVocabulary> = Outlet<PrimaryVocab
   }
 
   hears(from: NodeId): boolean {
-    // Who lent us its log may not have heard yet that we reign.
+    // The member that we fetched from may not know yet that we are the primary.
     if (this.reign !== null) return false;
     if (this.takeover !== null) return this.takeover.source === from;
     if (this.view?.epoch === this.epoch && this.view.members[0] !== from) return false;

@@ -1,11 +1,12 @@
 /**
- * The way to a reign:
+ * The takeover by a new primary:
  *
- *   ask all other members ──▶ fetch what we lack ──▶ share it with all members ──the view is established──▶ reign
+ *   ask all members ──▶ fetch missing entries ──▶ share with all ──view is established──▶ primary
  *
- * The members of a view are those of the last established one that are there, and one of them has everything that was acknowledged (V4 of the views). Their
- * logs are the beginnings of one another, and a recruit's that ends later than theirs has it too: so that is who has most.
- * Until the view is established nothing is added: if it never is, nothing has happened.
+ * A view's members are the surviving members of the last established view, and one of them has every
+ * acknowledged entry (V4 of the views). Their logs are prefixes of one another, and a recruit's log that ends
+ * later has those entries too, so the most advanced log is complete. Nothing is appended until the view is
+ * established, so a view that never is has no effect.
  */
 import type { NodeId } from "../../core/ids.ts";
 import { dismissPeers, feed, meet } from "../relay/feeding.ts";
@@ -16,7 +17,7 @@ import type { Replica } from "./replica.ts";
 
 export interface Takeover {
   readonly answers: Map<NodeId, MessageOf<"tell">>;
-  /** Who lends us its log. */
+  /** The member whose log we fetch. */
   source: NodeId | null;
   /** We have everything, and give it to the others. */
   shares: boolean;
@@ -29,7 +30,7 @@ export function beginTakeover(r: Replica): void {
   askOthers(r, r.takeover);
 }
 
-/** Also again, as long as something is missing. */
+/** Sends, or resends, the takeover requests that are still unanswered. */
 export function askOthers(r: Replica, { answers, source, shares }: Takeover): void {
   if (shares) return;
   if (source !== null) {
@@ -54,7 +55,7 @@ export function onTell(r: Replica, from: NodeId, m: MessageOf<"tell">): void {
 
 /** The sender takes over, and our log is the most advanced. */
 export function onFetch(r: Replica, from: NodeId): void {
-  // It has everything by now, and this comes late.
+  // A late request: the sender already has everything.
   if (r.follows) return;
   const known = r.peers.get(from);
   if (known !== undefined) {
@@ -67,7 +68,7 @@ export function onFetch(r: Replica, from: NodeId): void {
   meet(r, from, progress);
 }
 
-/** Ends every step of somebody who takes over: it may be a step further. */
+/** Runs at the end of each step during a takeover and advances it if possible. */
 export function continueTakeover(r: Replica, takeover: Takeover): void {
   if (!takeover.shares) {
     if (takeover.source === null) chooseSource(r, takeover);

@@ -1,4 +1,4 @@
-/** Entering views and terms, and leaving what one was before. */
+/** View and term changes, and stepping down from the previous role. */
 import type { NodeId } from "../../core/ids.ts";
 import type { View } from "../../core/views.ts";
 import { dismissPeers, meet } from "../relay/feeding.ts";
@@ -19,7 +19,7 @@ export function onView(r: Replica, view: View): void {
     }
     return;
   }
-  // Whoever goes on in the very next view has the most advanced log: nobody else has added anything to it.
+  // A primary that continues in the very next view has the most advanced log: only it has appended.
   const goesOn = r.reign !== null && view.epoch === r.epoch + 1;
   const primary = view.members[0]!;
   r.view = view;
@@ -41,7 +41,7 @@ export function onView(r: Replica, view: View): void {
   greet(r);
 }
 
-/** Somebody speaks in a later term: whatever we were is over. */
+/** Steps down on seeing a later term. */
 export function retreat(r: Replica, term: number): void {
   r.reign = null;
   r.takeover = null;

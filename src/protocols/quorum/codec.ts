@@ -1,4 +1,7 @@
-/** Messages and records of quorums as bytes; what they share with other merging protocols is in `merging/codec.ts`. */
+/**
+ * Binary encoding of quorum messages and records. The parts common to all merging protocols are in
+ * `merging/codec.ts`.
+ */
 import { unreachable } from "../../core/assert.ts";
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
 import { nodeId } from "../../core/ids.ts";
@@ -9,7 +12,7 @@ import type { MergingCodec } from "../merging/codec.ts";
 import type { QuorumMessage as OwnMessage } from "./messages.ts";
 import type { QuorumMessage } from "./quorum.ts";
 
-/** Never reused for something else: they are on the wire between versions during an upgrade. */
+/** Message tags. Never reuse one: they are sent between versions during an upgrade. */
 const KIND = {
   store: 32,
   hint: 33,

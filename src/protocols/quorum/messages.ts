@@ -1,4 +1,4 @@
-/** What replicas say to each other under quorums, besides what all merging protocols say. All of it is idempotent. */
+/** The messages of the quorum protocol, besides those common to all merging protocols. All are idempotent. */
 import type { NodeId } from "../../core/ids.ts";
 import type { Hash64 } from "../../core/hash64.ts";
 
@@ -11,9 +11,12 @@ export type QuorumMessage =
   /** Keep this write for a holder that does not answer. Answered like `store`. */
   | { readonly type: "hint"; readonly id: CallId; readonly for: NodeId; readonly delta: Uint8Array }
   | { readonly type: "stored"; readonly id: CallId }
-  /** It was not taken: too much is held here already, or too much before it is missing. To `examine`: the answer is too long. */
+  /**
+   * Refused: too much is pending here, or too many earlier writes are missing. For `examine`: the answer is
+   * too large.
+   */
   | { readonly type: "refused"; readonly id: CallId }
-  /** What have you of this? Only if it differs from the digest. */
+  /** Asks for the items of a read, if they differ from the digest. */
   | { readonly type: "examine"; readonly id: CallId; readonly reading: Uint8Array; readonly digest: Hash64 }
   /** Null: the same as the digest. */
   | { readonly type: "examined"; readonly id: CallId; readonly delta: Uint8Array | null }
@@ -21,7 +24,7 @@ export type QuorumMessage =
   | { readonly type: "repair"; readonly delta: Uint8Array };
 
 /**
- * `requests`: looks after those under way. `spared`: those who were spared get what has gathered. The others: an answer that is waited for may be
- * late.
+ * `requests` sweeps the open requests. `spared` sends the batched writes to deferred holders. The `late-`
+ * timers detect overdue answers.
  */
 export type QuorumTimer = "requests" | "spared" | "late-writes" | "late-reads";

@@ -7,24 +7,27 @@ import type { AntiEntropyOptions, HandoverOptions } from "../merging/options.ts"
 /** Times are milliseconds, sizes bytes. */
 export interface QuorumOptions extends AntiEntropyOptions, HandoverOptions {
   readonly id: NodeId;
-  /** Of this process's chance: 32 bits that the host has drawn. */
+  /** The seed of this process's random generator: 32 bits drawn by the host. */
   readonly seed: number;
   /** A fallback may take a write for a holder, and counts for W. Then R + W > N no longer says that a read sees it. */
   readonly sloppy: boolean;
-  /** A holder without whom there are W replicas gets writes so much later at most, together. 0: at once. */
+  /** Holders not needed for W get batched writes up to this much later. 0 disables deferral. */
   readonly spareDelay: Millis;
   /** A holder that has not answered for so long is sent the write again, and a fallback gets a hint. */
   readonly hintAfter: Millis;
-  /** What W replicas have not taken by then is answered with `timeout`; it may still come to be. */
+  /** A write that W replicas have not acknowledged by then fails with `timeout`. It may still take effect. */
   readonly writeTimeout: Millis;
   readonly readTimeout: Millis;
-  /** What a replica that is no holder keeps for others; beyond it hints are refused. */
+  /** The limit on hinted data at a replica that is not a holder. Beyond it hints are refused. */
   readonly maxHintBytes: number;
   /** Entries that wait to be applied, and writes that wait for holders; beyond either proposals are refused as `overloaded`. */
   readonly maxPendingBytes: number;
   /** Reads under way; beyond it they are refused as `overloaded`. */
   readonly maxPendingReads: number;
-  /** Of the items that answer a read, or repair after one: they travel in one frame. Beyond it the read fails as `too-large`. */
+  /**
+   * The size limit of a read's answer or repair, which must fit one frame. Beyond it the read fails as
+   * `too-large`.
+   */
   readonly maxAnswerBytes: number;
 }
 
@@ -42,7 +45,7 @@ export const DEFAULT_QUORUM_OPTIONS: Omit<QuorumOptions, "id" | "seed"> = {
   maxAnswerBytes: (64 << 20) - (64 << 10),
 };
 
-/** Throws `InvariantError`: options are checked where users give them; here a bad one is a defect. */
+/** Throws `InvariantError`: user input is validated earlier, so a bad option here is a bug. */
 export function checkQuorumOptions(options: QuorumOptions): void {
   checkMergingOptions(options);
   const { spareDelay, hintAfter, writeTimeout, readTimeout } = options;

@@ -1,25 +1,28 @@
 /**
- * Who of the other holders is asked first. W and R are mostly less than N: a write goes at once to as many others as W asks for, the quickest ones;
- * the rest are spared, and get what has gathered together, which costs them one message and one write to their disk. A read asks as many as
- * it needs, and rather those that lack nothing.
+ * Chooses which holders are asked first. W and R are usually below N, so a write goes at once only to the
+ * fastest holders that W needs. The others are deferred and get the accumulated writes together, which costs
+ * them one message and one disk write. A read asks as many holders as it needs, preferring up-to-date ones.
  *
  * ```
- *   prompt ──another one answers in half its time, or it is late──▶ spared
- *     ▲                                                               │ `spareDelay` at most: everything so far is sent
- *     └── another one is late or gone, or it compares what it has ────┘
+ *   prompt ──another answers in half its time, or it is late──▶ deferred
+ *     ▲                                                           │ within `spareDelay`: all is sent
+ *     └── another is late or gone, or it compares its data ───────┘
  * ```
  *
- * What counts for W and R stays as it is: only the time at which somebody is asked is decided here.
+ * The rules for W and R do not change: this file only decides when a holder is asked.
  */
 import { AnswerTime } from "../../core/answer-time.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 
-/** An answer is late when it takes so many times as long as usual, but neither sooner nor later than this. */
+/** An answer is late after this multiple of the usual time, clamped to the bounds below. */
 const LATE = 4;
 const SOONEST_MS = 2;
 const LATEST_MS = 10;
-/** Whoever compares what it has with this replica is not spared for so long: it should not find that it lacks what is held back. */
+/**
+ * A peer that compares its data with ours is not deferred for this long, so that it does not find held-back
+ * writes missing.
+ */
 const COMPARES_MS = 1000;
 
 /** What a peer is asked for. */
@@ -28,7 +31,7 @@ export type Question = "store" | "examine";
 interface Peer {
   readonly store: AnswerTime;
   readonly examine: AnswerTime;
-  /** Others had to be asked this in its place; until it answers. */
+  /** The kinds of request that had to go to others instead; cleared when the peer answers. */
   readonly late: Set<Question>;
   isSpared: boolean;
   /** Until then it may lack what was held back. */
@@ -55,7 +58,7 @@ export class Peers {
     this.#spareDelay = spareDelay;
   }
 
-  /** The other holders that can be reached, as far as the transport knows; from the next one on, so that not all begin with the same. */
+  /** The other holders that the transport can reach, starting after this node so that the load is spread. */
   reachable(): readonly NodeId[] {
     const { id, holders } = this.#host;
     const next = holders.indexOf(id) + 1;
@@ -64,14 +67,16 @@ export class Peers {
     );
   }
 
-  /** Decides anew who is quick. Only while nothing is held back, so that each holder gets the writes in their order. */
+  /**
+   * Ranks the peers by speed. Call only while nothing is held back, so that each holder gets writes in order.
+   */
   rank(): void {
     const { now, holders } = this.#host;
     for (const id of this.#peers.keys()) if (!holders.includes(id)) this.#peers.delete(id);
     this.#order = this.#sorted(({ late, isSpared, store }) => [late.has("store"), store.rank(now, isSpared)]);
   }
 
-  /** Who can wait for a write that `needed` others have to acknowledge. */
+  /** The holders that can be deferred for a write that `needed` others must acknowledge. */
   spared(needed: number): readonly NodeId[] {
     if (this.#spareDelay === 0) return [];
     const { now } = this.#host;
@@ -84,7 +89,7 @@ export class Peers {
     });
   }
 
-  /** Whom a read asks, the best first. */
+  /** The holders to ask for a read, best first. */
   readers(): readonly NodeId[] {
     const { now } = this.#host;
     return this.#sorted(({ late, lacksUntil, examine }) => [
@@ -93,7 +98,7 @@ export class Peers {
     ]);
   }
 
-  /** How long these take to answer at most, as long as nobody is late. */
+  /** The time after which an answer from these peers counts as late. */
   patience(what: Question, asked: Iterable<NodeId>): Millis {
     let usual = 0;
     for (const id of asked) usual = Math.max(usual, this.#of(id)[what].mean);
@@ -105,19 +110,19 @@ export class Peers {
     this.#of(id)[what].asked(now, now);
   }
 
-  /** What was sent at `sentAt` is answered. */
+  /** Records the answer to a request sent at `sentAt`. */
   answered(what: Question, id: NodeId, sentAt: Millis): void {
     const peer = this.#of(id);
     peer.late.delete(what);
     peer[what].answered(this.#host.now, sentAt);
   }
 
-  /** Others are asked in its place. */
+  /** Records that the peer is late and others are asked instead. */
   late(what: Question, id: NodeId): void {
     this.#of(id).late.add(what);
   }
 
-  /** There will be no answer. */
+  /** Records that the peer will not answer. */
   lost(what: Question, id: NodeId): void {
     this.#of(id)[what].forget();
   }

@@ -40,9 +40,9 @@ export type QuorumTimer = OwnTimer | SharedTimer;
 export type QuorumEffect = MergingEffect<QuorumMessage, MergingRecord, QuorumTimer>;
 export type QuorumInput = MergingInput<QuorumMessage, QuorumTimer>;
 
-/** The timer of requests looks so many times in the time after which something is sent again. */
+/** How often the request timer fires per retransmission interval. */
 const LOOKS = 4;
-/** A process has so many calls until their numbers begin anew. */
+/** The number of call ids of a process before they wrap around. */
 const CALLS = 2 ** 26;
 
 /**
@@ -56,13 +56,13 @@ export class Quorum implements MergingMachine<QuorumMessage, MergingRecord, Quor
   readonly #roundTrips = new RoundTrips();
   readonly #writes: PendingWrites;
   readonly #reads: PendingReads;
-  /** Of this process, so that an answer to an earlier one is not taken for one to this. */
+  /** The base of this process's call ids, so that answers to an earlier process are not mistaken for ours. */
   readonly #calls: number;
   #lastCall = 0;
   /** Writes of others that wait to be applied here. */
   readonly #storing = new Set<string>();
   #examining = 0;
-  /** What was kept for others, in this process. */
+  /** The bytes of hints that this process has stored. */
   #hintBytes = 0;
   #hintsRefused = 0;
   #withoutQuorum = 0;
@@ -231,7 +231,7 @@ export class Quorum implements MergingMachine<QuorumMessage, MergingRecord, Quor
     this.#lookAnew();
   }
 
-  /** Who is there has changed. */
+  /** Reacts to a change in the set of available replicas. */
   #lookAnew(): void {
     this.#writes.sendHeld();
     this.#sweep();
@@ -272,7 +272,7 @@ export class Quorum implements MergingMachine<QuorumMessage, MergingRecord, Quor
     const since = r.now;
     r.append({ type: "command", command, request: id }, (delta) => {
       this.#roundTrips.onDurable(r.now - since);
-      // What changes nothing has nothing that others could lack.
+      // A write that changes nothing needs no replication.
       if (delta === null) r.emit({ type: "reply", id, outcome: { ok: true } });
       else
         this.#writes.begin(
@@ -312,7 +312,7 @@ export class Quorum implements MergingMachine<QuorumMessage, MergingRecord, Quor
         this.#reads.onExamined(from, message.id, message.delta);
         return;
       case "repair":
-        // A read has found that somebody lacked something: it may have been held back here.
+        // A read found a stale replica, perhaps because writes are held back here.
         this.#writes.onCompares(r.holders);
         if (!r.isFull) r.append({ type: "merge", delta: message.delta }, () => {});
         return;
@@ -323,7 +323,7 @@ export class Quorum implements MergingMachine<QuorumMessage, MergingRecord, Quor
 
   #store(from: NodeId, id: CallId, delta: Uint8Array): void {
     const r = this.#replica;
-    // It was sent again while the first waits to be durable, or will be sent again.
+    // Ignore a retransmission while the first copy is being persisted; if need be, the sender retries.
     const call = `${from}:${id}`;
     if (this.#storing.has(call) || r.isFull) return;
     this.#storing.add(call);
@@ -338,7 +338,7 @@ export class Quorum implements MergingMachine<QuorumMessage, MergingRecord, Quor
     return this.#hintBytes >= this.#options.maxHintBytes;
   }
 
-  /** Who has not had everything itself, or has not applied its log again, has nothing to say. */
+  /** A replica that is not ready, or has not replayed its log, cannot answer reads. */
   #onExamine(from: NodeId, message: OwnMessage & { readonly type: "examine" }): void {
     if (!this.isReady || this.#examining >= this.#options.maxPendingReads) return;
     const { id, reading, digest } = message;
@@ -355,7 +355,7 @@ export class Quorum implements MergingMachine<QuorumMessage, MergingRecord, Quor
     });
   }
 
-  // ---- the end
+  // ---- retirement
 
   #retire(): boolean {
     if (this.#writes.size + this.#reads.size > 0) return false;
@@ -364,7 +364,7 @@ export class Quorum implements MergingMachine<QuorumMessage, MergingRecord, Quor
     return true;
   }
 
-  /** The host deletes this replica; who asks meanwhile asks another one. */
+  /** Handles input after retirement: the host is deleting this replica, so clients must ask another one. */
   #takeRetired(input: QuorumInput): void {
     if (input.type !== "propose" && input.type !== "read") return;
     this.#replica.emit({ type: "reply", id: input.id, outcome: { ok: false, error: "closing" } });

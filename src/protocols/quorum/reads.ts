@@ -31,7 +31,7 @@ interface Read {
   readonly answers: Map<NodeId, Uint8Array | null>;
   /** Deciding: merges wait to be applied. Done: only repairs are left. */
   phase: "asking" | "deciding" | "done";
-  /** All that can be asked are. */
+  /** Whether the read has been widened to all reachable holders. */
   isWide: boolean;
   /** Something was found that was missing here. */
   hasMerged: boolean;
@@ -68,14 +68,14 @@ export class PendingReads {
     return this.#reads.size;
   }
 
-  /** Replicas that were sent what was missing there. */
+  /** How many read repairs were sent. */
   get repairs(): number {
     return this.#counts.repairs;
   }
 
   begin(id: CallId, request: RequestId, r: number, reading: Uint8Array, digest: Hash64): void {
     const host = this.#host;
-    // Who does not hold the shard, or has not had all of it yet, cannot answer for it.
+    // This replica counts towards R only if it is a holder and is ready.
     const needed = host.isHolder && host.isReady ? r - 1 : r;
     if (needed <= 0) {
       this.#ready(request, host.appliedIndex, false);
@@ -105,7 +105,7 @@ export class PendingReads {
     this.#arm(this.#peers.patience("examine", read.asked.keys()));
   }
 
-  /** Whoever is waited for may be late: then the others are asked as well. */
+  /** Widens the reads whose answers are late to the other holders. */
   onLateTimer(): void {
     this.#isArmed = false;
     const { now } = this.#host;
@@ -134,7 +134,7 @@ export class PendingReads {
     this.#forgetIfDone(read);
   }
 
-  /** It has something else, and too much of it for one message. */
+  /** Handles a peer whose data differs but is too large for one message. */
   onRefused(from: NodeId, id: CallId): void {
     const read = this.#reads.get(id);
     if (read?.phase === "asking" && read.asked.has(from)) this.#fail(read, "too-large");
@@ -144,7 +144,7 @@ export class PendingReads {
     const { now } = this.#host;
     for (const read of this.#reads.values()) {
       if (now - read.since >= this.#options.readTimeout) {
-        // What waits to be merged here ends by itself.
+        // A read that only waits for a local merge will finish by itself.
         if (read.phase === "deciding") continue;
         if (read.phase === "asking") this.#fail(read, "timeout");
         else this.#reads.delete(read.id);
@@ -222,7 +222,7 @@ export class PendingReads {
     }
   }
 
-  /** The read does not wait for it. */
+  /** Handles an answer that the read no longer waits for. */
   #onLate(read: Read, from: NodeId, delta: Uint8Array | null): void {
     if (delta === null) {
       if (read.hasMerged && read.phase === "done") this.#repair(read, [from]);
@@ -232,11 +232,14 @@ export class PendingReads {
     this.#host.append({ type: "merge", delta }, () => this.#repair(read, [from]));
   }
 
-  /** Whoever was compared with what was here before lacks what was found since, unless it was found there. */
+  /**
+   * Sends read repairs. A peer compared with our earlier state lacks what was merged since, unless it was the
+   * source.
+   */
   #repair(read: Read, peers: readonly NodeId[]): void {
     this.#host.query({ type: "reading", reading: read.reading, digest: null }, (answer) => {
       if (answer.type !== "reading" || answer.delta === null) return;
-      // Anti-entropy brings it.
+      // Too large: leave it to anti-entropy.
       if (answer.delta.length > this.#options.maxAnswerBytes) return;
       this.#counts.repairs += peers.length;
       for (const peer of peers) this.#host.send(peer, { type: "repair", delta: answer.delta });

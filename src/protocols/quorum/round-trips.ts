@@ -1,4 +1,4 @@
-/** How long the coordinator's operations took lately: what a coordinator can see of its replicas with its own clock. */
+/** Recent latencies of the coordinator's operations, as measured by its own clock. */
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { OperationTimes, RoundTrip } from "../../core/merging.ts";
@@ -7,8 +7,8 @@ import type { OperationTimes, RoundTrip } from "../../core/merging.ts";
 const SAMPLES = 512;
 
 /**
- * From the first time that something was sent, so that what was lost on the way counts with the time it took to send it again. Who had
- * not answered when the operation was forgotten is not among the samples.
+ * Latencies count from the first transmission, so they include retransmissions. Replicas that had not
+ * answered when the operation was dropped are not sampled.
  */
 export class RoundTrips {
   readonly #durable = new Recent<Millis>();

@@ -1,8 +1,9 @@
 /**
- * The writes that this node coordinates, from the moment that they are part of its own state until every holder, or a fallback for it, has them.
+ * The writes that this node coordinates, from when they are applied locally until every holder, or a fallback
+ * for it, has them.
  *
  * ```
- *   holder:   (spared ──▶) sent ──▶ stored                    counts
+ *   holder: (deferred ──▶) sent ──▶ stored                    counts
  *                            ├────▶ silent, cut off ──▶ hint to a fallback ──▶ stored, counts for itself
  *                            └────▶ refused: anti-entropy brings it
  * ```
@@ -18,11 +19,11 @@ import type { Peers } from "./peers.ts";
 import type { RoundTrips } from "./round-trips.ts";
 import { PendingMap } from "../../core/pending-map.ts";
 
-/** What a write weighs beyond its delta; an estimate on the safe side. */
+/** A conservative estimate of a write's size beyond its delta. */
 const WRITE_OVERHEAD_BYTES = 256;
 
 interface Copy {
-  /** The holder itself, or who stands in for it. */
+  /** The holder, or its fallback. */
   to: NodeId;
   sentAt: Millis;
   readonly firstSentAt: Millis;
@@ -34,14 +35,14 @@ interface Write {
   request: RequestId | null;
   readonly w: number;
   readonly delta: Uint8Array;
-  /** One for all holders: it is encoded once. */
+  /** Shared by all holders, so that it is encoded once. */
   readonly message: QuorumMessage;
   readonly since: Millis;
-  /** Holders that are sent it later, with what comes until then. */
+  /** The deferred holders, which get the write later in a batch. */
   spared: readonly NodeId[];
   /** The replicas that have it, this one included if it counts. Each counts once, however often it answers. */
   readonly stored: Set<NodeId>;
-  /** Who was asked to stand in: a second hint of this write goes to somebody else. */
+  /** The fallbacks already used. A second hint for this write goes to a different node. */
   readonly used: Set<NodeId>;
   /** By the holder that is to have it: the last message for it. */
   readonly store: Map<NodeId, Copy>;
@@ -60,7 +61,7 @@ export class PendingWrites {
   readonly #roundTrips: RoundTrips;
   readonly #peers: Peers;
   readonly #writes = new PendingMap<CallId, Write>();
-  /** Those that somebody is spared, in their order. */
+  /** The writes held back from a deferred holder, in order. */
   #held: Write[] = [];
   #lastAt: Millis = Number.NEGATIVE_INFINITY;
   /** How long the last ones that were held back had waited. */
@@ -110,7 +111,7 @@ export class PendingWrites {
   begin(id: CallId, request: RequestId, w: number, delta: Uint8Array): void {
     const { now, id: self, holders } = this.#host;
     if (this.#held.length === 0) this.#peers.rank();
-    // With what comes seldom nothing gathers.
+    // Infrequent writes are not deferred: there would be nothing to batch.
     const isAlone = now - this.#lastAt >= this.#options.spareDelay;
     this.#lastAt = now;
     const write: Write = {
@@ -138,7 +139,7 @@ export class PendingWrites {
     if (write.request !== null) this.#arm("late-writes", this.#peers.patience("store", write.store.keys()));
   }
 
-  /** Everybody gets what was held back. */
+  /** Sends all held-back writes. */
   sendHeld(): void {
     const held = this.#held;
     if (held.length === 0) return;
@@ -157,13 +158,15 @@ export class PendingWrites {
     else this.#hedge();
   }
 
-  /** They compare what they have, and should not find that they lack what is held back here. */
+  /** These peers are comparing data, so send them the held-back writes before they find them missing. */
   onCompares(peers: readonly NodeId[]): void {
     for (const peer of peers) this.#peers.compares(peer);
     if (this.#held.some(({ spared }) => spared.some((peer) => peers.includes(peer)))) this.sendHeld();
   }
 
-  /** What is not held back has been sent to all: only what is may have to be sent sooner. */
+  /**
+   * Sends held-back writes early if an answer is late. All other writes have already gone to every holder.
+   */
   #hedge(): void {
     const waiting = this.#held.find(({ request }) => request !== null);
     if (waiting === undefined) return;
@@ -200,7 +203,7 @@ export class PendingWrites {
     const write = this.#writes.get(id);
     if (write === undefined || write.stored.has(from)) return;
     if (write.store.has(from)) write.refused.add(from);
-    // Another one has to take it.
+    // A deferred holder must take the write instead.
     if (write.spared.length > 0) this.sendHeld();
     for (const [holder, copy] of write.hint)
       if (copy.to === from) {
@@ -243,7 +246,7 @@ export class PendingWrites {
     invariant(this.#held.length === 0 || this.#isArmed.spared, "what is held back is never sent");
   }
 
-  /** The holder has it, or somebody keeps it for the holder, or the holder has refused it. */
+  /** Whether the holder has stored or refused the write, or a fallback keeps it for the holder. */
   #isCaredFor(write: Write, holder: NodeId): boolean {
     if (write.stored.has(holder) || write.refused.has(holder)) return true;
     const hint = write.hint.get(holder);
@@ -298,7 +301,7 @@ export class PendingWrites {
     if (isDone && write.request === null) this.#forget(write);
   }
 
-  /** Anti-entropy brings it to whom it has not reached. */
+  /** Drops the write. Anti-entropy brings it to the holders that it has not reached. */
   #forget(write: Write): void {
     this.#writes.delete(write.id);
     this.#bytes -= write.delta.length + WRITE_OVERHEAD_BYTES;

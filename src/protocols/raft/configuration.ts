@@ -8,7 +8,7 @@ import type { Members } from "../../core/ordered.ts";
 
 export type Configuration = Members;
 
-/** Of a replica that has not been told its group yet. */
+/** The configuration of a replica that has not been told its group yet. */
 export const NO_CONFIGURATION: Configuration = { voters: [], outgoing: [], learners: [] };
 
 const ascending = (ids: readonly NodeId[]): readonly NodeId[] => [...ids].sort((a, b) => a - b);
@@ -25,12 +25,12 @@ export function isJoint(configuration: Configuration): boolean {
   return configuration.outgoing.length > 0;
 }
 
-/** Has a say in elections and commits, in at least one of the two halves. */
+/** Whether the node votes in at least one half of the configuration. */
 export function isVoter(configuration: Configuration, id: NodeId): boolean {
   return configuration.voters.includes(id) || configuration.outgoing.includes(id);
 }
 
-/** Everybody who is to receive the log, ascending. */
+/** All nodes that receive the log, in ascending order. */
 export function members(configuration: Configuration): readonly NodeId[] {
   const all = new Set([...configuration.voters, ...configuration.outgoing, ...configuration.learners]);
   return ascending([...all]);

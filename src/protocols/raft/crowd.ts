@@ -1,10 +1,11 @@
 /**
- * Where hundreds of groups share a node, each is asked seldom, and staying awake for the next request costs more than the request. So a
- * group that is one of a crowd goes back to sleep (sleep.ts) as soon as it can:
+ * The active-group limit. When hundreds of groups share a node, each gets few requests, and heartbeating
+ * until the next one costs more than the request. Above the limit, a group quiesces (quiescence.ts) as soon
+ * as it can:
  *
- *   a pause           the offer to sleep takes the place of the heartbeats
- *   a lone write      goes to all at once, and the offer follows their answers, as the news of its commit
- *   reads             wake nobody; the round that they need now and then is an offer
+ *   a pause           a quiesce offer replaces the heartbeats
+ *   a lone write      goes to all peers at once; the offer follows their acks and announces the commit
+ *   reads             wake no replica; the occasional confirmation round is an offer
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -13,22 +14,29 @@ import type { Replica } from "./replica.ts";
 import { openRound, sendHeartbeat } from "./replication.ts";
 import { hasEverything, isIdle, isQuiet, offer, wake } from "./sleep.ts";
 
-/** A group that is written to more often stays awake also in a crowd: its followers notice sooner that the leader is cut off. */
+/**
+ * A group with shorter pauses between writes stays active even above the limit, so that its followers notice
+ * a partitioned leader sooner.
+ */
 const PAUSE_OF_HEARTBEAT = 1 / 4;
 
 const isPause = (r: Replica, since: Millis): boolean =>
   r.now - since >= r.options.heartbeatInterval * PAUSE_OF_HEARTBEAT;
 
-/** A group that is asked all the time looks at the crowd so often in `sleepAfter`: the host must not miss it in its count. */
+/**
+ * How often per `sleepAfter` a busy group checks the active-group count, so that the host keeps counting it.
+ */
 const LOOKS = 2;
 
-/** `crowd`: so many groups of this node have been awake or asked of late. */
+/** Records how many groups on this node were recently active or received requests. */
 export function noteCrowd(r: Replica, lead: Leadership, crowd: number): void {
   lead.isCrowded = crowd > r.options.mostAwake && r.options.sleepAfter !== Number.POSITIVE_INFINITY;
   lead.crowdSeenAt = r.now;
 }
 
-/** A leader that always dozes off at once never beats. A timer that wakes nobody tells it whether the crowd is still there. */
+/**
+ * A leader that always quiesces at once never heartbeats, so a local timer refreshes its active-group count.
+ */
 export function lookAtCrowd(r: Replica, lead: Leadership): void {
   if (!r.asleep || !lead.isCrowded || r.now - lead.crowdSeenAt < r.options.sleepAfter / LOOKS) return;
   lead.crowdSeenAt = r.now;
@@ -39,11 +47,14 @@ export function onCrowdTimer(r: Replica, crowd: number): void {
   if (r.lead !== null) noteCrowd(r, r.lead, crowd);
 }
 
-/** In place of a round of heartbeats: the offer costs no more, and spares all rounds until the next request. False: it has to be heartbeats. */
+/**
+ * Offers to quiesce instead of heartbeating: it costs the same and saves all rounds until the next request.
+ * Returns false if heartbeats are needed.
+ */
 export function dozeOff(r: Replica, lead: Leadership): boolean {
   if (!lead.isCrowded) return false;
   if (!lead.wasOfferTaken) {
-    // Who does not want to sleep answers only heartbeats.
+    // A follower that declines to quiesce answers only heartbeats.
     lead.wasOfferTaken = true;
     return false;
   }
@@ -56,7 +67,7 @@ export function dozeOff(r: Replica, lead: Leadership): boolean {
 function offerInNewRound(r: Replica, lead: Leadership): void {
   lead.lastAppend = null;
   openRound(r, lead);
-  // One that is back lacks entries, so only its answer to a heartbeat tells that it is.
+  // A returning peer lacks entries, so only its heartbeat response shows that it is back.
   for (const [peer, progress] of lead.progress) if (progress.absent) sendHeartbeat(r, lead, peer, progress);
   offer(r, lead);
 }
@@ -68,7 +79,10 @@ export function noteProposal(r: Replica, lead: Leadership): void {
   lead.proposedAt = r.now;
 }
 
-/** Everybody has just been sent the append. Never twice in a row, as only heartbeats find out what was lost. */
+/**
+ * Whether to skip a heartbeat because all peers were just sent an append. Never twice in a row: only
+ * heartbeats detect lost messages.
+ */
 export function skipsBeat(lead: Leadership): boolean {
   lead.hasSkippedBeat = lead.isLoneWrite && !lead.hasSkippedBeat;
   return lead.hasSkippedBeat;
@@ -83,13 +97,13 @@ export function dozeAfterLoneWrite(r: Replica, lead: Leadership): void {
 
 // ---- reads
 
-/** A question of this peer is no reason to stay awake. */
+/** Whether the leader can stay quiesced while it answers this peer's read-index request. */
 export function sleepsOverQuestion(r: Replica, from: NodeId): boolean {
   const progress = r.lead?.isCrowded === true ? r.lead.progress.get(from) : undefined;
   return progress !== undefined && !progress.absent && hasEverything(r, progress);
 }
 
-/** Opens the round that confirms reads. False: it has to be heartbeats. */
+/** Opens a read confirmation round with a quiesce offer. Returns false if heartbeats are needed. */
 export function confirmByOffer(r: Replica, lead: Leadership): boolean {
   const isDrowsy = r.asleep || lead.sleepers !== null;
   wake(r);

@@ -18,7 +18,7 @@ export function onElectionTimer(r: Replica): void {
   if (!r.promotable) {
     forgetLeader(r);
   } else if (r.installing) {
-    // Not now.
+    // Do not campaign now.
     r.electionPhase = "off";
     waitForElection(r);
   } else if (r.options.preVote) {
@@ -39,7 +39,7 @@ function campaignForPreVotes(r: Replica): void {
   countVotes(r);
 }
 
-/** A new term, and our own vote in it: which counts, as everybody's, once it is durable. */
+/** Starts a new term and votes for itself. Like any vote, it counts only once durable. */
 export function campaign(r: Replica, transfer: boolean): void {
   r.selfVoteWrite = r.setHardState(r.term + 1, r.id);
   r.role = "candidate";
@@ -82,10 +82,10 @@ export function onVoteRequest(r: Replica, from: NodeId, m: MessageOf<"vote-reque
   if (r.asleep && !m.transfer) {
     if (isOutsider(r, from, m)) return;
     wake(r);
-    // Somebody misses the leader, which now has the time of an election timeout to show itself; unless it is the one who asks.
+    // A peer misses the leader. Give the leader one election timeout to show up, unless it is the requester.
     if (r.leader !== from) return;
   }
-  // Whoever hears a leader stands by it, and does not even learn the term: a lease may rest on that.
+  // While the leader is heard, ignore the request and its term: a lease may depend on this.
   if (!m.transfer && r.now < standsByLeaderUntil(r)) return;
   if (!m.pre && m.term > r.term) becomeFollower(r, m.term, null);
   const free = r.vote === from || (r.vote === null && r.leader === null);
@@ -104,7 +104,10 @@ export function onVoteRequest(r: Replica, from: NodeId, m: MessageOf<"vote-reque
   r.out.sendAfterState(from, { type: "vote-response", term: r.term, pre: false, granted });
 }
 
-/** It was removed, and has missed the news. One that has more than we have may have been added behind our back. */
+/**
+ * Whether the sender was removed without learning of it. A sender whose log is ahead of ours may have been
+ * added without our knowledge.
+ */
 function isOutsider(r: Replica, from: NodeId, { lastIndex, lastTerm }: MessageOf<"vote-request">): boolean {
   const knowsMore = lastTerm > r.log.lastTerm || lastIndex > r.log.lastIndex;
   return !knowsMore && !members(r.configuration).includes(from);

@@ -11,7 +11,7 @@ import { fallAsleep, waitsForOutcome } from "./sleep.ts";
 export function onAppend(r: Replica, from: NodeId, m: MessageOf<"append">): void {
   followLeader(r, from, m.term);
   const { log } = r;
-  // What is committed here equals the leader's log, whatever the message says: only the rest is compared.
+  // Committed entries always match the leader's log, so only the uncommitted part is compared.
   if (m.prevIndex >= r.commitIndex && log.termAt(m.prevIndex) !== m.prevTerm) {
     reject(r, from, m);
     return;
@@ -53,7 +53,7 @@ function reject(r: Replica, from: NodeId, m: MessageOf<"append">): void {
     term: r.term,
     round: m.round,
     prevIndex: m.prevIndex,
-    // What is committed agrees for sure; there is no need to go back further.
+    // Committed entries always match, so the leader need not back up further.
     hintIndex: Math.max(firstOfTerm, r.commitIndex + 1),
     hintTerm,
   });
@@ -83,7 +83,10 @@ export function onCommit(r: Replica, from: NodeId, m: MessageOf<"commit">): void
   learnCommit(r, m.commit);
 }
 
-/** The leader offers sleep. Taken by those who have all of its log, know that it is committed, and want nothing but the answer to a question. */
+/**
+ * Handles an offer to quiesce. A follower accepts if it has the whole log, knows it to be committed, and
+ * waits for nothing but a read index.
+ */
 export function onSleep(r: Replica, from: NodeId, m: MessageOf<"sleep">): void {
   const sleepsOn = r.asleep && m.term === r.term && m.commit === r.commitIndex;
   if (sleepsOn) standByLeader(r);

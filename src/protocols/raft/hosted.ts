@@ -3,10 +3,10 @@ import { raftCodec } from "./codec.ts";
 import type { RaftMessage } from "./messages.ts";
 import type { Raft } from "./raft.ts";
 
-/** Others go on expecting heartbeats. */
+/** Nodes of earlier versions cannot quiesce and keep expecting heartbeats. */
 const SLEEP_SINCE_VERSION = 2;
 
-/** As its host takes it. */
+/** Adapts a Raft machine to the host's protocol interface. */
 export const hosted = (machine: Raft): OrderedProtocol => ({
   machine,
   codec: raftCodec,

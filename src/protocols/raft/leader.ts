@@ -1,4 +1,4 @@
-/** What a leader does: takes office, takes proposals, hears answers, commits, keeps in touch. */
+/** The leader role: becoming leader, proposals, responses, advancing the commit index, and heartbeats. */
 import { invariant } from "../../core/assert.ts";
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -29,7 +29,9 @@ import { offerSleep, onAsleep, sleepWithAll } from "./sleep.ts";
 import { driveSnapshot, giveUpOnSilentPeer } from "./snapshot-sender.ts";
 import { driveTransfer, handsOver, repeatTimeoutNow, retire } from "./transfer.ts";
 
-/** Turns of nodes that an answer takes: the heartbeat is read, its answer is durable, and read. Each may come late. */
+/**
+ * Event-loop turns that a response takes: read the heartbeat, persist, read the response. Each can be late.
+ */
 const STEPS_OF_ANSWER = 3;
 
 /** A candidate has won: it appends an entry of its own term, without which it must not commit earlier ones (5.4.2). */
@@ -117,12 +119,12 @@ export function onMemberAsleep(r: Replica, lead: Leadership, from: NodeId, m: Me
   if (contact(r, lead, from, m.round) !== undefined) onAsleep(lead, from, m);
 }
 
-/** The heartbeat timer: checks that a quorum is in contact, gives up what nobody waits for, and beats. */
+/** Handles the heartbeat timer: checks the quorum, drops stale work, and sends heartbeats. */
 export function onHeartbeatTimer(r: Replica, late: Millis, crowd: number): void {
   const { lead } = r;
   if (lead === null) return;
   const { checkQuorum, electionTimeoutMax } = r.options;
-  // After a stall of our own, what has come meanwhile is heard before the others are blamed for silence.
+  // After a local stall, process queued messages before treating the peers as silent.
   const stalled = r.now - lead.beatAt > electionTimeoutMax / 2;
   lead.beatAt = r.now;
   const patience = electionTimeoutMax + STEPS_OF_ANSWER * late;
@@ -144,7 +146,10 @@ export function onHeartbeatTimer(r: Replica, late: Millis, crowd: number): void 
   offerSleep(r, lead);
 }
 
-/** A heartbeat would wake those who have taken the offer to sleep before the others can answer. Reads wait less long for that. */
+/**
+ * Whether to delay the heartbeat: it would wake followers that accepted the quiesce offer before the others
+ * can answer. The delay is shorter when reads are waiting.
+ */
 function awaitsSleepers(r: Replica, lead: Leadership, late: Millis): boolean {
   if (lead.sleepers === null || lead.round !== lead.offeredIn) return false;
   const { heartbeatInterval, electionTimeoutMin } = r.options;
@@ -154,8 +159,8 @@ function awaitsSleepers(r: Replica, lead: Leadership, late: Millis): boolean {
 }
 
 /**
- * The transport lost its connection to a peer: whatever was on the way may be lost. A group that sleeps sleeps on: what comes back
- * without knowing who leads asks for votes.
+ * Handles a lost connection to a peer: messages in flight may be lost. A quiesced group stays quiesced,
+ * because a peer that returns without knowing the leader requests votes.
  */
 export function onPeerUnreachable(r: Replica, lead: Leadership, peer: NodeId): void {
   const progress = lead.progress.get(peer);
@@ -165,7 +170,7 @@ export function onPeerUnreachable(r: Replica, lead: Leadership, peer: NodeId): v
   tendSpared(r, lead);
 }
 
-/** What followers learn a moment later does not wake them in the middle of the next write. */
+/** Delays the commit notification, so that it does not wake followers in the middle of the next write. */
 function spreadCommitSoon(r: Replica, lead: Leadership): void {
   const { commitDelay } = r.options;
   if (commitDelay === 0) spreadCommit(r, lead);
@@ -187,7 +192,7 @@ export function onCommitTimer(r: Replica): void {
   spreadCommit(r, r.lead);
 }
 
-/** Ends every step of a leader: what has become possible by it. */
+/** Runs at the end of each leader step and does the work that the step has enabled. */
 export function settle(r: Replica): void {
   const { lead } = r;
   if (lead === null) return;

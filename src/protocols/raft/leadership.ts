@@ -1,4 +1,4 @@
-/** What only a leader keeps, for the one term that it leads. */
+/** Volatile leader state, kept for one term. */
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
 import type { MessageOf, ReadId } from "./messages.ts";
@@ -16,7 +16,7 @@ export interface Transfer {
   /** Leases that were handed out last until then; not before may an election be provoked. */
   readonly readyAt: Millis;
   readonly deadline: Millis;
-  /** A leader that is no voter any more leaves office by this transfer. */
+  /** Whether the leader is stepping down because it is no longer a voter. */
   readonly retiring: boolean;
   /** The target was told to campaign. */
   sent: boolean;
@@ -30,7 +30,7 @@ export class Leadership {
   lastAppend: MessageOf<"append"> | null = null;
   /** Peers will be told of the commit index when the `commit` timer fires. */
   commitTimerSet = false;
-  /** Who is spared will be decided anew when the `spare` timer fires. */
+  /** The deferred followers are chosen again when the `spare` timer fires. */
   spareTimerSet = false;
 
   /** Rounds of contact: see `Append.round`. `roundTimes[i]` is when round `firstRound + i` was opened. */
@@ -43,34 +43,38 @@ export class Leadership {
 
   /** When the heartbeat timer fired last. */
   beatAt: Millis;
-  /** When something was last wanted of the group; while members are asked to sleep, those that do (sleep.ts). */
+  /**
+   * When the group last had a request, and which members accepted the current quiesce offer (quiescence.ts).
+   */
   busyAt: Millis;
   sleepers: Map<NodeId, boolean> | null = null;
-  /** The round of the last offer to sleep, and whether the group fell asleep by it. */
+  /** The round of the last quiesce offer, and whether the offer was accepted. */
   offeredIn = -1;
   wasOfferTaken = true;
 
-  /** It is one of too many at this node (crowd.ts), and when it last heard or asked whether that is so. */
+  /**
+   * Whether the node is above its active-group limit (active-group-limit.ts), and when that was last checked.
+   */
   isCrowded = false;
   crowdSeenAt: Millis = Number.NEGATIVE_INFINITY;
   proposedAt: Millis = Number.NEGATIVE_INFINITY;
-  /** The last proposal came after a pause, in a crowd, and sleep has not been offered since. */
+  /** The last proposal followed a pause, above the active-group limit, with no quiesce offer since. */
   isLoneWrite = false;
   hasSkippedBeat = false;
 
   /** Until when leases were promised to readers. */
   leasePromisedUntil: Millis = Number.NEGATIVE_INFINITY;
   transfer: Transfer | null = null;
-  /** A provoked election ignores leases and may come late: there are none for the rest of the term. */
+  /** An election started by `timeout-now` ignores leases and may be late: no more leases in this term. */
   timeoutNowSent = false;
 
-  /** Waiting for the next round, and for the one under way. */
+  /** The reads waiting for the next round, and those of the round in progress. */
   waiting: ReadBatch = { local: [], remote: new Map() };
   confirming: (ReadBatch & { readonly round: number; readonly index: LogIndex }) | null = null;
 
   constructor(termStart: LogIndex, now: Millis) {
     this.termStart = termStart;
-    // Nobody has asked this leader for anything: it may sleep at once.
+    // A new leader has had no requests, so it may quiesce at once.
     this.busyAt = Number.NEGATIVE_INFINITY;
     this.beatAt = now;
   }

@@ -46,7 +46,7 @@ export function requestChange(
   appendConfiguration(r, lead, next);
 }
 
-/** The joint configuration is committed: its old half has done its duty. */
+/** Appends C_new once the joint configuration is committed. */
 export function leaveJoint(r: Replica, lead: Leadership): void {
   if (!r.ready || !isJoint(r.configuration) || r.configurations.latestIndex > r.commitIndex) return;
   appendConfiguration(r, lead, configuration(r.configuration.voters, r.configuration.learners));
@@ -58,14 +58,17 @@ function appendConfiguration(r: Replica, lead: Leadership, next: Configuration):
   broadcastAppends(r, lead);
 }
 
-/** Brings the table of peers in line with the configuration. Those removed stay until they can know it: `dropLeavers`. */
+/**
+ * Matches the progress map to the configuration. Removed peers stay until they can learn of their removal:
+ * see `dropLeavers`.
+ */
 export function syncProgress(r: Replica, lead: Leadership): void {
   const all = new Set(members(r.configuration));
   all.delete(r.id);
   for (const id of all) {
     const progress = lead.progress.get(id);
     const returns = progress !== undefined && progress.leavingUntil !== null;
-    // Who was removed may have deleted its log by now.
+    // A removed peer may have deleted its log by now.
     if (returns) abandonSnapshot(r, id, progress);
     if (progress === undefined || returns) lead.progress.set(id, new Progress(r.log.lastIndex + 1, r.now));
   }

@@ -1,4 +1,6 @@
-/** The words of Raft: entries, messages, records and administrative requests. Sections are those of Ongaro's thesis. */
+/**
+ * Raft's entries, messages, records and administrative requests. Section numbers refer to Ongaro's thesis.
+ */
 import type { NodeId } from "../../core/ids.ts";
 import type {
   Effect,
@@ -19,7 +21,7 @@ interface VoteRequest {
   readonly term: number;
   /** A pre-vote (9.6): changes nothing at the receiver. */
   readonly pre: boolean;
-  /** The leader itself asked for this election (3.10): it is no disturbance, however recently the leader was heard. */
+  /** The leader requested this election (3.10), so voters take part even if they heard it recently. */
   readonly transfer: boolean;
   readonly lastIndex: LogIndex;
   readonly lastTerm: number;
@@ -88,7 +90,7 @@ interface Commit {
   readonly commit: LogIndex;
 }
 
-/** Nothing is going on: a follower whose log ends at `commit` may sleep (sleep.ts). */
+/** An offer to quiesce, which a follower whose log ends at `commit` may accept (quiescence.ts). */
 interface Sleep {
   readonly type: "sleep";
   readonly term: number;
@@ -96,7 +98,7 @@ interface Sleep {
   readonly commit: LogIndex;
 }
 
-/** The sender has fallen asleep, as the leader offered in this round. */
+/** The sender has quiesced, accepting the offer of this round. */
 interface Asleep {
   readonly type: "asleep";
   readonly term: number;
@@ -116,8 +118,8 @@ interface TimeoutNow {
 }
 
 /**
- * Names a follower's question. An answer to a question of an earlier life of the process must not pass for one to a later
- * question, so lives are counted durably.
+ * Identifies a follower's read-index request. Incarnations are counted durably, so that a response to a
+ * request from before a restart is never taken for the response to a later one.
  */
 export interface ReadId {
   readonly life: number;
@@ -180,7 +182,7 @@ export type MessageOf<T extends RaftMessage["type"]> = Extract<RaftMessage, { re
 
 /** What is durable (5.1 and 5.3 of the paper). Replayed in order, records rebuild a replica: see `recover`. */
 export type RaftRecord =
-  /** `life`: counts the lives of the process in which it has asked a leader for a read index. */
+  /** `life` counts the incarnations of the process that have asked a leader for a read index. */
   | {
       readonly type: "hard-state";
       readonly term: number;

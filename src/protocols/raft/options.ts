@@ -14,17 +14,17 @@ export interface RaftOptions {
    * 0: they are told at once. What they lack meanwhile only shows in reads that are not linearizable.
    */
   readonly commitDelay: Millis;
-  /** Peers without whom there is a majority get appends up to so much later, many in one; 0: at once, as all do. */
+  /** Followers not needed for a majority get batched appends up to this much later. 0 disables deferral. */
   readonly spareDelay: Millis;
-  /** A group that is asked for nothing falls asleep after this time; Infinity: never. */
+  /** An idle group quiesces after this time. Infinity disables quiescence. */
   readonly sleepAfter: Millis;
-  /** While more groups than this would be awake at a node, they fall asleep in every pause. */
+  /** The active-group limit of a node: above it, groups quiesce in every pause. */
   readonly mostAwake: number;
   /** By how much the rates of two replicas' clocks may differ, as a fraction. Shortens the lease. */
   readonly maxClockDrift: number;
   /** Serve reads by lease when asked to. Off, every linearizable read costs a round of heartbeats (shared by a batch). */
   readonly lease: boolean;
-  /** Ask before disturbing (9.6). */
+  /** Run a pre-vote before incrementing the term (9.6). */
   readonly preVote: boolean;
   /** A leader that has not heard from a quorum for `electionTimeoutMax` steps down (6.2). */
   readonly checkQuorum: boolean;

@@ -27,7 +27,7 @@ export interface SnapshotTransfer {
 }
 
 export class Progress {
-  /** Known to be equal to the leader's log, and durable at the peer. */
+  /** The highest index known to match the leader's log and to be durable at the peer. */
   match: LogIndex = 0;
   /** The leader's round when that was last learnt. */
   matchedIn = 0;
@@ -39,7 +39,7 @@ export class Progress {
   readonly inflight = new Inflight();
   /** The peer's last answer in this term; at first, when the leader was elected or the peer added. */
   lastHeard: Millis;
-  /** The connection to it broke, and it has not been heard since: the others may sleep without it. */
+  /** The peer is disconnected and has not been heard since. The group may quiesce without it. */
   absent = false;
   /** The highest round that the peer has answered. */
   ackedRound = 0;
@@ -48,16 +48,16 @@ export class Progress {
   /** An answer to this round or a later one must show `sentUpTo` as matched, or an append got lost. */
   lossCheck: { readonly round: number; readonly sentUpTo: LogIndex } | null = null;
   transfer: SnapshotTransfer | null = null;
-  /** Others make a majority without it: it gets appends later (sparing.ts). */
+  /** The peer is not needed for a majority, so its appends are deferred (deferral.ts). */
   spared = false;
-  /** What it gets all the same, as fast as it can take it. */
+  /** Entries up to this index are sent without delay even if the peer is deferred. */
   dueUpTo: LogIndex = 0;
-  /** Since when there is something for it beyond that. */
+  /** Since when entries beyond `dueUpTo` have been held back. */
   heldSince: Millis | null = null;
-  /** It serves reads until then, as far as is known. */
+  /** The peer is assumed to serve reads until this time. */
   readsUntil: Millis = Number.NEGATIVE_INFINITY;
   readonly answerTime = new AnswerTime();
-  /** Set once the peer is no member any more: it gets the log until it can know so, or until this time. */
+  /** Set when the peer is removed: it gets the log until it can learn of its removal, or until this time. */
   leavingUntil: Millis | null = null;
 
   constructor(next: LogIndex, now: Millis) {

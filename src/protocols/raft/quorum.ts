@@ -8,10 +8,13 @@ export function majority(count: number): number {
   return Math.floor(count / 2) + 1;
 }
 
-/** Reused between calls: the functions here are on the hot path and never re-entered. It keeps its length, as to shrink and grow costs more than to sort. */
+/**
+ * Scratch array, reused because these functions are hot and never re-entered. It keeps its length: resizing
+ * costs more than sorting.
+ */
 const sorted: number[] = [];
 
-/** The highest value that a majority of `ids` has reached. Nobody contradicts in an empty set: Infinity. */
+/** The highest value that a majority of `ids` has reached; Infinity for an empty set. */
 export function majorityValue(ids: readonly NodeId[], valueOf: (id: NodeId) => number): number {
   if (ids.length === 0) return Number.POSITIVE_INFINITY;
   let count = 0;

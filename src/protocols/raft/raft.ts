@@ -76,20 +76,23 @@ export class Raft extends LogMachine<RaftVocabulary, Replica> {
     return this.replica.role;
   }
 
-  /** For observers: since when a follower has heard no leader, and its longest election timeout. Null if none runs. */
+  /**
+   * For observers: when a follower last heard a leader, and its maximum election timeout. Null if no election
+   * timer is running.
+   */
   get silence(): { readonly since: Millis; readonly timeout: Millis } | null {
     const { electionPhase, quietSince, role, asleep, options } = this.replica;
     const waits = role === "follower" && !asleep && electionPhase !== "off";
     return waits ? { since: quietSince, timeout: options.electionTimeoutMax } : null;
   }
 
-  /** Has waited for a leader as long as others must be given: when the election timer fires next, it campaigns. */
+  /** Whether the fixed part of the election timeout is over, so that the next timer starts a campaign. */
   get isImpatient(): boolean {
     const { electionPhase, promotable } = this.replica;
     return electionPhase === "draw" && promotable;
   }
 
-  /** No timer runs and no lease is held until somebody asks. */
+  /** Whether the replica is quiesced: no timer runs and no lease is held until the next request. */
   get isAsleep(): boolean {
     return this.replica.asleep;
   }
@@ -99,7 +102,7 @@ export class Raft extends LogMachine<RaftVocabulary, Replica> {
     return this.replica.appliedIndex;
   }
 
-  /** The latest in the log, committed or not. */
+  /** The latest configuration in the log, committed or not. */
   get configuration(): Configuration {
     return this.replica.configuration;
   }
@@ -146,7 +149,7 @@ function start(r: Replica): void {
   if (r.term > 0) r.stickyUntil = r.now + r.options.electionTimeoutMin;
   if (!r.promotable) return;
   if (r.term === 0 && r.configuration.voters.length === 1 && r.log.lastIndex === 0) {
-    // A new group of one: nobody to wait for.
+    // A new single-node group need not wait for a timeout.
     campaign(r, false);
     return;
   }
@@ -157,7 +160,7 @@ function take(r: Replica, input: RaftInput): void {
   switch (input.type) {
     case "start":
     case "executed":
-    // Its members elect: nobody tells them who leads.
+    // Raft elects its own leader and ignores views.
     case "view":
       return;
     case "message":
@@ -231,7 +234,7 @@ function onMessage(r: Replica, from: NodeId, m: RaftMessage): void {
     case "commit":
     case "sleep":
     case "snapshot":
-      // These come from a leader. One of an older term learns that it is none any more.
+      // These messages come from a leader. Tell a leader of an older term that it is stale.
       if (m.term < r.term) r.out.sendAfterState(from, { type: "stale-term", term: r.term });
       else if (sleepsOver(r, m)) return;
       else if (m.type === "append") onAppend(r, from, m);

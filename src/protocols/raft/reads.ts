@@ -104,7 +104,7 @@ function sendQuestion(r: Replica): void {
   r.out.sendAfterState(r.leader, { type: "read-index", term, life, read: asked.read, lease: asked.lease });
 }
 
-/** The leader is there: if it has not answered for a while, question or answer were lost. */
+/** Repeats the read-index request if a live leader has not answered for a while: a message was lost. */
 export function repeatQuestion(r: Replica): void {
   const { asked } = r.forwarded;
   if (asked !== null && r.now - asked.sentAt >= r.options.heartbeatInterval) sendQuestion(r);
@@ -123,7 +123,7 @@ export function onReadIndexResponse(
     return;
   }
   forwarded.asked = null;
-  // The leader has committed up to there; what of it we know to equal its log, is committed here too.
+  // Commit up to the leader's index, as far as our log is known to match.
   r.commitTo(Math.min(message.index, r.matchedIndex));
   r.applyCommitted();
   r.out.emit({ type: "read-ready", ids: asked.ids, index: message.index });

@@ -1,4 +1,4 @@
-/** From records back to the durable state of a replica, and the records that a new group starts from. */
+/** Rebuilds a replica's durable state from its records, and creates the initial records of a new group. */
 import { invariant, unreachable } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
@@ -21,9 +21,9 @@ export interface RaftRecovered {
 }
 
 /**
- * What every founding replica of a new group is given, the same to each: without it a replica is *passive*, it takes the
- * log and votes when asked but never campaigns, until a leader has told it the configuration. `index`: of the state
- * that all founders have already.
+ * The initial records, identical for all founding replicas of a group. A replica without them is *passive*:
+ * it accepts entries and votes, but never campaigns until a leader has sent it the configuration. `index` is
+ * that of the state which all founders already have.
  */
 export function bootstrap(configuration: Configuration, index: LogIndex = 0): readonly RaftRecord[] {
   invariant(membersProblem(configuration) === null, membersProblem(configuration) ?? "");
@@ -31,8 +31,8 @@ export function bootstrap(configuration: Configuration, index: LogIndex = 0): re
 }
 
 /**
- * Replays records in the order in which they were persisted. They may begin in the middle of the replica's life, as long
- * as a checkpoint follows. Throws `InvariantError` when they leave a gap.
+ * Replays records in the order in which they were persisted. They may start anywhere in the replica's
+ * history, provided a checkpoint follows. Throws `InvariantError` if they leave a gap.
  */
 export function recover(records: readonly RaftRecord[]): RaftRecovered {
   let hardState: RaftRecovered["hardState"] = { term: 0, vote: null, life: 0 };

@@ -1,4 +1,7 @@
-/** The state of one replica, and what changes it. The rules of the protocol are in the files around it; `raft.ts` is the door. */
+/**
+ * The state of one Raft replica and its primitive updates. The protocol rules are in the neighbouring files;
+ * `raft.ts` is the entry point.
+ */
 import { invariant } from "../../core/assert.ts";
 import type { NodeId, RequestId, WriteId } from "../../core/ids.ts";
 import type { LogIndex, Millis, SnapshotId } from "../../core/machine.ts";
@@ -70,15 +73,15 @@ export class Replica extends LogReplica<RaftOptions, Outbox<RaftVocabulary>> {
   handover: { readonly id: RequestId; readonly to: NodeId; readonly term: number } | null = null;
 
   // Time.
-  /** No timer runs, and nobody is heard: see sleep.ts. */
+  /** Whether the replica is quiesced: no timers and no heartbeats. See quiescence.ts. */
   asleep = false;
-  /** As a follower: awake only until its question is answered. */
+  /** As a follower: active only until its read-index request is answered. */
   halfAwake = false;
-  /** As a follower: the round in which it fell asleep. */
+  /** As a follower: the round in which it quiesced. */
   sleptIn = 0;
   /** Votes are refused until then: a leader was heard, or may have been before a restart (6.4.1). */
   stickyUntil: Millis = Number.NEGATIVE_INFINITY;
-  /** Since when there has been no reason to wait: the last word of a leader, the last vote given. */
+  /** The start of the election timeout: the last message from a leader, or the last vote granted. */
   quietSince: Millis = 0;
   /** guard: runs until quietSince + min. draw: the random rest. campaign: a candidate's. */
   electionPhase: "off" | "guard" | "draw" | "campaign" = "off";
@@ -102,8 +105,9 @@ export class Replica extends LogReplica<RaftOptions, Outbox<RaftVocabulary>> {
   }
 
   /**
-   * May become leader: a voter, also one that configurations not known to be committed remove. It may be the only one that
-   * has them, and without it nobody could be elected (thesis, 4.2.2). It counts its own vote only where it is a voter.
+   * Whether this replica may become leader. That includes a voter removed by a configuration not known to be
+   * committed: it may hold the only copy, and then no other node could be elected (thesis, 4.2.2). It counts
+   * its own vote only where it is a voter.
    */
   get promotable(): boolean {
     return this.configurations.since(this.commitIndex).some((one) => isVoter(one, this.id));
@@ -138,7 +142,7 @@ export class Replica extends LogReplica<RaftOptions, Outbox<RaftVocabulary>> {
     return this.#recordHardState();
   }
 
-  /** Durably different from all earlier lives of this process, before anything is sent by `sendAfterState`. */
+  /** Starts a new incarnation, which is durable before `sendAfterState` sends anything. */
   beginLife(): void {
     this.life++;
     this.#recordHardState();

@@ -1,4 +1,4 @@
-/** The leader's sending side: rounds of contact, appends, heartbeats, the news of commits. */
+/** The leader's sending side: confirmation rounds, appends, heartbeats and commit notifications. */
 import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
 import type { Leadership } from "./leadership.ts";
@@ -64,7 +64,7 @@ export function broadcastHeartbeat(r: Replica, lead: Leadership): void {
   for (const [peer, progress] of lead.progress) sendHeartbeat(r, lead, peer, progress);
 }
 
-/** Sends the peer what it lacks, as far as its window allows, unless it is spared for now. */
+/** Sends the peer the entries it lacks, as far as its window allows, unless it is deferred. */
 export function sendAppends(r: Replica, lead: Leadership, peer: NodeId, progress: Progress): void {
   if (holdsBack(r, lead, progress)) return;
   while (progress.state !== "snapshot") {
@@ -98,7 +98,7 @@ function sendAppend(
 ): MessageOf<"append"> {
   const lastRoundAt = lead.roundTimes.at(-1) ?? lead.confirmedAt;
   const isDue = r.now - lastRoundAt >= r.options.heartbeatInterval / ROUNDS_PER_HEARTBEAT;
-  // Who sleeps takes what comes in the round of the offer for something from before it.
+  // A quiesced follower treats messages of the offer's round as older than the offer.
   if (isDue || lead.round === lead.offeredIn) openRound(r, lead);
   progress.sentCommit = r.commitIndex;
   const message = appendFrom(r, lead, prevIndex, prevTerm);
@@ -106,7 +106,7 @@ function sendAppend(
   return message;
 }
 
-/** What lies behind `prevIndex`; the message sent before if it says the same. */
+/** Builds the append that follows `prevIndex`, reusing the previous message if it is identical. */
 function appendFrom(
   r: Replica,
   lead: Leadership,
@@ -148,7 +148,7 @@ export function broadcastAppends(r: Replica, lead: Leadership): void {
   for (const [peer, progress] of lead.progress) sendAppends(r, lead, peer, progress);
 }
 
-/** Looks again who is spared, and sends what has waited long enough. */
+/** Chooses the deferred followers again, and sends the entries that have waited long enough. */
 export function tendSpared(r: Replica, lead: Leadership): void {
   for (const [peer, progress] of chooseSpared(r, lead)) sendAppends(r, lead, peer, progress);
 }
@@ -189,7 +189,7 @@ export function backUp(
 ): void {
   const { prevIndex, hintIndex, hintTerm, round } = message;
   if (prevIndex <= progress.match) {
-    // An answer from before the peer had it, unless the append left in a later round than the one in which it said so.
+    // The rejection is stale, unless the append was sent in a later round than the peer's ack.
     if (round > progress.matchedIn) r.out.emit({ type: "forgotten", peer, index: progress.match });
     return;
   }
@@ -204,7 +204,7 @@ export function backUp(
   progress.becomeProbe(next);
 }
 
-/** What an answer to a heartbeat says about the log of the peer: nothing lost, or where to go on. */
+/** Uses a heartbeat response to detect lost appends and to find where to resume. */
 export function noteHeartbeatResponse(
   r: Replica,
   lead: Leadership,

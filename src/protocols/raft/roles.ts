@@ -1,4 +1,4 @@
-/** Becoming a follower, and when followers lose patience. Whoever changes the role of a replica goes through here. */
+/** Transitions to the follower role, and the election timeout. All role changes go through this file. */
 import { invariant } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Leadership, ReadBatch } from "./leadership.ts";
@@ -18,7 +18,7 @@ export function becomeFollower(r: Replica, term: number, leader: NodeId | null):
   setLeader(r, leader);
   // Committed entries are in the log of every leader from here on (5.4): they match at once.
   if (newTerm || leader !== null) r.matchedIndex = r.commitIndex;
-  // A follower that merely learns of a newer term is as impatient as before.
+  // Learning of a newer term does not by itself reset a follower's election timeout.
   if (!followed || r.asleep) waitForElection(r);
 }
 
@@ -26,7 +26,7 @@ function leaveOffice(r: Replica): void {
   const { lead } = r;
   if (lead === null) return;
   for (const [peer, progress] of lead.progress) abandonSnapshot(r, peer, progress);
-  // We counted ourselves among those who keep the lease; so we keep it, also out of office.
+  // The leader counted itself towards the lease, so it honours the lease after stepping down.
   r.stickyUntil = Math.max(r.stickyUntil, lead.confirmedAt + r.options.electionTimeoutMin);
   r.lead = null;
   failLeaderReads(r, lead);
@@ -78,13 +78,13 @@ export function followLeader(r: Replica, from: NodeId, term: number): void {
   waitForElection(r);
 }
 
-/** The leader is about to be answered, and its lease will rest on that. */
+/** Refuses votes for a while: the leader's lease will depend on the response about to be sent. */
 export function standByLeader(r: Replica): void {
   r.stickyUntil = Math.max(r.stickyUntil, r.now + r.options.electionTimeoutMin);
   r.quietSince = r.now;
 }
 
-/** Others get the time of an election timeout. A guard that is running re-arms itself when it fires: no timer is touched. */
+/** Restarts the election timeout. A running guard timer re-arms itself when it fires, so it is not reset. */
 export function waitForElection(r: Replica): void {
   r.quietSince = r.now;
   r.asleep = false;
@@ -107,7 +107,7 @@ export function electionTimeoutIsOver(r: Replica): boolean {
   if (r.electionPhase === "off") return false;
   if (r.electionPhase === "campaign") return true;
   if (r.now < r.quietSince + electionTimeoutMin) {
-    // Before its time: the host lets the one that should lead a new group begin, as nobody can have heard a leader of it.
+    // The host fires the timer early at a new group's intended leader; no lease can exist yet.
     if (r.term === 0) return true;
     armGuard(r);
     return false;
@@ -135,7 +135,7 @@ export function onLeaderUnreachable(r: Replica): void {
   );
 }
 
-/** As a voter we would campaign now; others only forget the leader that keeps silent. */
+/** Forgets a silent leader, at the point where a voter would campaign. */
 export function forgetLeader(r: Replica): void {
   r.electionPhase = "off";
   setLeader(r, null);

@@ -1,12 +1,14 @@
 /**
- * A group that nobody asks falls asleep: no heartbeats, no timers, no lease.
+ * Quiescence ("sleep" in messages and options): an idle group has no heartbeats, timers or lease.
  *
- *   leader    awake ──idle──▶ offers sleep ──all members that are there sleep──▶ asleep      not in time: it beats on, and offers it again
- *   member    awake ──offer, and it has everything──▶ asleep                  otherwise it does not answer
- *             asleep ──asks for the index of a read──▶ half awake ──the answer──▶ asleep      any other word of the leader: awake
+ *   leader  awake ──idle──▶ offers sleep ──all reachable members accept──▶ asleep
+ *           (if they do not accept in time, it resumes heartbeats and offers again)
+ *   member  awake ──offer, and it is up to date──▶ asleep      (otherwise it does not answer)
+ *           asleep ──requests a read index──▶ half awake ──response──▶ asleep
+ *           (any other message from the leader wakes it)
  *
- * Whoever is asked for something wakes up, and by its messages the others; so does a member that misses its leader. That the
- * node of the leader is still there is no matter of the group while it sleeps: the host says when it is not (`watch`).
+ * A replica wakes when it gets a request or misses its leader, and its messages wake the others. A quiesced
+ * group does not monitor the leader's node: the host reports when that node is gone (`watch`).
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
@@ -17,7 +19,7 @@ import { voteOutcome } from "./quorum.ts";
 import type { Replica } from "./replica.ts";
 import { waitForElection } from "./roles.ts";
 
-/** Something is wanted of the group. */
+/** Notes a request to the group, and wakes the replica. */
 export function stir(r: Replica): void {
   if (r.lead !== null) {
     r.lead.busyAt = r.now;
@@ -27,7 +29,7 @@ export function stir(r: Replica): void {
   wake(r);
 }
 
-/** A follower that sleeps wakes up only to miss the leader, should that not answer. */
+/** Notes a read. A quiesced follower wakes only far enough to detect a leader that does not answer. */
 export function stirForRead(r: Replica): void {
   if (r.lead === null) {
     if (!r.asleep) return;
@@ -36,14 +38,17 @@ export function stirForRead(r: Replica): void {
   } else if (!r.lead.isCrowded) stir(r);
 }
 
-/** The leader has answered a question, and may have done so in its sleep. */
+/** Quiesces again after a read-index response, which the leader may have sent while quiesced. */
 export function sleepOn(r: Replica, leader: NodeId, commit: LogIndex): void {
   if (!r.halfAwake || r.log.lastIndex !== commit) return;
   waitForElection(r);
   fallAsleep(r, leader);
 }
 
-/** No sleep until it has answered: its replica may be opened much later, and an empty one knows nobody whom it could wake. */
+/**
+ * Stays active until the peer has answered: its replica may be opened much later, and an empty replica knows
+ * no members to wake.
+ */
 export function onPeerReachable(r: Replica, peer: NodeId): void {
   const progress = r.lead?.progress.get(peer);
   if (progress !== undefined) progress.absent = false;
@@ -60,19 +65,19 @@ export function wake(r: Replica): void {
   r.asleep = false;
   lead.busyAt = r.now;
   lead.beatAt = r.now;
-  // Whether a quorum is in contact is judged anew, from here on. No lease comes of that: it counts answers.
+  // Restart the quorum check from now. This grants no lease, since leases count responses.
   for (const progress of lead.progress.values()) progress.lastHeard = r.now;
   r.setTimer("heartbeat", r.options.heartbeatInterval, r.options.heartbeatInterval);
 }
 
-/** After a round of heartbeats: a leader that has had nothing to do for a while asks the members to sleep. */
+/** After a round of heartbeats, a leader that has been idle long enough offers to quiesce. */
 export function offerSleep(r: Replica, lead: Leadership): void {
-  // Whoever took the last offer has been woken by the heartbeat.
+  // The heartbeat has woken the followers that accepted the last offer.
   lead.sleepers = null;
   const { sleepAfter } = r.options;
   if (sleepAfter === Number.POSITIVE_INFINITY || r.now - lead.busyAt < sleepAfter) return;
   const peers = [...lead.progress.keys()];
-  // Who lacks something because it is gone need not be waited for.
+  // Do not wait for peers that lag because their node is down.
   if (peers.length > 0) r.out.emit({ type: "watch", peers });
   if (isIdle(r, lead)) offer(r, lead);
 }
@@ -94,7 +99,7 @@ export function offer(r: Replica, lead: Leadership): void {
 export const hasEverything = (r: Replica, { state, match }: Progress): boolean =>
   state === "replicate" && match >= r.log.lastIndex;
 
-/** Everything is committed, everybody who is there has it, and nobody waits for anything but reads. */
+/** Whether all entries are committed and on all reachable peers, and only reads are pending. */
 export function isQuiet(r: Replica, lead: Leadership): boolean {
   const { commitIndex } = r;
   if (!r.ready || r.log.lastIndex > commitIndex || r.appliedIndex < commitIndex) return false;
@@ -105,7 +110,7 @@ export function isQuiet(r: Replica, lead: Leadership): boolean {
   return true;
 }
 
-/** Quiet, everybody knows it, and no read waits. */
+/** Whether the group is quiet, all peers know the commit index, and no read is pending. */
 export function isIdle(r: Replica, lead: Leadership): boolean {
   if (lead.confirming !== null || lead.commitTimerSet || !isQuiet(r, lead)) return false;
   if (lead.waiting.local.length > 0 || lead.waiting.remote.size > 0) return false;
@@ -122,7 +127,7 @@ export function onAsleep(lead: Leadership, from: NodeId, m: MessageOf<"asleep">)
   if (m.round === lead.offeredIn) lead.sleepers?.set(from, true);
 }
 
-/** Once all who are there sleep, and they are a quorum. */
+/** Quiesces the leader once all reachable members have quiesced and form a quorum. */
 export function sleepWithAll(r: Replica, lead: Leadership): void {
   const { sleepers } = lead;
   // A later round has woken them.
@@ -135,7 +140,7 @@ export function sleepWithAll(r: Replica, lead: Leadership): void {
   r.cancelTimer("heartbeat");
 }
 
-/** What the leader said before it offered sleep, and what came late or twice, is no reason to wake up. */
+/** Whether a quiesced replica ignores the message: it predates the offer, or is late or duplicated. */
 export function sleepsOver(r: Replica, m: Extract<RaftMessage, { readonly type: LeaderMessage }>): boolean {
   if (!r.asleep || r.lead !== null || m.term !== r.term) return false;
   return "round" in m ? m.round <= r.sleptIn : m.type === "commit" && m.commit <= r.commitIndex;
@@ -143,7 +148,7 @@ export function sleepsOver(r: Replica, m: Extract<RaftMessage, { readonly type: 
 
 type LeaderMessage = "append" | "heartbeat" | "commit" | "sleep" | "snapshot";
 
-/** As far as a follower's questions let it. */
+/** Quiesces the replica, as far as a follower's pending read-index requests allow. */
 export function fallAsleep(r: Replica, leader: NodeId): void {
   r.halfAwake = r.forwarded.asked !== null;
   if (r.halfAwake) return;

@@ -19,7 +19,10 @@ const START = new Uint8Array(0);
 /** How many heartbeat intervals a piece may be unanswered before the leader asks. */
 const PROBE_AFTER_HEARTBEATS = 2;
 
-/** What the peer needs is no longer in the log. A peer that has not been heard lately gets nothing prepared. */
+/**
+ * Starts a snapshot transfer, as the entries that the peer needs are compacted. No snapshot is prepared for a
+ * peer that has not been heard recently.
+ */
 export function startSnapshot(r: Replica, peer: NodeId, progress: Progress): void {
   if (r.now - progress.lastHeard > r.options.electionTimeoutMax) return;
   progress.state = "snapshot";
@@ -37,7 +40,7 @@ function loadAnew(r: Replica, peer: NodeId, progress: Progress): void {
   r.out.emit({ type: "snapshot-load", peer, snapshot: null, cursor: START });
 }
 
-/** Whatever the host holds for this peer, it may let go. */
+/** Aborts the transfer and lets the host release the snapshot held for this peer. */
 export function abandonSnapshot(r: Replica, peer: NodeId, progress: Progress): void {
   if (progress.transfer === null) return;
   progress.transfer = null;
@@ -54,8 +57,8 @@ export function onSnapshotChunk(
   const transfer = progress.transfer;
   if (transfer === null || transfer.phase !== "loading" || !sameBytes(chunk.cursor, transfer.cursor)) return;
   if (transfer.source === null) {
-    // After a restart the host's state may be ahead of what we know to be committed. It is committed for all that, so
-    // it is in a leader's log (5.4). To wait until we know would be for ever, if the commit needs this very peer.
+    // After a restart the host's state may be ahead of our commit index. It is still committed, so it is in
+    // the leader's log (5.4). Waiting for the commit index would deadlock if the commit needs this peer.
     const term = r.log.termAt(snapshot.index);
     if (term === undefined) {
       // Older than our log's start: ask for another one later.
@@ -112,7 +115,7 @@ export function driveSnapshot(r: Replica, peer: NodeId, progress: Progress): voi
   }
 }
 
-/** A snapshot costs the host something: it is not held for a peer that stays away. */
+/** Releases the snapshot of a peer that stays silent, since holding it costs the host resources. */
 export function giveUpOnSilentPeer(r: Replica, peer: NodeId, progress: Progress): void {
   if (progress.transfer === null) return;
   if (r.now - progress.lastHeard <= SNAPSHOT_PATIENCE_TIMEOUTS * r.options.electionTimeoutMax) return;

@@ -1,13 +1,13 @@
 /**
- * A majority is two of three. Appends go at once to as many peers as a majority needs, the quickest ones; the others are spared, and get
- * what has gathered in one append, which costs them one message and one write to their disk.
+ * Deferred followers. Appends go at once only to the fastest peers that a majority needs. The other peers get
+ * the accumulated entries in one append, which costs them one message and one disk write.
  *
- *   prompt ──others make a majority without it, and answer sooner──▶ spared
- *     ▲                                                                │ `spareDelay` has passed: everything so far is sent
- *     └── another one is late or gone, reads are served there, ────────┘
- *         leadership moves
+ *   prompt ──faster peers form a majority without it──▶ deferred
+ *     ▲                                                    │ after `spareDelay`: all entries are sent
+ *     └── another peer is late or gone, it serves reads, ──┘
+ *         or leadership moves
  *
- * What is committed, and who proves what, stays as it is: only the time at which an append leaves is decided here.
+ * The commit rule does not change: this file only decides when an append is sent.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -16,16 +16,16 @@ import type { Progress } from "./progress.ts";
 import { voteOutcome } from "./quorum.ts";
 import type { Replica } from "./replica.ts";
 
-/** How often in each `spareDelay` it is looked whether those who get appends at once still answer soon. */
+/** How often per `spareDelay` the leader checks that the prompt peers still answer quickly. */
 const LOOKS = 2;
-/** Timers may fire a little early: another look would be too late. */
+/** Timers may fire slightly early, and waiting for the next check would be too late. */
 const NEARLY = 0.9;
-/** A peer that has asked for the index of a read is not spared for so long. */
+/** A peer is not deferred for this long after it requested a read index. */
 const READS_LAST_MS = 1000;
 
-/** True: the peer gets what is new with the next look at it. */
+/** Whether new entries for this peer are held back until the next check. */
 export function holdsBack(r: Replica, lead: Leadership, progress: Progress): boolean {
-  // Behind a lone write nothing would gather.
+  // After a lone write there is nothing to batch.
   if (r.options.spareDelay === 0 || lead.isLoneWrite) return false;
   if (progress.state !== "replicate" || progress.next > r.log.lastIndex) return false;
   lookSoon(r, lead);
@@ -41,7 +41,7 @@ function lookSoon(r: Replica, lead: Leadership): void {
   r.setTimer("spare", delay, delay);
 }
 
-/** Decides anew who is spared. Returns those who are to get what they lack now. */
+/** Chooses the deferred followers. Returns the peers that must be sent their missing entries now. */
 export function chooseSpared(r: Replica, lead: Leadership): readonly (readonly [NodeId, Progress])[] {
   const { now, configuration } = r;
   const ranked = rankPeers(lead, now);
@@ -61,7 +61,7 @@ export function chooseSpared(r: Replica, lead: Leadership): readonly (readonly [
       due.push([id, progress]);
     }
   }
-  // Somebody may have to stand in for one that does not answer.
+  // A deferred peer may have to replace one that does not answer.
   if (r.log.lastIndex > r.commitIndex && ranked.some(({ progress }) => progress.spared)) lookSoon(r, lead);
   return due;
 }

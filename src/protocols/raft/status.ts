@@ -1,4 +1,4 @@
-/** What can be seen of a replica from outside, and what must always be true of it. */
+/** A replica's observable status and its local invariants. */
 import { invariant } from "../../core/assert.ts";
 import type { PlainData } from "../../core/machine.ts";
 import { checkLog } from "../ordered/replica.ts";

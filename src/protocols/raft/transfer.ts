@@ -51,7 +51,7 @@ export function driveTransfer(r: Replica, lead: Leadership): void {
   if (transfer.retiring) becomeFollower(r, r.term, null);
 }
 
-/** The message may have been lost. */
+/** Sends `timeout-now` again, in case it was lost. */
 export function repeatTimeoutNow(r: Replica, lead: Leadership): void {
   if (lead.transfer?.sent === true) {
     r.out.send(lead.transfer.to, { type: "timeout-now", term: r.term });
@@ -76,8 +76,8 @@ export function onTransferTimer(r: Replica): void {
 }
 
 /**
- * The committed configuration has no place for this leader (section 6 of the paper: it steps down): its most complete
- * voter takes over.
+ * Steps down a leader that the committed configuration removes (section 6 of the paper), transferring
+ * leadership to the most up-to-date voter.
  */
 export function retire(r: Replica, lead: Leadership): void {
   if (lead.transfer !== null || r.configuration.voters.includes(r.id)) return;

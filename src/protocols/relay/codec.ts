@@ -1,4 +1,4 @@
-/** What relays say and write, as bytes; protocols add their own kinds. */
+/** Binary encoding of relay messages and records. Protocols add their own kinds. */
 import { unreachable } from "../../core/assert.ts";
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
 import type { LogEntry } from "../../core/ordered.ts";
@@ -46,7 +46,7 @@ export const relayRecords = (first: number): Kinds<RelayRecord> => ({
   life: first + RECORDS.life,
 });
 
-/** The least a run takes. Bounds a count before anything is made of it. */
+/** The minimum encoded size of a run, used to bound a count before allocating. */
 const MIN_RUN_BYTES = 2;
 
 export function writeRelayMessage(w: ByteWriter, m: RelayMessage): void {

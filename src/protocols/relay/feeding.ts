@@ -1,6 +1,6 @@
 /**
- * Giving the log away. First both sides find out where their logs part (`follow`, `have`), then entries are pipelined. What gets lost shows in a gap, or when a
- * silent peer is asked again.
+ * The sending side of log replication. Both sides first find where their logs diverge (`follow`, `have`),
+ * then entries are pipelined. Losses are detected by a gap, or by probing a silent peer.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
@@ -11,7 +11,7 @@ import { Progress } from "./progress.ts";
 import type { Relay } from "./relay.ts";
 import { abandonSnapshot, driveSnapshot, startSnapshot } from "./snapshot-sender.ts";
 
-/** Says what our log consists of, and asks the peer what it has of it. */
+/** Sends the peer our log's term history, and asks how much of the log it has. */
 export function meet(r: Relay, peer: NodeId, progress: Progress): void {
   // If the view is never established, a learner of it may be a member of the next one, and is needed as it is.
   if (r.view?.epoch === r.epoch && !r.view.established && r.view.learners.includes(peer)) return;
@@ -26,7 +26,7 @@ export function meet(r: Relay, peer: NodeId, progress: Progress): void {
   });
 }
 
-/** From now on these, and nobody else, get our log. A snapshot that is on its way to one of them goes on. */
+/** Replicates to exactly these receivers from now on. A snapshot transfer to one of them continues. */
 export function meetAll(r: Relay, receivers: readonly NodeId[]): void {
   const before = new Map(r.peers);
   r.peers.clear();
@@ -48,7 +48,7 @@ export function onLost(r: Relay, from: NodeId): void {
   const progress = r.peers.get(from);
   if (progress === undefined) return;
   progress.silence = 0;
-  // One gap shows in every message behind it: it is asked once.
+  // Every message after a gap reports it, so probe only once.
   const isAsked =
     progress.answeredRound < progress.round && r.now < progress.askedAt + r.options.retryInterval;
   if (isAsked) return;
@@ -67,7 +67,7 @@ export function onHave(r: Relay, from: NodeId, m: MessageOf<"have">): void {
     }
     acknowledge(r, from, progress, m.match);
     resume(r, from, progress, m);
-    // After a restart it knows less than it did.
+    // A restarted peer may have a lower commit index than before.
     progress.sentCommit = m.commit;
     progress.commit = m.commit;
   } else {
@@ -77,9 +77,11 @@ export function onHave(r: Relay, from: NodeId, m: MessageOf<"have">): void {
   feed(r, from, progress);
 }
 
-/** What it had acknowledged. A learner may begin anew, as long as nobody counts on it. */
+/**
+ * Whether the peer may lack entries it had acknowledged. A learner may start over while it is not counted.
+ */
 function mayLack({ view, tends }: Relay, peer: NodeId, progress: Progress): boolean {
-  // Only who began the term counts its rounds over the whole of it: this may be an answer from before.
+  // Only the node that began the term counts rounds across all of it: this response may be stale.
   if (tends === null) return true;
   if (view!.members.includes(peer) || tends.reported.has(peer)) return false;
   tends.counted.delete(peer);
@@ -157,14 +159,14 @@ export function feedAll(r: Relay): void {
   for (const [peer, progress] of r.peers) feed(r, peer, progress, shared);
 }
 
-/** Nothing else would tell it: all that it lacks is the news that something is committed. */
+/** Whether the peer lacks only the commit index, which no other message would carry. */
 const waitsForNews = (r: Relay, progress: Progress): boolean =>
   progress.state === "replicate" &&
   progress.sentCommit < r.commitIndex &&
   progress.inflight.count === 0 &&
   progress.next > r.log.lastIndex;
 
-/** What backups learn a moment later does not wake them in the middle of the next write. */
+/** Delays the commit notification, so that it does not wake backups in the middle of the next write. */
 export function spreadCommitSoon(r: Relay): void {
   const { commitDelay } = r.options;
   if (commitDelay === 0) {
@@ -192,11 +194,11 @@ export function spreadCommit(r: Relay): void {
   }
 }
 
-/** It lacks something, or may lack it for all we know. */
+/** Whether the peer is, or may be, behind. */
 export const lacks = (r: Relay, progress: Progress): boolean =>
   progress.state !== "replicate" || progress.match < r.log.lastIndex || progress.commit < r.dueCommit;
 
-/** Whoever should have answered and has not is asked what it has. */
+/** Probes the peers whose responses are overdue. */
 export function askTheSilent(r: Relay): void {
   for (const [peer, progress] of r.peers) {
     // What our own disk does not have yet is not held against a peer.
@@ -211,7 +213,7 @@ export function askTheSilent(r: Relay): void {
   }
 }
 
-/** Our log is not wanted any more. */
+/** Stops replicating to all peers. */
 export function dismissPeers(r: Relay): void {
   for (const [peer, progress] of r.peers) abandonSnapshot(r, peer, progress);
   r.peers.clear();

@@ -1,4 +1,4 @@
-/** Taking the log of somebody else. */
+/** The receiving side of log replication. */
 import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
 import { dismissPeers } from "./feeding.ts";
@@ -7,7 +7,7 @@ import type { MessageOf } from "./messages.ts";
 import type { Relay } from "./relay.ts";
 
 export function onFollow(r: Relay, from: NodeId, m: MessageOf<"follow">): void {
-  // While the state is being replaced nobody can say what is ours: it is asked again.
+  // The log position is unknown while a snapshot is being installed. The sender will retry.
   if (!r.hears(from) || r.installing) return;
   let gaveUp = r.isVoid;
   if (!r.follows) {
@@ -21,7 +21,8 @@ export function onFollow(r: Relay, from: NodeId, m: MessageOf<"follow">): void {
   const { lastIndex: last } = r.log;
   const match = r.out.durableIndex;
   const have = { type: "have", term: r.term, round: m.round, match, last, commit, isVoid } as const;
-  // What we gave up must not come back after a crash, nor a snapshot replace the state before it is durable that it counts for nothing.
+  // Persist the truncation first: discarded entries must not return after a crash, and a snapshot must not
+  // replace the state before it is durably marked void.
   if (gaveUp) r.out.sendAfterLog(from, have);
   else r.out.sendAfterState(from, have);
 }
@@ -32,20 +33,20 @@ export function onAppend(r: Relay, from: NodeId, m: MessageOf<"append">): void {
     r.out.sendAfterState(from, { type: "lost", term: r.term });
     return;
   }
-  // Our log is a part of the sender's: what we have already is the same.
+  // Our log is a prefix of the sender's, so the entries we already have are identical.
   const known = r.log.lastIndex - m.prevIndex;
   if (known < m.entries.length) r.append(known === 0 ? m.entries : m.entries.slice(known));
   learnCommit(r, m.commit);
   confirm(r, from);
 }
 
-/** Our log is a part of that of who says so. */
+/** Advances the commit index. Our log must be a prefix of the sender's. */
 export function learnCommit(r: Relay, commit: LogIndex): void {
   r.commitTo(Math.min(commit, r.log.lastIndex));
   r.applyCommitted();
 }
 
-/** Says, once it is durable, that all of our log is. */
+/** Acknowledges the whole log once it is durable. */
 export function confirm(r: Relay, to: NodeId): void {
   const { lastIndex: last } = r.log;
   const { term, commitIndex: commit } = r;

@@ -1,6 +1,7 @@
 /**
- * Which terms a log consists of, from its first entry on, also where the log itself has forgotten its entries: one number for each reign. Two logs that
- * have entries of the same term are equal up to the last that both have of it. So two histories say exactly where two logs part, however long ago.
+ * The term history of a log from its first entry, including compacted entries: one index per term. Two logs
+ * with entries of the same term are equal up to the last entry of that term that both have, so two histories
+ * show exactly where the logs diverge, however long ago.
  */
 import type { LogIndex } from "../../core/machine.ts";
 
@@ -10,7 +11,7 @@ export interface Run {
   readonly last: LogIndex;
 }
 
-/** A replica that was away for more reigns than that finds nothing in common with the others, and starts from nothing. */
+/** A replica that missed more terms than this finds no common prefix, and starts from scratch. */
 const MOST_RUNS = 1024;
 
 export class History {
@@ -24,7 +25,7 @@ export class History {
     return this.#runs;
   }
 
-  /** Of the last entry; 0 in an empty log. */
+  /** The term of the last entry; 0 for an empty log. */
   get lastTerm(): number {
     return this.#runs[this.#runs.length - 1]?.term ?? 0;
   }
@@ -49,7 +50,7 @@ export class History {
     if (this.#runs.length > MOST_RUNS) this.#runs.shift();
   }
 
-  /** That of the log up to `index`. */
+  /** The history of the log up to `index`. */
   upTo(index: LogIndex): readonly Run[] {
     const runs = this.#runs.filter((_run, at) => at === 0 || this.#runs[at - 1]!.last < index);
     const last = runs.pop();

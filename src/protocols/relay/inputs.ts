@@ -7,13 +7,13 @@ import { onSnapshotChunk, onSnapshotFailed } from "./snapshot-sender.ts";
 
 type OfProtocol = { readonly type: "view" | "message" | "propose" | "read" | "timer" };
 
-/** Takes an input that means the same in every protocol. */
+/** Handles the inputs that all relay protocols treat alike. */
 export function takeCommon(r: Relay, input: Exclude<Input<RelayVocabulary>, OfProtocol>): void {
   switch (input.type) {
     case "start":
     case "executed":
     case "wake":
-    // What a broken connection has lost is asked for like anything else that was lost.
+    // Messages lost with a connection are recovered by the normal retries.
     case "unreachable":
       return;
     case "admin":

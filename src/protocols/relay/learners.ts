@@ -1,11 +1,14 @@
-/** Learners: brought up to date, counted once they lack little, and reported when they can become members (V2 of core/views.ts). */
+/**
+ * Learners catch up, count towards commits once they are close, and are reported when they can become members
+ * (V2 of core/views.ts).
+ */
 import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
 import { STALLED_LEARNER_RETRIES } from "./options.ts";
 import type { Relay } from "./relay.ts";
 
 export interface Learners {
-  /** Without whom nothing is committed; and those of them that were reported. */
+  /** The learners that every commit waits for, and those of them that were reported. */
   readonly counted: Set<NodeId>;
   readonly reported: Set<NodeId>;
 }
@@ -23,7 +26,7 @@ export function tendLearners(r: Relay, learners: Learners, needed: LogIndex): vo
   }
 }
 
-/** Who is not there must not hold up the others, unless it may be a member of the next view already. */
+/** An absent learner must not block commits, unless it may already be a member of the next view. */
 export function repeatReports(r: Relay, learners: Learners): void {
   for (const learner of learners.counted) {
     const { silence, stalls } = r.peers.get(learner)!;

@@ -10,14 +10,14 @@ export abstract class RelayMachine<
   V extends OrderedVocabulary,
   R extends Relay<Outbox<V>>,
 > extends LogMachine<V, R> {
-  /** Its members do not elect. */
+  /** Always false: these protocols hold no elections. */
   readonly isImpatient = false;
 
   get isAsleep(): boolean {
     return this.replica.timers.size === 0;
   }
 
-  /** Those of the latest view. */
+  /** The members of the latest view. */
   get configuration(): Members {
     return membersOf(this.replica.view);
   }

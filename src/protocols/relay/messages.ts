@@ -1,9 +1,12 @@
-/** What is said between a relay, those whose log it takes and those whom it gives it to; and what it writes down. What a term is says terms.ts. */
+/**
+ * The messages that a relay exchanges with its source and its receivers, and its durable records. terms.ts
+ * defines terms.
+ */
 import type { LogIndex, SnapshotChunk, SnapshotId } from "../../core/machine.ts";
 import type { LogEntry, OrderedVocabulary } from "../../core/ordered.ts";
 import type { Run } from "./history.ts";
 
-/** What the sender's log consists of. The receiver gives up what it has beyond that, and says what it has (`have`). */
+/** The sender's term history. The receiver truncates what diverges from it, and answers with `have`. */
 interface Follow {
   readonly type: "follow";
   readonly term: number;
@@ -59,13 +62,13 @@ interface SnapshotResponse {
   readonly cursor: Uint8Array;
 }
 
-/** The sender of a message of an earlier view learns that it is over. */
+/** Tells the sender of a message that its view is outdated. */
 interface Stale {
   readonly type: "stale";
   readonly term: number;
 }
 
-/** What is committed? `life` and `question` come back with the answer. */
+/** Asks for the commit index. The answer echoes `life` and `question`. */
 interface Question {
   readonly type: "question";
   readonly term: number;

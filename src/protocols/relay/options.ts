@@ -5,7 +5,7 @@ import type { Millis } from "../../core/machine.ts";
 /** Times are milliseconds, sizes bytes. */
 export interface RelayOptions {
   readonly id: NodeId;
-  /** Who has not answered for so long is asked whether something got lost. No timer runs while nothing is unanswered. */
+  /** A peer that has not answered for this long is probed. No timer runs while nothing is outstanding. */
   readonly retryInterval: Millis;
   /** How long idle backups may wait for the news that something is committed; entries carry it anyway. 0: they are told at once. */
   readonly commitDelay: Millis;
@@ -30,7 +30,7 @@ export const DEFAULT_RELAY_OPTIONS: Omit<RelayOptions, "id"> = {
   maxUncommittedBytes: 64 << 20,
 };
 
-/** A snapshot costs the host something: it is not held for a peer that has been silent for so many retries. */
+/** The host releases the snapshot of a peer that has been silent for this many retries. */
 export const SNAPSHOT_PATIENCE_RETRIES = 100;
 
 /** A member that gets no further for so many retries is reported as stalled (V8 of core/views.ts). */

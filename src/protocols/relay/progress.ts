@@ -1,10 +1,10 @@
 /**
- * The view that whoever gives its log away has of one receiver.
+ * The sender's view of one receiver's replication progress.
  *
- *   meet ──it says what it has──▶ replicate        replicate: entries are pipelined, `next` runs ahead of the answers
- *                 │    ▲                           snapshot: it needs what is no longer in the log, or has no state
- *                 ▼    │
- *                snapshot
+ *   meet ──`have`──▶ replicate    replicate: entries are pipelined, `next` runs ahead of the answers
+ *            │    ▲               snapshot: the peer needs compacted entries, or has no state
+ *            ▼    │
+ *           snapshot
  */
 import type { LogIndex, Millis } from "../../core/machine.ts";
 import { Inflight } from "../ordered/inflight.ts";
@@ -20,7 +20,7 @@ export class Progress {
   /** The commit index that it was sent last, and the one that it has confirmed. */
   sentCommit: LogIndex = 0;
   commit: LogIndex = 0;
-  /** Of the last `follow`. While it is not answered, nothing else needs to be asked. */
+  /** The round of the last `follow`. No other probe is needed while it is unanswered. */
   round = 0;
   answeredRound = 0;
   askedAt: Millis = 0;
@@ -30,7 +30,7 @@ export class Progress {
   matchedIn = 0;
   /** Retries since it was last heard. */
   silence = 0;
-  /** Retries since it last got further. It may answer all the same, as when its disk hangs. */
+  /** Retries since the peer last made progress. It may still answer, for example when its disk hangs. */
   stalls = 0;
   transfer: SnapshotTransfer | null = null;
 }

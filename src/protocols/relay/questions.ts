@@ -1,5 +1,6 @@
 /**
- * Reads that wait until another replica has said what is committed. One question is under way at a time, and reads that come meanwhile share the next one.
+ * Reads that wait for another replica's commit index. One question is in flight at a time, and reads that
+ * arrive meanwhile share the next one.
  */
 import type { NodeId, RequestId, WriteId } from "../../core/ids.ts";
 import type { MessageOf } from "./messages.ts";
@@ -11,9 +12,9 @@ interface Asked {
 }
 
 export class Questions {
-  /** Counts the lives of the process in which it has asked: answers to an earlier one say too little. */
+  /** Counts the incarnations that have asked questions. An answer to an earlier incarnation may be stale. */
   life: number;
-  /** It has asked in this life, and with this write it is durable that it began. */
+  /** The write that makes this incarnation durable; null until its first question. */
   #lifeWrite: WriteId | null = null;
   #last = 0;
   #asked: Asked | null = null;
@@ -23,12 +24,12 @@ export class Questions {
     this.life = life;
   }
 
-  /** A read waits. */
+  /** Whether any read is waiting. */
   get areAny(): boolean {
     return this.#asked !== null || this.#waiting.length > 0;
   }
 
-  /** An answer is missing. */
+  /** Whether a question is unanswered. */
   get areOpen(): boolean {
     return this.#asked !== null;
   }
@@ -37,7 +38,7 @@ export class Questions {
     this.#waiting.push(id);
   }
 
-  /** They wait no longer. */
+  /** Removes and returns all waiting reads. */
   takeAll(): readonly RequestId[] {
     const ids = [...(this.#asked?.ids ?? []), ...this.#waiting];
     this.#asked = null;
@@ -45,12 +46,12 @@ export class Questions {
     return ids;
   }
 
-  /** Another one may have to be asked. */
+  /** Abandons the open question, as a different replica may have to be asked. */
   beginAnew(): void {
     this.#waiting = [...this.takeAll()];
   }
 
-  /** Unless an answer is missing. */
+  /** Sends a question, unless one is in flight. */
   ask(r: Relay, of: NodeId): void {
     if (this.#asked !== null || this.#waiting.length === 0) return;
     if (this.#lifeWrite === null) {
@@ -62,7 +63,7 @@ export class Questions {
     this.repeat(r, of);
   }
 
-  /** As long as there is no answer. */
+  /** Resends the unanswered question. */
   repeat(r: Relay, of: NodeId): void {
     if (this.#asked === null) return;
     const { term } = r;
@@ -70,7 +71,7 @@ export class Questions {
     r.out.sendAfterWrite(of, message, this.#lifeWrite!);
   }
 
-  /** The reads that asked for it; none, if it is the answer to another question. */
+  /** Returns the reads that this answer serves; none if it belongs to another question. */
   answered({ life, question }: MessageOf<"answer">): readonly RequestId[] {
     const asked = this.#asked;
     if (asked === null || life !== this.life || question !== asked.question) return [];

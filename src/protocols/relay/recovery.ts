@@ -1,4 +1,4 @@
-/** From records back to the durable state of a replica. */
+/** Rebuilds a relay's durable state from its records. */
 import { invariant, unreachable } from "../../core/assert.ts";
 import type { LogIndex } from "../../core/machine.ts";
 import type { LogEntry } from "../../core/ordered.ts";
@@ -20,8 +20,9 @@ export interface RelayRecovered {
 }
 
 /**
- * Replays records in the order in which they were persisted. They may begin in the middle of the replica's life, as long as a checkpoint follows.
- * `applied`: the index of the host's state as it is now. Throws `InvariantError` when the records leave a gap.
+ * Replays records in the order in which they were persisted. They may start anywhere in the replica's
+ * history, provided a checkpoint follows. `applied` is the current index of the host's state. Throws
+ * `InvariantError` if the records leave a gap.
  */
 export function recover(records: readonly RelayRecord[], applied: LogIndex): RelayRecovered {
   let term = 0;

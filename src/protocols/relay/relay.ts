@@ -1,6 +1,7 @@
 /**
- * A replica of a group under views (core/views.ts) that takes its log from one node and gives it to others, and the few primitives everything else here is made
- * of: the term, the log, what is committed. From whom it takes, and whether it leads, its protocol says.
+ * A relay is a replica of a view-based group (core/views.ts) that receives its log from one node and forwards
+ * it to others. This file has its term, log and commit index. The protocol built on it decides who the source
+ * is and whether the relay leads.
  */
 import { invariant } from "../../core/assert.ts";
 import type { NodeId, WriteId } from "../../core/ids.ts";
@@ -38,19 +39,19 @@ export abstract class Relay<Out extends Outlet<RelayVocabulary> = Outlet<RelayVo
 > {
   // Durable, besides term and log.
   readonly history: History;
-  /** There is no state: what it showed is not the group's. */
+  /** The replica has no valid state: its previous state diverged from the group's. */
   isVoid: boolean;
 
   // Volatile.
-  /** The latest that the host has told. The term may be of a later one already. */
+  /** The latest view from the host. The term may already belong to a later one. */
   view: View | null = null;
-  /** Our log is a part of that of whom we follow in this term. */
+  /** Whether our log is a prefix of our source's in this term. */
   follows = false;
   /** What the host's state had when this process started. */
   #stateIndex: LogIndex;
   /** We have reported that all members of this view have what they need. */
   reportedSynchronised = false;
-  /** To whom we give our log. */
+  /** The peers to which we replicate. */
   readonly peers = new Map<NodeId, Progress>();
   incoming: IncomingSnapshot | null = null;
 
@@ -72,13 +73,13 @@ export abstract class Relay<Out extends Outlet<RelayVocabulary> = Outlet<RelayVo
 
   // ---- what the protocol says
 
-  /** Whose log we take, as far as we know. */
+  /** The node that replicates to us, as far as we know. */
   abstract get source(): NodeId | null;
 
   /** Whether what `from` says about its log is for us, in this term. */
   abstract hears(from: NodeId): boolean;
 
-  /** The learners that we bring up to date. Null: others do. */
+  /** The learners that this replica catches up; null if another replica does. */
   abstract get tends(): Learners | null;
 
   /** Receivers of our log should know by now that so much is committed. */
@@ -103,7 +104,7 @@ export abstract class Relay<Out extends Outlet<RelayVocabulary> = Outlet<RelayVo
     return this.isVoid ? 0 : Math.max(this.appliedIndex, this.#stateIndex);
   }
 
-  /** We have long waited for this node in vain. */
+  /** Whether this node has made no progress for a long time. */
   isStalled(node: NodeId): boolean {
     return (this.peers.get(node)?.stalls ?? 0) > STALLED_MEMBER_RETRIES;
   }
@@ -132,8 +133,8 @@ export abstract class Relay<Out extends Outlet<RelayVocabulary> = Outlet<RelayVo
   }
 
   /**
-   * The log of the group parts from ours behind `index`. What follows is lost for good, and the host is told. Where the state shows some of it, nothing
-   * remains of this replica.
+   * Truncates the log after `index`, where it diverges from the group's, and tells the host of the loss. If
+   * the state already includes a truncated entry, the whole replica is discarded.
    */
   giveUpAfter(index: LogIndex): void {
     const { log } = this;

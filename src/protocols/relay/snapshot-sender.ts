@@ -35,7 +35,7 @@ function loadAnew(r: Relay, peer: NodeId, progress: Progress): void {
   r.out.emit({ type: "snapshot-load", peer, snapshot: null, cursor: START });
 }
 
-/** Whatever the host holds for this peer, it may let go. */
+/** Aborts the transfer and lets the host release the snapshot held for this peer. */
 export function abandonSnapshot(r: Relay, peer: NodeId, progress: Progress): void {
   if (progress.transfer === null) return;
   progress.transfer = null;
@@ -48,7 +48,7 @@ export function onSnapshotChunk(r: Relay, peer: NodeId, snapshot: SnapshotId, ch
   if (transfer === null || transfer.phase !== "loading" || !sameBytes(chunk.cursor, transfer.cursor)) return;
   if (transfer.source === null) {
     if (snapshot.index < r.log.startIndex) {
-      // What follows it is gone already: ask for another one later.
+      // The entries after this snapshot are already compacted: ask for another one later.
       transfer.phase = "idle";
       r.out.emit({ type: "snapshot-release", peer });
       return;

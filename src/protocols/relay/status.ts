@@ -1,4 +1,4 @@
-/** What can be seen of every relay from outside, and what must always be true of it. */
+/** A relay's observable status and its local invariants. */
 import { invariant } from "../../core/assert.ts";
 import type { Members } from "../../core/ordered.ts";
 import type { View } from "../../core/views.ts";

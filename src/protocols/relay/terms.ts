@@ -1,7 +1,7 @@
 /**
- * A term is one reign: one life of one primary in one view. It is the number of the view and, behind it, that of the reign within the view, so that
- * terms order as views do. A primary that restarts may have sent entries that its own disk has lost; with a term of its own for each life no two
- * entries of one index and term ever differ.
+ * A term is one incarnation of one primary in one view. It combines the view's epoch with a counter within
+ * the view, so terms are ordered like views. A restarted primary may have sent entries that its own disk
+ * lost; a new term per incarnation ensures that entries with the same index and term never differ.
  */
 import { invariant } from "../../core/assert.ts";
 
@@ -10,10 +10,10 @@ const REIGNS_PER_VIEW = 65_536;
 /** The epoch of the view that the term belongs to. */
 export const epochOf = (term: number): number => Math.floor(term / REIGNS_PER_VIEW);
 
-/** The least term of a view. Nobody reigns in it: members have it until they hear their primary. */
+/** The lowest term of a view. It has no primary: members use it until they hear from theirs. */
 export const firstTermOf = (epoch: number): number => epoch * REIGNS_PER_VIEW;
 
-/** For the next reign of somebody who has seen `seen`, in the view of this epoch. */
+/** The next term in the view of this epoch, for a node that has seen the term `seen`. */
 export function nextReign(seen: number, epoch: number): number {
   const term = Math.max(seen, firstTermOf(epoch)) + 1;
   invariant(epochOf(term) === epoch, `view ${epoch} has had too many reigns`);

@@ -10,7 +10,7 @@ import type { Address } from "../../core/world.ts";
 import type { MemberRecord, MemberStatus, SwimMessage } from "./messages.ts";
 import { MAX_HOST_CHARS, MAX_INCARNATION } from "./record.ts";
 
-/** Never reused for something else: they are on the wire between versions. */
+/** Message tags. Never reuse one: they are sent between versions. */
 const KIND = {
   ping: 1,
   "ping-request": 2,
@@ -25,7 +25,10 @@ const STATUSES: readonly MemberStatus[] = ["alive", "suspect", "dead", "left"];
 
 /** Longer messages are refused unread, whatever the sender's own bound. */
 export const MAX_SWIM_MESSAGE_BYTES = 64 * 1024;
-/** Id, status, incarnation, a host of one character and a port. Bounds a count before anything is made of it. */
+/**
+ * The minimum encoded size of a record (id, status, incarnation, one-character host, port), used to bound a
+ * count before allocating.
+ */
 const MIN_RECORD_BYTES = 6;
 /** Kind, sequence or cursor, target, digest and the counts of two lists, at their longest. */
 const MAX_FIXED_BYTES = 1 + 1 + 8 + 8 + 5 + 3 + 3;
@@ -51,13 +54,15 @@ export function decodeSwimMessage(bytes: Uint8Array): SwimMessage {
   return message;
 }
 
-/** What a record takes in a message, exactly. */
+/** The exact encoded size of a record. */
 export function recordBytes(record: MemberRecord): number {
   const by = record.by === null ? 0 : varintBytes(record.by);
   return varintBytes(record.id) + 1 + varintBytes(record.incarnation) + addressBytes(record.address) + by;
 }
 
-/** Never less than a message takes without its updates and records; `address` is the one that it names, if any. */
+/**
+ * An upper bound on a message's size without its updates and records. `address` is the one it names, if any.
+ */
 export function envelopeBytes(from: MemberRecord, address: Address | null): number {
   return MAX_FIXED_BYTES + recordBytes(from) + (address === null ? 0 : addressBytes(address));
 }

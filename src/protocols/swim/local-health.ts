@@ -10,12 +10,12 @@ export class LocalHealth {
     this.#max = max;
   }
 
-  /** 0: well. */
+  /** The local health score; 0 is healthy. */
   get score(): number {
     return this.#score;
   }
 
-  /** What periods and timeouts are multiplied with. */
+  /** The factor applied to probe periods and timeouts. */
   get multiplier(): number {
     return this.#score + 1;
   }

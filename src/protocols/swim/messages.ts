@@ -1,16 +1,16 @@
-/** What members tell each other, and what the machine takes and gives. All of it is plain data. */
+/** SWIM's messages, and the machine's inputs and effects, all plain data. */
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Address } from "../../core/world.ts";
 
-/** `left` is a member's own word, `dead` the others' judgement. */
+/** `left` is announced by the member itself; `dead` is declared by others. */
 export type MemberStatus = "alive" | "suspect" | "dead" | "left";
 
-/** What is held about a member; also what is told of it. `by` is who suspects it, null unless it is suspected. */
+/** A member's state, as stored and as gossiped. `by` is the member that suspects it, or null. */
 export interface MemberRecord {
   readonly id: NodeId;
   readonly address: Address;
-  /** Raised by the member alone, never lowered. Orders what is said about it. */
+  /** Orders the updates about the member. Only the member itself raises it, and it never decreases. */
   readonly incarnation: number;
   readonly status: MemberStatus;
   readonly by: NodeId | null;
@@ -67,12 +67,12 @@ export type SwimInput =
   | { readonly type: "message"; readonly message: SwimMessage }
   | { readonly type: "timer"; readonly timer: SwimTimer }
   /**
-   * Who belongs, where that is decided elsewhere; may be given again, and then replaces what was given before. Whoever is
-   * missing is forgotten, and nothing that others say brings it back; whoever is new is taken to be alive until probes say
-   * otherwise. This member itself may be on it or not. Without any roster, members are those who are heard of.
+   * Sets the membership, where that is decided externally, replacing any earlier roster. Unlisted members are
+   * forgotten and gossip cannot bring them back; new ones count as alive until probes fail. The roster may
+   * omit this member. Without a roster, every member that is heard of belongs.
    */
   | { readonly type: "roster"; readonly roster: ReadonlyMap<NodeId, Address> }
-  /** Tells the others. The machine answers pings afterwards, for as long as the host lets it, and begins nothing. */
+  /** Announces departure. Afterwards the machine only answers pings, for as long as the host runs it. */
   | { readonly type: "leave" };
 
 export type SwimEvent =
@@ -81,7 +81,7 @@ export type SwimEvent =
   | { readonly kind: "changed"; readonly member: MemberRecord; readonly before: MemberStatus | null }
   /** Dead or left for long, or not on the roster any more. */
   | { readonly kind: "forgotten"; readonly id: NodeId }
-  /** Something false was said about this member, and it has answered under this incarnation. */
+  /** This member has refuted a false claim about itself, with this incarnation. */
   | { readonly kind: "refuted"; readonly incarnation: number }
   | { readonly kind: "left" };
 
@@ -98,7 +98,7 @@ export type SwimEffect =
   | { readonly type: "cancel-timer"; readonly timer: SwimTimer }
   | { readonly type: "event"; readonly event: SwimEvent };
 
-/** Since the start. */
+/** Counters since the machine started. */
 export interface SwimCounts {
   readonly probes: number;
   /** Those of them that needed helpers, as nothing came back in time. */

@@ -2,8 +2,8 @@ import type { NodeId } from "../../core/ids.ts";
 import type { MemberRecord } from "./messages.ts";
 
 /**
- * News that waits to be piggy-backed (SWIM, section 4.1): at most one piece about each member, handed out a bounded number of times,
- * those first that were handed out least often.
+ * Updates waiting to be piggybacked (SWIM, section 4.1): at most one per member, each sent a bounded number
+ * of times, the least-sent first.
  */
 export class News {
   /** By how often they were handed out. */
@@ -14,7 +14,7 @@ export class News {
     return this.#ages.size;
   }
 
-  /** Replaces what waited about that member, and counts from the start. */
+  /** Replaces the queued update about that member and resets its send count. */
   add(record: MemberRecord): void {
     this.drop(record.id);
     this.#put(record, 0);
@@ -62,5 +62,5 @@ export class News {
   }
 }
 
-/** Less room than any record takes: a search for more is in vain. */
+/** No record fits in less room than this, so the search can stop. */
 const SMALLEST_RECORD = 8;

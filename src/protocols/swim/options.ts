@@ -10,11 +10,13 @@ export interface SwimOptions {
   readonly id: NodeId;
   /** Where others reach this member. Its host is at most 255 one-byte characters. */
   readonly address: Address;
-  /** The least to begin with: higher than in any life before, if it is known. A stale one is raised as others object. */
+  /**
+   * The initial incarnation: above all earlier ones, if known. A stale one is raised when it has to refute.
+   */
   readonly incarnation: number;
   /** Where to ask for the list: one address of any member will do. None: this is the first member. */
   readonly seeds: readonly Address[];
-  /** Members remembered from a life before; they are probed at once. */
+  /** Members remembered from before a restart. They are probed at once. */
   readonly known: readonly MemberRecord[];
   /** SWIM's T': one member is probed in each. */
   readonly period: Millis;
@@ -36,7 +38,7 @@ export interface SwimOptions {
   readonly buddy: boolean;
   /** How often lists are compared with a random member's: repairs what was told while nobody listened. */
   readonly syncInterval: Millis;
-  /** Every so many periods, a member held dead or a seed not known alive is tried again: what heals a partition. */
+  /** Every this many periods, retry a dead member or a seed not known to be alive. This heals partitions. */
   readonly reconnectPeriods: number;
   /** For how long a dead or left member is remembered. Far longer than a message can be under way. */
   readonly forgetAfter: Millis;
@@ -80,7 +82,7 @@ export const PLAIN_SWIM = {
 /** An envelope with the longest addresses and a record that must go with it. */
 const LEAST_MESSAGE_BYTES = 1024;
 
-/** Throws `InvariantError`: options are the program's, not the peers'. */
+/** Throws `InvariantError`: options come from the program, not from peers. */
 export function checkOptions(options: SwimOptions): void {
   invariant(options.id > 0, "a member needs a positive id");
   const { host, port } = options.address;

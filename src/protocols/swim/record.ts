@@ -1,27 +1,30 @@
 import type { MemberRecord, MemberStatus } from "./messages.ts";
 
 export const MAX_HOST_CHARS = 255;
-/** Nobody gets there by honest means; what claims it is refused, so that a refutation has always room above it. */
+/**
+ * No honest member reaches this incarnation. Records that claim it are rejected, so that a refutation can
+ * always go higher.
+ */
 export const MAX_INCARNATION = 2 ** 50;
 
 const RANK = { alive: 0, suspect: 1, dead: 2, left: 3 } as const satisfies Record<MemberStatus, number>;
 
 /**
- * Whether `news` replaces `held`, both about one member: the higher incarnation counts, within one the graver word (SWIM,
- * section 4.2, where a death is final; here a higher incarnation ends it, so that members can come back). A total order, so
- * what members hold converges in whichever order they hear it.
+ * Whether `news` replaces `held` for the same member: the higher incarnation wins, then the more severe
+ * status (SWIM, section 4.2, where death is final; here a higher incarnation overrides it, so that members
+ * can return). The order is total, so members converge whatever order updates arrive in.
  */
 export function supersedes(news: MemberRecord, held: MemberRecord): boolean {
   if (news.incarnation !== held.incarnation) return news.incarnation > held.incarnation;
   return RANK[news.status] > RANK[held.status];
 }
 
-/** Takes part, as far as is known: is probed and counted. */
+/** Whether the member is believed to take part, and so is probed and counted. */
 export function isActive({ status }: MemberRecord): boolean {
   return status === "alive" || status === "suspect";
 }
 
-/** Equal for equal sets of members that take part, whatever their order; 32 bits. */
+/** A 32-bit digest of the set of active members, independent of their order. */
 export function digestOf(records: Iterable<MemberRecord>): number {
   let sum = 0;
   for (const record of records) {

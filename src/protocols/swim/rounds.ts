@@ -31,7 +31,7 @@ export class Rounds {
     if (place < this.#at) this.#at--;
   }
 
-  /** Null: there is nobody. */
+  /** The next member to probe, or null if there is none. */
   next(): NodeId | null {
     if (this.#at >= this.#order.length) {
       this.#shuffle(this.#order);

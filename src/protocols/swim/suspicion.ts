@@ -7,7 +7,7 @@ type SuspicionOptions = Pick<
   "period" | "suspicionFactor" | "suspicionMaxFactor" | "confirmations"
 >;
 
-/** One suspicion under way, and who has uttered it independently. */
+/** An open suspicion, and the members that raised it independently. */
 export interface Suspicion {
   readonly since: Millis;
   readonly suspectors: Set<NodeId>;

@@ -45,7 +45,7 @@ const NACK_AFTER = 0.8;
 interface Probe {
   readonly sequence: number;
   readonly target: NodeId;
-  /** As it was held then: a higher one by the end is a sign of life. */
+  /** The target's incarnation when the probe began. A higher one at the end shows that it is alive. */
   readonly incarnation: number;
   answered: boolean;
   nacksWanted: number;
@@ -60,10 +60,10 @@ interface Relay {
 }
 
 /**
- * One member. Every crash becomes known to all members in contact (completeness), sooner or later; that somebody alive is held
- * dead happens, is rare, and passes once messages flow again. Memory and messages are bounded by the options.
+ * One SWIM member. Every crash eventually becomes known to all connected members (completeness). False
+ * positives are rare, and are corrected once messages flow again. The options bound memory and messages.
  *
- * Total and deterministic; throws only `InvariantError`. `random` decides whom to probe and ask.
+ * Total and deterministic; throws only `InvariantError`. `random` chooses which members to probe and ask.
  */
 export class Swim {
   readonly #options: SwimOptions;
@@ -72,7 +72,7 @@ export class Swim {
   readonly #news = new News();
   readonly #health: LocalHealth;
   readonly #members = new Map<NodeId, MemberRecord>();
-  /** Since when the dead and the left are, the longest first. */
+  /** When each dead or departed member went, oldest first. */
   readonly #gone = new Map<NodeId, Millis>();
   readonly #suspicions = new Map<NodeId, Suspicion>();
   readonly #relays = new Map<number, Relay>();
@@ -119,17 +119,17 @@ export class Swim {
     return effects;
   }
 
-  /** The list, this member first: whoever is remembered, the dead and the left included. */
+  /** All remembered members, including dead and departed ones, with this member first. */
   members(): readonly MemberRecord[] {
     return [this.#self, ...this.#members.values()];
   }
 
-  /** What is held about a member; undefined: nothing. */
+  /** The record of a member, or undefined if it is unknown. */
   member(id: NodeId): MemberRecord | undefined {
     return id === this.#self.id ? this.#self : this.#members.get(id);
   }
 
-  /** Its own; to be kept for the next life, which begins above it. */
+  /** This member's incarnation. Persist it, so that the next process can start above it. */
   get incarnation(): number {
     return this.#self.incarnation;
   }
@@ -191,7 +191,7 @@ export class Swim {
     }
     for (const [id, address] of roster) {
       if (id === this.#self.id || this.#members.has(id) || !this.#makeRoom()) continue;
-      // The least that can be said of it, which its own word and everybody else's replaces.
+      // The weakest possible record, so that any update about the member supersedes it.
       const member = { id, address, incarnation: 0, status: "alive", by: null } as const;
       this.#hold(member);
       this.#event({ kind: "changed", member, before: null });
@@ -253,7 +253,7 @@ export class Swim {
     const { period, directTimeout, forgetAfter, reconnectPeriods } = this.#options;
     this.#endProbe();
     for (const [id, since] of this.#gone) {
-      // Whoever is on the roster is somebody's business, however long it is gone.
+      // Members on a roster are never forgotten, however long they are gone.
       if (this.#roster !== null || this.#now - since < forgetAfter) break;
       this.#forget(id);
     }
@@ -279,7 +279,7 @@ export class Swim {
       this.#health.change(-1);
       return;
     }
-    // As memberlist does: helpers that say "no answer yet" prove this member well, so that only missing ones count.
+    // As in memberlist: a helper's nack shows that this member is healthy, so only missing nacks count.
     this.#health.change(probe.nacksWanted > 0 ? probe.nacksWanted - probe.nacks.size : 1);
     const held = this.#members.get(probe.target);
     if (held === undefined || !isActive(held) || held.incarnation > probe.incarnation) return;
@@ -313,7 +313,7 @@ export class Swim {
     this.#setTimer(`relay:${sequence}`, this.#options.period);
   }
 
-  /** Somebody held dead, or a seed that is not known to be alive: on the other side of a partition, perhaps. */
+  /** Retries a dead member, or a seed not known to be alive: it may be across a partition. */
   #reconnect(): void {
     const dead = [...this.#gone.keys()].filter((id) => this.#members.get(id)!.status === "dead");
     const seeds = this.#seeds.filter((seed) => !this.#isActiveAddress(seed));
@@ -348,7 +348,7 @@ export class Swim {
     }
     if (from === null || from.id === this.#self.id) return;
     if (before === "dead" && from.status === "alive" && this.#members.get(from.id)?.status === "alive") {
-      // It was on the other side of a partition: it may know others that were.
+      // The sender was across a partition and may know other members that were.
       this.#askForList(from.address, from.id);
     }
     switch (message.type) {
@@ -447,7 +447,7 @@ export class Swim {
       this.#event({ kind: "joined" });
       this.#setTimer("sync", this.#options.syncInterval);
     }
-    // Pages that come twice, or from somebody who was asked before, do not ask for more.
+    // Duplicate pages, and pages from an earlier request, trigger no further request.
     if (after !== this.#pullAfter) return;
     this.#pullAfter = next === 0 ? null : next;
     if (next === 0) return;
@@ -455,7 +455,7 @@ export class Swim {
     this.#send(from.address, from.id, body);
   }
 
-  // What is said about members
+  // Membership updates
 
   #hear(news: MemberRecord): void {
     if (news.incarnation >= MAX_INCARNATION) return;
@@ -466,7 +466,7 @@ export class Swim {
     if (this.#roster?.has(news.id) === false) return;
     const held = this.#members.get(news.id);
     if (held === undefined) {
-      // Whoever was forgotten, or never known, needs no obituary.
+      // Ignore the death or departure of a member that is unknown or already forgotten.
       if (!isActive(news) || !this.#makeRoom()) return;
     } else if (!supersedes(news, held)) {
       this.#confirm(news, held);
@@ -495,7 +495,7 @@ export class Swim {
     if (held?.status === "suspect") this.#hear({ ...held, status: "dead", by: null });
   }
 
-  /** Replaces what is held, and keeps rounds, suspicions and the gone in step with it. */
+  /** Stores a record and updates the probe rounds, the suspicions and the departed set to match. */
   #hold(record: MemberRecord): void {
     const { id } = record;
     const held = this.#members.get(id);
@@ -512,7 +512,7 @@ export class Swim {
     }
   }
 
-  /** What others hold of an earlier life, or wrongly of this one, is answered under a higher incarnation. */
+  /** Refutes a stale or false record about this member with a higher incarnation. */
   #hearAboutSelf(news: MemberRecord): void {
     const self = this.#self;
     if (self.status === "left") {
@@ -551,7 +551,7 @@ export class Swim {
     return this.#members.size + 1 >= this.#options.maxMembers;
   }
 
-  /** Those who are gone the longest make room for those who come. */
+  /** Makes room for a new member by forgetting those that have been gone longest. */
   #makeRoom(): boolean {
     if (!this.#isFull()) return true;
     const [oldest] = this.#gone.keys();
@@ -574,7 +574,10 @@ export class Swim {
 
   // Effects
 
-  /** Every message carries news; whoever is doubted is told so first, which lets it refute (Lifeguard's buddy system). */
+  /**
+   * Sends a message with piggybacked updates. A suspected receiver is told of the suspicion first, so that it
+   * can refute it (Lifeguard's buddy system).
+   */
   #send(to: Address, id: NodeId | null, body: MessageBody): void {
     const updates: MemberRecord[] = [];
     const doubted = this.#doubted(id);
@@ -594,7 +597,7 @@ export class Swim {
     return held.status === "suspect" && !this.#options.buddy ? null : held;
   }
 
-  /** What a message to that member can carry besides what it must. */
+  /** The bytes available for optional content in a message to that member. */
   #room(to: NodeId | null, address: Address | null): number {
     const doubted = this.#doubted(to);
     const taken = envelopeBytes(this.#self, address) + (doubted === null ? 0 : recordBytes(doubted));
