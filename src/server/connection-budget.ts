@@ -1,10 +1,10 @@
 /**
- * Divides the file descriptors of the process, so that no number of clients leaves storage or peers without any.
+ * Partitions the process's file descriptors, so that clients can never starve storage or peers.
  *
  *   | node's own files | LevelDB's tables | peers | overflow | clients: RESP, HTTP and WebSocket |
  *
- * A connection beyond the clients' share lives briefly in the overflow, to be told why it is refused or to ask for
- * health. The oldest one there makes way for a new one, so silent connections cannot keep a health probe out.
+ * A connection beyond the clients' share is held briefly in the overflow, to receive an error or make a
+ * health check. A new one evicts the oldest, so idle connections cannot block a health probe.
  */
 import type { Socket } from "node:net";
 import { descriptorLimit } from "../io/storage/descriptors.ts";
@@ -17,21 +17,21 @@ export type ClientKind = "resp" | "http";
 const OWN_FILES = 64;
 const OVERFLOW = 32;
 const OVERFLOW_TIMEOUT_MS = 5000;
-/** Two for each peer, and for callers that have not said who they are. */
+/** Two per peer, plus connections that have not identified themselves. */
 const MAX_PEER_DESCRIPTORS = 1024;
 /** Clients of one kind leave an eighth of the share to the other kind, but no more than this. */
 const MAX_LEFT_TO_OTHERS = 256;
 const MIN_CLIENTS = 8;
 
 export class ConnectionBudget {
-  /** Of the process; infinite where there is none. */
+  /** The process's descriptor limit; infinite if there is none. */
   readonly limit: number;
   readonly maxClients: number;
   readonly maxOfOneKind: number;
   /** For `TcpOptions.maxAnonymous`. */
   readonly maxAnonymousPeers: number;
   readonly #counts: Record<ClientKind, number> = { resp: 0, http: 0 };
-  /** By their ends, which a TLS socket shares with the socket beneath it. */
+  /** Keyed by local and remote address, which a TLS socket shares with its underlying socket. */
   readonly #admitted = new Map<string, Socket>();
   /** Oldest first. */
   readonly #overflow = new Map<string, Socket>();
@@ -50,8 +50,8 @@ export class ConnectionBudget {
   }
 
   /**
-   * Counts the connection until it closes. False: it is in the overflow, and will be closed within seconds. Asking
-   * again, also with the TLS socket on top of it, gives the same answer.
+   * Counts the connection until it closes. Returns false if it is in the overflow and will be closed within
+   * seconds. Idempotent, also when called with the TLS socket that wraps it.
    */
   admits(socket: Socket, kind: ClientKind): boolean {
     if (socket.destroyed) return false;
@@ -82,7 +82,7 @@ export class ConnectionBudget {
 function enter(sockets: Map<string, Socket>, ends: string, socket: Socket, closed: () => void): void {
   sockets.set(ends, socket);
   socket.once("close", () => {
-    // A new connection may have the same ends by now.
+    // A new connection may have reused the same addresses by now.
     if (sockets.get(ends) === socket) sockets.delete(ends);
     closed();
   });
@@ -90,6 +90,6 @@ function enter(sockets: Map<string, Socket>, ends: string, socket: Socket, close
 
 let ofProcess: ConnectionBudget | undefined;
 
-/** The nodes of one process share it. */
+/** The budget shared by all nodes in this process. */
 export const processBudget = (): ConnectionBudget =>
   (ofProcess ??= new ConnectionBudget(descriptorLimit() ?? Infinity));

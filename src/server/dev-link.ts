@@ -7,7 +7,10 @@ import { type Ticket, Tickets } from "./http/console/tickets.ts";
 
 export type ToDevNode = { readonly isCut: boolean } | { readonly tickets: readonly Ticket[] };
 
-/** Once the node is ready, and whenever they change: `kvorum dev` has to check logins while no node runs, too. */
+/**
+ * Sent when the node is ready and whenever the users change: `kvorum dev` must check logins even while no
+ * node runs.
+ */
 export interface FromDevNode {
   readonly cluster: string | null;
   readonly users: readonly CatalogUser[];

@@ -1,4 +1,4 @@
-/** Gives a node its way to etcd. That code is loaded only where there are endpoints. */
+/** Creates a node's etcd engine. Its code is loaded only if endpoints are configured. */
 import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
 import type { Logger } from "../core/world.ts";

@@ -1,6 +1,6 @@
 /**
- * Port 0 means any free one. It has to be known before its endpoint opens, because the catalog tells it to others. Until then a
- * placeholder listens there: otherwise the system might hand the same port out again.
+ * Reserves free ports for endpoints configured with port 0. The catalog advertises a port before its endpoint
+ * opens, so a placeholder listens until then to keep the OS from reassigning it.
  */
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Server } from "node:net";

@@ -1,12 +1,13 @@
 /**
- * Structured logs: one JSON object a line on standard error, or readable text when that is a terminal. Whatever a caller
- * hands over, payloads and secrets stay out: bytes become their length, and fields named like a secret are blanked.
+ * Structured logging to standard error: one JSON object per line, or readable text on a terminal. Payloads
+ * and secrets are never logged: bytes are replaced by their length, and fields with secret-like names are
+ * redacted.
  */
 import pino from "pino";
 import type { Logger } from "../core/world.ts";
 import type { LogLevel } from "./log-levels.ts";
 
-/** A logger that can be emptied before the process ends. */
+/** A logger that can be flushed before the process exits. */
 export interface ServerLogger extends Logger {
   /** Writes out what is still buffered. */
   flush(): void;
@@ -14,7 +15,7 @@ export interface ServerLogger extends Logger {
 
 export interface LoggerOptions {
   readonly level: LogLevel;
-  /** Stands in every line. */
+  /** The node's name, included in every line. */
   readonly node: string;
   /** Text for people instead of JSON. Default: whether standard error is a terminal. */
   readonly pretty?: boolean;
@@ -59,7 +60,7 @@ function safeError(error: Error, depth: number): Record<string, unknown> {
     message: safe(error.message, depth),
     ...(code === undefined ? {} : { code: safe(code, depth) }),
     ...(error.cause === undefined || depth >= MAX_DEPTH ? {} : { cause: safe(error.cause, depth + 1) }),
-    // Only what Kvorum did not foresee needs its place in the code.
+    // Only unexpected errors need a stack trace.
     ...(error.name === "InvariantError" || error.name === "TypeError" ? { stack: error.stack } : {}),
   };
 }

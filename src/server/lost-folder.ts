@@ -1,3 +1,4 @@
+/** Lists the files of lost writes in a data directory. */
 import { DiskError, type Done } from "../core/world.ts";
 import { LostFiles } from "../node/storage/lost-files.ts";
 import { NodeDisk } from "../io/storage/disk/node-disk.ts";

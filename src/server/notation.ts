@@ -1,13 +1,16 @@
 /**
- * How people write addresses, numbers, durations, sizes, switches and paths, in options, on the command line and in messages.
- * docs/CONFIGURATION.md lists the spellings.
+ * Parses and formats addresses, numbers, durations, sizes, booleans and paths, for options, the command line
+ * and messages. docs/CONFIGURATION.md lists the accepted spellings.
  */
 import { isIP } from "node:net";
 import { homedir } from "node:os";
 import type { Address } from "../core/world.ts";
 import { IS_WINDOWS } from "../io/world/platform/system.ts";
 
-/** `host:port`, with an IPv6 host in brackets, also as a URL; null when it is not that. Port 0 is refused: nobody can call it. */
+/**
+ * Parses `host:port` (an IPv6 host in brackets) or a URL; null if invalid. Port 0 is rejected, since it
+ * cannot be dialled.
+ */
 export function parseAddress(text: string): Address | null {
   const match = /^(?:[a-z][a-z0-9+.-]*:\/\/)?(?:\[([^\]]+)\]|([^:[\]\s/@]+)):(\d{1,5})\/?$/i.exec(
     text.trim(),
@@ -24,12 +27,15 @@ export function formatAddress(address: Address): string {
   return `${isIP(address.host) === 6 ? `[${address.host}]` : address.host}:${address.port}`;
 }
 
-/** Only this machine can reach a loopback host. A name other than localhost may resolve to anything, so it counts as foreign. */
+/**
+ * Whether only this machine can reach the host. Names other than localhost may resolve to anything, so they
+ * count as remote.
+ */
 export function isLoopback(host: string): boolean {
   return host === "localhost" || host === "::1" || (isIP(host) === 4 && host.startsWith("127."));
 }
 
-/** `20`, `20_000`, `1.5`, `1e6`, `0x1f`; null when it is no number, or one that can be read in two ways: see `ambiguity`. */
+/** Parses `20`, `20_000`, `1.5`, `1e6` or `0x1f`; null if invalid or ambiguous (see `ambiguity`). */
 export function parseNumber(text: string): number | null {
   const digits = text.trim().replace(/(?<=\d)_(?=\d)/g, "");
   if (ambiguity(digits) !== null) return null;
@@ -37,8 +43,8 @@ export function parseNumber(text: string): number | null {
 }
 
 /**
- * Why a number is refused although it looks like one: `20.000` is 20 to some and 20000 to others, `0644` is 420 to some. Null for
- * everything else. A unit may follow.
+ * Explains why a number is ambiguous: `20.000` may mean 20 or 20000, and `0644` may mean 420. Null otherwise.
+ * A unit may follow.
  */
 export function ambiguity(text: string): string | null {
   const octal = /^\s*0+(\d+)\s*$/.exec(text)?.[1];
@@ -68,8 +74,8 @@ const DURATIONS: Readonly<Record<string, number>> = {
 };
 
 /**
- * Milliseconds: `5s`, `1.5 sec`, `1min`, `1m30s`, `PT5S` in any letter case; `alone` is the unit of a number without one. Null when it
- * is no duration.
+ * Parses `5s`, `1.5 sec`, `1min`, `1m30s` or `PT5S`, case-insensitively, into milliseconds; null if invalid.
+ * `alone` is the unit of a bare number.
  */
 export function parseDuration(text: string, alone: "ms" | "s" = "ms"): number | null {
   const number = parseNumber(text);
@@ -87,7 +93,7 @@ export function parseDuration(text: string, alone: "ms" | "s" = "ms"): number | 
     smallest = scale;
     rest = rest.slice(part.length);
   }
-  // Microseconds are exact, and 8.2 minutes have no remainder of 6e-11.
+  // Round to microseconds, so that 8.2 minutes leaves no floating-point remainder.
   return smallest === Infinity ? null : Math.round(total * 1_000) / 1_000;
 }
 
@@ -108,8 +114,8 @@ export function parseBoolean(text: string): boolean | null {
 const HOME_PREFIX = IS_WINDOWS ? /^(?:~|\$HOME|\$\{HOME\})(?=[\\/]|$)/ : /^(?:~|\$HOME|\$\{HOME\})(?=\/|$)/;
 
 /**
- * A path with `~` and `$HOME` for the home directory, which no shell has looked at when it comes from a file, from a variable or
- * after `--flag=`. `problem`: what would become a directory of a strange name.
+ * Expands `~` and `$HOME`, which no shell has done for a path from a file, a variable or `--flag=`. Returns a
+ * `problem` for text that would become an oddly named directory.
  */
 export function parsePath(text: string): { readonly path: string } | { readonly problem: string } {
   const path = text.trim().replace(HOME_PREFIX, () => homedir());

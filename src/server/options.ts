@@ -1,6 +1,6 @@
 /**
- * The options of a node (`options/schema.ts`) as a flat table, from which flags, environment variables, the YAML file,
- * `--explain-config` and docs/CONFIGURATION.md are all derived.
+ * A node's options (`options/schema.ts`) as a flat table, from which flags, environment variables, the YAML
+ * file, `--explain-config` and docs/CONFIGURATION.md are derived.
  */
 import { z } from "zod";
 import { ambiguity } from "./notation.ts";
@@ -63,7 +63,7 @@ export function assembleOptions(values: ReadonlyMap<OptionLeaf, unknown>): Serve
   return root as ServerOptions;
 }
 
-/** The options with every default, and what a test or an embedding process wants to be different. */
+/** The default options, with overrides from a test or an embedding process. */
 export function defaultOptions(changes: Partial<ServerOptions> = {}): ServerOptions {
   const values = new Map(OPTION_LEAVES.map((leaf) => [leaf, leaf.fallback]));
   return { ...assembleOptions(values), ...changes };

@@ -1,4 +1,4 @@
-/** The black box of a real process: two files in the data directory, and the watchdog. */
+/** The crash recorder ("black box") of a real process: two files in the data directory, and the watchdog. */
 import {
   closeSync,
   existsSync,
@@ -20,7 +20,9 @@ import { syncFolderSync } from "../io/world/platform/files.ts";
 import { watchdog } from "../io/world/watchdog.ts";
 import { renameSync } from "../io/world/platform/rename.ts";
 
-/** One line, after its checksum. What follows it in a file is left from longer ones. */
+/**
+ * Formats one line, prefixed by its checksum. Any bytes after it in a file are left over from longer lines.
+ */
 const seal = (text: string): string => `${crc32(text)} ${text}\n`;
 
 /** Null: it is damaged. */

@@ -1,4 +1,4 @@
-/** One server process: the real world, a node in it, and the doors in front. */
+/** Starts one server process: real I/O, a node on top of it, and the client endpoints. */
 import type { Socket } from "node:net";
 import { isAbsolute, resolve } from "node:path";
 import { PEER_VERSION, type Address, type Logger, type World } from "../core/world.ts";
@@ -41,23 +41,26 @@ import { ProcessBox } from "./process-box.ts";
 
 export interface RunningServer {
   readonly node: KvorumNode;
-  /** Null: that door is closed. */
+  /** An address is null if that endpoint is disabled. */
   readonly addresses: {
     readonly resp: string | null;
     readonly cluster: string | null;
     readonly http: string | null;
     readonly peer: string;
   };
-  /** A connection of a Redis client that came in elsewhere, as if it had come in at the RESP port. Nothing of it was read yet. */
+  /** Adopts a Redis connection accepted elsewhere, from which nothing has been read. */
   take(socket: Socket): void;
   /** With an adminPasswordFile: once somebody can log in. */
   readonly administered?: Promise<void>;
-  /** The node can never serve from its directory (corruption, a failed disk, no file descriptors): why. Called at most once. */
+  /**
+   * Called at most once, when the node can never serve from its directory (corruption, a failed disk, no file
+   * descriptors).
+   */
   onFatal(callback: (error: Error) => void): void;
   close(): Promise<void>;
 }
 
-/** Which doors a node has besides the one for its peers, and the one for cluster-aware clients that its options may name. */
+/** Which endpoints to open, besides the peer port and any cluster port in the options. */
 export interface Doors {
   readonly resp: boolean;
   readonly http: boolean;
@@ -65,7 +68,10 @@ export interface Doors {
 
 const ALL_DOORS: Doors = { resp: true, http: true };
 
-/** Opens the directory and all doors. Fails with a sentence that says what is in the way; nothing stays open then. */
+/**
+ * Opens the data directory and all endpoints. On failure, the error explains the cause and nothing is left
+ * open.
+ */
 export async function startServer(
   options: ServerOptions & Pick<NodeOptions, "maxClockSkew">,
   log: Logger,
@@ -102,7 +108,8 @@ export async function startServer(
             ),
         }),
     });
-    // A node that stops waits for its log and its store, but may still be writing a small file such as its identity.
+    // A stopping node waits for its log and store, but may still be writing a small file such as its
+    // identity.
     undo.push(() => new Promise((done) => disk.whenReplaced(done)));
     const world: World = {
       clock,
@@ -156,7 +163,7 @@ export async function startServer(
     const holder = new Holder(node);
     undo.push(async () => holder.close());
 
-    // Each waits for what is under way: together they take no longer than one.
+    // Endpoints close concurrently, so that their waits for in-flight requests overlap.
     const opened: (() => Promise<void>)[] = [];
     undo.push(async () => void (await Promise.all(opened.map((close) => close()))));
 
@@ -242,7 +249,10 @@ interface Ports {
   readonly peer: number;
 }
 
-/** In the reverse order of opening: no new commands, then the node hands over and closes, then the lock goes. */
+/**
+ * Closes in reverse order of opening: the endpoints, then the node after transferring leaderships, then the
+ * lock.
+ */
 async function closeAll(undo: (() => Promise<void>)[]): Promise<void> {
   for (const step of undo.splice(0).reverse()) await step();
 }
@@ -328,7 +338,7 @@ async function startNode(world: World, options: NodeOptions, fatal: Fatal): Prom
   });
 }
 
-/** What every door has behind it. */
+/** The dependencies shared by all endpoints. */
 interface Behind {
   readonly node: KvorumNode;
   readonly security: Security;
@@ -358,7 +368,7 @@ function openHttp(
 
 const respOptions = ({ limits }: ServerOptions, budget: ConnectionBudget): Partial<RespOptions> => ({
   maxConnections: Math.min(limits.maxConnections, budget.maxOfOneKind),
-  // How large a value may be is the keyspace's to say; the door only keeps out what no keyspace allows.
+  // Keyspaces limit value sizes. The endpoint rejects only what no keyspace allows.
   maxBulkBytes: MAX_OPERATION_BYTES,
   maxCommandBytes: limits.maxCommandBytes,
   maxPipelinedCommands: limits.maxPipelinedCommands,

@@ -1,11 +1,11 @@
-/** Work that is repeated after interruptions, and work side by side. */
+/** Helpers to retry backup steps after interruptions, and to run them concurrently. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Amount } from "../../core/amount.ts";
 import { BackupError, Interruption } from "./errors.ts";
 
 export interface Supervision {
   readonly signal: AbortSignal;
-  /** For how many milliseconds after its first failure a step is tried again. */
+  /** How long a step is retried after its first failure, in milliseconds. */
   readonly patience: number;
   onRetry(reason: string): void;
   onProgress(task: string, amount?: Amount): void;
@@ -35,11 +35,14 @@ export async function persist<T>(
   }
 }
 
-/** False: the signal came. */
+/** Sleeps. Resolves to false if the signal aborted the sleep. */
 export const rest = (milliseconds: number, signal: AbortSignal): Promise<boolean> =>
   sleep(Math.max(milliseconds, 0), true, { signal }).catch(() => false);
 
-/** At most `width` at a time. After a failure none is begun, and those under way end before it is thrown. */
+/**
+ * Runs at most `width` tasks at a time. After a failure none is started, and running ones finish before the
+ * error is thrown.
+ */
 export async function inParallel<T, R>(
   items: readonly T[],
   width: number,

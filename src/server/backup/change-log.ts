@@ -1,8 +1,10 @@
 /**
- * The changes after one backup, in a file that only grows. A frame without a body is a moment: the backup and all frames before it
- * are the state at that time. Frames after the last moment are unfinished, and ignored.
+ * The append-only log of changes after one backup. A frame without a body marks a moment (a restore point):
+ * the backup plus all earlier frames is the state at that time. Frames after the last moment are incomplete,
+ * and ignored.
  *
- *     frame = length u32 | time u48 | checksum of the body (6) | checksum of these and the offset (6) | compressed chunk of changes
+ *     frame = length u32 | time u48 | checksum of the body (6) | checksum of these and the offset (6)
+ *             | compressed chunk of changes
  */
 import { createHash } from "node:crypto";
 import { type FileHandle, open } from "node:fs/promises";
@@ -47,7 +49,7 @@ export class ChangeLogWriter {
     await this.#append(0, await compress(chunk));
   }
 
-  /** The changes are durable before the moment that vouches for them. */
+  /** Appends a moment. The changes that it covers are made durable first. */
   async moment(time: number): Promise<void> {
     await this.#file.datasync();
     await this.#append(time, Buffer.alloc(0));
@@ -69,7 +71,7 @@ export class ChangeLogWriter {
   }
 }
 
-/** May be read while it is written. */
+/** Reads a change log, which may still be appended to. */
 export class ChangeLog {
   readonly #path: string;
   /** The time of its backup. */
@@ -111,7 +113,7 @@ export class ChangeLog {
     for await (const _chunk of this.chunksUpTo(await this.momentUpTo(Infinity))) signal.throwIfAborted();
   }
 
-  /** Null: the file does not end with a moment. */
+  /** Returns null if the file does not end with a moment. */
   async #closingMoment(): Promise<number | null> {
     const file = await this.#open();
     try {

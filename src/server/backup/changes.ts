@@ -1,5 +1,5 @@
 /**
- * Changed records of one shard, each with its latest value. So applying one again, or to a state that has it, does no harm.
+ * Encodes the changed records of one shard. Each has its latest value, so applying a change is idempotent.
  *
  *     chunk = group varint | (space | id | exists u8 | value, if it does)*        each with its length
  */
@@ -7,7 +7,7 @@ import { ByteReader, ByteWriter } from "../../core/bytes.ts";
 
 export type Change = readonly [space: string, id: string, value: Uint8Array | null];
 
-/** No space of records: its one value is the meta of an ordered shard. */
+/** A pseudo record space whose only value is the meta of an ordered shard. */
 export const META = "";
 
 const ENOUGH_BYTES = 256 * 1024;

@@ -1,6 +1,6 @@
 /**
- * A chunk is a run of keys, each followed by a piece. Where one ends depends on the keys and elements there, not on their position,
- * so a change alters only the chunks around it.
+ * Content-defined chunking of backups. A chunk is a run of keys, each followed by a piece. Boundaries depend
+ * on the keys and elements, not on their offsets, so a change alters only the chunks around it.
  */
 import { ByteReader, ByteWriter } from "../../core/bytes.ts";
 import { MAX_OPERATION_BYTES } from "../../core/sizes.ts";
@@ -8,7 +8,7 @@ import type { LoadedRecord } from "../../core/records.ts";
 import { linkTo, type Piece, readPiece, writePiece } from "../../data/shard/backup/pieces.ts";
 
 const LEAST_BYTES = 32 * 1024;
-/** Beyond the least, on average. */
+/** The average number of bytes by which a chunk exceeds the minimum size. */
 const FURTHER_BYTES = 96 * 1024;
 const ENOUGH_BYTES = 512 * 1024;
 /** Also bounds the records in a chunk, and with them the work of one command. */
@@ -52,7 +52,7 @@ export class Chunker {
   #isDue = false;
 
   element(key: string, element: LoadedRecord): void {
-    // Only now is it known that the key goes on, so that no last piece is empty.
+    // Close the chunk only once the key is known to continue, so that its last piece is never empty.
     if (this.#isDue) this.#close(key, null);
     this.#elements.push(element);
     this.#count(hashOf(element.id, hashOf(key.slice(-32), 1)), element.id.length + element.value.length);

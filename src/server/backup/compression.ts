@@ -1,3 +1,4 @@
+/** Gzip compression of backup chunks. */
 import { promisify } from "node:util";
 import { gunzip, gzip } from "node:zlib";
 import { MOST_CHUNK_BYTES } from "./chunks.ts";

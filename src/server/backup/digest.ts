@@ -1,4 +1,7 @@
-/** What a backup holds, apart from all that a restore changes: shards, versions, ids of collections, dots. */
+/**
+ * A digest of a backup's content. It excludes all that a restore changes: shards, versions, collection ids
+ * and dots.
+ */
 import { createHash } from "node:crypto";
 import { ByteWriter } from "../../core/bytes.ts";
 import { expireAt, isCollection, withExpiry, withNewCollectionId } from "../../data/engine/header.ts";
@@ -10,11 +13,11 @@ import { keyPrefixOf } from "./restore.ts";
 
 export interface Digest {
   readonly keys: number;
-  /** Of the hashes of all keys, so that their order does not matter. */
+  /** The sum of the hashes of all keys, which is independent of their order. */
   readonly sum: bigint;
 }
 
-/** Without what has expired by `now`. */
+/** Computes the digest, leaving out keys that have expired by `now`. */
 export async function digestOf(
   repository: Repository,
   { spec, shards }: SavedKeyspace,

@@ -1,4 +1,7 @@
-/** What backup and restore ask of one node, over HTTP or in this process. Every call may be repeated after an `Interruption`. */
+/**
+ * The interface through which backup and restore call one node, over HTTP or in process. Every call may be
+ * retried after an `Interruption`.
+ */
 import { z } from "zod";
 import { momentSchema, type Spec, specSchema, type Users } from "./manifest.ts";
 
@@ -73,9 +76,12 @@ export interface BackupEndpoint {
   /** An estimate, for showing progress; undefined where there is none. */
   countKeys?(keyspaces: readonly string[]): Promise<number | undefined>;
   cut(request: CutRequest): Promise<Cut>;
-  /** Each index once, in order. Empty after the last. */
+  /** Reads a chunk. Request each index once, in order. The result is empty after the last chunk. */
   chunk(cut: string, part: number, index: number): Promise<Uint8Array>;
-  /** Up to a new moment. The parts of the one before must have been read; after a failure the feed is of no use. */
+  /**
+   * Advances the feed to a new moment. The previous step's parts must have been read. A failure invalidates
+   * the feed.
+   */
   changes(feed: string): Promise<Changes>;
   release(cut: string): Promise<void>;
 }
@@ -83,13 +89,16 @@ export interface BackupEndpoint {
 export interface RestoreEndpoint {
   /** `prefix`: of whole keys, as a binary string. */
   inspect(keyspace: string, prefix: string): Promise<Target>;
-  /** Unless it exists; with fewer replicas if there are too few nodes. Answers what there is then. */
+  /**
+   * Creates the keyspace unless it exists, with fewer replicas if there are too few nodes. Returns its actual
+   * spec.
+   */
   create(spec: Spec): Promise<Spec>;
   /** Raises the command numbers of all shards, and frees half-restored collections. */
   settle(destination: Destination): Promise<void>;
   keys(destination: Destination, chunk: Uint8Array): Promise<Tally>;
-  /** Answers why libraries were left out. */
+  /** Restores scripts and function libraries. Returns the reasons why libraries were skipped. */
   code(chunk: Uint8Array): Promise<string[]>;
-  /** Answers the names of those that were added. */
+  /** Restores users. Returns the names of those that were added. */
   users(users: Users): Promise<string[]>;
 }

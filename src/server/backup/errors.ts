@@ -1,4 +1,4 @@
-/** Another attempt would fail in the same way. */
+/** A permanent failure: a retry would fail in the same way. */
 export class BackupError extends Error {
   override readonly name = "BackupError";
   readonly advice: string;
@@ -23,7 +23,7 @@ export const damaged = (what: string): BackupError =>
 export const hasCode = (error: unknown, code: string): boolean =>
   (error as NodeJS.ErrnoException).code === code;
 
-/** Null: there is no such file. */
+/** Resolves to null if the file does not exist. */
 export const unlessMissing = <T>(work: Promise<T>): Promise<T | null> =>
   work.catch((error: unknown) => {
     if (hasCode(error, "ENOENT")) return null;

@@ -1,4 +1,4 @@
-/** Where command numbers, and with them fencing tokens and versions, go on after a restore. */
+/** Computes the floor for command numbers, and thus for fencing tokens and versions, after a restore. */
 import { RECOVERY_LEAP } from "../../core/recovery-leap.ts";
 import { SERIALS_PER_COMMAND } from "../../data/types/directory/directory.ts";
 import type { Manifest } from "./manifest.ts";
@@ -6,10 +6,13 @@ import type { Manifest } from "./manifest.ts";
 /** Directories multiply command numbers by 4,096, and the product has to stay a safe integer. */
 export const HIGHEST_FLOOR = 2 ** 39;
 
-/** Covers clocks that differ. */
+/** Allows for clock skew. */
 const LEAST_AGE_MS = 60_000;
 
-/** The first is more than a shard can do. There is no room to keep that up, but a later restore must still begin higher. */
+/**
+ * The first rate exceeds what a shard can reach. The number space is too small to sustain it, but a later
+ * restore must still start higher.
+ */
 const RATES = [
   { commandsPerMs: 1000, most: 2 ** 34 },
   { commandsPerMs: 10, most: 2 ** 34 },
@@ -17,8 +20,9 @@ const RATES = [
 ] as const;
 
 /**
- * The source went on giving out fencing tokens after the backup, and the resources that they guard remember them. It may also have been
- * recovered, which lifts all keyspaces above the highest, or restored before.
+ * Returns the floor for a backup. The source cluster kept issuing fencing tokens after the backup, and the
+ * guarded resources remember them. It may also have been restored before, or recovered, which lifts all
+ * keyspaces above the highest.
  */
 export function floorOf({ keyspaces, time }: Pick<Manifest, "keyspaces" | "time">, now: number): number {
   const commandNumber = Math.max(0, ...keyspaces.map((saved) => saved.commandNumber));
@@ -30,7 +34,10 @@ export function floorOf({ keyspaces, time }: Pick<Manifest, "keyspaces" | "time"
   return Math.max(commandNumber, Math.min(commandNumber + RECOVERY_LEAP + skipped, HIGHEST_FLOOR));
 }
 
-/** Null: there is no room above it. A token beyond all command numbers is a directory's. */
+/**
+ * Returns null if there is no room above the token. A token beyond all command numbers belongs to a
+ * directory.
+ */
 export function floorAbove(token: number): number | null {
   const most = 2 * HIGHEST_FLOOR;
   const floor = token > most ? Math.ceil(token / SERIALS_PER_COMMAND) : token;

@@ -1,11 +1,14 @@
-/** Copies the changes after one cut into its log, moment by moment. Whatever might leave a gap ends it: only a new cut can go on. */
+/**
+ * Copies the changes after one cut into its change log, moment by moment. It stops on anything that might
+ * leave a gap; continuing then takes a new cut.
+ */
 import { inParallel, rest } from "./attempts.ts";
 import type { ChangeLogWriter } from "./change-log.ts";
 import type { BackupEndpoint, Cut } from "./endpoint.ts";
 import { releaseCut } from "./take.ts";
 
 const SHARDS_AT_ONCE = 8;
-/** So writes wait for a tenth of the time at most. */
+/** Limits write pauses to a tenth of the time. */
 const REST_PER_PAUSE = 9;
 
 export class Follower {

@@ -1,10 +1,11 @@
 /**
- * One writer to a directory of backups at a time: pruning would remove the chunks of a backup that has no manifest yet.
+ * The writer lock of a backup directory. Without it, pruning would remove the chunks of a backup that has no
+ * manifest yet.
  *
- * On one machine the system's lock on `chunks` decides, which ends with its process. Other machines and earlier
- * versions see only the file `lock`, which its owner keeps touching. It says "PID on HOST", followed by " [MACHINE]"
- * if the owner holds the system's lock too: on that machine, whoever gets the system's lock knows that the owner has
- * died.
+ * On one machine, the OS lock on `chunks` decides; it is released when its process exits. Other machines and
+ * earlier versions see only the file `lock`, which its owner keeps touching. It contains "PID on HOST",
+ * followed by " [MACHINE]" if the owner also holds the OS lock: a process on that machine that acquires the
+ * OS lock knows that the owner has died.
  */
 import { type FileHandle, open, readFile, rm, stat } from "node:fs/promises";
 import { hostname } from "node:os";
@@ -15,7 +16,7 @@ import { BackupError, hasCode, unlessMissing } from "./errors.ts";
 
 const TOUCH_MS = 10_000;
 const ABANDONED_MS = 120_000;
-/** Empty: its owner has not written it yet, or could not. */
+/** The file is empty if its owner has not written it yet, or could not. */
 const CONTENT = /^(?:(\d+) on (.*?)(?: \[(.*)\])?)?$/;
 
 type Work<T> = (confirm: () => Promise<void>) => Promise<T>;
@@ -52,7 +53,7 @@ async function acquire(file: string, machine: string | null, attempts = 3): Prom
 /** A process that was suspended may have lost the lock to another machine. `confirm` throws then. */
 export async function withLock<T>(directory: string, work: Work<T>): Promise<T> {
   const file = join(directory, "lock");
-  // Not the directory itself: a cron job may well wrap the command in `flock DIRECTORY`.
+  // Do not lock the directory itself: a cron job may wrap the command in `flock DIRECTORY`.
   const lock = await tryLockFolder(join(directory, "chunks"));
   if (lock === null)
     throw heldBy(

@@ -1,4 +1,6 @@
-/** What a backup consists of. It is written last: without it there is no backup. */
+/**
+ * The manifest lists the contents of a backup. It is written last, and a backup exists only once it has one.
+ */
 import { createHash } from "node:crypto";
 import { z } from "zod";
 import { ACKS, ANSWERS, CONFLICTS, ORDERINGS, REPLICATIONS } from "../../core/replications.ts";
@@ -6,7 +8,7 @@ import { PLACEMENTS } from "../../node/api.ts";
 import { ROLES } from "../../node/catalog/users.ts";
 import { BackupError, damaged } from "./errors.ts";
 
-/** Also covers the chunks, and the records in them. */
+/** The format version of the manifest, the chunks and the records in them. */
 const FORMAT = 1;
 
 const count = z.int().min(0);
@@ -41,7 +43,7 @@ export const usersSchema = z
   )
   .readonly();
 
-/** What a cut and its manifest both say. */
+/** The fields common to a cut and its manifest. */
 export const momentSchema = z.object({
   id: z.string().regex(/^[\w-]+$/),
   time: count.meta({ description: "Milliseconds since 1970." }),
@@ -58,8 +60,8 @@ const chunks = z.array(z.string().regex(/^[0-9a-f]{64}$/));
 
 const manifestSchema = momentSchema.extend({
   /**
-   * Orders the backups of a directory: its time, or more, so that it is above all that were there. Older versions
-   * leave it out.
+   * The sort key of backups in a directory: the backup's time, raised if necessary to exceed all existing
+   * ranks. Older versions omit it.
    */
   rank: count.exactOptional(),
   keyspaces: z.array(
@@ -69,7 +71,10 @@ const manifestSchema = momentSchema.extend({
       keys: count,
       bytes: count,
       shards: z.array(chunks),
-      /** For each shard, if its changes are kept: chunks of changes with what they build on, besides its keys. */
+      /**
+       * Per shard, if the backup is followed: change chunks with the state, other than keys, that later
+       * changes build on.
+       */
       origins: z.array(z.object({ group: count, chunks })).exactOptional(),
     }),
   ),
@@ -83,7 +88,7 @@ export type SavedKeyspace = Manifest["keyspaces"][number];
 
 export const sha256 = (data: Uint8Array | string): string => createHash("sha256").update(data).digest("hex");
 
-/** What an id begins with, so that ids sort by time. */
+/** The timestamp prefix of an id, which makes ids sort by time. */
 export const stampOf = (time: number): string => new Date(time).toISOString().replace(/[-:.]/g, "");
 
 /** The inverse of `stampOf`, for an id. */

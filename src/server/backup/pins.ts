@@ -1,7 +1,7 @@
 /**
- * Keeps pruning away from backups that are being read. A pin is an empty file `ID.NAME.pin` in the directory of
- * backups, so it can be seen from other machines, and made on a full disk. It holds for a day after it was last
- * touched: it has to outlast its process, so that an interrupted restore can be continued.
+ * Pins protect backups that are being read from pruning. A pin is an empty file `ID.NAME.pin` in the backup
+ * directory, so it is visible to other machines and can be created on a full disk. It expires a day after it
+ * was last touched: it must outlive its process, so that an interrupted restore can be resumed.
  */
 import { readdir, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";

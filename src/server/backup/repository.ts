@@ -1,4 +1,4 @@
-/** A directory of backups: `manifests/ID.json`, the `chunks/ab/SHA256.gz` that they share, and `changes/ID.log`. */
+/** A backup directory: `manifests/ID.json`, the shared `chunks/ab/SHA256.gz`, and `changes/ID.log`. */
 import { randomUUID } from "node:crypto";
 import { access, mkdir, mkdtemp, open, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -15,7 +15,7 @@ import { type Pin, pinBackup, pinnedBackups } from "./pins.ts";
 
 /** Where a backup is written. */
 export interface Sink {
-  /** Answers the bytes that it added: 0 if it has the chunk. */
+  /** Stores a chunk. Returns the number of bytes added: 0 if the chunk was already present. */
   put(hash: string, chunk: Uint8Array): Promise<number>;
   commit(manifest: Manifest): Promise<void>;
 }
@@ -23,12 +23,12 @@ export interface Sink {
 interface Rank {
   readonly id: string;
   readonly rank: number;
-  /** False: it is the date in the id. */
+  /** False if the value is derived from the date in the id. */
   readonly isRecorded: boolean;
 }
 
 const FILES_AT_ONCE = 4;
-/** By so much the clock of a cluster may be ahead of this machine's without being wrong. */
+/** How far a cluster's clock may be ahead of this machine's before it counts as wrong. */
 const MAX_AHEAD_MS = 60_000;
 const MANIFEST_FILE = /^\d{8}T\d{9}Z-\w+\.json$/;
 const CHUNK_FILE = /^[0-9a-f]{64}\.gz/;
@@ -62,7 +62,7 @@ export class Repository implements Sink {
     }
   }
 
-  /** For all that writes. */
+  /** Runs `work` under the writer lock. Required for all writes. */
   async exclusively<T>(work: () => Promise<T>): Promise<T> {
     await mkdir(join(this.directory, "chunks"), { recursive: true, mode: 0o700 });
     return withLock(this.directory, (confirm) => {
@@ -80,7 +80,10 @@ export class Repository implements Sink {
     return (await this.#ranks()).map(({ id }) => id);
   }
 
-  /** The same, for those who take the last one for the newest. Throws if a wrong clock may have put it there. */
+  /**
+   * Like `ids`, for callers that treat the last id as the newest. Throws if a wrong clock may have put it
+   * last.
+   */
   async idsInSureOrder(): Promise<string[]> {
     const ranks = await this.#ranks();
     const last = ranks.at(-1);
@@ -100,7 +103,7 @@ export class Repository implements Sink {
     const names = await namesIn(join(this.directory, "manifests"));
     const ids = names.filter((name) => MANIFEST_FILE.test(name)).map((name) => basename(name, ".json"));
     const ranks = await inParallel(ids.sort(), FILES_AT_ONCE, async (id): Promise<Rank> => {
-      // One that cannot be read keeps the place of its date; whoever needs it gets the error.
+      // An unreadable manifest is ordered by its date. The error surfaces when the backup is used.
       const manifest = await this.manifest(id).catch(() => null);
       return { id, rank: manifest?.rank ?? (timeOfId(id) || 0), isRecorded: manifest?.rank !== undefined };
     });
@@ -118,7 +121,8 @@ export class Repository implements Sink {
   /** Keeps `prune` from removing the backup. Null: it is gone already. */
   async pin(id: string, name: string = randomUUID()): Promise<Pin | null> {
     const pin = await pinBackup(this.directory, id, name);
-    // Only now: `#remove` takes the two steps in the other order, so one of them notices the other.
+    // Check only after pinning. `#remove` does these steps in the opposite order, so one side always notices
+    // the other.
     if (await this.has(id)) return pin;
     await pin.remove();
     return null;
@@ -202,10 +206,10 @@ export class Repository implements Sink {
   }
 
   /**
-   * Keeps the newest of each series, which is one cluster and choice of keyspaces: the backups of an empty replacement must not push
-   * out those of the cluster that was lost. Removes nothing if a manifest cannot be read. Answers the ids that are gone.
-   * Whatever is needed to restore a time from `since` on stays too, and so does what is pinned, of which `onPinned`
-   * hears.
+   * Removes old backups and returns their ids. The newest are kept per series (one cluster and set of
+   * keyspaces), so that backups of an empty replacement do not displace those of the lost cluster. Also keeps
+   * everything needed to restore to a time from `since` on, and pinned backups, which are reported to
+   * `onPinned`. Removes nothing if a manifest is unreadable.
    */
   async prune(
     keep: number,
@@ -253,7 +257,7 @@ export class Repository implements Sink {
     return removed;
   }
 
-  /** Removes a manifest. If a reader has pinned it in the meantime, puts it back, and answers the pin's file. */
+  /** Removes a manifest. If a reader has pinned it meanwhile, puts it back and returns the pin file. */
   async #remove(id: string): Promise<string | null> {
     const path = this.#manifestPath(id);
     const content = await readFile(path);

@@ -1,4 +1,7 @@
-/** Brings a backup into a cluster. All that can refuse is checked before the first write, and no write replaces a key. */
+/**
+ * Restores a backup into a cluster. All preconditions are checked before the first write, and no write
+ * replaces a key.
+ */
 import { isDeepStrictEqual } from "node:util";
 import { isMerging, promisesOf } from "../../core/replications.ts";
 import { summaryOf } from "../../node/catalog/keyspace.ts";
@@ -14,9 +17,9 @@ import { plural } from "../../core/plural.ts";
 
 export interface Transfer {
   readonly saved: SavedKeyspace;
-  /** What is created if no keyspace has its name. */
+  /** The spec to create if no keyspace of its name exists. */
   readonly into: Spec;
-  /** Of whole keys as they are in the backup; a binary string. */
+  /** A prefix of full keys as stored in the backup, as a binary string. */
   readonly prefix: string;
 }
 
@@ -25,9 +28,9 @@ export interface Plan {
   readonly transfers: readonly Transfer[];
   readonly code: boolean;
   readonly users: boolean;
-  /** The destinations may have keys. */
+  /** Whether the destinations may already contain keys. */
   readonly merges: boolean;
-  /** Command numbers go on above it. With 0, directories stay as they were, and can be compared. */
+  /** Command numbers continue above this. With 0, directories are unchanged and can be compared. */
   readonly floor: number;
 }
 
@@ -128,7 +131,7 @@ export class Restore {
     }
     for (const hash of code ? manifest.code : [])
       notes.push(...(await this.#persist(async () => this.#endpoint.code(await this.#repository.get(hash)))));
-    // Last: the first user closes an open cluster, also to this restore.
+    // Restore users last: the first user makes an open cluster require a login, also from this restore.
     return {
       keyspaces,
       notes,
@@ -172,7 +175,7 @@ export class Restore {
     let start = 0;
     for (const [at, hash] of hashes.entries()) {
       const { pieces, isBroken } = await send(hash, (key) => key.startsWith(transfer.prefix));
-      // Its range has moved, for one, and left the earlier pieces behind.
+      // The earlier pieces were left behind, for example because the key's range has moved.
       if (isBroken) {
         const earlier = hashes.slice(start, at + 1);
         await this.#persist(async () => {
@@ -188,7 +191,10 @@ export class Restore {
     }
   }
 
-  /** A chunk is done. It counts for an even part of its keyspace's size, also if a prefix left all its keys out. */
+  /**
+   * Reports one chunk as done. It counts as an equal share of its keyspace's size, even if a prefix excluded
+   * all its keys.
+   */
   #advance(task: string, { bytes, shards }: Transfer["saved"]): void {
     this.#bytesDone += bytes / shards.reduce((sum, hashes) => sum + hashes.length, 0);
     this.#supervision.onProgress(task, {

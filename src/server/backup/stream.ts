@@ -34,7 +34,7 @@ export function streamSink(write: (bytes: Uint8Array) => Promise<void>): Sink {
   };
 }
 
-/** Only its end tells whether a stream is whole, so it is stored before any of it is used. */
+/** Stores the whole stream before any of it is used, since only its end shows whether it is complete. */
 export async function unpackStream(
   input: AsyncIterable<Buffer>,
   name: string,

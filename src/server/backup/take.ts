@@ -11,7 +11,7 @@ const SHARDS_AT_ONCE = 4;
 
 export interface Taken {
   readonly manifest: Manifest;
-  /** Compressed. */
+  /** Bytes added to the sink, after compression. */
   readonly addedBytes: number;
 }
 
@@ -30,11 +30,14 @@ export function countInto(
 
 export const releaseCut = (endpoint: BackupEndpoint, id: string): Promise<void> =>
   endpoint.release(id).catch((error: unknown) => {
-    // A node that cannot be told lets go by itself.
+    // An unreachable node releases the cut by itself.
     if (!(error instanceof Interruption)) throw error;
   });
 
-/** No `keyspaces`: the whole cluster. `follow` is given each cut before it is copied, and has to release its feed. */
+/**
+ * Takes a backup; of the whole cluster if no `keyspaces` are given. `follow` receives each cut before it is
+ * copied, and must release its feed.
+ */
 export async function takeBackup(
   endpoint: BackupEndpoint,
   keyspaces: string[],

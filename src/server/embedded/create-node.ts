@@ -15,26 +15,30 @@ import type { NodeSettings } from "./settings.ts";
 export interface CreateNodeOptions extends NodeSettings {
   /** Default: nothing is logged. A pino logger fits. */
   readonly log?: Logger;
-  /** Where another node is to be reached whose own address is this one: for forwarded ports and proxies. */
+  /** Maps a node's own address to the address to dial, for forwarded ports and proxies. */
   readonly route?: (address: Address) => Address;
 }
 
 export interface EmbeddedNode {
   readonly name: string;
-  /** `host:port` of the doors; null where one is closed. */
+  /** `host:port` of each endpoint; null if it is disabled. */
   readonly addresses: { readonly resp: string | null; readonly http: string | null; readonly peer: string };
   /**
-   * Resolves once the node knows its cluster and every shard has a leader; with other founding members, that needs most of
-   * them. Rejects with `no-leader` after `timeout` milliseconds (default 30 000), and says what it waited for.
+   * Resolves once the node knows its cluster and every shard has a leader, which needs a majority of the
+   * founding members. Rejects with `no-leader` after `timeout` milliseconds (default 30 000), saying what it
+   * was waiting for.
    */
   ready(timeout?: number): Promise<void>;
   /** The typed client, through this node. Waits until it is ready, for at most `openTimeout`. */
   connect<const K extends Keyspaces = Record<never, never>>(options: ClientOptions<K>): Promise<Database<K>>;
   /** What the node knows of itself and its cluster. */
   status(): NodeStatus;
-  /** Called when the node can never serve from its directory again: corruption, a failed disk, no file descriptors for 30 s. It stays to be closed. */
+  /**
+   * Called when the node can never serve from its directory again: corruption, a failed disk, or no file
+   * descriptors for 30 s. The node must still be closed.
+   */
   onFatal(callback: (error: Error) => void): void;
-  /** Hands leaderships over, answers what is under way, closes everything. Nothing of it is left in the process. */
+  /** Transfers leaderships, answers in-flight requests and releases all resources. */
   close(): Promise<void>;
 }
 
@@ -48,9 +52,9 @@ export const SILENT: Logger = {
 const READY_TIMEOUT_MS = 30_000;
 
 /**
- * Starts a node. Resolves when its doors are open, which is before it is ready: founding members of one cluster wait for
- * each other. Rejects with `bad-request` when the options are wrong, otherwise with what is in the way (a locked directory, a
- * port in use); nothing stays open then.
+ * Starts a node. Resolves once its endpoints are listening, which is before it is ready, because founding
+ * members wait for each other. Rejects with `bad-request` for invalid options, otherwise with the cause (a
+ * locked directory, a port in use); nothing is left open then.
  */
 export async function createNode({
   log = SILENT,

@@ -1,4 +1,7 @@
-/** The options of a node in this process: those of `kvorum serve`, as an object. Whatever is wrong is told at once. */
+/**
+ * Validates the options of an embedded node: those of `kvorum serve`, as an object. All problems are reported
+ * together.
+ */
 import { KvorumError } from "../../core/errors.ts";
 import {
   assembleOptions,
@@ -31,7 +34,7 @@ export function readSettings(given: NodeSettings): ServerOptions {
   for (const name of rest.keys()) problems.push(`${name}: ${whyUnknown(name)}`);
   if (typeof given.dataDir !== "string") problems.push("dataDir: it is needed, and is a path");
   if (problems.length === 0) {
-    // The other half of the container is the application's.
+    // Leave the other half of the container's memory to the application.
     const options = fitToMemory(assembleOptions(values), Math.floor(containerMemory() / 2), (path) =>
       set.has(path),
     );
@@ -45,7 +48,7 @@ const DEFAULTS: ReadonlyMap<string, unknown> = new Map([
   ["respPort", 0],
   ["httpPort", 0],
   ["peerPort", 0],
-  // The process is the application's: only its owner may decide that a node can end it.
+  // The process belongs to the application, so a node may kill it only if explicitly configured to.
   ["quarantine.endAfter", 0],
 ]);
 

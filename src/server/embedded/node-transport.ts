@@ -1,4 +1,7 @@
-/** The client's way to a node in the same process: no socket. What the node does not hold itself, it forwards. */
+/**
+ * The client transport to a node in the same process, without a socket. The node forwards requests for shards
+ * that it does not hold.
+ */
 import { clusterTag, type GroupId, type NodeId } from "../../core/ids.ts";
 import type { Clock } from "../../core/world.ts";
 import { toForwarded } from "../../client/operations.ts";
@@ -53,7 +56,7 @@ export class NodeTransport implements ClientTransport {
     });
   }
 
-  /** Whatever node is named: it is asked here, and forwarded from here. */
+  /** Ignores the target node: the request goes to the local node, which forwards it. */
   send(_node: NodeId, request: ClientRequest, done: ReplyListener): void {
     const { group } = request;
     let returned = false;

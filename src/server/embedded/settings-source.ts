@@ -1,6 +1,6 @@
 /**
- * Makes `settings.ts` from the options' schema. A type inferred from the schema would have every user's compiler read
- * zod and the server's declarations, and would show no descriptions in an editor.
+ * Generates `settings.ts` from the options schema. An inferred type would make every user's compiler load zod
+ * and the server's declarations, and would show no descriptions in editors.
  */
 import { z } from "zod";
 import { info, type OptionInfo } from "../options/kinds.ts";

@@ -1,4 +1,7 @@
-/** For a service's own tests: a real node in this process, and clients that stand for the service's processes and can fail as those do. */
+/**
+ * A test environment for applications: a real in-process node, and clients that simulate the application's
+ * processes and their failures.
+ */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -16,7 +19,7 @@ import { readSettings } from "./node-settings.ts";
 import { NodeTransport } from "./node-transport.ts";
 import { TestProcess } from "./test-process.ts";
 
-/** What `connect` of the environment has returned. */
+/** A client returned by the environment's `connect`. */
 interface Client {
   close(): void;
 }
@@ -24,11 +27,14 @@ interface Client {
 export interface TestEnvironment {
   /** One for each process of the service. Declared keyspaces are created. */
   connect<const K extends Keyspaces = Record<never, never>>(options?: ClientOptions<K>): Promise<Database<K>>;
-  /** As `kill -9`: it hands nothing over. Its leases in directories end at once, so that the test need not wait for them. */
+  /**
+   * Simulates `kill -9`: the client hands nothing over. Its directory leases end immediately, so that the
+   * test need not wait for them.
+   */
   kill(client: Client): Promise<void>;
-  /** As SIGSTOP: it gets no answers and its timers stand still, while time goes on. */
+  /** Simulates SIGSTOP: the client gets no replies and its timers stop, while time advances. */
   pause(client: Client): void;
-  /** It runs on, and does not reach the cluster. */
+  /** Simulates a partition: the client keeps running but cannot reach the cluster. */
   cutOff(client: Client): void;
   /** Ends a pause or a cut. */
   restore(client: Client): void;
@@ -39,7 +45,7 @@ export interface TestEnvironment {
 export async function createTestEnvironment(): Promise<TestEnvironment> {
   const dataDir = await mkdtemp(join(tmpdir(), "kvorum-test-"));
   const remove = (): Promise<void> => rm(dataDir, { recursive: true, force: true });
-  // A test that sets `Date` means it, and cannot wait until the step has lasted.
+  // A test that sets `Date` intends the clock step, and cannot wait for it to be confirmed.
   const settings = { ...readSettings({ dataDir, peerPort: 0, defaultShards: 1 }), maxClockSkew: Infinity };
   const server = await startServer(settings, SILENT, packageVersion(), { resp: false, http: false }).catch(
     async (error: unknown) => {

@@ -1,4 +1,4 @@
-/** A client's transport and clock, with the faults of a process in between. */
+/** Wraps a client's transport and clock to inject process faults. */
 import type { ClientRuntime } from "../../client/driver.ts";
 import type { ChannelLinkListener, ClientCommand, ClientTransport } from "../../client/transport.ts";
 import type { NodeId } from "../../core/ids.ts";
@@ -13,7 +13,7 @@ type Condition = "running" | "cut off" | "paused" | "dead";
 export class TestProcess {
   readonly transport: ClientTransport;
   readonly clock: ClientRuntime["clock"];
-  /** What ends the leases that it was granted in directories. */
+  /** The commands that end the client's directory leases. */
   readonly leaves: ClientCommand[] = [];
   readonly #inner: ClientTransport;
   readonly #timers = new Set<TimerHandle>();
@@ -23,7 +23,7 @@ export class TestProcess {
   constructor(inner: ClientTransport, clock: Clock) {
     this.#inner = inner;
     this.clock = {
-      // Whoever asks a dead process finds all its leases over.
+      // A killed process sees all its leases as expired.
       now: () => clock.now() + (this.#condition === "dead" ? LONGEST_MS : 0),
       defer: (task) => clock.defer(() => this.#run(task)),
       setTimer: (delay, fire) => {
@@ -115,7 +115,7 @@ export class TestProcess {
     else if (this.#condition !== "dead") task();
   }
 
-  /** As over TCP, what cannot pass arrives when the link is back. */
+  /** As with TCP, blocked messages are delivered once the link is restored. */
   #carry(task: () => void): void {
     if (this.#condition === "running") task();
     else if (this.#condition !== "dead") this.#heldBack.push(() => this.#carry(task));

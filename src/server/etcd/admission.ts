@@ -1,4 +1,4 @@
-/** Which rows an operation needs, or why a keyspace in etcd refuses it. */
+/** Determines which rows an operation needs, or why an etcd keyspace rejects it. */
 import { binaryString } from "../../core/bytes.ts";
 import { isExternal } from "../../core/replications.ts";
 import { Failure } from "../../core/reply.ts";

@@ -1,8 +1,9 @@
 /**
- * Runs the commands of ordered keyspaces on some rows, as on a shard that has no others, and tells what they changed.
+ * Runs the commands of ordered keyspaces on a set of rows, as if they were a whole shard, and reports the
+ * changes.
  *
- * Commands are numbered from the snapshot's revision times `STEPS`. Whoever changes the same row next has read a later revision, so the
- * versions of a key and the tokens of a lock only grow.
+ * Commands are numbered from the snapshot's revision times `STEPS`. The next writer of a row has read a later
+ * revision, so key versions and lock tokens only increase.
  */
 import { invariant } from "../../core/assert.ts";
 import { ByteReader } from "../../core/bytes.ts";
@@ -104,7 +105,7 @@ export class Draft {
     const base = revision * STEPS;
     invariant(this.#state.version < base + STEPS, "too many commands for one revision");
     const { events } = this.#state.history.after(base, "", Infinity);
-    // A key that came and went is written too: it has used up versions.
+    // A key that was created and deleted again is written too, because it has consumed versions.
     const touched = new Set(
       events.flatMap(({ changes }) => changes.map((change) => "key" in change && change.key)),
     );
@@ -127,7 +128,10 @@ export class Draft {
     return [name.kind === "sessions" ? SESSIONS : KEYS, name.id];
   }
 
-  /** Locks that different nodes made at one revision have the same collection id: here each gets its own. */
+  /**
+   * Locks created by different nodes at one revision have the same collection id, so assign each its own
+   * here.
+   */
   #add(name: RowName, { head, elements }: Row, collectionId: number): void {
     const isLock = name.kind === "keys" && isCollection(head);
     const record = isLock ? withCollectionId(head, collectionId) : head;
@@ -150,7 +154,7 @@ export class Draft {
   }
 }
 
-/** Of a session. */
+/** The space that holds a session's replies. */
 const repliesOf = ({ id }: RowName): string => `r${id}`;
 
 const isSame = (a: Row | null, b: Row | null): boolean =>

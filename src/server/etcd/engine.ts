@@ -1,4 +1,7 @@
-/** Serves the keyspaces with replication `etcd` at one node: docs/ETCD.md. All state is in etcd, so nodes need not agree on anything. */
+/**
+ * Serves keyspaces with replication `etcd` on one node (docs/ETCD.md). All state is in etcd, so nodes need no
+ * coordination.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
@@ -20,7 +23,7 @@ import { countKeys, randomKey, scan } from "./listing.ts";
 import { Store } from "./store.ts";
 
 interface EtcdSettings extends GatewaySettings {
-  /** Requests; a slow etcd must leave room for those of other keyspaces. */
+  /** The limit on waiting requests, so that a slow etcd leaves room for other keyspaces. */
   readonly maxWaiting: number;
   readonly history: HistoryLimits;
 }
@@ -30,7 +33,7 @@ type WholeCommand = (store: Store, keyspace: string, args: Args, request: Reques
 const TEND_MS = 500;
 const IDLE_FEED_MS = 10_000;
 const CATCH_UP_MS = 30_000;
-/** Commands for a whole keyspace at a time: each has a connection of its own. */
+/** The limit on concurrent whole-keyspace commands, each of which uses its own connection. */
 const MOST_WHOLE = 256;
 
 const WHOLE: Readonly<Record<string, WholeCommand>> = {
@@ -130,7 +133,7 @@ export class EtcdEngine implements ExternalEngine {
     return count;
   }
 
-  /** Removes what has expired, and thereby notices when etcd goes and comes. */
+  /** Removes expired rows, which also detects when etcd becomes unavailable or recovers. */
   async #tend(): Promise<void> {
     for (let isBehind = false; ;) {
       if (!isBehind) await sleep(TEND_MS, undefined, { ref: false });
@@ -167,7 +170,7 @@ export class EtcdEngine implements ExternalEngine {
     else this.#log.error({ problem }, "etcd cannot be used");
   }
 
-  /** Of work that is repeated anyway. */
+  /** Handles an error of background work that is retried anyway. */
   #onError(error: unknown): void {
     const problem = String(error);
     if (problem === this.#lastError) return;

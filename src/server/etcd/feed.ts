@@ -1,4 +1,7 @@
-/** The changes of a keyspace. A node has one watch in etcd for all its watchers; those that are further behind read etcd's history. */
+/**
+ * The change feed of a keyspace. A node shares one etcd watch among its watchers; lagging watchers read
+ * etcd's history.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Millis } from "../../core/machine.ts";
 import type { Reply } from "../../core/reply.ts";
@@ -25,7 +28,10 @@ interface Page {
   readonly events: readonly ChangeEvent[];
 }
 
-/** The first page comes without waiting for a change. `after` -1: from the present on. Ends after one that says "compacted". */
+/**
+ * Yields pages of changes, the first without waiting for a change. `after` -1 starts at the present. Ends
+ * after a "compacted" page.
+ */
 async function* pagesAfter(
   { gateway, paths }: Store,
   keyspace: string,
@@ -35,7 +41,7 @@ async function* pagesAfter(
   const key = paths.changes(keyspace);
   let from = Math.max(1, Math.floor((after + 1) / STEPS));
   const { revision, ranges } = await gateway.read([{ ...only(key), keys_only: true }]);
-  // Who has missed nothing goes on, however far etcd has compacted.
+  // A watcher that has missed nothing continues, however far etcd has compacted.
   if (after < 0 || lastChange(ranges) < from) {
     yield { start: 0, upTo: Math.max(after, endOf(revision)), events: [] };
     from = revision + 1;
@@ -53,7 +59,7 @@ async function* pagesAfter(
         events: events.flatMap(({ kv }) => decodeChanges(kv)).filter((event) => event.revision > after),
       };
     }
-    // The position in a quiet keyspace is often older than the compaction, although none of its changes was lost.
+    // In an idle keyspace the position often predates the compaction although no change was lost.
     const kept = await gateway.read([{ ...only(key), keys_only: true, revision: oldest }]);
     if (lastChange(kept.ranges) >= from) {
       yield { start: endOf(oldest - 1), upTo: after, events: [] };
@@ -125,7 +131,7 @@ export class Feed {
 
   #take({ start, upTo, events }: Page): void {
     if (start > 0) {
-      // Its watchers will ask etcd, and hear it themselves.
+      // The watchers will query etcd and get the error themselves.
       this.history = null;
       return;
     }

@@ -1,4 +1,7 @@
-/** An etcd cluster through its JSON gateway. Keeps to one member until that fails, then takes the first that answers a linearizable read. */
+/**
+ * A client of etcd's JSON gateway. It uses one member until that fails, then switches to the first that
+ * answers a linearizable read.
+ */
 import { Agent } from "node:http";
 import { Agent as TlsAgent } from "node:https";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -29,13 +32,13 @@ export interface Outcome {
   readonly ranges: readonly RangeResponse[];
 }
 
-/** So long a member is looked for while requests wait: an election with etcd's default timeouts is over by then. */
+/** How long requests wait while a member is sought; enough for an election with etcd's default timeouts. */
 const SEARCH_MS = 2500;
 const PAUSE_MS = 200;
 const READ_ATTEMPTS = 3;
 const FULL = /database space exceeded/;
 const AUTH_OFF = /authentication is not enabled/;
-/** Refusals that a new login mends: the token is too old, or authentication was switched on or off. */
+/** Errors that a new login fixes: the token is too old, or authentication was switched on or off. */
 const STALE_LOGIN =
   /invalid auth token|revision (of auth store|in header) is old|user name is empty|authentication is not enabled/;
 
@@ -43,7 +46,7 @@ const says = (error: unknown, what: RegExp): boolean =>
   error instanceof EtcdError && what.test(error.message);
 
 export class Gateway {
-  /** Of the first member that answered. */
+  /** The cluster id of the first member that answered. */
   clusterId: string | null = null;
   /** Why the last search found no member; null once one is found. */
   outage: string | null = null;
@@ -134,7 +137,10 @@ export class Gateway {
     }
   }
 
-  /** A watch cannot tell a silent member from a quiet key, so it goes where the requests go. */
+  /**
+   * A watch cannot tell an unresponsive member from an idle key, so it switches members along with the
+   * requests.
+   */
   #leave(): void {
     this.#current = null;
     for (const watch of this.#watches) watch.abort();
@@ -195,7 +201,7 @@ export class Gateway {
       );
     const revision = Number(header.revision);
     if (revision < seen) {
-      // Versions and fencing tokens would be given out twice.
+      // Stop for good: versions and fencing tokens would be issued twice.
       this.#ended = `etcd went back from revision ${seen} to ${revision}; if it was restored, restart all nodes and clients`;
       throw new EtcdError(this.#ended, false);
     }
@@ -206,7 +212,7 @@ export class Gateway {
   async #call<T>(member: Member, path: string, body: object): Promise<T> {
     if (this.#ended !== null) throw new EtcdError(this.#ended, true);
     let answer: T | undefined;
-    // To its end, so that the connection is kept.
+    // Read the response to its end, so that the connection can be reused.
     for await (answer of post<T>(member, path, body, { timeout: this.#settings.timeout }));
     if (answer === undefined) throw new EtcdError(`${member.url}: an empty answer`, false);
     return answer;

@@ -23,8 +23,8 @@ export interface Member {
 const MOST_MESSAGE_BYTES = 64 * 1024 * 1024;
 
 /**
- * gRPC's invalid argument, permission denied and unauthenticated. Not "resource exhausted": a write that reaches etcd's quota may be
- * applied and still be answered with that.
+ * gRPC's invalid argument, permission denied and unauthenticated. Excludes "resource exhausted": a write that
+ * reaches etcd's quota may be applied and still get that error.
  */
 const DEFINITE_CODES: ReadonlySet<unknown> = new Set([3, 7, 16]);
 const TOO_LARGE = /request is too large|larger than max|too many operations/;
@@ -38,7 +38,7 @@ export async function* post<T>(
 ): AsyncGenerator<T, void> {
   const headers = {
     "content-type": "application/json",
-    // A member that is cut off says so, and ends its watches.
+    // Makes a partitioned member report an error and end its watches.
     "grpc-metadata-hasleader": "true",
     ...(token !== undefined && { authorization: token }),
   };

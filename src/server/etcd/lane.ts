@@ -1,6 +1,7 @@
 /**
- * The reads, or the writes, of one keyspace at one node, in their order. Those that have gathered make a round: one read of their rows, the
- * commands, and one compare-and-swap, repeated while other nodes come first.
+ * An ordered queue of the reads, or the writes, of one keyspace on one node. Queued requests are batched into
+ * a round: read their rows, run the commands, then compare-and-swap. The round is retried on conflict with
+ * other nodes.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { KvorumError } from "../../core/errors.ts";
@@ -21,7 +22,7 @@ interface Job {
   readonly maxValueBytes: number;
 }
 
-/** Of arguments. Values are written twice, once for watchers, and etcd takes 1.5 MiB. */
+/** Argument bytes per round. Values are written twice, once for watchers, and etcd accepts 1.5 MiB. */
 const ROUND_BYTES = 512 * 1024;
 const COMMIT_ATTEMPTS = 3;
 
@@ -80,7 +81,7 @@ export class Lane {
       await this.#round(jobs);
     } catch (error) {
       if (error instanceof KvorumError && jobs.length > 1) {
-        // They are too large together, or one has a row that cannot be read.
+        // Split the batch: it is too large, or one job has an unreadable row.
         await this.#settle(jobs.slice(0, jobs.length >> 1));
         await this.#settle(jobs.slice(jobs.length >> 1));
       } else for (const { request } of jobs) giveUp(request, error);
@@ -109,14 +110,14 @@ export class Lane {
       } catch (error) {
         if (!(error instanceof EtcdError) || ++failures === COMMIT_ATTEMPTS) throw error;
         known = null;
-        // An envelope's row is compared too, so at most one of the attempts is done, however late it arrives.
+        // An envelope's row is compared too, so at most one attempt is applied, however late it arrives.
         for (const request of requests)
           if (request.doubtful && request.operation.envelope === undefined) giveUp(request, error);
       }
     }
   }
 
-  /** A command that is quarantined or throws is answered here, and spoils the draft. */
+  /** A command that is quarantined or throws is answered here, and invalidates the draft. */
   #run(draft: Draft, { request, maxValueBytes }: Job): Reply {
     const { operation } = request;
     const run = { next: () => ({ type: "done", reply: draft.run(operation, maxValueBytes) }) };
@@ -130,7 +131,10 @@ export class Lane {
 
 const isOpen = ({ request }: Job): boolean => !request.settled;
 
-/** Notes in the requests that they may be done: while the write is under way, and for good if its outcome stays unknown. */
+/**
+ * Marks the requests as possibly applied while the write is in flight, and permanently if its outcome stays
+ * unknown.
+ */
 export async function exposing<T>(requests: readonly Request[], write: Promise<T>): Promise<T> {
   for (const request of requests) request.exposed = true;
   try {

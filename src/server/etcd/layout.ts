@@ -26,7 +26,10 @@ import { type KeyValue, valueOf } from "./messages.ts";
 const FORMAT = 1;
 const REMOVAL_CLASSES = 4096;
 
-/** Numbers for each revision of etcd, as one transaction there holds many commands. Part of the format. */
+/**
+ * Command numbers per etcd revision, since one etcd transaction holds many commands. Part of the stored
+ * format.
+ */
 export const STEPS = 1024;
 
 /** The position of a watch that has seen all of a revision. */

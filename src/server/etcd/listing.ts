@@ -29,7 +29,7 @@ export async function scan(
   return [next === undefined ? null : binaryBytes(next), found];
 }
 
-/** One of the first page: etcd cannot skip keys. */
+/** Picks a key from the first page, because etcd cannot skip keys. */
 export async function randomKey(store: Store, keyspace: string): Promise<Reply> {
   for (;;) {
     const keys = await keysFrom(store, keyspace, "", PAGE_KEYS);
@@ -53,7 +53,7 @@ async function keysFrom(
   return (ranges[0]!.kvs ?? []).map(({ key }) => first + atob(key).slice(folder.length));
 }
 
-/** Type and expiry stand beside the values, which may be large: so a few at a time. */
+/** Type and expiry are stored with the values, which may be large, so read only a few at a time. */
 async function living(store: Store, keys: readonly string[], type: string): Promise<Uint8Array[]> {
   const result: Uint8Array[] = [];
   for (const some of chunks(keys, MOST_ROWS))

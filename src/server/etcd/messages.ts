@@ -1,4 +1,7 @@
-/** The part of etcd's v3 API that is used, as its JSON gateway writes it: bytes in base64, 64-bit integers as text, defaults left out. */
+/**
+ * The subset of etcd's v3 API in use, as its JSON gateway encodes it: bytes in base64, 64-bit integers as
+ * strings, defaults omitted.
+ */
 
 export interface KeyValue {
   readonly key: string;

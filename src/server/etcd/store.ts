@@ -32,7 +32,7 @@ export const MOST_ROWS = 40;
 export interface Found {
   readonly name: RowName;
   readonly row: Row | null;
-  /** Of its last change; 0 without a row. */
+  /** The revision of the row's last change; 0 if there is no row. */
   readonly revision: number;
 }
 
@@ -60,7 +60,10 @@ export class Store {
     this.paths = paths;
   }
 
-  /** Rows that have expired are removed first: a node with a slower clock must not find them afterwards. `known`: just read. */
+  /**
+   * Loads rows, removing expired ones first, so that a node with a slower clock cannot see them later.
+   * `known` was just read.
+   */
   async load(names: readonly RowName[], known: Snapshot | null = null): Promise<Snapshot> {
     for (let snapshot = known ?? (await this.#read(names)); ; snapshot = await this.#read(names)) {
       const { time, found } = snapshot;
@@ -71,7 +74,7 @@ export class Store {
     }
   }
 
-  /** Null: done. Otherwise nothing was written, and this is what the rows are now. */
+  /** Returns null on success. On conflict, writes nothing and returns the current rows. */
   async commit({ revision, found }: Snapshot, { writes, events }: Update): Promise<Snapshot | null> {
     const { paths } = this;
     // By path: etcd refuses a transaction that writes a key twice.
@@ -84,7 +87,7 @@ export class Store {
       guards.set(path, writtenAt(path, each.revision));
     }
     for (const { name, row, next } of writes) {
-      // Had it come and gone since the snapshot, its version and fencing token would now go back.
+      // If the key was created and deleted since the snapshot, its version and fencing token would regress.
       if (row === null)
         for (const path of [paths.removed(name), paths.flushed(name.keyspace)])
           guards.set(path, notWrittenAfter(path, revision));
@@ -104,13 +107,13 @@ export class Store {
     const outcome = await this.gateway.write({
       compare: [...guards.values()],
       success: [...ops.values()],
-      // The loser of a race is then a round trip ahead of the winner, so nodes take turns.
+      // Reading on failure puts the loser of a race a round trip ahead of the winner, so nodes take turns.
       failure: names.map((name) => get(only(paths.row(name)))),
     });
     return outcome.succeeded ? null : snapshotOf(names, outcome, this.#wall());
   }
 
-  /** Sessions and idempotency keys stay: what was done was done. */
+  /** Removes all keys. Sessions and idempotency keys remain, since their requests were applied. */
   async flush(keyspace: string): Promise<void> {
     const { paths } = this;
     await this.gateway.write({

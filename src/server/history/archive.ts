@@ -1,4 +1,7 @@
-/** One node's samples, in a ring for each resolution. Steps are aligned by the wall clock, so that those of all nodes coincide. */
+/**
+ * Stores one node's samples in a ring buffer per resolution. Steps are aligned to the wall clock, so they
+ * coincide across nodes.
+ */
 import type { Millis } from "../../core/machine.ts";
 import { either, overTime, type Sample, type Samples } from "./sample.ts";
 import { type Resolution, RESOLUTIONS } from "./series.ts";
@@ -10,7 +13,7 @@ export interface Window {
   readonly count: number;
 }
 
-/** Windows end a moment before the present, and still have to be whole. */
+/** Extra steps, so that a window that ends slightly before the present is still complete. */
 const SPARE_STEPS = 5;
 
 class Ring {

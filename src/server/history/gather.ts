@@ -1,4 +1,4 @@
-/** The history of several nodes, put together by the one that was asked. */
+/** Merges the metrics history of several nodes on the node that received the request. */
 import type { Millis } from "../../core/machine.ts";
 import type { KvorumNode, NodeInfo } from "../../node/api.ts";
 import type { Window } from "./archive.ts";

@@ -1,4 +1,4 @@
-/** Takes a sample every second, when the process wakes anyway, and answers other nodes' inquiries about them. */
+/** Takes a sample every second, when the process wakes anyway, and serves the samples to other nodes. */
 import type { Node } from "../../node/node.ts";
 import { inPeriods } from "../../io/world/in-periods.ts";
 import type { LoopLag } from "../../io/world/loop-lag.ts";
@@ -19,7 +19,7 @@ export function recordHistory(node: Pick<Node, "takeVitals" | "inquiries">, loop
     try {
       memory = process.memoryUsage();
     } catch {
-      // It opens a file in /proc. A node that is out of descriptors goes on, with the last reading.
+      // This opens a file in /proc. A node that is out of descriptors keeps the last reading.
     }
     // The middle of the step that has just ended, as timers fire a little early or late.
     archive.add(Date.now() - step / 2, {

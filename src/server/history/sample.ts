@@ -1,11 +1,11 @@
-/** What a node has measured during one step, and how such samples add up over time and over nodes. */
+/** A node's measurements for one step, and their aggregation over time and across nodes. */
 import type { Millis } from "../../core/machine.ts";
 import { addHistograms, quantile } from "../../node/report/histogram.ts";
 import type { Vitals } from "../../node/report/report.ts";
 import { byMetric, type Metric, type Series } from "./series.ts";
 
 export interface Sample extends Vitals {
-  /** The time in which all was counted: less than a step at a start, more after a stall. */
+  /** The time actually measured: less than a step after a start, more after a stall. */
   readonly covered: Millis;
   readonly nodes: number;
   readonly cpu: Millis;
@@ -29,7 +29,7 @@ function add(a: Sample, b: Sample, weightOfB: number, rest: Partial<Sample>): Sa
   return Object.assign(sum, rest);
 }
 
-/** Peaks stay, and levels are the later one's. */
+/** Merges consecutive samples: keeps the peaks, and the later sample's gauges. */
 export const overTime = (earlier: Sample, later: Sample): Sample =>
   add(earlier, later, 1, { covered: earlier.covered + later.covered });
 

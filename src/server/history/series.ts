@@ -1,6 +1,6 @@
 /** The history of metrics as `/v1/history` gives it. The console shares this file, so it imports nothing. */
 
-/** What each node keeps, the finest first; in milliseconds. */
+/** The resolutions that each node keeps, finest first, in milliseconds. */
 export const RESOLUTIONS = [
   { name: "1s", step: 1000, kept: 15 * 60_000 },
   { name: "10s", step: 10_000, kept: 3 * 3_600_000 },
@@ -9,11 +9,11 @@ export const RESOLUTIONS = [
 
 export type Resolution = (typeof RESOLUTIONS)[number];
 
-/** The finest that reaches so many milliseconds back. */
+/** The finest resolution that reaches `age` milliseconds back. */
 export const resolutionFor = (age: number): Resolution =>
   RESOLUTIONS.find(({ kept }) => age <= kept) ?? RESOLUTIONS[2];
 
-/** Of larger clusters only the total is given, or one node. */
+/** For larger clusters, only the total or a single node is returned. */
 export const MAX_COMPARED_NODES = 16;
 
 export const METRICS = {

@@ -1,13 +1,13 @@
 /**
- * Who may call /v1: see `guard.ts` for why. Web pages of other origins are kept out, except those that `corsOrigins` names;
- * these may use the data of keyspaces, and never the administration.
+ * Host and origin checks for /v1 (`guard.ts` explains why). Cross-origin pages are rejected unless listed in
+ * `corsOrigins`; those may access keyspace data, but never administration.
  */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { refusal } from "./errors.ts";
 import { hostAllowed, originAllowed } from "./guard.ts";
 
 export interface AccessOptions {
-  /** Where the door listens: that name is always allowed. */
+  /** The host that the endpoint listens on, which is always allowed. */
   readonly host: string;
   /** Host names under which /v1 may be called, besides addresses and localhost. */
   readonly allowedHosts: readonly string[];
@@ -45,8 +45,9 @@ export function guardAccess(app: FastifyInstance, options: AccessOptions): void 
   const guard = guardOf(options);
   const invites = options.corsOrigins.length > 0;
   app.addHook("onRequest", async (request, reply) => {
-    // Probes and scrapers may call the node by any name; what they read is no secret and changes nothing. A page for browsers is not for them.
-    // The route, not the path: `/%761/admin` and `http://host/v1/admin` lead to /v1/admin as well.
+    // Probes and scrapers may use any host name: what they read is not secret and changes nothing. That
+    // excludes pages for browsers. Match the route, not the path: `/%761/admin` and `http://host/v1/admin`
+    // also lead to /v1/admin.
     const route = request.routeOptions.url;
     if (route !== undefined && route !== "/" && !route.startsWith("/v1")) return undefined;
     const { host, origin } = request.headers;

@@ -1,4 +1,6 @@
-/** What POST /v1/admin accepts. The node decides whether a request makes sense; this only keeps malformed ones out. */
+/**
+ * The request schema of POST /v1/admin. It only rejects malformed requests; the node checks their meaning.
+ */
 import { ACKS, ANSWERS, ORDERINGS, CONFLICTS, ALL_REPLICATIONS } from "../../core/replications.ts";
 import { z } from "zod";
 import { groupId } from "../../core/ids.ts";

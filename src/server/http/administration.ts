@@ -1,4 +1,4 @@
-/** What people and tools ask a node about itself and its cluster, and what they tell it to change. */
+/** HTTP routes for the status and administration of a node and its cluster. */
 import type { FastifyInstance, FastifyReply } from "fastify";
 import type { AdminResult, KvorumNode } from "../../node/api.ts";
 import type { TlsIdentity } from "../../io/transport/tls-sockets.ts";
@@ -20,11 +20,11 @@ import { statusPage } from "./status-page.ts";
 import { NO_QUARANTINE } from "../../node/quarantine/describe.ts";
 
 export interface AdministrationOptions {
-  /** Of this process, for /metrics. Default: they are not told. */
+  /** The process's event loop delays, for /metrics. Default: not reported. */
   readonly loopDelays?: LoopDelays;
   /** /metrics needs no login, and shows everything. Default false. */
   readonly openMetrics?: boolean;
-  /** Encrypts; without it, the port does not. */
+  /** Enables TLS. Default: plaintext. */
   readonly tls?: TlsIdentity;
   /** Absent in an embedded node. */
   readonly restarter?: Restarter | undefined;

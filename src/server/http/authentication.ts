@@ -1,9 +1,10 @@
 /**
- * Who may do what over HTTP. Credentials are those of the cluster's users: `Basic` with a password, or `Bearer` with a token
- * (`security/token.ts`). They are checked as soon as the route is known and before a body is read. The route is the one that
- * was found, not the path as it was written: there are many ways to write a path.
+ * HTTP authentication and authorization. Credentials are those of the cluster's users: `Basic` with a
+ * password, or `Bearer` with a token (`security/token.ts`). They are checked once the route is known, before
+ * the body is read. Checks use the matched route, not the raw path, which has many spellings.
  *
- * A console logs in by its session instead, and is refused all writes until that is unlocked (`console/sessions.ts`).
+ * The console authenticates by session instead, and may not write until that is unlocked
+ * (`console/sessions.ts`).
  */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { invariant } from "../../core/assert.ts";
@@ -16,10 +17,16 @@ import { type ConsoleSessions, consoleToken } from "./console/sessions.ts";
 import { errorAnswer } from "./errors.ts";
 import { type HttpProblem, httpProblem, problem } from "./problems.ts";
 
-/** A role: in every keyspace. `data`: reading or writing in the keyspace that the path names, by the method. `sees`: being told about it. */
+/**
+ * What a route requires. A role applies to every keyspace. `data`: read or write access, by method, to the
+ * keyspace in the path. `sees`: permission to see that keyspace.
+ */
 type RouteNeed = "open" | "login" | Role | "data" | "sees";
 
-/** Also of a body's content, where that matters: see `administration.ts`. A route that is missing is for administrators. */
+/**
+ * The requirement of each route; `administration.ts` also checks bodies. Unlisted routes are for
+ * administrators.
+ */
 const NEEDS: Readonly<Record<string, RouteNeed>> = {
   "/": "login",
   "/assets/:file": "open",
@@ -54,7 +61,7 @@ const NEEDS: Readonly<Record<string, RouteNeed>> = {
   "/v1/keyspaces/:keyspace/explain": "sees",
 };
 
-/** Routes that a locked console may call with other methods than GET. Its roles are then cut down to `read`. */
+/** Non-GET routes that a locked console may call, with its roles reduced to `read`. */
 const MAY_ONLY_READ: ReadonlySet<string> = new Set([
   "/v1/console/writes",
   "/v1/dev/probes",
@@ -64,23 +71,23 @@ const MAY_ONLY_READ: ReadonlySet<string> = new Set([
 
 const DATA = "/v1/keyspaces/:keyspace/";
 
-/** An answer may take for ever (a watch): whether it may go on is asked this often. */
+/** How often permissions are rechecked during a long-lived response, such as a watch. */
 const RECHECK_MS = 2_000;
 
 interface Caller {
-  /** What is done when it may not go on. */
+  /** Called when the permission is revoked. */
   revoked: (code: "unauthenticated" | "forbidden") => void;
   readonly access: Access;
-  /** Asked anew, since a session can end. */
+  /** Evaluated each time, since a session can end. */
   readonly principal: () => Principal | null;
   readonly address: string;
   readonly need: Need;
 }
 
 export interface Authentication {
-  /** Who has sent this request, and what they may do. Not of open routes. */
+  /** The caller's identity and permissions. Not available on open routes. */
   accessOf(request: FastifyRequest): Access;
-  /** For answers that take long: the same with the roles of this moment. Null: the login has ended. */
+  /** Like `accessOf`, with the current roles, for long-lived responses. Null if the login has ended. */
   accessNow(request: FastifyRequest): Access | null;
   /** For an open route: what the caller may do. Null: log in first. */
   identify(request: FastifyRequest): Promise<Access | null>;
@@ -88,9 +95,14 @@ export interface Authentication {
   callerOf(request: FastifyRequest): Pick<Caller, "principal" | "address">;
   /** Throws an `HttpProblem` if the request is from a console that may not write. */
   demandUnlocked(request: FastifyRequest): void;
-  /** For what only the body or a header tells. Throws an `HttpProblem` unless the caller has the role. */
+  /**
+   * Throws an `HttpProblem` unless the caller has the role. For keyspaces named only in the body or a header.
+   */
   demand(request: FastifyRequest, keyspace: string, role: Role): void;
-  /** For answers that take long: called once the caller may no longer have the rest. Otherwise the connection is cut. */
+  /**
+   * Registers a callback for when the caller loses access during a long-lived response. By default the
+   * connection is closed.
+   */
   whenRevoked(request: FastifyRequest, revoked: Caller["revoked"]): void;
 }
 
@@ -202,7 +214,7 @@ const reads = ({ method }: FastifyRequest): boolean => method === "GET" || metho
 
 const routeOf = (request: FastifyRequest): string => request.routeOptions.url ?? "(none)";
 
-/** Null: whoever asks. What does not exist is told to those who are logged in. */
+/** Returns null if anybody may call the route. Only logged-in callers learn that a route does not exist. */
 function needOf(request: FastifyRequest, openMetrics: boolean): Need | null {
   const url = request.routeOptions.url;
   if (url === undefined) return { type: "login" };
@@ -240,7 +252,8 @@ async function logIn(
   request: FastifyRequest,
   address: string,
 ): Promise<LoginOutcome | null> {
-  // A console's `Authorization` does not count: the browser adds what it remembers from other pages, even after a logout.
+  // Ignore a console's `Authorization` header: the browser adds credentials cached from other pages, even
+  // after a logout.
   const token = consoleToken(request);
   if (token !== undefined) return resumeSession(security, sessions, token);
   const header = request.headers.authorization;
@@ -258,7 +271,7 @@ async function resumeSession(
   sessions: ConsoleSessions,
   token: string,
 ): Promise<LoginOutcome | null> {
-  // A node that has just started reaches nobody who could tell it of the session.
+  // A node that has just started cannot yet reach the peers that know the session.
   if (security.loginRequired && sessions.principal(token) === null) await security.awaitUsers();
   await sessions.fetch(token);
   if (!security.loginRequired) return null;

@@ -1,7 +1,7 @@
 /**
- * Bodies of requests. One that is refused is answered at once, and read to its end all the same, though not kept: a client that still
- * sends would otherwise meet a broken connection, and not the answer. So a parser gives the refusal in the place of the body
- * (`HttpProblem`): after an error, fastify closes the connection.
+ * Reads request bodies. A rejected body is answered immediately but still drained, or a client that is still
+ * sending would see a broken connection instead of the response. Parsers therefore return the rejection
+ * (`HttpProblem`) as the body: fastify closes the connection after an error.
  */
 import type { IncomingHttpHeaders } from "node:http";
 import type { Readable, Transform } from "node:stream";
@@ -18,9 +18,9 @@ const UNPACK: Readonly<Record<string, () => Transform>> = {
 };
 
 export interface BodyLimit {
-  /** Unpacked. */
+  /** The limit in bytes, after decompression. */
   readonly bytes: number;
-  /** What takes no more: `'carts'`, `a request`. */
+  /** What the limit applies to, for messages: `'carts'`, `a request`. */
   readonly of: string;
 }
 
@@ -29,7 +29,8 @@ export function refuseBodies(app: FastifyInstance): void {
   app.addHook("preValidation", async ({ body }) => {
     if (body instanceof HttpProblem) throw body;
   });
-  // The same for every answer that comes before the end of the body: a connection that is to close does so once both are over.
+  // Likewise for any response sent before the body ends: a closing connection stays open until both are
+  // complete.
   app.addHook("onSend", async ({ raw: request }, { raw: response }, payload) => {
     if (request.complete || response.shouldKeepAlive) return payload;
     response.shouldKeepAlive = true;
@@ -105,7 +106,10 @@ export function typeOf({ "content-type": type = "" }: IncomingHttpHeaders): stri
   return type.split(";", 1)[0]!.trim().toLowerCase();
 }
 
-/** What the body says; undefined: nothing. What a form of a web page can send is no JSON, whatever is in it. */
+/**
+ * Parses a JSON body; undefined if there is none. Content types that an HTML form can send are never treated
+ * as JSON.
+ */
 export function parseJson(body: Buffer, headers: IncomingHttpHeaders): unknown {
   if (body.length === 0) return undefined;
   const type = typeOf(headers);
@@ -124,7 +128,10 @@ export function parseJson(body: Buffer, headers: IncomingHttpHeaders): unknown {
   }
 }
 
-/** By the `charset` of the content type, if that is an old one; Unicode shows by itself in which form it is. */
+/**
+ * Decodes by the content type's `charset` if that is a legacy one. Unicode encodings are detected from the
+ * bytes.
+ */
 function textOf(body: Buffer, { "content-type": type = "" }: IncomingHttpHeaders): string {
   const charset = /;\s*charset\s*=\s*"?([^\s";]+)/i.exec(type)?.[1] ?? "utf-8";
   return /^(utf|unicode)/i.test(charset)

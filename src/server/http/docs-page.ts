@@ -1,4 +1,4 @@
-/** The OpenAPI document as one page that loads nothing: for a browser at a node without a way to the internet. */
+/** Renders the OpenAPI document as one self-contained page, which works without internet access. */
 import { escape, htmlPage } from "./html.ts";
 import type { OpenApi } from "./openapi.ts";
 

@@ -1,4 +1,4 @@
-/** The description of this door, for programs and for people. */
+/** Serves the API documentation of the HTTP endpoint, as OpenAPI and as HTML. */
 import type { FastifyInstance } from "fastify";
 import type { RouteInfo } from "./data/route.ts";
 import { docsPage } from "./docs-page.ts";

@@ -1,9 +1,11 @@
-/** What all streams of server-sent events share. */
+/** Helpers shared by all streams of server-sent events. */
 import type { ServerResponse } from "node:http";
 import type { FastifyReply } from "fastify";
 
 export const EVENT_STREAM = "text/event-stream";
-/** Comments so often keep proxies from closing a quiet stream, and find out who has gone. */
+/**
+ * The interval of heartbeat comments, which keep proxies from closing an idle stream and detect dead clients.
+ */
 export const HEARTBEAT_MS = 10_000;
 /** How soon a browser comes back after the stream has ended. */
 export const RETRY_MS = 1000;
@@ -22,7 +24,7 @@ export function beginStream(reply: FastifyReply): ServerResponse {
   for (const [name, value] of Object.entries(reply.getHeaders()))
     if (value !== undefined) raw.setHeader(name, value);
   raw.setHeader("x-content-type-options", "nosniff");
-  // The end of the stream is the end of the connection: it must not hold up a door that closes.
+  // Close the connection with the stream, so that it does not delay the endpoint's shutdown.
   raw.setHeader("connection", "close");
   return raw.writeHead(200, STREAM_HEADERS);
 }

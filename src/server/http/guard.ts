@@ -1,6 +1,6 @@
 /**
- * Keeps web pages away from a node that listens on the visitor's own machine. There is no login on loopback, so a page
- * must be able neither to send a request across origins (CSRF) nor to pass itself off as the node by DNS rebinding.
+ * Protects a node on the user's own machine from web pages. Loopback needs no login, so a page must be able
+ * neither to send cross-origin requests (CSRF) nor to pose as the node by DNS rebinding.
  */
 import { isIP } from "node:net";
 
@@ -10,7 +10,9 @@ export function hostOf(header: string | undefined): string | null {
   return match === null ? null : (match[1] ?? match[2]!).toLowerCase();
 }
 
-/** Rebinding needs a name that an attacker's DNS answers for; addresses, localhost and names we were told of are safe. */
+/**
+ * Rebinding needs a name under an attacker's DNS, so IP addresses, localhost and configured names are safe.
+ */
 export function hostAllowed(header: string | undefined, allowed: ReadonlySet<string>): boolean {
   const host = hostOf(header);
   if (host === null) return false;

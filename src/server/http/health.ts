@@ -1,4 +1,4 @@
-/** For orchestrators: does the process run, can the node serve, and if not, why? */
+/** Liveness and readiness probes for orchestrators. */
 import type { FastifyInstance } from "fastify";
 import type { KvorumNode } from "../../node/api.ts";
 
@@ -12,8 +12,8 @@ interface Health {
 }
 
 /**
- * A node is live unless it needs a restart. One that catches up, waits for a leader or has a full disk is not helped by
- * being killed, so no probe of liveness should ask for readiness.
+ * A node is live unless it needs a restart. Killing a node that is catching up, waiting for a leader or out
+ * of disk space does not help, so liveness probes should not check readiness.
  */
 export function serveHealth(app: FastifyInstance, node: KvorumNode, fatalError: () => Error | null): void {
   app.get("/health/live", async (_request, reply) => {

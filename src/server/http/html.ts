@@ -1,4 +1,6 @@
-/** What the pages of a node have in common: they load nothing and run nothing, so they work without a way to the internet. */
+/**
+ * The shared layout of a node's HTML pages. They load and run nothing, so they work without internet access.
+ */
 
 export const HTML_TYPE = "text/html; charset=utf-8";
 

@@ -1,5 +1,5 @@
 /**
- * The HTTP endpoint: health for orchestrators, metrics for Prometheus, status and administration as JSON, and the data.
+ * The HTTP endpoint: health probes, Prometheus metrics, status and administration as JSON, and the data API.
  *
  *   GET  /               the console (`console/`); for programs a plain status page
  *   GET  /health/live    200 while the process runs; 503 once only a restart can help
@@ -19,9 +19,9 @@
  *   /v1/backup/…, /v1/restore/…   `backup.ts`
  *   /v1/commands         one Redis command at a time: `commands/`
  *   /v1/client           typed clients in web pages, by WebSocket: `web-clients.ts`
- *   GET  /v1/openapi.json, /v1/docs   what all of these take and answer
+ *   GET  /v1/openapi.json, /v1/docs   the API reference
  *
- * `authentication.ts` says who may do which.
+ * `authentication.ts` defines the permissions for each route.
  */
 import type { Server as TlsServer } from "node:https";
 import type { IncomingMessage } from "node:http";
@@ -64,7 +64,7 @@ export interface HttpOptions extends AccessOptions, AdministrationOptions, Comma
   readonly port: number;
   /** Default: one of its own, which knows the node's users. */
   readonly security?: Security;
-  /** Of snapshots for backups. Default: one of its own. */
+  /** Holds snapshots for backups. Default: a new one. */
   readonly holder?: Holder;
   /** For typed clients in web pages. Default: as at the RESP port. */
   readonly clientLimits?: Partial<WebClientLimits>;
@@ -83,13 +83,16 @@ export interface HttpServer {
 const CLOSE_GRACE_MS = 2_000;
 /** Keys stand in the path, percent-encoded; longer ones travel in the body of a batch. */
 const MAX_HEADER_BYTES = 64 * 1024;
-/** For the head of a request. */
+/** The timeout for receiving a request's headers. */
 const HEADERS_TIMEOUT_MS = 10_000;
-/** For all of it: 16 MiB come in time at 60 KB a second. A connection on which nothing moves ends after 30 seconds. */
+/**
+ * The timeout for a whole request: enough for 16 MiB at 60 KB/s. A stalled connection closes after 30
+ * seconds.
+ */
 const REQUEST_TIMEOUT_MS = 300_000;
 const ADMIN_BODY = { bytes: 64 * 1024, of: "an administrative request" };
 
-/** Listens, and serves `node` from then on. Fails with a sentence that names the address and the option to change. */
+/** Starts listening and serves `node`. On failure, the error names the address and the option to change. */
 export async function startHttpServer(
   node: KvorumNode,
   options: HttpOptions,
@@ -100,7 +103,7 @@ export async function startHttpServer(
   return { address, close: () => close(app) };
 }
 
-/** The door without a socket. `onRoute` is told of every route. */
+/** Builds the application without listening. `onRoute` is called for every route. */
 export function buildApp(
   node: KvorumNode,
   options: HttpOptions,
@@ -170,7 +173,7 @@ export function bareApp(log: Logger, tls?: TlsIdentity): FastifyInstance {
   return app;
 }
 
-/** Why a door could not be opened, in words, for every reason people meet. */
+/** Explains why a listener could not be opened, for all common causes. */
 export function listenProblem(code: string | undefined, address: Address, option: string): string {
   const where = formatAddress(address);
   switch (code) {

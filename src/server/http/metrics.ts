@@ -1,4 +1,7 @@
-/** `/metrics` in Prometheus' text format. Nothing is counted here: the node's own numbers are read when somebody asks. */
+/**
+ * `/metrics` in Prometheus' text format. Nothing is counted here: the node's own counters are read on each
+ * scrape.
+ */
 import { Counter, Gauge, Registry } from "prom-client";
 import { promisesOf } from "../../core/replications.ts";
 import type { TlsIdentity } from "../../io/transport/tls-sockets.ts";
@@ -123,7 +126,7 @@ export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null, tls
   function update(access: Access, { counters, gauges }: NodeMetrics): void {
     const status = node.status();
     for (const [name, value] of Object.entries(counters)) {
-      // The node counts; a counter of prom-client can only be made to show a total by starting it over.
+      // The node keeps the total. A prom-client counter can only be set to it by resetting it first.
       const metric = made(name.endsWith("_total") ? name : `${name}_total`, Counter);
       metric.reset();
       metric.inc(value);
@@ -180,7 +183,7 @@ export function metricsPage(node: KvorumNode, loopDelays: LoopDelays | null, tls
   // Scrapes at the same time share one.
   let surveys: ReturnType<typeof surveyAll> | null = null;
 
-  // One after the other: what was set for one caller is not for the next.
+  // Render serially, so that values set for one caller do not leak to the next.
   let previous: Promise<unknown> = Promise.resolve();
   return {
     contentType: registry.contentType,

@@ -1,6 +1,6 @@
 /**
- * The OpenAPI 3.1 document, made of the routes themselves: the schemas in it are those that check requests. A test holds it
- * against what the door serves.
+ * Generates the OpenAPI 3.1 document from the routes, with the schemas that validate requests. A test
+ * compares it with what the endpoint serves.
  */
 import { z } from "zod";
 import { ERRORS } from "../../core/errors.ts";

@@ -1,4 +1,4 @@
-/** What is answered when a request fits no route, or fails on its way: always the one shape of `errors.ts`. */
+/** Responses to requests that match no route or that fail, always in the error format of `errors.ts`. */
 import { type IncomingMessage, type ServerResponse, STATUS_CODES } from "node:http";
 import type { Socket } from "node:net";
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
@@ -59,7 +59,7 @@ export function answerProblems(app: FastifyInstance, log: Logger): void {
     for (const each of [method].flat()) routes.push({ method: each, path });
   });
   app.setNotFoundHandler((request, reply) => notFound(routes, request, reply));
-  // What passes by itself says when to come again.
+  // Transient errors say when to retry.
   app.addHook("onSend", async (_request, reply, payload) => {
     const { statusCode } = reply;
     if ((statusCode === 503 || statusCode === 429) && !reply.hasHeader("retry-after"))
@@ -99,7 +99,7 @@ export function answerExpectation(_request: IncomingMessage, response: ServerRes
   response.writeHead(status, headers).end(body);
 }
 
-/** What is no HTTP, or does not come in time, has no request: the answer is written by hand. */
+/** Malformed or timed-out input has no request object, so the response is written directly to the socket. */
 export function answerClientError(error: { readonly code?: string | undefined }, socket: Socket): void {
   if (error.code === "ECONNRESET" || !socket.writable) {
     socket.destroy();

@@ -1,4 +1,7 @@
-/** The part of `/metrics` that comes from the meter. Written as text, since prom-client's histograms take no weighted samples. */
+/**
+ * The request metrics in `/metrics`. Rendered as text, since prom-client's histograms accept no weighted
+ * samples.
+ */
 import { ERRORS, type ErrorCode } from "../../core/errors.ts";
 import { DURATION_BOUNDS, type MeterTotals } from "../../node/report/meter.ts";
 

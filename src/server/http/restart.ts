@@ -57,7 +57,7 @@ export function serveRestart(
   restarter: Restarter | undefined,
 ): void {
   const run: NodeRun = { run: randomUUID(), failure: restarter?.failure ?? null };
-  // Set before the others are asked: of two nodes that are told to restart at once, at least one sees the other.
+  // Set before querying peers: if two nodes are told to restart at once, at least one sees the other's claim.
   let isClaimed = false;
   app.addHook("onReady", async () => node.inquiries.serve("restarting", () => isClaimed));
   app.get(PATH, async () => run);
@@ -68,7 +68,7 @@ export function serveRestart(
     if (parsed.data.node !== name) throw problem("bad-request", `This is ${name}, not ${parsed.data.node}.`);
     if (restarter === undefined)
       throw httpProblem("cannot-restart", { message: `${name} is part of another program: restart that.` });
-    // Before the claim: this takes seconds, and two nodes would keep refusing for each other's sake.
+    // Check before claiming: this takes seconds, during which two nodes would keep blocking each other.
     const fault = await restarter.check();
     if (fault !== null)
       throw httpProblem("cannot-restart", { message: `${name} would not start again: ${fault}` });

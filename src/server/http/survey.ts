@@ -1,6 +1,6 @@
 /**
- * The queues, ledgers or directories in the shards that this node leads, for a scrape. It reads the replicas here as they are: that needs no majority and wakes
- * no group.
+ * Collects, for a scrape, the queues, ledgers or directories in the shards that this node leads. It reads
+ * local replicas directly, which needs no quorum and leaves groups quiesced.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Failure, type Reply } from "../../core/reply.ts";
@@ -80,7 +80,7 @@ export async function survey<Stats>(
   }
 
   const led = node.status().replicas.filter(({ group, role }) => group !== 0 && role === "leader");
-  // All first keys, then all second ones: a crowded shard does not push out the others.
+  // Visit shards round-robin, so that a shard with many keys does not displace the others.
   const rounds: (readonly [ReplicaStatus, Uint8Array])[][] = [];
   await Promise.all(
     led.map(async (shard) => {

@@ -1,6 +1,6 @@
 /**
- * Typed clients in web pages: the frames of `KVORUM ATTACH` over a WebSocket (`src/api/wire/web.ts`). For them hold the rules of requests:
- * who may call the node by which name, from which origin, and who has to log in.
+ * Serves typed clients in web pages: the frames of `KVORUM ATTACH` over a WebSocket (`src/api/wire/web.ts`).
+ * The host, origin and login checks of ordinary requests apply.
  */
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
@@ -91,7 +91,7 @@ export function serveWebClients(
 
   const greet = async (socket: WebSocket, request: IncomingMessage): Promise<void> => {
     const address = request.socket.remoteAddress ?? "?";
-    // What comes meanwhile waits with the kernel.
+    // Meanwhile, incoming data stays in the kernel's buffer.
     socket.pause();
     const principal = await admit(request, address);
     if (socket.readyState !== socket.OPEN) return;
@@ -139,8 +139,9 @@ function isForUs({ headers, url = "" }: IncomingMessage): boolean {
 }
 
 /**
- * Whoever offers another protocol (Java's HTTP client does, with `h2c`) gets an answer in HTTP/1.1. Since somebody listens for upgrades,
- * Node has let go of the connection: it gets it back, with the request as if nothing had been offered.
+ * Answers an upgrade offer for another protocol (Java's HTTP client sends `h2c`) in HTTP/1.1. Because an
+ * upgrade listener exists, Node has detached the connection; this hands it back, with the offer removed from
+ * the request.
  */
 function answerWithoutUpgrade(
   { server }: FastifyInstance,

@@ -1,4 +1,4 @@
-/** Options that are valid one by one and do not fit together. */
+/** Detects options that are valid individually but conflict with each other. */
 import { isLoopback } from "../notation.ts";
 import { planProblems } from "../processes/plan.ts";
 import type { ServerOptions } from "./schema.ts";
@@ -10,7 +10,7 @@ export interface Contradiction {
   readonly advice: string;
 }
 
-/** What no single option can know. Empty when the options fit together. */
+/** Returns the conflicts between options; empty if there are none. */
 export function contradictions(options: ServerOptions): readonly Contradiction[] {
   const found: Contradiction[] = [];
   const { host: listen, advertiseHost, raft } = options;

@@ -16,7 +16,7 @@ export interface NamedAddress extends Address {
   readonly name: string;
 }
 
-/** What the table knows of an option besides its schema. */
+/** An option's metadata besides its schema. */
 export interface OptionInfo {
   readonly description: string;
   /** How an accepted value looks, in words: completes the sentence "expected …". */
@@ -35,7 +35,7 @@ const NAME_PATTERN = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
 export const KIB = 1_024;
 export const MIB = 1_048_576;
 
-/** What is text becomes a value; what cannot be read stays as it is, for the schema to refuse. */
+/** Parses text into a value. Unparsable input is left unchanged for the schema to reject. */
 const read =
   <T>(parse: (text: string) => T | null) =>
   (value: unknown): unknown =>
@@ -48,7 +48,7 @@ const boolean = read(parseBoolean);
 export const trimmed = read((text) => text.trim());
 export const lowerCase = read((text) => text.trim().toLowerCase());
 
-/** Text is a list separated by commas, semicolons or white space; flags that are given several times arrive as a list of such texts. */
+/** Splits text at commas, semicolons or white space. A repeated flag arrives as a list of such texts. */
 export function list(value: unknown): unknown {
   if (typeof value === "string") return split(value);
   if (Array.isArray(value) && value.every((item) => typeof item === "string")) return value.flatMap(split);
@@ -195,7 +195,7 @@ export const origin = z.string().transform((text, context): string => {
   return z.NEVER;
 });
 
-/** The text is not repeated: it may hold a password. */
+/** The error does not echo the text, which may contain a password. */
 export const endpoint = z.string().transform((text, context): string => {
   const url = /^https?:\/\//i.test(text) && URL.canParse(text) ? new URL(text) : null;
   if (url !== null && url.href === `${url.origin}/`) return url.origin;

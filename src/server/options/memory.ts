@@ -1,21 +1,24 @@
 /**
- * Sizes caches and buffers by the memory that a node may use. The defaults suit 4 GiB and more; below that, each bound
- * that the user has not set becomes a share of what there is.
+ * Sizes caches and buffers by the memory available to a node. The defaults suit 4 GiB or more; below that,
+ * each limit that the user has not set becomes a share of the available memory.
  */
 import { totalmem } from "node:os";
 import { MIB } from "./kinds.ts";
 import type { ServerOptions } from "./schema.ts";
 
-/** What a node takes before it holds any data: the runtime and its code. */
+/** A node's footprint without data: the runtime and its code. */
 const BASE_BYTES = 128 * MIB;
 const MIN_SHARED_BYTES = 64 * MIB;
 
 interface Share {
   readonly section: "limits" | "storage";
   readonly name: string;
-  /** It gets one part in so many. All shares exceed the whole a little, as they are never all used at once. */
+  /**
+   * The limit gets 1/`parts` of the memory. The shares sum to slightly over 1, as they are never all full at
+   * once.
+   */
   readonly parts: number;
-  /** What other options demand of it. */
+  /** The minimum that other options require. */
   readonly atLeast?: (options: ServerOptions) => number;
 }
 
@@ -63,7 +66,10 @@ export function memoryShare({ limits, processes }: ServerOptions, parts: number)
 const valueOf = (options: ServerOptions, { section, name }: Share): number =>
   (options[section] as Readonly<Record<string, number>>)[name]!;
 
-/** `available` stands in for `limits.memoryBytes` where that is 0. `isSet` takes a path such as `limits.maxShards`. */
+/**
+ * Scales the unset limits. `available` applies if `limits.memoryBytes` is 0. `isSet` takes a path such as
+ * `limits.maxShards`.
+ */
 export function fitToMemory(
   given: ServerOptions,
   available: number,

@@ -1,4 +1,4 @@
-/** Options that bound what a node takes of memory and disk. */
+/** Options that limit a node's use of memory and disk. */
 import { z } from "zod";
 import { DEFAULT_NODE_LIMITS } from "../../node/options.ts";
 import { DEFAULT_OPTIONS as DEFAULT_RESP_OPTIONS } from "../resp/options.ts";

@@ -1,4 +1,4 @@
-/** Every option of a node: its name, meaning, unit, default and what it accepts. The order is that of `--help`. */
+/** Every option of a node: name, meaning, unit, default and accepted values, in the order of `--help`. */
 import { z } from "zod";
 import { MESHES } from "../../core/mesh.ts";
 import { CONSOLE_COLORS, CONSOLE_MODES, DEFAULT_CONSOLE } from "../http/console/settings.ts";
@@ -221,5 +221,5 @@ export const schema = z.strictObject({
   membership,
 });
 
-/** Everything a node has to be told, validated. */
+/** A node's complete, validated configuration. */
 export type ServerOptions = z.infer<typeof schema>;

@@ -1,4 +1,4 @@
-/** What a supervisor and its processes say to each other, over the channel that Node opens between parent and child. */
+/** Messages between a supervisor and its child processes, over Node's IPC channel. */
 import type { ServerOptions } from "../options.ts";
 import type { RunningServer } from "../start-server.ts";
 
@@ -9,10 +9,10 @@ export type ToProcess =
   | { readonly type: "client" };
 
 export type FromProcess =
-  /** Its doors are open: it takes clients. */
+  /** The process's endpoints are open, and it accepts clients. */
   | { readonly type: "open" }
   | { readonly type: "ready"; readonly addresses: RunningServer["addresses"] }
-  /** It restarts, and takes no more clients. */
+  /** The process is restarting, and accepts no more clients. */
   | { readonly type: "closing" }
   /** Not ready yet, and why. */
   | { readonly type: "waiting"; readonly reason: string };

@@ -1,8 +1,11 @@
-/** Finds the directories of processes that are not to run: a machine that is started with fewer than before. */
+/**
+ * Finds the data directories of processes that will not run because the machine was started with fewer than
+ * before.
+ */
 import { readdirSync } from "node:fs";
 import { processesDirectory } from "./plan.ts";
 
-/** What to say about them; empty when there are none. */
+/** Returns warnings about such directories; empty if there are none. */
 export function leftOutWarnings(dataDir: string, name: string, processes: number): readonly string[] {
   const numbers = furtherProcesses(dataDir).filter((number) => number > processes);
   if (numbers.length === 0) return [];
@@ -21,7 +24,7 @@ export function furtherProcesses(dataDir: string): readonly number[] {
       .filter(Number.isInteger)
       .sort((a, b) => a - b);
   } catch (error) {
-    // It ran one process at a time, or never.
+    // The machine has never run more than one process.
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
     throw error;
   }

@@ -1,14 +1,14 @@
 /**
- * What `--processes N` makes of the options of one machine: the options of N nodes. Pure; the same options give the same plan on
- * every start, since a node is its directory and its address.
+ * Expands one machine's options into those of N nodes, for `--processes N`. Pure: the same options must give
+ * the same plan on every start, since a node is identified by its directory and address.
  *
  *   process   name      data directory        ports
  *   1         n1        DIR                   as given, and one of its own for Redis clients
  *   2         n1.2      DIR/processes/2       the same, a stride higher
  *   3         n1.3      DIR/processes/3       two strides higher
  *
- * The first one keeps the directory, the peer port and the HTTP port of the machine, so a machine that ran one process can run several.
- * The given RESP port is shared by all.
+ * The first process keeps the machine's directory, peer port and HTTP port, so a machine that ran one process
+ * can switch to several. All processes share the given RESP port.
  */
 import { join } from "node:path";
 import type { Address } from "../../core/world.ts";
@@ -17,15 +17,17 @@ import type { Contradiction, NamedAddress, ServerOptions } from "../options.ts";
 export interface MachinePlan {
   /** The options of each process, in order; every one a complete set for one node. */
   readonly processes: readonly ServerOptions[];
-  /** Where Redis clients connect who need not know that there are several. */
+  /** The RESP address shared by all processes. */
   readonly shared: Address;
-  /** What is allowed, and should be known. */
+  /** Warnings about settings that are allowed but noteworthy. */
   readonly warnings: readonly string[];
 }
 
-/** Where the processes' own ports for Redis clients begin, above the shared one: the three ports in between have other uses. */
+/**
+ * The offset of the per-process RESP ports from the shared one. The three ports in between have other uses.
+ */
 const OWN_RESP_DISTANCE = 4;
-/** Of the keyspace that a cluster starts with, for each process that founds it. */
+/** Shards of the initial keyspace per founding process. */
 const SHARDS_PER_PROCESS = 4;
 const FEWEST_SHARDS = 8;
 const MOST_SHARDS = 1024;
@@ -76,7 +78,7 @@ export function planProcesses(options: ServerOptions): MachinePlan {
   };
 }
 
-/** Why there is no such plan. Empty when there is one. */
+/** Returns the reasons why no plan is possible; empty if one is. */
 export function planProblems(options: ServerOptions): readonly Contradiction[] {
   const found: Contradiction[] = [];
   const { founders } = founding(options);
@@ -133,8 +135,9 @@ interface Founding {
 }
 
 /**
- * A list of machines stands for all their processes, which are as many and as far apart on each. A list that names a further
- * process, such as n1.2, is taken as it is: so machines of different sizes found a cluster.
+ * Expands a list of machines to all their processes, assuming the same count and stride on each. A list that
+ * names a further process, such as n1.2, is taken literally, so machines of different sizes can found a
+ * cluster.
  */
 function founding(options: ServerOptions): Founding {
   const self = { name: options.name, host: options.advertiseHost ?? options.host, port: options.peerPort };
@@ -158,7 +161,10 @@ function isFurtherProcess(name: string, names: readonly string[]): boolean {
   return match !== null && Number(match[2]) > 1 && names.includes(match[1]!);
 }
 
-/** Who founds and who joins: the founders together, everybody else through any of them. */
+/**
+ * Decides how a process enters the cluster: founders bootstrap it together, and the others join through any
+ * founder.
+ */
 function entryOf(
   options: ServerOptions,
   founders: readonly NamedAddress[],
@@ -183,7 +189,7 @@ function portsOf(
   };
 }
 
-/** Any free port stays any free port. */
+/** Port 0 (any free port) stays 0. */
 const portFor = (first: number, number: number, { processPortStride }: ServerOptions): number =>
   first === 0 ? 0 : first + processPortStride * (number - 1);
 

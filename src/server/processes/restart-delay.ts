@@ -1,9 +1,9 @@
-/** When a process that died is started again: soon after the first time, later and later while it keeps dying. Pure. */
+/** Backoff for restarting a crashed process: short at first, longer while it keeps crashing. Pure. */
 import type { Millis } from "../../core/machine.ts";
 
 const FIRST_MS = 250;
 const LONGEST_MS = 30_000;
-/** A process that served for so long is taken to be well. */
+/** A process that has served for this long counts as healthy. */
 const WELL_AFTER_MS = 60_000;
 
 export class RestartDelay {

@@ -1,13 +1,13 @@
 /**
- * The port that all processes of a machine share. The supervisor accepts, reads nothing, and hands the connection to one of them, in turn:
- * from then on client and node talk directly. (Sharing the listening socket itself would leave it to the kernel who accepts, and that
- * prefers whoever woke up last.)
+ * The port shared by all processes of a machine. The supervisor accepts each connection and, without reading,
+ * passes it to a process round-robin; client and node then talk directly. Sharing the listening socket
+ * instead would let the kernel choose, and it favours the process that woke last.
  */
 import { createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import type { Address, Logger } from "../../core/world.ts";
 import { formatAddress } from "../notation.ts";
 
-/** Takes clients while it can. */
+/** A process to which connections can be passed. */
 export interface Taker {
   readonly takesClients: boolean;
   take(socket: Socket): void;
@@ -51,7 +51,7 @@ export class SharedPort {
     });
   }
 
-  /** Takes no more connections. Those that were handed out belong to others. */
+  /** Stops accepting. Connections already passed on are unaffected. */
   close(): void {
     this.#server.close();
   }
@@ -67,7 +67,7 @@ export class SharedPort {
       taker.take(socket);
       return;
     }
-    // As if nobody listened: clients try again.
+    // Behave as if nothing were listening, so that clients retry.
     this.#log.warn({ address: socket.remoteAddress }, "refused a client: no process accepts connections");
     socket.destroy();
   }

@@ -1,9 +1,9 @@
 /**
- * One of the processes of a machine, as its supervisor sees it. It is brought back when it ends without having been told to.
+ * A child process as its supervisor sees it. It is restarted if it exits without being told to.
  *
- *   stopped ──start──▶ starting ──doors open──▶ open ──node ready──▶ ready
+ *   stopped ──start──▶ starting ──ports open──▶ open ──node ready──▶ ready
  *      ▲                  │                       │                    │
- *      └──stop, then it ends                      └────── dies ────────┘──▶ waiting to be started again
+ *      └──stop, then it ends                      └────── dies ────────┘──▶ waiting to be restarted
  */
 import { spawn, type ChildProcess } from "node:child_process";
 import type { Socket } from "node:net";
@@ -23,9 +23,12 @@ export interface ProcessSettings {
   readonly command: readonly [program: string, ...args: string[]];
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly log: Logger;
-  /** Also each time it has come back. */
+  /** Called when the process is ready, also after each restart. */
   readonly ready: (addresses: RunningServer["addresses"], afterMs: Millis) => void;
-  /** It ended by itself before it was ever ready, and said why on standard error: starting it again would not help. */
+  /**
+   * Called if the process exited before it was ever ready, with the reason on standard error. A restart would
+   * not help.
+   */
   readonly failed: () => void;
 }
 
@@ -72,8 +75,8 @@ export class SupervisedProcess implements Taker {
     const { command, env, options, log } = this.#settings;
     const [program, ...args] = command;
     const child = spawn(program, [...args, this.name], {
-      // A group of its own: Ctrl-C is for the supervisor, which then stops its processes in order. The channel tells the process
-      // when the supervisor is gone.
+      // Use a separate process group, so that Ctrl-C reaches only the supervisor, which then stops its
+      // children gracefully. A child learns from the channel when the supervisor is gone.
       detached: true,
       stdio: ["ignore", "ignore", detachedStderr(), "ipc"],
       env: { ...env },
@@ -94,7 +97,7 @@ export class SupervisedProcess implements Taker {
           { process: this.name, error: error.message },
           "cannot start a process, or cannot send to it",
         );
-        // Without a process there will be no exit either.
+        // If spawning failed, there will be no exit event.
         if (child.pid === undefined) gone({ code: null, signal: null });
       });
     });
@@ -108,13 +111,16 @@ export class SupervisedProcess implements Taker {
     else this.#send(child, { type: "client" }, socket);
   }
 
-  /** Asks it to end, and ends it after `patience` milliseconds. True: it ended in order. */
+  /**
+   * Asks the process to stop, and kills it after `patience` milliseconds. Returns true if it stopped
+   * gracefully.
+   */
   async stop(patience: Millis): Promise<boolean> {
     this.#stopping = true;
     if (this.#restart !== null) clearTimeout(this.#restart);
     const child = this.#child;
     if (child === null) return true;
-    // A process that has not come as far as to listen to signals just ends, and has nothing to put in order.
+    // A process that has not yet installed its signal handlers just exits, and has nothing to clean up.
     const young = this.#state === "starting";
     askToStop(child);
     const impatient = setTimeout(() => {
@@ -145,7 +151,7 @@ export class SupervisedProcess implements Taker {
   #send(child: ChildProcess, message: ToProcess, socket?: Socket): void {
     child.send(message, socket, {}, (error) => {
       if (error === null) return;
-      // It is ending; its exit says the rest.
+      // The process is exiting; its exit event handles the rest.
       this.#settings.log.debug({ process: this.name, error: error.message }, "a process was not reached");
       socket?.destroy();
     });

@@ -1,11 +1,14 @@
-/** The other end of the channel: a process learns from its supervisor what to run, gets clients from it, and tells it how it is. */
+/**
+ * The child's end of the supervisor channel: receives its options and client connections, and reports its
+ * state.
+ */
 import type { Socket } from "node:net";
 import { obeyParent } from "../../io/world/platform/children.ts";
 import type { ServerOptions } from "../options.ts";
 import type { RunningServer } from "../start-server.ts";
 import type { FromProcess, ToProcess } from "./channel.ts";
 
-/** A process whose supervisor is gone ends in order, and after so long anyhow. */
+/** How long an orphaned process may take to shut down gracefully before it exits anyway. */
 const ORPHANS_PATIENCE_MS = 10_000;
 
 export class Supervision {
@@ -37,7 +40,7 @@ export class Supervision {
     });
   }
 
-  /** The doors are open: from now on clients may be handed over. */
+  /** Reports that the endpoints are open, so clients may be handed over. */
   open(server: RunningServer): void {
     this.#server = server;
     this.#send({ type: "open" });

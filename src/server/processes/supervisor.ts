@@ -1,4 +1,6 @@
-/** Runs the processes of one machine, and the port that they share. Stores nothing and serves nothing itself. */
+/**
+ * Runs the processes of one machine and their shared port. The supervisor itself stores and serves nothing.
+ */
 import type { Millis } from "../../core/machine.ts";
 import type { Address, Logger } from "../../core/world.ts";
 import type { RunningServer } from "../start-server.ts";
@@ -12,13 +14,13 @@ export interface SupervisorSettings {
   readonly command: readonly [program: string, ...args: string[]];
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly log: Logger;
-  /** Also each time it has come back. */
+  /** Called when a process is ready, also after each restart. */
   readonly onReady: (name: string, addresses: RunningServer["addresses"], afterMs: Millis) => void;
   /** A process cannot begin to serve, and has said why on standard error. */
   readonly onFailed: (name: string) => void;
 }
 
-/** How long processes may take to answer what is under way and to hand over what they lead. */
+/** How long processes may take to finish in-flight requests and transfer leaderships. */
 const CLOSE_PATIENCE_MS = 10_000;
 
 export class Supervisor {
@@ -33,7 +35,10 @@ export class Supervisor {
     this.address = address;
   }
 
-  /** Takes the shared port and starts the processes. Rejects with a sentence when the port cannot be had; nothing runs then. */
+  /**
+   * Binds the shared port and starts the processes. If binding fails, rejects with an explanation and starts
+   * nothing.
+   */
   static async start(settings: SupervisorSettings): Promise<Supervisor> {
     const { plan, command, env, log, onReady, onFailed } = settings;
     const processes = plan.processes.map((options): SupervisedProcess => {
@@ -60,7 +65,7 @@ export class Supervisor {
     );
   }
 
-  /** Ends all processes, and those that do not end in time anyhow. True: all of them ended in order. */
+  /** Stops all processes, killing those that do not stop in time. Returns true if all stopped gracefully. */
   async close(): Promise<boolean> {
     this.#port.close();
     const orderly = await Promise.all(this.#processes.map((process) => process.stop(CLOSE_PATIENCE_MS)));

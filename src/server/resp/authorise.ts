@@ -1,4 +1,4 @@
-/** Whether a client may run a command, and what it is told otherwise: in the words of Redis 7.0. */
+/** Authorizes commands, with the error messages of Redis 7.0. */
 import type { GroupId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";
 import { promisesOf } from "../../core/replications.ts";
@@ -24,7 +24,7 @@ export const NO_KEY = new Failure(
   "forbidden",
 );
 
-/** Null: it may be run. `access` null: the client has not logged in. */
+/** Returns null if the command may run. `access` is null if the client has not logged in. */
 export function refusalOf(
   command: Command,
   args: Args,
@@ -71,8 +71,8 @@ function roleRefusal(command: Command, args: Args, access: Access, node: KvorumN
 }
 
 /**
- * The same for an operation of the typed client. What has no key is judged by the keyspace of `group`; a session is for
- * writing. Every key of every command counts, whatever group the request names.
+ * Authorizes an operation of the typed client. A keyless one is checked against the keyspace of `group`, and
+ * a session needs write access. Every key of every command is checked, whichever group the request names.
  */
 export function operationRefusal(
   operation: Operation,
@@ -130,15 +130,18 @@ function groupRefusal(
   return shard !== undefined && access.in(shard.keyspace, role) ? null : noCommand(name);
 }
 
-/** Channels belong to no keyspace: who may read in all of them may listen, who may write in all of them may publish. */
+/**
+ * Channels belong to no keyspace: subscribing needs read access to all keyspaces, and publishing write access
+ * to all.
+ */
 export const mayListen = (node: KvorumNode, access: Access): boolean => inAll(node, "read", access);
 
 export const mayPublish = (node: KvorumNode, access: Access | null): boolean =>
   access !== null && (access.everywhere("write") || inAll(node, "write", access));
 
 /**
- * The shard that keeps the scripts which this user sends. A new script may evict others, so it has to be a shard that
- * the user may write. Null: there is none.
+ * The shard that stores this user's scripts, or null. A new script may evict others, so the user must have
+ * write access to it.
  */
 export function scriptHomeOf(node: KvorumNode, access: Access | null): GroupId | null {
   if (access === null) return null;

@@ -1,12 +1,13 @@
+/** The parser limits of one RESP client. */
 import type { ParserLimits } from "./parser.ts";
 
 /** As in Redis: enough to log in. */
 const STRANGERS_BULK_BYTES = 16 * 1024;
 const STRANGERS_COMMAND_BYTES = 64 * 1024;
 
-/** The server's limits as they are now, and lower ones until the client has logged in. */
+/** The server's current limits, reduced until the client has logged in. */
 export class ClientLimits implements ParserLimits {
-  /** The client has not logged in, as of what was read last, and has to. */
+  /** Whether the client still had to log in, as of the last read. */
   isStranger = true;
   readonly #server: ParserLimits;
 

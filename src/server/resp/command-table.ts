@@ -1,8 +1,8 @@
-/** All commands a client can name, found by the bytes of the name without making a string of it. */
+/** A hash table of all commands, looked up by the bytes of the name without allocating a string. */
 import { invariant } from "../../core/assert.ts";
 import type { Command, CommandCatalog } from "./session.ts";
 
-/** A power of two, several times the number of commands, so that few names share a place. */
+/** A power of two, several times the number of commands, to keep collisions rare. */
 const PLACES = 2048;
 
 const LOWER_CASE = Uint8Array.from({ length: 256 }, (_, byte) =>

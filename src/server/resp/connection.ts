@@ -1,5 +1,5 @@
 /**
- * One client.
+ * One RESP client connection.
  *
  *   socket -> parser -> command -> slot ............ in the order of the requests
  *                          |         ^
@@ -7,8 +7,8 @@
  *                        order -> node, or answered here
  *   socket <- writer <- slots that are answered, from the front, one write a turn
  *
- * Reading pauses while too much is unanswered or unsent, and goes on when half of that is gone. A client over a hard limit
- * is disconnected.
+ * Reading pauses while too much is unanswered or unsent, and resumes when half of that has drained. A client
+ * over a hard limit is disconnected.
  */
 import { performance } from "node:perf_hooks";
 import type { Ack } from "../../core/machine.ts";
@@ -73,23 +73,23 @@ export interface ConnectionHost extends ServerContext {
   readonly commands: CommandTable;
   /** Reads a key's version. */
   readonly probe: DataCommand;
-  /** Shared by all connections: whoever writes takes what it wrote before anybody else writes. */
+  /** Shared by all connections, so each must take its output before another one writes. */
   readonly writer: ReplyWriter;
   /** Asks for one `flush` at the end of this turn. */
   scheduleFlush(connection: Connection): void;
-  /** The buffers of all clients together are over their limit. */
+  /** Called when the buffers of all clients together exceed their limit. */
   relieve(): void;
   closed(connection: Connection): void;
-  /** `closed` was called before. The socket is somebody else's now. */
+  /** Hands the socket over to the typed protocol. `closed` has already been called. */
   attach(socket: Socket, peer: AttachedPeer): void;
 }
 
-/** As many bytes are handed to the socket at once, and as many may wait in it before the next are written. */
+/** The bytes per socket write, and the most that may be buffered in the socket before the next write. */
 const WRITE_BYTES = 512 * 1024;
 
 const LOWER_CASE = 0x61;
 
-/** What was sent behind a login that is not decided yet. */
+/** A command pipelined behind a pending login. */
 interface Held {
   readonly command: Command | Failure;
   readonly args: Args;
@@ -130,7 +130,7 @@ export class Connection implements MultiClient {
   readonly #order = new CommandOrder();
   readonly #multi: Multi = new Multi(this);
   readonly #window: Window;
-  /** It writes the names of commands in upper case. */
+  /** Whether the client writes command names in upper case. */
   isUpperCase = false;
   lastCommand = "NULL";
 
@@ -142,10 +142,10 @@ export class Connection implements MultiClient {
   #part = 0;
   #inputBytes = 0;
   #replyBytes = 0;
-  /** What the server's sum holds of this connection. */
+  /** This connection's contribution to the server's total of buffered bytes. */
   #reportedBytes = 0;
 
-  /** The rights that were last found to allow listening. They are replaced by each login and change of the user. */
+  /** The rights last verified to allow subscribing. Each login or change of the user replaces the object. */
   #listeningAs: Rights | null = null;
   #flushScheduled = false;
   #paused = false;
@@ -187,7 +187,7 @@ export class Connection implements MultiClient {
     socket.on("close", this.#onSocketClose);
   }
 
-  /** Nothing is owed to the client, and it waits for nothing. */
+  /** Whether no replies are pending and the client waits for nothing. */
   get idle(): boolean {
     return (
       this.#slots.length === this.#head &&
@@ -289,7 +289,7 @@ export class Connection implements MultiClient {
     this.#inputBytes += bytes;
   }
 
-  /** `command` as a failure: why it is none. */
+  /** `command` is a failure if the request names no valid command. */
   #dispatch(command: Command | Failure, args: Args, bytes: number): void {
     this.#advanceReplyMode();
     this.tracker?.nextCommand();
@@ -368,8 +368,8 @@ export class Connection implements MultiClient {
   }
 
   /**
-   * Nothing behind a login is looked at before it is decided: it may be meant for the user who logs in. Nor behind a subscription: what may
-   * come next depends on it.
+   * Holds back later commands until this one completes. Commands after a login may be meant for the new user,
+   * and a subscription determines which commands are allowed next.
    */
   #runAlone(command: LoginCommand | SubscriptionCommand, args: Args, bytes: number): void {
     let slot: LaterSlot | null = null;
@@ -412,7 +412,7 @@ export class Connection implements MultiClient {
     this.#settle();
   }
 
-  /** An operation whose turn in the order has come. */
+  /** Launches an operation that is no longer blocked by earlier ones. */
   launch(operation: Running): void {
     this.tracker?.starting(operation);
     this.#window.launch(operation);
@@ -450,7 +450,7 @@ export class Connection implements MultiClient {
     else if (this.#slots[this.#head] === operation) this.#scheduleFlush();
   }
 
-  /** In the place of a reply that alone would close the connection. What was done stays done. */
+  /** Replaces a reply so large that it would close the connection. The command's effects remain. */
   #tooLong(operation: Running, bytes: number): Failure {
     return failureReply(
       operation.calls().some(({ spec }) => spec.access === "write") ? "reply-forgotten" : "too-large",
@@ -458,7 +458,7 @@ export class Connection implements MultiClient {
     );
   }
 
-  /** Sends what is answered, from the front. */
+  /** Sends the completed replies at the front of the queue. */
   flush(): void {
     this.#flushScheduled = false;
     if (this.#closed) return;
@@ -498,7 +498,7 @@ export class Connection implements MultiClient {
     const { address, peer, principal, server } = this;
     const socket = this.#socket;
     for (const event of ["data", "drain", "end", "error"]) socket.removeAllListeners(event);
-    // Others listen for it too, to count the socket.
+    // Remove only our listener: others use this event to count sockets.
     socket.off("close", this.#onSocketClose);
     this.#onClose();
     server.attach(socket, { peer, address, access: () => server.security.access(principal, address) });
@@ -527,7 +527,7 @@ export class Connection implements MultiClient {
     this.#settle();
   }
 
-  /** What goes wrong with the requests of one client is the end of that client only. */
+  /** Confines an exception to this client by closing its connection. */
   #guarded(work: () => void): void {
     try {
       work();
@@ -546,7 +546,7 @@ export class Connection implements MultiClient {
   }
 
   #onDrain(): void {
-    // Also without a reply that is ready: what was sent makes room for commands that wait.
+    // Flush even if no reply is ready: the drained bytes make room for waiting commands.
     this.flush();
   }
 
@@ -585,7 +585,7 @@ export class Connection implements MultiClient {
     this.server.closed(this);
   }
 
-  /** Holds the client to its limits, after anything that changed its buffers. */
+  /** Enforces the client's limits. Call after anything that changes its buffers. */
   #settle(): void {
     if (this.#closed) return;
     const { options, stats } = this.server;
@@ -629,7 +629,7 @@ export class Connection implements MultiClient {
     this.server.scheduleFlush(this);
   }
 
-  /** In the next turn: others are served first. */
+  /** Flushes in the next event loop turn, so that other clients are served first. */
   #flushLater(): void {
     if (this.#flushScheduled) return;
     this.#flushScheduled = true;

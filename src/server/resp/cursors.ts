@@ -1,7 +1,7 @@
 /**
- * Positions of unfinished scans. RESP clients carry a cursor as a 64-bit number, too small for the key at which a scan goes
- * on, so the number stands for an entry of this table. It is bounded: the position that was used longest ago is forgotten,
- * and whoever comes back with it gets a definite error instead of wrong results.
+ * A table of the positions of unfinished scans. A RESP cursor is a 64-bit number, too small for the key at
+ * which a scan resumes, so it refers to an entry here. The least recently used entry is evicted, and its
+ * cursor then gets a definite error instead of wrong results.
  */
 import { randomInt } from "node:crypto";
 import type { SlotSet } from "./cluster/slot-set.ts";
@@ -13,26 +13,29 @@ export interface ScanPosition {
   readonly group: number;
   /** Where the shard's own scan goes on. */
   readonly from: Uint8Array;
-  /** Of a client that knows Redis Cluster: which slots are being walked, and which have been or are. */
+  /** For a cluster-aware client: the slots being scanned, and those scanned so far including these. */
   readonly slots?: { readonly walked: SlotSet; readonly seen: SlotSet };
 }
 
 interface Entry {
   readonly position: ScanPosition;
   readonly bytes: number;
-  /** The cursor from which this one was reached: its holder has got this one by now and will not go back. */
+  /** The preceding cursor. A client that presents this one will not use that one again. */
   readonly previous: number;
 }
 
 const SERIAL_BITS = 31;
-/** All positions together; only keys of kilobytes come near it. */
+/** The limit for all positions together. Only kilobyte-sized keys approach it. */
 const MAX_BYTES = 64 * 1024 * 1024;
 
 export class CursorTable {
   readonly #limit: number;
   /** In order of last use. */
   readonly #entries = new Map<number, Entry>();
-  /** Cursors of one server carry its own random number above the serial, so that another server does not take them for its. */
+  /**
+   * A random per-server number above the serial, so that other servers do not mistake these cursors for their
+   * own.
+   */
   readonly #base = randomInt(1, 2 ** 21) * 2 ** SERIAL_BITS;
   #serial = 0;
   #bytes = 0;
@@ -48,7 +51,7 @@ export class CursorTable {
   /** A number below 2^53, never 0. `previous` is the cursor that the client came with, or 0. */
   save(position: ScanPosition, previous: number): number {
     const reached = this.#entries.get(previous);
-    // A step may be asked for again when its answer was lost, so the last cursor stays good; the one before it is done.
+    // A step may be retried after a lost reply, so the last cursor stays valid. The one before it is dropped.
     if (reached !== undefined) this.#forget(reached.previous);
     this.#serial = (this.#serial + 1) % 2 ** SERIAL_BITS;
     const cursor = this.#base + this.#serial;

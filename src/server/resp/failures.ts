@@ -1,4 +1,4 @@
-/** Errors of the door in Redis' own words. */
+/** Errors of the RESP endpoint, worded as in Redis. */
 import { binaryString } from "../../core/bytes.ts";
 import { Failure } from "../../core/reply.ts";
 

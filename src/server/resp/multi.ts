@@ -55,7 +55,7 @@ export class Multi {
     this.#watches = new Watches();
   }
 
-  /** A command that was not even begun; a transaction that it belongs to will not be either. */
+  /** Rejects a command before it starts, which also fails the transaction that it belongs to. */
   refuse(failure: Failure): void {
     if (this.#transaction !== null) this.#transaction.failed = true;
     this.#client.reply(failure);
@@ -101,7 +101,7 @@ export class Multi {
     if (transaction.bytes + bytes > limit) {
       this.refuse(new Failure(`ERR the transaction is over the limit of ${limit} bytes`));
     } else {
-      // A transaction that is lost already is not worth its memory.
+      // Do not spend memory on a transaction that has already failed.
       if (!transaction.failed) transaction.queue(command, args, bytes);
       this.#client.reply(QUEUED);
     }
@@ -154,7 +154,7 @@ export class Multi {
       this.#client.reply(EXECABORT);
       return;
     }
-    // Its user's roles may have changed since, and so may the leader.
+    // The user's roles or the leader may have changed since the commands were queued.
     const refusal =
       transaction.refusal(
         (command, args) =>

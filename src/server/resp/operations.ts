@@ -1,4 +1,4 @@
-/** Commands under way: what each does when its turn in the order of its connection has come. */
+/** In-flight commands: what each kind does once the connection's ordering lets it start. */
 import { performance } from "node:perf_hooks";
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { Failure, flattened, OK, type Reply } from "../../core/reply.ts";
@@ -28,7 +28,7 @@ export interface OperationClient extends Session {
   readonly scriptCalls: ScriptCalls;
   /** Why its user may not run this command now, or null. */
   forbidden(command: Command, args: Args): Failure | null;
-  /** An operation whose turn in the order has come. */
+  /** Launches an operation that is no longer blocked by earlier ones. */
   launch(operation: Running): void;
   /** The reply of an operation; later ones of the same operation are ignored. */
   answer(operation: Running, reply: Reply): void;
@@ -43,7 +43,7 @@ interface OperationServer extends ServerContext {
 
 export const NO_ARGS: Args = [];
 
-/** Some of them may move without the others, and hold up the command while those behind it go on. */
+/** Whether some of the keys may move without the others, delaying this command while later ones proceed. */
 const mayPart = (node: ServerContext["node"], keys: readonly Uint8Array[]): boolean =>
   keys.length > 1 &&
   keys.some((key) => node.keyspaceSpec(key)?.layout !== undefined) &&
@@ -195,7 +195,10 @@ export class Blocked {
     return true;
   }
 
-  /** What the client is told for the node's reply. What was won meanwhile and not given back is its own. */
+  /**
+   * Maps the node's reply to the client's. An element popped meanwhile and not returned belongs to the
+   * client.
+   */
   end(reply: Reply): Reply {
     const instead = this.#unblockedWith;
     this.#cancel = null;
@@ -203,7 +206,10 @@ export class Blocked {
     return instead !== undefined && isCancellation(reply) ? instead : reply;
   }
 
-  /** The wait has ended without a result because the client left. Redis says nothing then, and BullMQ would log what is said. */
+  /**
+   * Whether the wait ended without a result because the client left. Redis sends nothing then, and BullMQ
+   * would log any reply.
+   */
   isAbandoned(reply: Reply): boolean {
     return this.#clientLeft && isCancellation(reply);
   }
@@ -240,7 +246,7 @@ export class BlockingOperation extends Running {
     const refusal = (): Failure | null => connection.forbidden(command, args);
     const options = { ...this.#options, refusal };
     const cancel = connection.server.node.block({ spec: this.#spec, args }, options, (reply) => {
-      // Waiting is not slowness, as in Redis' SLOWLOG.
+      // Time spent blocked does not count as latency, as in Redis' SLOWLOG.
       this.startedAt = performance.now();
       const told = connection.blocked.end(reply);
       if (connection.blocked.isAbandoned(told)) connection.cutOffAt(this);

@@ -1,6 +1,6 @@
-/** Limits of the door and what it counts. */
+/** Limits and counters of the RESP endpoint. */
 
-/** Every limit has a name and a default; bytes and milliseconds. CONFIG SET may change those that are not `readonly`. */
+/** Limits, in bytes and milliseconds. CONFIG SET may change those that are not `readonly`. */
 export interface RespOptions {
   /** More clients are told so and disconnected. */
   maxConnections: number;
@@ -14,7 +14,7 @@ export interface RespOptions {
   readonly maxPipelinedBytes: number;
   /** A client with more unsent reply bytes than this is disconnected. */
   readonly maxOutputBytes: number;
-  /** The same for one that listens to channels: with more unsent bytes when a message comes, it is disconnected. */
+  /** A subscriber with more unsent bytes than this when a message arrives is disconnected. */
   readonly maxSubscriberBytes: number;
   /** Channels and patterns that one client listens to; more are refused. */
   readonly maxSubscriptions: number;
@@ -22,7 +22,7 @@ export interface RespOptions {
   readonly maxBufferedBytes: number;
   /** A client that was silent for longer is disconnected; 0: never. */
   idleTimeout: number;
-  /** Whoever has to log in and has not done so for this long is disconnected. */
+  /** A client that must log in and has not done so within this time is disconnected. */
   readonly loginTimeout: number;
   /** TCP probes after this much silence find clients that are gone. */
   keepAlive: number;
@@ -54,7 +54,7 @@ export const DEFAULT_OPTIONS: RespOptions = {
 
 /** Counters since the start, except for those that say "now". */
 export interface RespStats {
-  /** Now. */
+  /** The current number of connections. */
   connections: number;
   totalConnections: number;
   rejectedConnections: number;

@@ -1,21 +1,24 @@
 /**
- * The order of one connection's commands.
+ * Orders the commands of one connection.
  *
- * A client that pipelines expects what Redis gives it: each command sees the effects of those before it. Yet waiting for
- * every answer would take a round of replication per command. So only commands that could tell the difference wait:
+ * A pipelining client expects Redis semantics: each command sees the effects of those before it. Waiting for
+ * every reply would cost a replication round per command, so a command waits only if it could observe the
+ * difference:
  *
- *  - reads go together, and writes go together: a node keeps the order of the writes that one connection gives it for a
- *    shard, so a write does not wait for the answer of another, only for its start;
- *  - a read waits for the earlier writes of its keys, and a write for the earlier reads of its keys (a read served under a
- *    lease could otherwise be overtaken by either);
- *  - an exclusive operation (a transaction that also reads) waits for everything on its keys, and holds it up;
- *  - a script is a write whose keys are not known: it goes together with writes, and is a barrier to all else;
- *  - a barrier (a command over the whole store, such as DBSIZE, or a transaction over several shards) waits for everything, and holds up everything.
+ * - Reads run concurrently, and so do writes. A node preserves the order of one connection's writes to a
+ *   shard, so a write waits only for earlier writes to start.
+ * - A read waits for earlier writes of its keys, and a write for earlier reads of its keys (a lease read
+ *   could otherwise be reordered with either).
+ * - An exclusive operation (a transaction that also reads) waits for, and blocks, everything on its keys.
+ * - A script is a write with unknown keys: it runs concurrently with writes, and is a barrier to everything
+ *   else.
+ * - A barrier (a command over the whole store, such as DBSIZE, or a cross-shard transaction) waits for, and
+ *   blocks, everything.
  *
- * Waiting is per key and first come, first served. An operation asks for all its keys at once, so none can wait in a
- * circle. As long as all that is under way is of one kind, keys are not even looked at.
+ * Waiting is FIFO per key. An operation requests all its keys at once, so there is no deadlock. Keys are not
+ * tracked while all in-flight operations are of one kind.
  *
- * What is not promised: when a write fails, those pipelined behind it may still succeed, as in Redis.
+ * As in Redis, when a write fails, those pipelined behind it may still succeed.
  */
 
 export type Access = "read" | "write" | "exclusive" | "barrier";
@@ -24,13 +27,13 @@ export abstract class Operation {
   abstract readonly access: Access;
   /** Binary strings; not asked for while all operations under way are of one kind. Unused for a barrier. */
   abstract keys(): readonly string[];
-  /** Runs it. It must end in `CommandOrder.finished`, in this turn or later. Called once. */
+  /** Runs the operation, which must eventually call `CommandOrder.finished`. Called once. */
   abstract start(): void;
 
   /** A write that may touch keys which it does not name. */
   isScript = false;
 
-  /** Neighbours among the unfinished, and the keys still waited for: the order's own. */
+  /** Owned by `CommandOrder`: links in the list of unfinished operations, and the keys still awaited. */
   before: Operation | null = null;
   next: Operation | null = null;
   waitingFor = 0;
@@ -60,7 +63,7 @@ class KeyQueue {
   access: Access;
   /** How many operations hold the key, all of this access. */
   holders = 0;
-  /** Holders that wait for another of their keys: nothing may overtake them, also not what could go with them. */
+  /** Holders still waiting for another key. Nothing may overtake them, not even compatible operations. */
   unstarted = 0;
   #waiting: Operation[] = [];
   #head = 0;
@@ -103,12 +106,12 @@ class KeyQueue {
 }
 
 export class CommandOrder {
-  /** Unfinished operations, in their order: a linked list. Those behind a barrier are in `#behind` instead. */
+  /** Unfinished operations in order, as a linked list. Those behind a barrier are in `#behind` instead. */
   #first: Operation | null = null;
   #last: Operation | null = null;
   #unfinished = 0;
   #unfinishedScripts = 0;
-  /** What all unfinished operations are, as long as keys are not tracked. */
+  /** The access kind of all unfinished operations, while keys are not tracked. */
   #access: Access = "read";
   #tracking = false;
   readonly #keys = new Map<string, KeyQueue>();
@@ -144,7 +147,7 @@ export class CommandOrder {
     this.#run();
   }
 
-  /** Nothing that waits is ever started: the client is gone. */
+  /** Discards waiting operations, because the client is gone. */
   stop(): void {
     this.#stopped = true;
     this.#behind = [];
@@ -201,7 +204,7 @@ export class CommandOrder {
     else if (this.#claim(operation)) this.#start([operation]);
   }
 
-  /** Most commands wait for nobody, and need no list. */
+  /** Fast path: most commands wait for nothing and need no list. */
   #startNow(operation: Operation): void {
     if (this.#running) {
       this.#ready.push(operation);
@@ -215,7 +218,7 @@ export class CommandOrder {
     }
   }
 
-  /** Operations of two kinds meet: from now on keys count. Those under way hold theirs. */
+  /** Starts tracking keys once operations of two kinds meet. In-flight operations acquire theirs. */
   #track(): void {
     this.#tracking = true;
     for (let operation = this.#first; operation !== null; operation = operation.next) {
@@ -225,7 +228,7 @@ export class CommandOrder {
     }
   }
 
-  /** Asks for all keys at once. True: it has them. */
+  /** Requests all keys at once. Returns true if all were granted. */
   #claim(operation: Operation): boolean {
     const keys = distinct(operation.keys());
     operation.held = keys;
@@ -250,7 +253,9 @@ export class CommandOrder {
     return queue;
   }
 
-  /** These have all their keys; others may go with them, and follow in the same list. */
+  /**
+   * Starts operations that hold all their keys. Compatible ones that this unblocks are appended to the list.
+   */
   #start(starting: Operation[]): void {
     for (const operation of starting) {
       this.#ready.push(operation);
@@ -297,7 +302,7 @@ export class CommandOrder {
 const distinct = (keys: readonly string[]): readonly string[] =>
   keys.length > 1 ? [...new Set(keys)] : keys;
 
-/** Gives the key to those who are next. Whoever has all keys thereby is added to `starting`. */
+/** Grants the key to the next waiters, and adds those that now hold all their keys to `starting`. */
 function grant(queue: KeyQueue, starting: Operation[]): void {
   for (let next = queue.peek(); next !== undefined && queue.admits(next.access); next = queue.peek()) {
     queue.shift();

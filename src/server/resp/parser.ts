@@ -1,28 +1,29 @@
 /**
- * Requests off the wire: arrays of bulk strings, and inline commands, as Redis' `networking.c` reads them (RESP2 and RESP3
- * requests look alike). The parser is fed chunks exactly as the socket gives them and keeps its place between any two bytes.
+ * An incremental parser of RESP requests: arrays of bulk strings, and inline commands, as in Redis'
+ * `networking.c` (RESP2 and RESP3 requests are identical). It takes chunks as the socket delivers them, split
+ * at any byte.
  *
- * Arguments that lie whole within a chunk are views of it; only one that is cut by a chunk's end is put together, once,
- * when its last byte is there. Every length is checked before anything is kept because of it.
+ * An argument that lies within one chunk is a view of it. One that spans chunks is assembled once, when its
+ * last byte arrives. Every length is checked before memory is held for it.
  */
 
-/** Framing that cannot be followed any further; `message` is what the client is told before it is disconnected. */
+/** An unrecoverable framing error. `message` is sent to the client before it is disconnected. */
 export class ProtocolError extends Error {
   override readonly name = "ProtocolError";
 }
 
-/** Looked at for every argument: they may change while a connection lives. */
+/** Read for every argument, since the limits may change during a connection. */
 export interface ParserLimits {
   /** A longer argument is skipped, and its command answered with an error; the connection stays usable. */
   readonly maxBulkBytes: number;
-  /** The same for a whole command: its arguments together, each counted with `ARGUMENT_OVERHEAD` bytes on top. */
+  /** The same for a whole command: the sum of its arguments, plus `ARGUMENT_OVERHEAD` for each. */
   readonly maxCommandBytes: number;
 }
 
 export interface RequestHandler {
   /**
-   * A command. Its name is `source[nameStart, nameEnd)`, in whatever case it came; `args` holds the rest. `bytes` is what
-   * it takes in memory. Names and arguments are views that stay valid.
+   * Receives a command. Its name is `source[nameStart, nameEnd)`, in the client's letter case; `args` holds
+   * the rest, and `bytes` is its size in memory. The views remain valid.
    */
   onCommand(source: Uint8Array, nameStart: number, nameEnd: number, args: Uint8Array[], bytes: number): void;
   /** A well-formed command over a limit. It was read to its end and dropped. */
@@ -66,7 +67,7 @@ export class RequestParser {
   /** Why the present command is skipped; null when it is not. */
   #oversized: string | null = null;
 
-  /** The argument that is cut by the end of a chunk: bytes still to come, with its CR LF; 0 when there is none. */
+  /** Remaining bytes, including CR LF, of an argument that spans chunks; 0 if there is none. */
   #missing = 0;
   #parts: Uint8Array[] = [];
 
@@ -97,7 +98,10 @@ export class RequestParser {
     this.#inline = [];
   }
 
-  /** Reads all of `chunk`, which the caller no longer changes. Throws `ProtocolError`; the parser is then at its end. */
+  /**
+   * Consumes all of `chunk`, which the caller must not modify afterwards. Throws `ProtocolError`, after which
+   * the parser is unusable.
+   */
   feed(chunk: Uint8Array): void {
     if (this.#stopped || chunk.length === 0) return;
     try {
@@ -265,8 +269,8 @@ export class RequestParser {
   }
 
   /**
-   * The number before the next CR LF. `NEGATIVE` stands for every negative one; leading zeros and signs are refused, as
-   * Redis' `string2ll` does.
+   * Parses the number before the next CR LF. `NEGATIVE` stands for any negative one. Leading zeros and signs
+   * are rejected, as by Redis' `string2ll`.
    */
   #number(chunk: Uint8Array, from: number, end: number): number {
     let at = from;
@@ -299,7 +303,10 @@ export class RequestParser {
     this.#carry = chunk.slice(at);
   }
 
-  /** A line of words, for people with telnet. Gives the place behind it, or the chunk's end when it goes on. */
+  /**
+   * Reads an inline command, as typed in telnet. Returns the offset after it, or the chunk's end if it is
+   * incomplete.
+   */
   #readInline(chunk: Uint8Array, at: number): number {
     const newline = chunk.indexOf(LF, at);
     const stop = newline < 0 ? chunk.length : newline;
@@ -345,7 +352,9 @@ const ESCAPES: Readonly<Record<string, number>> = { n: 10, r: 13, t: 9, b: 8, a:
 
 const isSpace = (byte: number): boolean => byte === 32 || (byte >= 9 && byte <= 13);
 
-/** Splits a line into words as Redis' `sdssplitargs` does: "double quotes" with escapes, 'single quotes' with \'. */
+/**
+ * Splits a line into words like Redis' `sdssplitargs`: "double quotes" with escapes, 'single quotes' with \'.
+ */
 function splitWords(line: Uint8Array): Uint8Array[] {
   const words: Uint8Array[] = [];
   let at = 0;

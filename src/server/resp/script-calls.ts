@@ -1,4 +1,7 @@
-/** Which of a connection's scripts can go to their shard at once. The others may have to fetch their code first, and nothing may overtake them. */
+/**
+ * Tracks which of a connection's scripts can go directly to their shard. The others may need to fetch their
+ * code first, and must not be overtaken.
+ */
 import { binaryString } from "../../core/bytes.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { HOME_KEY, routingKeyOf } from "../../data/scripts/scope.ts";

@@ -1,10 +1,12 @@
 /**
- * The RESP endpoint: listens, and holds all clients to the limits they share. docs/REDIS.md says what clients are promised.
+ * The RESP endpoint: accepts connections and enforces the limits shared by all clients. docs/REDIS.md states
+ * the guarantees.
  *
- * Read on in this order: `parser.ts` (requests off the wire), `connection.ts` (one client), `order.ts` (who waits for whom), `window.ts`
- * (how much at once), `transaction.ts`, `writer.ts` (replies onto the wire), `shared.ts` (what the endpoints of a node share),
- * `monitoring/` (statistics, slow log), `cluster/` (who leads what, for cluster-aware clients). `session/` has the commands that are
- * answered here, one file per group; all others are data commands (`src/data`) and go to the node.
+ * Suggested reading order: `parser.ts` (requests), `connection.ts` (one client), `order.ts` (command
+ * ordering), `window.ts` (flow control), `transaction.ts`, `writer.ts` (replies), `shared.ts` (state shared
+ * by a node's endpoints), `monitoring/` (statistics, slow log), `cluster/` (slot maps for cluster-aware
+ * clients). `session/` has the commands handled here, one file per group; all others are data commands
+ * (`src/data`) and go to the node.
  */
 import { createServer, type AddressInfo, type Server, type ServerOpts, type Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
@@ -40,26 +42,29 @@ export interface RespServerSettings {
   readonly port: number;
   readonly log: Logger;
   readonly options?: Partial<RespOptions>;
-  /** With the other doors of the node; it has options of its own. */
+  /** State shared with the node's other RESP endpoints. It has its own options. */
   readonly shared?: Shared;
   /** Default: one of its own, which knows the node's users. */
   readonly security?: Security;
   /** Default: only `maxConnections` bounds clients. */
   readonly budget?: ConnectionBudget;
-  /** Encrypts; without it, the port does not. */
+  /** Enables TLS. Default: plaintext. */
   readonly tls?: TlsIdentity;
-  /** Makes it a port for cluster-aware clients, whose slot map describes this keyspace. Without it they are redirected when they ask for it. */
+  /**
+   * Makes this a port for cluster-aware clients, with this keyspace's slot map. Otherwise clients are
+   * redirected only on request.
+   */
   readonly clusterKeyspace?: string;
 }
 
 export interface RespServer {
-  /** `done` gets an error that says what to do when the address cannot be had. */
+  /** If the address cannot be bound, `done` gets an error that says what to do. */
   listen(done: (error: Error | null) => void): void;
-  /** A connection that came in elsewhere, as if it had come in here. Nothing of it was read yet. */
+  /** Adopts a connection accepted elsewhere, from which nothing has been read. */
   take(socket: Socket): void;
   /** One command of a caller who has logged in elsewhere. */
   run(command: SingleCommand): Promise<Reply>;
-  /** Takes no more clients and commands, answers what is under way (for at most `closeTimeout`), then closes. */
+  /** Stops accepting clients and commands, answers in-flight ones for at most `closeTimeout`, then closes. */
   close(done: () => void): void;
   /** Where it listens, as host:port; null while it does not. */
   readonly address: string | null;
@@ -129,7 +134,7 @@ class RespDoor implements RespServer, ConnectionHost {
   #warnedAt = -Infinity;
   #toFlush: Connection[] = [];
   #timers: { stop(): void }[] = [];
-  /** What `#idleSweeper` is for; 0: there is none. */
+  /** The timeout that `#idleSweeper` was started for; 0 if there is no sweeper. */
   #idleTimeout = 0;
   #idleSweeper: { stop(): void } | undefined;
   /** Counts of commands, one per interval, newest last. */
@@ -201,7 +206,7 @@ class RespDoor implements RespServer, ConnectionHost {
   }
 
   take(socket: Socket): void {
-    // What the server does to those that it accepts itself.
+    // Apply the settings that the server gives to sockets it accepts itself.
     socket.allowHalfOpen = true;
     socket.setNoDelay(true);
     this.#server.emit("connection", socket);
@@ -240,8 +245,8 @@ class RespDoor implements RespServer, ConnectionHost {
   }
 
   scheduleFlush(connection: Connection): void {
-    // A tick runs as soon as whatever brings the replies has brought them all: one write per client, and no waiting
-    // for the next round of the event loop.
+    // A tick runs right after the callback that delivers the replies: one write per client, without waiting
+    // for the next event loop iteration.
     if (this.#toFlush.push(connection) === 1) process.nextTick(() => this.#flush());
   }
 
@@ -339,7 +344,7 @@ class RespDoor implements RespServer, ConnectionHost {
   }
 
   #flush(): void {
-    // As in Redis, a write has woken its waiters and invalidated caches before the writer's next command is read.
+    // As in Redis, a write wakes its waiters and invalidates caches before the writer's next command is read.
     this.node.tellWatchers();
     const connections = this.#toFlush;
     this.#toFlush = [];
@@ -357,7 +362,7 @@ class RespDoor implements RespServer, ConnectionHost {
     if (this.#samples.length > RATE_SAMPLES) this.#samples.shift();
   }
 
-  /** CONFIG SET may have changed it. */
+  /** Applies the idle timeout, which CONFIG SET may have changed. */
   #followTimeout(): void {
     const { idleTimeout } = this.options;
     if (idleTimeout === this.#idleTimeout) return;
@@ -376,7 +381,7 @@ class RespDoor implements RespServer, ConnectionHost {
     }
   }
 
-  /** A subscriber sends no commands at which its user's roles would be looked at again. */
+  /** Rechecks the roles of subscribers, which send no commands that would trigger a check. */
   #sweepSubscribers(): void {
     for (const client of this.clients.values()) {
       if (client.subscriber.count === 0) continue;

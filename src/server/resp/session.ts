@@ -1,4 +1,6 @@
-/** What a command that is answered by the door itself sees: the client's session, and the server around it. */
+/**
+ * The interfaces seen by commands that the RESP endpoint handles itself: the client's session and the server.
+ */
 import type { Ack } from "../../core/machine.ts";
 import type { Consistency } from "../../core/replications.ts";
 import { binaryString } from "../../core/bytes.ts";
@@ -23,7 +25,9 @@ import type { Subscriber } from "./subscriber.ts";
 import type { Tracker } from "./tracking/tracker.ts";
 import type { Output, Pushes, RespVersion } from "./writer.ts";
 
-/** Whether replies are sent: `skip-next` once CLIENT REPLY SKIP was read, `skip` for the command behind it. */
+/**
+ * Whether replies are sent: `skip-next` after CLIENT REPLY SKIP is read, `skip` for the following command.
+ */
 export type ReplyMode = "on" | "off" | "skip-next" | "skip";
 
 /** One client, as session commands see it. */
@@ -41,13 +45,13 @@ export interface Session {
   /** Wall-clock milliseconds since 1970. */
   readonly connectedAt: number;
   readonly lastActiveAt: number;
-  /** It has sent QUIT, or closed its end. */
+  /** Whether the client has sent QUIT or closed its end. */
   readonly isLeaving: boolean;
   readonly lastCommand: string;
   /** Commands queued by MULTI; -1 outside of a transaction. */
   readonly queued: number;
   readonly watching: number;
-  /** What it listens to. */
+  /** The client's subscriptions. */
   readonly subscriber: Subscriber;
   /** Bytes of requests that are not answered yet, and of replies that are not sent yet. */
   readonly inputBytes: number;
@@ -58,27 +62,36 @@ export interface Session {
   libraryVersion: string;
   version: RespVersion;
   consistency: Consistency;
-  /** All of them carry the connection's positions, so that a sequential read also sees what came before `READONLY`. */
+  /**
+   * All of these carry the connection's positions, so that a sequential read also sees what preceded
+   * `READONLY`.
+   */
   readonly callOptions: Readonly<Record<Consistency, CallOptions>>;
   /** For calls in quorum keyspaces; null: what the keyspace says. */
   quorum: { readonly r: number; readonly w: number } | null;
-  /** What writes wait for where they can choose it; null: what the keyspace says. */
+  /** The acknowledgement level of writes, where configurable; null means the keyspace's default. */
   ack: Ack | null;
   replyMode: ReplyMode;
-  /** The keyspace whose slot map the client goes by, so that it wants to be redirected; null: a plain client, which never is. */
+  /**
+   * The keyspace whose slot map a cluster-aware client follows; null for a plain client, which is never
+   * redirected.
+   */
   cluster: string | null;
-  /** Who has logged in. */
+  /** The logged-in user. */
   principal: Principal | null;
   /** Null while CLIENT TRACKING is off. */
   tracker: Tracker | null;
 
   /** Commands from now on start when all earlier ones are answered. */
   awaitEarlierCommands(): void;
-  /** Sends what it listens to, behind the replies that are owed. A client that falls too far behind is disconnected. */
+  /**
+   * Sends a subscription message after the pending replies. A client that falls too far behind is
+   * disconnected.
+   */
   hear(message: Output): void;
   /** Sends the message to `target` after the replies of all of this client's reads that have started. */
   pushAfterReads(message: Pushes, target: Session): void;
-  /** Forgets everything the client has set up: login, transaction, watches, name, protocol, consistency, quorum, ack, redirects (RESET). */
+  /** RESET: clears login, transaction, watches, name, protocol, consistency, quorum, ack and redirects. */
   reset(): void;
   /** Sends what is owed, this command's reply included, and disconnects. Later commands are ignored. */
   closeAfterReply(): void;
@@ -86,13 +99,15 @@ export interface Session {
   readonly blocked: { readonly waits: boolean; unblock(reply: Reply): boolean };
   /** Disconnects at once. */
   kill(reason: string): void;
-  /** Sends what is owed, this command's reply included; from then on the connection speaks as `src/api/wire` says. */
+  /** Sends all pending replies, including this command's, then switches to the protocol of `src/api/wire`. */
   attach(): void;
 }
 
-/** What kind of port clients have come by. */
+/** The kind of port through which clients connected. */
 export interface Door {
-  /** Of a port for cluster-aware clients: the keyspace that their slot map describes, unless they choose another. Null: a plain port. */
+  /**
+   * On a cluster port, the keyspace of the slot map unless the client chooses another. Null on a plain port.
+   */
   readonly keyspace: string | null;
   readonly encrypted: boolean;
 }
@@ -115,7 +130,7 @@ export interface ServerContext {
   readonly commandsPerSecond: number;
 }
 
-/** How a command stands in COMMAND, COMMAND DOCS and HELP. */
+/** A command's description in COMMAND, COMMAND DOCS and HELP. */
 export interface CommandManual {
   readonly group: string;
   readonly since: string;
@@ -146,14 +161,14 @@ export interface ImmediateCommand extends SessionCommandBase {
 }
 
 /**
- * Takes its place in the order of the session's commands: as a read of its key where it has one, otherwise after all before
- * it and before all after it.
+ * A command that is ordered with the session's other commands: as a read of its key if it has one, otherwise
+ * as a barrier.
  */
 export interface OrderedCommand extends SessionCommandBase {
   readonly kind: "ordered";
   /** Position in `args` of the one key that it reads. */
   readonly key?: number;
-  /** It needs more than to read that key. */
+  /** The role required on that key, if reading is not enough. */
   readonly keyRole?: Role;
   /** Where the keys stand that it reads, when that depends on the arguments. */
   keysRead?(args: Args): readonly number[];
@@ -161,9 +176,9 @@ export interface OrderedCommand extends SessionCommandBase {
   readonly everywhere?: Role;
   /** It may be part of MULTI, and then runs once the transaction has committed. */
   readonly afterCommit?: true;
-  /** A read that may stand before or behind all writes of a MULTI. It runs just before or after the commit. */
+  /** A read that may come before or after all writes of a MULTI. It runs just before or after the commit. */
   readonly besideCommit?: true;
-  /** It comes down to one read of its key, and so may be part of MULTI. */
+  /** Translates the command into one read of its key, which allows it in MULTI. */
   asRead?(session: Session, args: Args): TranslatedRead | Failure;
   run(session: Session, args: Args, done: (reply: Reply) => void): void;
 }
@@ -174,13 +189,15 @@ export interface TranslatedRead {
   answer(reply: Reply): Reply;
 }
 
-/** AUTH and HELLO: answered at once or later; what the client has sent behind it waits until then. Not within MULTI. */
+/** AUTH and HELLO. May reply asynchronously; later commands wait until then. Not allowed in MULTI. */
 export interface LoginCommand extends SessionCommandBase {
   readonly kind: "login";
   run(session: Session, args: Args, done: (reply: Reply) => void): void;
 }
 
-/** SUBSCRIBE and its family: like a login, what the client has sent behind it waits until it is answered. Not within MULTI. */
+/**
+ * SUBSCRIBE and related commands. As with a login, later commands wait for the reply. Not allowed in MULTI.
+ */
 export interface SubscriptionCommand extends SessionCommandBase {
   readonly kind: "subscription";
   run(session: Session, args: Args, done: (reply: Output) => void): void;
@@ -211,7 +228,7 @@ export interface DataCommand {
 
 export type Command = SessionCommand | DataCommand;
 
-/** As Redis tells it of a client and in statistics: with the subcommand, if there is one (`client|list`). */
+/** The name that Redis shows for clients and in statistics, including any subcommand (`client|list`). */
 export function fullName(command: Command, args: Args): string {
   if (command.subcommands === undefined || args[0] === undefined) return command.name;
   const subcommand = binaryString(args[0].subarray(0, LONGEST_SUBCOMMAND)).toLowerCase();

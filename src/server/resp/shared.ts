@@ -1,4 +1,4 @@
-/** What all RESP doors of a node have in common: CONFIG SET at one holds at each, and statistics tell of all. */
+/** State shared by all RESP endpoints of a node, so that CONFIG SET and statistics cover all of them. */
 import type { Logger } from "../../core/world.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import { Monitoring } from "./monitoring/monitoring.ts";

@@ -1,4 +1,7 @@
-/** A client without a socket, for one command that came over HTTP: it meets the same dispatch, roles, limits and statistics as any other. */
+/**
+ * A socketless client for one command received over HTTP. It goes through the same dispatch, roles, limits
+ * and statistics as any other.
+ */
 import { Socket } from "node:net";
 import type { Reply } from "../../core/reply.ts";
 import type { Args } from "../../data/engine/contract.ts";
@@ -54,7 +57,7 @@ export function runSingle(
     // Later HTTP reads have to see what it writes.
     connection.callOptions = optionsByConsistency(undefined);
     socket.once("close", () => done(DISCONNECTED));
-    // A pop that has just won an element still answers it.
+    // A blocking pop that has just taken an element still returns it.
     signal.addEventListener("abort", () => connection.blocked.unblock(STOPPED) || done(STOPPED));
     const bytes = words.reduce((sum, { length }) => sum + length, 0);
     connection.onCommand(words[0]!, 0, words[0]!.length, words.slice(1), bytes);

@@ -1,7 +1,7 @@
-/** The places of replies: a connection's replies leave in the order of its requests, whenever they become ready. */
+/** Reply slots, which keep a connection's replies in request order, whenever they become ready. */
 import type { Output, RespVersion } from "./writer.ts";
 
-/** The place of a reply among the replies of its connection. */
+/** A reply's position among the replies of its connection. */
 export interface Slot {
   readonly version: RespVersion;
   readonly silent: boolean;
@@ -34,7 +34,7 @@ export class Marker extends Answer {
   }
 }
 
-/** The place of a reply that comes later, and before anything behind it is looked at. */
+/** The slot of a delayed reply that arrives before any later command is processed. */
 export class LaterSlot implements Slot {
   answered = false;
   reply: Output = null;

@@ -17,7 +17,7 @@ const MESSAGE = bulk("message");
 const PATTERN_MESSAGE = bulk("pmessage");
 const SHARD_MESSAGE = bulk("smessage");
 
-/** Names that are dealt with in one turn of the event loop: nobody waits long for a client with many. */
+/** Names processed per event loop turn, so that a client with many does not block others. */
 const NAMES_PER_TURN = 1000;
 
 /** What a client can listen to: channels by their names, or patterns. */
@@ -102,7 +102,7 @@ export class Subscriber implements ChannelListener {
     this.#begin(this.#sharded, names, done);
   }
 
-  /** None: all of them. */
+  /** With no names, unsubscribes from all. */
   unsubscribe(names: readonly Uint8Array[], done: (confirmed: Pushes) => void): void {
     this.#end(this.#named, names, done);
   }
@@ -139,7 +139,7 @@ export class Subscriber implements ChannelListener {
     this.#ear.push(new Pushes([heard]));
   }
 
-  /** Redis' protocol has no word for it; clients know what to do when the connection ends. */
+  /** RESP cannot signal an interruption, so disconnect: clients know how to recover from that. */
   onInterrupted(guarantee: string): void {
     this.#ear.kill(`it may have missed messages of ${guarantee} channels, as this node was cut off`);
   }

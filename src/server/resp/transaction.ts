@@ -1,4 +1,4 @@
-/** What MULTI queues and WATCH remembers, until EXEC or DISCARD. */
+/** The commands queued by MULTI and the keys remembered by WATCH, until EXEC or DISCARD. */
 import { binaryString } from "../../core/bytes.ts";
 import { Failure, flattened, NULL_ARRAY, type Reply } from "../../core/reply.ts";
 import type { Args, CommandCall, WatchedKey } from "../../data/engine/contract.ts";
@@ -30,7 +30,7 @@ export class Watches {
 
 const NO_KEY = new Failure("ERR a command without a key cannot be part of a transaction");
 
-/** Not so when the arguments are too malformed to tell a key: what to answer is known without the node then. */
+/** False if the arguments are too malformed to contain a key. The reply is then known without the node. */
 const namesKey = (command: DataCommand, args: Args): boolean => command.spec.keys(args).length > 0;
 
 export type QueuedCommand = DataCommand | ImmediateCommand | OrderedCommand;
@@ -38,9 +38,9 @@ export type QueuedCommand = DataCommand | ImmediateCommand | OrderedCommand;
 interface Queued {
   readonly command: QueuedCommand;
   readonly args: Args;
-  /** What it answers, where that is known without the node. */
+  /** The reply, if it is known without the node. */
   answer: Reply | undefined;
-  /** What the shard is asked in its place. */
+  /** The read that is sent to the shard instead. */
   read?: TranslatedRead | undefined;
 }
 
@@ -81,8 +81,8 @@ export class Transaction {
   }
 
   /**
-   * Runs what the door itself answers, when EXEC is read: in the place that it has among the session's commands, though
-   * before it is known whether a watched key has changed.
+   * Runs the commands that the endpoint handles itself when EXEC is read: in session order, but before it is
+   * known whether a watched key has changed.
    */
   settle(session: Session): void {
     for (const each of this.#queued) {
@@ -97,7 +97,7 @@ export class Transaction {
     }
   }
 
-  /** What `check` says of the first command that it does not let pass, or why their order cannot be kept. */
+  /** The first failure that `check` returns, or the reason why the commands' order cannot be preserved. */
   refusal(check: (command: QueuedCommand, args: Args) => Failure | null): Failure | null {
     for (const { command, args } of this.#queued) {
       const refusal = check(command, args);
@@ -142,7 +142,7 @@ export class Transaction {
     return this.#queued.flatMap(callsOf);
   }
 
-  /** How it is to be done, as the session has chosen by now. */
+  /** The call options, from the session's current settings. */
   options(session: Session): CallOptions {
     const calls = this.calls();
     const options = transactionOptions(session, calls);
@@ -167,7 +167,7 @@ export class Transaction {
     for (const each of this.#queued) if (each.answer === undefined) calls.push(...callsOf(each));
     const watched = watches.keys[0];
     if (calls.length === 0 && watched !== undefined) calls.push({ spec: probe.spec, args: [watched.key] });
-    // Publishes last, so that whoever hears a message can read what the transaction wrote.
+    // Publish last, so that a subscriber who receives a message can read what the transaction wrote.
     const conclude = (replies: readonly Reply[]): void =>
       runOutside(session, this.#queued, () => done(this.#merge(replies, version)));
     if (calls.length === 0) {
@@ -192,7 +192,7 @@ export class Transaction {
     });
   }
 
-  /** Puts the replies of the shard and those of the door into the order in which the commands were queued. */
+  /** Merges the shard's and the endpoint's replies into the order in which the commands were queued. */
   #merge(replies: readonly Reply[], version: RespVersion): Reply {
     let next = 0;
     return this.#queued.map(({ command, answer, read }) => {

@@ -14,7 +14,10 @@ export const bulks = (texts: readonly string[]): readonly Uint8Array[] => texts.
 export const word = (arg: Uint8Array | undefined): string =>
   arg === undefined || arg.length > 64 ? "" : textOf(arg).toUpperCase();
 
-/** A whole number as Redis reads it: no sign but `-`, no leading zeros. Undefined when it is none, or not a safe one. */
+/**
+ * Parses an integer as Redis does: no sign but `-`, no leading zeros. Undefined if invalid or not a safe
+ * integer.
+ */
 export function integer(arg: Uint8Array | undefined): number | undefined {
   if (arg === undefined || arg.length > 17) return undefined;
   const text = textOf(arg);
@@ -34,7 +37,10 @@ export interface Subcommand {
   run(session: Session, args: Args): Reply;
 }
 
-/** A subcommand of `session/subcommands.ts`, which the connection finds before it looks at the container: here only its facts are told. */
+/**
+ * Describes a subcommand of `session/subcommands.ts`. The connection dispatches it before it reaches the
+ * container, so this is only metadata.
+ */
 export function later(arity: number, help: Subcommand["help"]): Subcommand {
   return {
     arity,

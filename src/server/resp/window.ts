@@ -1,10 +1,10 @@
 /**
- * How many of a client's commands may be under way at once, so that their replies fit the client's share of memory: a
- * thousand pipelined GETs of a megabyte each are sent on as fast as the client takes the replies. What has to wait does so
- * in its order.
+ * Limits a client's in-flight commands, so that their replies fit its share of memory: a thousand pipelined
+ * GETs of a megabyte each are launched only as fast as the client reads the replies. Waiting commands keep
+ * their order.
  */
 
-/** Before anything is known of a client's replies. */
+/** The assumed reply size until one has been seen. */
 const FIRST_GUESS = 128 * 1024;
 /** How fast the guess comes down after large replies. */
 const DECAY = 0.9;
@@ -68,7 +68,7 @@ export class Window {
   #open(): boolean {
     const unsent = this.#unsent();
     if (unsent >= this.#maxBytes) return false;
-    // One is always under way, however large its reply.
+    // Always allow one command in flight, however large its reply.
     return this.#underWay === 0 || unsent + (this.#underWay + 1) * this.#typicalReply <= this.#maxBytes;
   }
 }

@@ -1,9 +1,10 @@
 /**
- * Replies onto the wire, in RESP2 or RESP3.
+ * Encodes replies in RESP2 or RESP3.
  *
- * One writer serves all connections of a server: what is ready for one of them is written in one go and handed out as
- * pieces for its socket. Pieces are views of a slab that is never written twice, so a socket may keep them as long as it
- * needs; an idle connection holds no buffer at all. A large bulk is handed out as it is, without copying.
+ * One writer serves all connections of a server: a connection's ready replies are encoded together and handed
+ * out as pieces for its socket. Pieces are views of a slab that is never overwritten, so a socket may keep
+ * them as long as it needs, and an idle connection holds no buffer. A large bulk is handed out without
+ * copying.
  */
 import { unreachable } from "../../core/assert.ts";
 import { replyText } from "../../core/double-text.ts";
@@ -23,7 +24,7 @@ import type { DirectWriter } from "../../io/transport/direct-writer.ts";
 
 export type RespVersion = 2 | 3;
 
-/** What a subscriber hears, in this order: push messages in RESP3, arrays in RESP2. */
+/** Messages for a subscriber, in order: push messages in RESP3, arrays in RESP2. */
 export class Pushes {
   readonly messages: readonly (readonly Reply[])[];
   constructor(messages: readonly (readonly Reply[])[]) {
@@ -105,7 +106,7 @@ export class ReplyWriter {
     return pieces;
   }
 
-  /** Sends what `take` would return. Where the kernel takes it at once, the next replies use the same memory. */
+  /** Sends what `take` would return. If the kernel accepts it immediately, the memory is reused. */
   writeTo(output: DirectWriter): void {
     if (this.#pieces.length > 0) output.writeAll(this.take());
     else if (this.#at > this.#start && output.write(this.#slab, this.#start, this.#at))
@@ -114,8 +115,8 @@ export class ReplyWriter {
   }
 
   /**
-   * Writes a reply of many elements in parts, so that others are served in between: the one that begins with the `from`th element. Returns
-   * where the next one does; 0: that was the last.
+   * Writes one part of a large reply, starting at element `from`, so that other clients are served in
+   * between. Returns where the next part starts, or 0 after the last.
    */
   writePart(reply: Output, version: RespVersion, from: number): number {
     if (!hasElements(reply)) {
@@ -270,8 +271,8 @@ export class ReplyWriter {
   }
 
   /**
-   * A line of text. CR and LF would end it early and forge a second reply: they become spaces. What a client said is
-   * repeated in it as a binary string; other text is UTF-8.
+   * Writes a line of text. CR and LF become spaces, since they would forge a second reply. Client input is
+   * echoed as a binary string; other text is UTF-8.
    */
   #line(type: "+" | "-", text: string): void {
     const line = `${type}${text.replace(/[\r\n]/g, " ")}\r\n`;

@@ -1,28 +1,28 @@
-/** What somebody may do: the roles that grants give in each keyspace. */
+/** Permissions: the roles that a user's grants give in each keyspace. */
 import { compileGlob } from "../../data/engine/glob.ts";
 import { EVERY_KEYSPACE, type Grant, type Role } from "../../node/catalog/users.ts";
 
 const RANK: Readonly<Record<Role, number>> = { read: 1, write: 2, admin: 3 };
 
 /**
- * Reading it is for monitoring: it shows what the cluster and all its keyspaces do, and none of their data. No keyspace can be called
- * so, and no pattern but `*` means it.
+ * A pseudo keyspace for monitoring: read access shows the activity of the cluster and all keyspaces, but no
+ * data. No real keyspace can have this name, and only the pattern `*` matches it.
  */
 const CLUSTER = "_cluster";
 
-/** More keyspaces than this are looked up again. */
+/** The limit on cached ranks. Further keyspaces are looked up again. */
 const MAX_RANKS = 2_000;
 
 /** A role in one keyspace, in every keyspace there may ever be, or less than that. */
 export type Need =
   | { readonly type: "login" }
   | { readonly type: "keyspace"; readonly keyspace: string; readonly role: Role }
-  /** To be told what a keyspace is and does, not what is in it. */
+  /** Permission to see a keyspace's description and activity, but not its data. */
   | { readonly type: "sees"; readonly keyspace: string }
   | { readonly type: "everywhere"; readonly role: Role };
 
 export class Access {
-  /** Null: nobody has to log in, and this is anybody. */
+  /** Null for an anonymous caller when no login is required. */
   readonly user: string | null;
   readonly grants: readonly Grant[];
   readonly #everywhere: number;
@@ -89,8 +89,8 @@ export class Access {
   }
 }
 
-/** Of whoever need not log in. */
+/** The access of callers who need not log in. */
 export const FULL_ACCESS = new Access(null, [{ keyspace: EVERY_KEYSPACE, role: "admin" }]);
 
-/** Of somebody whose login has ended while a command was on its way. */
+/** The access of a caller whose login ended while a command was in flight. */
 export const NO_ACCESS = new Access(null, []);

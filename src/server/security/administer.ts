@@ -1,4 +1,4 @@
-/** Administrative changes, from whichever door: who may make them, what becomes of a password, and that they are audited. */
+/** Administrative changes from any endpoint: authorizes them, hashes passwords and writes the audit log. */
 import type { AdminRequest, AdminResult, KvorumNode } from "../../node/api.ts";
 import type { Grant } from "../../node/catalog/users.ts";
 import type { Access, Need } from "./access.ts";
@@ -7,7 +7,10 @@ import { TooBusyError } from "./password.ts";
 import type { Security } from "./security.ts";
 import { UNDECIDED_ACCESS, whyUndecided } from "./starting.ts";
 
-/** A new user needs the password; an existing one keeps what is not given. Never to be handed to a node: it has the password. */
+/**
+ * A new user needs a password; an existing one keeps omitted fields. Never pass this to a node: it contains
+ * the plaintext password.
+ */
 export interface UserPut {
   readonly type: "user-put";
   readonly name: string;
@@ -64,7 +67,7 @@ function needOf(input: AdminInput): Need {
   }
 }
 
-/** Null: too busy. Whoever need not log in may make the first user only. */
+/** Returns null if hashing is too busy. An anonymous caller may create only the first user. */
 async function withVerifier(input: AdminInput, security: Security): Promise<AdminRequest | null> {
   if (input.type !== "user-put") return input;
   const { name, password, grants } = input;

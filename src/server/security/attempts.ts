@@ -1,21 +1,24 @@
 /**
- * How often somebody may try to log in. Wrong passwords are counted, each count with a number of free ones and then a wait that
- * doubles:
+ * Rate limiting of logins. Each counter of wrong passwords allows some free failures, then imposes a wait
+ * that doubles:
  *
- *   user at address    5 free    guessing one password from one place; a login that succeeds begins anew
+ *   user at address    5 free    guessing one password from one place; reset by a successful login
  *   address           50 free    trying many users from one place
  *   user              50 free    guessing one password from many places
  *
- * One user at one address adds no more than its 5 to the last two, as it is slow enough then: guessing one user's password holds up
- * no other user there, nor that user elsewhere, however long it goes on. Who has logged in from an address before is not held up by them at
- * all: strangers cannot lock a user out, and one client with a wrong password does not lock out the others of its machine. In their place stand 50 free for that user at that
- * address which no login takes back: where many share an address (behind a proxy), a user who logs in all the time gives no more
- * to whoever guesses beside it.
+ * One user at one address adds at most its 5 to the last two counters, since it is throttled by then. So
+ * guessing one user's password never delays other users there, nor that user elsewhere.
  *
- * A password that was wrong before is no new guess: its repetitions hold up only themselves (5 free as well), so that a
- * program which was not told the new password locks out nobody who was.
+ * A user who has logged in from an address before is exempt from those two: strangers cannot lock the user
+ * out, and one client with a wrong password does not lock out others on its machine. Instead, that user and
+ * address get 50 free failures that no login resets, so that behind a shared proxy a user's frequent logins
+ * give an attacker no extra guesses.
  *
- * An attempt counts as a failure when it begins, so that many at once count as many; success takes that back, and leaves no wait.
+ * Repeating a known wrong password is not a new guess, and delays only its own repetitions (also 5 free). So
+ * a program with an outdated password does not lock out those with the new one.
+ *
+ * An attempt counts as a failure when it starts, so concurrent attempts all count. Success undoes that and
+ * leaves no wait.
  */
 import { isIPv6 } from "node:net";
 import { BoundedMap } from "./bounded-map.ts";
@@ -27,7 +30,7 @@ interface Count {
   readonly lastAt: number;
 }
 
-/** Where something is counted, and how many failures are free there. */
+/** A counter's key, and its number of free failures. */
 interface Place {
   readonly counts: BoundedMap<Count>;
   readonly key: string;
@@ -50,13 +53,13 @@ const NAME_LENGTH = 64;
 export interface Attempt {
   succeeded(): void;
   failed(): void;
-  /** It was not made after all. */
+  /** Cancels an attempt that was not made after all. */
   withdraw(): void;
 }
 
 export class Attempts {
   readonly #counts = new BoundedMap<Count>(REMEMBERED);
-  /** By passwords that were wrong. Apart from the others, so that guesses push out none of them. */
+  /** Counters per known wrong password. Kept separately, so that guesses cannot evict the other counters. */
   readonly #repeated = new BoundedMap<Count>(REMEMBERED);
   /** Pairs of user and address that have logged in. */
   readonly #known = new BoundedMap<true>(REMEMBERED);
@@ -67,8 +70,8 @@ export class Attempts {
   }
 
   /**
-   * An attempt that may be made, or for how many milliseconds it may not. `password` stands for the one that is tried: the same for
-   * the same, and worth nothing to whoever reads it.
+   * Starts an attempt, or returns the milliseconds to wait. `password` is a fingerprint of the password:
+   * equal for equal ones, and useless to a reader.
    */
   begin(name: string, address: string, password: string): Attempt | number {
     const now = this.#now();
@@ -113,7 +116,7 @@ function failuresAt({ counts, key }: Place, now: number): number {
   return count === undefined || now - count.lastAt > FORGET_MS ? 0 : count.failures;
 }
 
-/** Counts one more. What it returns takes that back, and what came of it. */
+/** Counts a failure. Returns a function that undoes it and its consequences. */
 function fail(place: Place, now: number): () => void {
   const { counts, key, free } = place;
   const before = counts.get(key);
@@ -127,14 +130,14 @@ function fail(place: Place, now: number): () => void {
     if (present === after && before !== undefined) counts.set(key, before);
     else if (present === after) counts.delete(key);
     else {
-      // Others have begun meanwhile: what they count stays.
+      // Other attempts have started meanwhile; keep their counts.
       const left = present.failures - 1;
       counts.set(key, { ...present, failures: left, until: left < free ? 0 : present.until });
     }
   };
 }
 
-/** Who has one IPv6 address has the whole /64. */
+/** Groups IPv6 addresses by /64, since the owner of one address has the whole prefix. */
 function networkOf(address: string): string {
   const plain = address.replace(/^::ffff:(?=\d+\.)/i, "");
   if (!isIPv6(plain)) return plain;

@@ -1,6 +1,7 @@
 /**
- * Audit lines: who logged in, who was refused what, who changed what. Never a password, and never a name that was only typed
- * into a login: people type passwords there. What a client can repeat at will is written at most once a minute, with a count.
+ * The audit log: logins, denied requests and changes. It never contains a password, or a name that was only
+ * typed into a login, since people type passwords there. Events that a client can repeat at will are logged
+ * at most once a minute, with a count.
  */
 import type { Logger } from "../../core/world.ts";
 import { BoundedMap } from "./bounded-map.ts";

@@ -1,4 +1,4 @@
-/** A map that forgets what was longest not touched when it is full: for what strangers can make us remember. */
+/** An LRU map, for state that unauthenticated clients can make the server keep. */
 export class BoundedMap<V> {
   readonly #entries = new Map<string, V>();
   readonly #limit: number;

@@ -1,6 +1,6 @@
 /**
- * How a cluster gets its first user without anybody having been able to do anything before: nodes are started with a file
- * that holds the password of `admin`. They may all have it; only one of them makes the user, and none once there is one.
+ * Creates a cluster's first user without a period of open access. Nodes start with a file that holds the
+ * password of `admin`. All may have it: only one creates the user, and none does once a user exists.
  */
 import { readFileSync } from "node:fs";
 import { decodeText } from "../../core/text.ts";
@@ -30,7 +30,7 @@ export function readAdminPassword(file: string): string {
 }
 
 export interface FirstAdministrator {
-  /** Once this node knows of users, the one made here or others. */
+  /** Resolves once this node knows of any user. */
   readonly known: Promise<void>;
   /** Gives up. */
   stop(): void;
@@ -60,7 +60,7 @@ export function makeFirstAdministrator(
       const grants = [{ keyspace: EVERY_KEYSPACE, role: "admin" }] as const;
       node.admin({ type: "user-set", name: FIRST_ADMINISTRATOR, verifier, grants, first: true }, (result) => {
         made(result);
-        // It is decided, perhaps elsewhere, and this node may have yet to learn of it.
+        // The outcome is decided, perhaps elsewhere, but this node may not have learned it yet.
         const settled = result.ok || result.code === "exists";
         timer = setTimeout(() => attempt(verifier), settled ? LEARN_MS : RETRY_MS);
       });

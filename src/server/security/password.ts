@@ -1,6 +1,6 @@
 /**
- * Passwords become verifiers, and are checked against them, with scrypt (RFC 7914). It is slow on purpose, so it runs off the
- * event loop, one at a time: its threads are those that also write the log. More than a few waiting are turned away.
+ * Hashes and verifies passwords with scrypt (RFC 7914). It is slow by design, so it runs off the event loop,
+ * and one at a time, because the same thread pool writes the log. Requests beyond a short queue are rejected.
  */
 import { randomBytes, scrypt, timingSafeEqual } from "node:crypto";
 
@@ -38,7 +38,7 @@ interface Verifier {
 export class Passwords {
   readonly #cost: Cost;
   readonly #derive: Derive;
-  /** Nobody's: checked in place of that of a user who does not exist, so that both take the same way. */
+  /** A dummy verifier for unknown users, so that they take the same code path as real ones. */
   readonly #nobody: Verifier;
   #waiting = 0;
   #last: Promise<unknown> = Promise.resolve();
@@ -57,7 +57,10 @@ export class Passwords {
     return ["scrypt", N, r, p, salt.toString("base64url"), key.toString("base64url")].join("$");
   }
 
-  /** True: it is the password. `verifier` null: there is no such user, which takes as long to find out. Throws `TooBusyError`. */
+  /**
+   * Whether the password matches. `verifier` is null for an unknown user, which takes equally long. Throws
+   * `TooBusyError`.
+   */
   async check(password: Uint8Array, verifier: string | null): Promise<boolean> {
     const parsed = verifier === null ? null : parseVerifier(verifier);
     const { cost, salt, key } = parsed ?? this.#nobody;
@@ -70,7 +73,7 @@ export class Passwords {
     if (this.#waiting >= MAX_WAITING) throw new TooBusyError("too many logins at a time");
     this.#waiting++;
     const turn = this.#last.then(() => this.#derive(password, salt, length, cost));
-    // Whoever comes next waits for the end of this one, not for its success.
+    // The next derivation waits for this one to finish, whether or not it succeeds.
     this.#last = turn.catch(() => undefined);
     try {
       return await turn;
@@ -80,7 +83,10 @@ export class Passwords {
   }
 }
 
-/** Null: not one that this version can check. The catalog takes no such thing, so it would be a later version's. */
+/**
+ * Returns null for a verifier that this version cannot check. The catalog rejects those, so it would be from
+ * a later version.
+ */
 function parseVerifier(text: string): Verifier | null {
   const [scheme, N, r, p, salt, key] = text.split("$");
   if (scheme !== "scrypt" || salt === undefined || key === undefined) return null;

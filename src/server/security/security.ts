@@ -1,9 +1,9 @@
 /**
- * Who somebody is, and what they may do: the one place that decides, for every door.
+ * Authentication and authorization for all endpoints.
  *
- * While the catalog has no users, nobody has to log in: whoever connects from this machine may do everything, and others
- * only if `trustNetwork` says so. The first user ends that, for open connections too. A starting node trusts nobody
- * before it knows that there are no users, and calls no login wrong before its users are current.
+ * While the catalog has no users, no login is needed: local clients may do everything, and remote ones only
+ * with `trustNetwork`. Creating the first user ends that, also for open connections. A starting node trusts
+ * nobody until it knows that there are no users, and reports no login as wrong until its users are current.
  */
 import { createHmac, randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -18,7 +18,7 @@ import { BoundedMap } from "./bounded-map.ts";
 import { MAX_PASSWORD_BYTES, Passwords, TooBusyError } from "./password.ts";
 import { UNDECIDED_ACCESS } from "./starting.ts";
 
-/** Somebody who has proven to be a user. Says nothing about what that user may do now: ask `access`. */
+/** An authenticated user. Call `access` for the user's current permissions. */
 export interface Principal {
   readonly user: string;
   /** `CatalogUser.credential` at the login. */
@@ -27,7 +27,10 @@ export interface Principal {
 
 export type LoginOutcome =
   | { readonly ok: true; readonly principal: Principal }
-  /** `wrong`: user or password. `wait`: too many failures. `busy`: too many logins at this moment. `loading`: the node cannot tell yet. */
+  /**
+   * `wrong`: bad user or password. `wait`: too many failures. `busy`: too many concurrent logins. `loading`:
+   * the users are not known yet.
+   */
   | {
       readonly ok: false;
       readonly reason: "wrong" | "wait" | "busy" | "loading";
@@ -39,18 +42,21 @@ export interface SecuritySettings {
   readonly log: Logger;
   /** While there are no users, other machines may do everything, too (`insecure`). Default false. */
   readonly trustNetwork?: boolean;
-  /** Also while there are no users: then nobody may do anything. Default false. */
+  /** Requires a login even while there are no users, so that nobody has access then. Default false. */
   readonly alwaysLogIn?: boolean;
   /** Default: always `current`. */
   readonly knowledge?: () => UsersKnowledge;
   readonly passwords?: Passwords;
-  /** Milliseconds that never go back. */
+  /** A monotonic clock in milliseconds. */
   readonly now?: () => number;
 }
 
 const REMEMBERED_LOGINS = 1_000;
 const BUSY_RETRY_MS = 1_000;
-/** Some clients fail their queued commands on any error of AUTH, so waiting beats refusing; but not beyond their timeouts. */
+/**
+ * Some clients fail their queued commands on any AUTH error, so wait rather than reject, but not beyond their
+ * timeouts.
+ */
 const LOADING_WAIT_MS = 2_000;
 const LOADING_POLL_MS = 50;
 
@@ -79,9 +85,12 @@ export class Security {
   readonly #attempts: Attempts;
   /** What the remembered logins are hashed with; lives as long as this process. */
   readonly #key = randomBytes(32);
-  /** Logins that were right, by a keyed hash of name, password and verifier: a changed password is another one. */
+  /**
+   * Successful logins, by a keyed hash of name, password and verifier, so that a password change invalidates
+   * the entry.
+   */
   readonly #remembered = new BoundedMap<true>(REMEMBERED_LOGINS);
-  /** The same, of those that are being checked. */
+  /** Logins being checked, by the same hash. */
   readonly #underWay = new Map<string, Promise<unknown>>();
   #users: readonly CatalogUser[] = [];
   #known: ReadonlyMap<string, Known> = new Map();
@@ -119,8 +128,8 @@ export class Security {
   }
 
   /**
-   * What the caller may do now; null: log in first. The user's grants hold as they are now. Who was deleted or has got
-   * another password since the login is nobody again.
+   * The caller's current permissions, or null if a login is needed. A user who was deleted or whose password
+   * changed must log in again.
    */
   access(principal: Principal | null, address: string): Access | null {
     const known = this.#directory();
@@ -152,7 +161,8 @@ export class Security {
     const fingerprint = this.#fingerprint(name, password, user);
     const same = this.#underWay.get(fingerprint);
     if (same !== undefined) {
-      // The connections of one program log in at once: that is one password to check, and no guessing.
+      // A program's connections log in concurrently. Check the password once, and do not count them as
+      // guesses.
       await same;
       return this.#check(name, password, address, door);
     }

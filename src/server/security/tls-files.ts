@@ -54,7 +54,7 @@ export class TlsFilesIdentity implements TlsIdentity {
       for (const server of this.#servers) server.setSecureContext(this.options);
       this.#log.info({ audit: "certificates", ...this.#files }, "reloaded the certificates");
     } catch (error) {
-      // Perhaps half of the files are written so far.
+      // The files may be only partly written so far.
       this.#log.warn({ error: String(error) }, "cannot use the changed certificates, keeping the old ones");
     }
   }

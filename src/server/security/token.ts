@@ -1,6 +1,6 @@
 /**
- * Tokens for programs that speak HTTP: `kvorum1.NAME.SECRET`, both parts in base64url. The secret has 256 random bits and is
- * the password of a user made for it, so a token ends with that user or with the next password.
+ * Bearer tokens for HTTP: `kvorum1.NAME.SECRET`, both parts in base64url. The secret has 256 random bits and
+ * is the password of a dedicated user, so deleting that user or changing its password revokes the token.
  */
 import { randomBytes } from "node:crypto";
 
@@ -13,7 +13,7 @@ export const newSecret = (): string => randomBytes(SECRET_BYTES).toString("base6
 export const tokenOf = (name: string, secret: string): string =>
   `kvorum1.${Buffer.from(name).toString("base64url")}.${secret}`;
 
-/** Null: it is not a token. Whether it is one of ours, `Security.authenticate` finds out. */
+/** Returns null if the text is not a token. `Security.authenticate` checks its validity. */
 export function parseToken(text: string): { readonly name: string; readonly password: Uint8Array } | null {
   const [, name, secret] = TOKEN.exec(text) ?? [];
   if (name === undefined || secret === undefined) return null;

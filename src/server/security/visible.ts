@@ -1,6 +1,6 @@
 /**
- * What somebody is told of the cluster: of keyspaces, only those that `Access.sees`. Nodes, versions and totals are for everybody who has
- * logged in: clients find their way by them.
+ * Filters cluster information to the keyspaces that `Access.sees`. Nodes, versions and totals are visible to
+ * every logged-in user, since clients route by them.
  */
 import type { ChannelsInfo, KeyspaceInfo, NodeStatus } from "../../node/api.ts";
 import type { Access } from "./access.ts";
@@ -21,7 +21,10 @@ export function visibleStatus(status: NodeStatus, access: Access): NodeStatus {
   };
 }
 
-/** Requests name keys and paths, and a fingerprint would confirm a guessed one: they are for those who may read everywhere. */
+/**
+ * Requests contain keys and paths, and a fingerprint would confirm a guess, so both need read access to all
+ * keyspaces.
+ */
 function visibleQuarantine({ cases, held }: QuarantineInfo, access: Access): QuarantineInfo {
   return {
     cases: access.everywhere("read") ? cases : [],
@@ -29,7 +32,9 @@ function visibleQuarantine({ cases, held }: QuarantineInfo, access: Access): Qua
   };
 }
 
-/** The messages that are held back are for those who may listen: who may read everywhere. */
+/**
+ * Held-back messages are visible only to users who may subscribe, which needs read access to all keyspaces.
+ */
 export function visibleChannels(channels: ChannelsInfo, access: Access): ChannelsInfo {
   if (access.everywhere("read")) return channels;
   return { ...channels, groups: channels.groups.map((group) => ({ ...group, detail: null })) };

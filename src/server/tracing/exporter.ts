@@ -1,4 +1,7 @@
-/** Posts spans to a collector, one batch at a time. No request waits for it: what does not fit into the queue is dropped and counted. */
+/**
+ * Posts spans to a collector, one batch at a time. Requests never wait for it: spans that overflow the queue
+ * are dropped and counted.
+ */
 import http from "node:http";
 import https from "node:https";
 import { finished } from "node:stream/promises";
@@ -16,7 +19,7 @@ export interface ExportSettings {
   readonly gzip: boolean;
   readonly headers: Readonly<Record<string, string>>;
   readonly tls: Readonly<Record<"ca" | "cert" | "key", Buffer | undefined>>;
-  /** Of one attempt. */
+  /** The timeout of one attempt. */
   readonly timeout: Millis;
   /** How long a batch that is not full waits. */
   readonly delay: Millis;

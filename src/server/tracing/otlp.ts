@@ -1,4 +1,7 @@
-/** OTLP's `ExportTraceServiceRequest` in its two encodings. The official exporter would add 28 MB to every installation. */
+/**
+ * Encodes OTLP's `ExportTraceServiceRequest` in both formats. The official exporter would add 28 MB to every
+ * installation.
+ */
 import { ByteWriter } from "../../core/bytes.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Attributes, Span } from "./span.ts";

@@ -18,7 +18,7 @@ const SAMPLERS = [
   "always_off",
 ] as const;
 
-/** It never shows the value, which may be a secret. */
+/** The error never shows the value, which may be a secret. */
 const wrong = (name: string, expected: string): Error =>
   new Error(`tracing: ${name} is not valid; expected ${expected}`);
 

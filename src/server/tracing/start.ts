@@ -1,3 +1,4 @@
+/** Sets up tracing for a node. */
 import type { Millis } from "../../core/machine.ts";
 import type { Logger } from "../../core/world.ts";
 import type { Tracer } from "../../node/requests/tracer.ts";

@@ -1,4 +1,7 @@
-/** Turns sampled requests into spans. Arguments, replies and the texts of errors never get into one: they may hold keys and values. */
+/**
+ * Turns sampled requests into spans. Spans never include arguments, replies or error texts, which may contain
+ * keys and values.
+ */
 import type { ErrorCode } from "../../core/errors.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -74,7 +77,7 @@ export class SpanTracer implements Tracer {
     const parent = traceparent === undefined ? null : parseTraceparent(traceparent);
     if (parent === null) return Math.random() < ratio ? { traceId: randomId(16), spanId: "" } : null;
     if (parentBased) return parent.sampled ? parent : null;
-    // By the id, so that all nodes agree on the requests of one trace.
+    // Sample by trace id, so that all nodes agree on the requests of one trace.
     return Number.parseInt(parent.traceId.slice(-8), 16) < ratio * 2 ** 32 ? parent : null;
   }
 

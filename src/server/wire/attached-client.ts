@@ -1,8 +1,8 @@
 /**
- * A typed client behind a connection that began as a RESP one (`KVORUM ATTACH`). Its requests are answered as they are done,
- * in any order: one shard without a leader holds up nobody else.
+ * Serves a typed client on a connection upgraded from RESP (`KVORUM ATTACH`). Requests are answered as they
+ * complete, in any order, so a leaderless shard does not block the others.
  *
- * Reading pauses while too much is unanswered or unsent, and goes on when half of that is gone.
+ * Reading pauses while too much is unanswered or unsent, and resumes when half of that has drained.
  */
 import { CodecError } from "../../core/bytes.ts";
 import type { Failure } from "../../core/reply.ts";
@@ -49,18 +49,18 @@ export interface AttachedPeer {
   /** host:port, and the host alone. */
   readonly peer: string;
   readonly address: string;
-  /** What it may do now; null: its login is no longer valid. */
+  /** The client's current permissions; null if its login is no longer valid. */
   access(): Access | null;
   /** A web page of another origin, which may use the data and never the administration. */
   readonly dataOnly?: boolean;
 }
 
-/** What carries its frames: `FrameStream`, or a WebSocket. */
+/** The transport of the client's frames: `FrameStream`, or a WebSocket. */
 export interface ClientStream {
   /** Waiting to be sent. */
   readonly unsentBytes: number;
   send(frame: Uint8Array): void;
-  /** From reading on. */
+  /** Pauses reading. */
   pause(): void;
   resume(): void;
   /** Sends what is queued, then closes. */
@@ -201,7 +201,10 @@ export class AttachedClient implements FrameStreamOwner {
     return access.allows(need) ? null : "forbidden";
   }
 
-  /** Once the node is ready: what a node that starts does not know yet would be taken for not existing. */
+  /**
+   * Waits until the node is ready: the client would take what a starting node does not know yet as
+   * nonexistent.
+   */
   #tellTopology(): void {
     const { node } = this.#host;
     node.whenReady(() => {
@@ -279,7 +282,7 @@ export class AttachedClient implements FrameStreamOwner {
   }
 }
 
-/** A reply that no frame can hold; what was done stays done. */
+/** The error for a reply too large for a frame. The request's effects remain. */
 const tooLong = ({ write }: ForwardedRequest, bytes: number): Failure =>
   failureReply(
     write ? "reply-forgotten" : "too-large",

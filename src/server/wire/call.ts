@@ -1,4 +1,4 @@
-/** One request of the typed client, as far as its user's roles allow it. */
+/** Authorizes and runs one request of the typed client. */
 import type { KvorumNode, ReplyCallback } from "../../node/api.ts";
 import { type ClientRequest, refuseArity, runClientRequest } from "../../node/requests/client-request.ts";
 import { operationRefusal } from "../resp/authorise.ts";

@@ -26,14 +26,17 @@ export interface ChannelSessionHost {
 type Request<Type> = Extract<ChannelRequest, { readonly type: Type }>;
 
 const MAX_SUBSCRIPTIONS = 10_000;
-/** A subscription whose message meets more unsent bytes is ended. The client subscribes again, and reports a gap. */
+/**
+ * A subscription is ended if a message finds more unsent bytes than this. The client resubscribes and reports
+ * a gap.
+ */
 const MAX_UNSENT_BYTES = 8 << 20;
 /** The role is checked with each message, and this often while there are none. */
 const RECHECK_MS = 2_000;
 
 export class ChannelSession {
   readonly #host: ChannelSessionHost;
-  /** By id: what takes the subscription back. */
+  /** Cancel functions by subscription id. */
   readonly #subscriptions = new Map<number, () => void>();
   #recheck: NodeJS.Timeout | null = null;
   #unanswered = 0;
@@ -54,7 +57,10 @@ export class ChannelSession {
     }
   }
 
-  /** The node shuts down, and passes no further request on. The client is told once the earlier ones are answered. */
+  /**
+   * Stops passing requests on because the node is shutting down. The client is told once earlier ones are
+   * answered.
+   */
   shutDown(): void {
     this.#isClosing = true;
     this.close();
@@ -106,7 +112,7 @@ export class ChannelSession {
     const { channels } = this.#host;
     this.#unsubscribe(id);
     const refusal = this.#refusal("read") ?? this.#beyondLimits(view, isPattern);
-    // Joining may take seconds, for which a node that shuts down should not wait: the limit above bounds what is held.
+    // Joining may take seconds, which must not delay a shutdown. The limit above bounds the memory held.
     done();
     if (refusal !== null) {
       this.#end(id, refusal);

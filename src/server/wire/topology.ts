@@ -1,4 +1,7 @@
-/** What a typed client is told about the cluster: where its nodes are, and which shard of which keyspace lives where; of the keyspaces, those that it sees. */
+/**
+ * The topology sent to a typed client: node addresses, and the shard placement of the keyspaces that it may
+ * see.
+ */
 import { clusterTag } from "../../core/ids.ts";
 import { siteOf } from "../../core/mesh.ts";
 import type { KvorumNode } from "../../node/api.ts";

@@ -1,6 +1,7 @@
 /**
- * The watches of one attached client. Each has at most one page of events on its way: the next one follows when the client
- * asks for more, so that a slow client costs no memory, and holds up neither its other watches nor its requests.
+ * The watches of one attached client. Each has at most one page of events in flight, and the next is sent
+ * when the client asks for more. So a slow client costs no memory, and blocks neither its other watches nor
+ * its requests.
  *
  * ```
  *   watch ──▶ watch-start ──▶ watch-events ──▶ (watch-more) ──▶ watch-events … ──▶ watch-end
@@ -26,9 +27,9 @@ interface Open {
   told: number | null;
 }
 
-/** Of one client at a time. */
+/** The limit on concurrent watches per client. */
 const MOST_WATCHES = 512;
-/** Where nothing matches, the client hears of progress in such steps: it never falls behind by more. */
+/** If nothing matches, progress is reported at this interval of revisions, which bounds the client's lag. */
 const QUIET_REVISIONS = 500;
 /** Whether a client may still read is asked with each change, and this often while there are none. */
 const RECHECK_MS = 2_000;

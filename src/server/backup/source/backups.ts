@@ -1,4 +1,7 @@
-/** The node that is asked for a backup takes the cut, and passes on the chunks of all others. */
+/**
+ * The backup coordinator: the node that receives the request takes the cut and relays the chunks of the other
+ * nodes.
+ */
 import { randomBytes } from "node:crypto";
 import { inParallel } from "../../backup/attempts.ts";
 import type { BackupEndpoint, Changes, Cut, CutRequest } from "../../backup/endpoint.ts";
@@ -17,11 +20,11 @@ import { agreedChunks, joinedChunks } from "./leaderless-chunks.ts";
 import { accessOf, currentKeyspaces, titleOf } from "./shards.ts";
 import type { Chunks } from "./snapshot-chunks.ts";
 
-/** A further one displaces the one that was read least recently, whose reader has probably died. */
+/** An additional cut evicts the least recently read one, whose reader has probably died. */
 const MOST_CUTS = 8;
 
 interface OpenCut {
-  /** By which holders know it: they are asked before its time is known. */
+  /** Identifies the cut to holders, which are contacted before its time is known. */
   readonly name: string;
   /** Null: its parts are those of snapshots. */
   readonly feed: Feed | null;
@@ -175,7 +178,7 @@ export class Backups implements BackupEndpoint {
 
   async #choose(names: readonly string[]): Promise<readonly KeyspaceInfo[]> {
     const all = await currentKeyspaces(this.#holder.node);
-    // Until then `default` has outdated copies, which a restore would bring back as hidden keys.
+    // Until the purge ends, `default` has stale copies, which a restore would bring back as hidden keys.
     const purging = openHandovers(accessOf(this.#holder.node).catalog).find(
       ({ phase }) => phase === "purging",
     );
@@ -191,10 +194,10 @@ export class Backups implements BackupEndpoint {
     return all.filter(({ name }) => names.length === 0 || names.includes(name));
   }
 
-  /** A complete replica first; if possible the one here. */
+  /** Orders the reachable replicas: a complete one first, preferably the local one. */
   #reachable(shard: ShardInfo, self: NodeId | null, notes: Set<string>): NodeId[] {
     const { node } = this.#holder;
-    // While a shard moves, its data may be only with those that it leaves.
+    // While a shard moves, its data may exist only on the outgoing replicas.
     const complete = accessOf(node).catalog.groups.find(({ id }) => id === shard.group)?.settled ?? [];
     const nodes = node.nodes().filter(({ id }) => shard.replicas.includes(id) || complete.includes(id));
     const reached = nodes.filter(({ up }) => up).map(({ id }) => id);

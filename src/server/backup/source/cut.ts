@@ -1,4 +1,7 @@
-/** Snapshots of ordered shards at one moment (src/server/backup/SPEC.md), and of the replicas of shards that merge. */
+/**
+ * Takes a cut: snapshots of all ordered shards at one moment (src/server/backup/SPEC.md), and of the replicas
+ * of merging shards.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { inParallel } from "../../backup/attempts.ts";
 import { Interruption } from "../../backup/errors.ts";
@@ -22,7 +25,7 @@ const BLANK_RECORDS: RecordReader = { get: () => new Uint8Array(16), firstByte: 
 
 type Position = readonly [commandNumber: number, prepared: number];
 
-/** Or a mark in a journal, which stands for the state there. */
+/** A snapshot, or a journal mark that stands for the state at that point. */
 export interface Snapshot {
   readonly shard: ShardInfo;
   readonly at: NodeId;
@@ -61,7 +64,10 @@ async function caughtUp(commandNumber: number, take: () => Promise<Snapshot>): P
   }
 }
 
-/** The keys that count at a shard; null: all. A slice that is released and not yet adopted has no owner, and is complete at its target. */
+/**
+ * The key spans that a shard contributes; null means all keys. A slice that is released but not yet adopted
+ * has no owner, and is complete at its target.
+ */
 export function spansOf({ ownership }: ShardState, keyspace: readonly ShardState[]): readonly Span[] | null {
   if (ownership?.phase !== "receiving") return ownership?.owned ?? null;
   const isReleased = keyspace.some(
@@ -100,7 +106,10 @@ export class Cutter {
     return this.#call("mark", shard, at);
   }
 
-  /** Of each of these nodes, since any of them may be alone with a write. Only the first is followed. */
+  /**
+   * Snapshots each of these nodes, since any of them may hold the only copy of a write. Only the first is
+   * followed.
+   */
   async merging(shard: ShardInfo, nodes: readonly NodeId[]): Promise<Snapshot[]> {
     if (this.#follows) await this.#call("follow", shard, nodes[0]!);
     return inParallel(nodes, Infinity, (at) => this.#call("take", shard, at));
@@ -117,7 +126,8 @@ export class Cutter {
       });
     const takeAll = (wanted: readonly Position[], earlier: readonly Snapshot[]) =>
       inParallel([...shards.keys()], Infinity, (i) => take(i, wanted[i]![0], earlier[i]));
-    // Before anybody has to wait: this wakes the shards, finds replicas that keep up, and flushes their overlays.
+    // Warm up before pausing writes: this unquiesces the shards, finds up-to-date replicas and flushes their
+    // overlays.
     let snapshots = await takeAll(await positions(), []);
     if (shards.length <= 1) return { snapshots, time: this.#holder.node.wall(), pauseMilliseconds: 0 };
 
@@ -158,7 +168,7 @@ export class Cutter {
     return succeeded<Position>(shard, reply);
   }
 
-  /** From any replica that has reached the command number. */
+  /** Takes the snapshot from any replica that has reached the command number. */
   async #takeFrom(
     shard: ShardInfo,
     commandNumber: number,

@@ -1,9 +1,12 @@
-/** The moments after a cut, from the journals of the replicas that gave its snapshots (src/server/backup/SPEC.md). */
+/**
+ * Produces the moments after a cut from the journals of the replicas that supplied its snapshots
+ * (src/server/backup/SPEC.md).
+ */
 import { inParallel } from "../../backup/attempts.ts";
 import { type Cutter, NoMoment, type OrderedSnapshot, type Snapshot } from "./cut.ts";
 import type { Chunks } from "./snapshot-chunks.ts";
 
-/** Then a new cut has a better chance: it may choose other replicas. */
+/** After this many attempts a new cut is more likely to succeed, since it may choose other replicas. */
 const MOST_ATTEMPTS = 5;
 
 export interface Step {
@@ -36,7 +39,7 @@ export class Feed {
   /** The changes of the step before must have been read. */
   async next(): Promise<Step> {
     await this.#checkKeyspaces();
-    // First, so that a moment has nothing from after its time.
+    // Mark the merging shards first, so that a moment contains nothing later than its time.
     const merging = await inParallel(this.#merging, Infinity, (earlier) => this.#cutter.mark(earlier));
     try {
       const { snapshots, time, pauseMilliseconds } = await this.#cutter.later(this.#ordered, this.#attempt);

@@ -1,4 +1,4 @@
-/** Every node's part in a cut: it pauses writes, and holds snapshots and journals for the node that coordinates. */
+/** Each node's part in a cut: pauses writes, and holds snapshots and journals for the coordinator. */
 import { encodeChanges, META } from "../../backup/changes.ts";
 import { Interruption } from "../../backup/errors.ts";
 import { invariant } from "../../../core/assert.ts";
@@ -18,7 +18,7 @@ import {
   snapshotChunks,
 } from "./snapshot-chunks.ts";
 
-/** A cut that nobody reads for so long is given up. */
+/** A cut that is not read for this long is released. */
 export const IDLE_MS = 300_000;
 
 const NOTICES = "backup-notice";
@@ -31,8 +31,8 @@ export type Notice = { readonly cut: string } & (
 export type Wanted = Content | Origin | { readonly type: "changes"; readonly withMeta: boolean };
 
 /**
- * `take` answers the snapshot's meta, and replaces the cut's earlier one of the group. `serial` tells them apart. `follow` begins a
- * journal; `mark` is to it what `take` is to a snapshot.
+ * `take` returns the snapshot's meta, and replaces the cut's earlier snapshot of the group; `serial`
+ * distinguishes them. `follow` opens a journal, and `mark` is the journal's equivalent of `take`.
  */
 export type Call = { readonly cut: string; readonly group: GroupId; readonly serial: number } & (
   | { readonly type: "take" | "follow" | "mark" }
@@ -42,7 +42,10 @@ export type Call = { readonly cut: string; readonly group: GroupId; readonly ser
 /** Answers the chunk with this index; an empty one after the last. */
 export type Reader = (index: number) => Promise<Uint8Array>;
 
-/** A generator that has thrown looks like one that is complete, so nothing is read after a failure, nor out of turn. */
+/**
+ * A generator that has thrown looks finished, so reads after a failure are rejected, as are reads out of
+ * order.
+ */
 export function readerOf(chunks: Chunks): Reader {
   let expected: number | null = 0;
   return async (index) => {
@@ -82,7 +85,7 @@ export class Holder {
     node.inquiries.serve<Notice>(NOTICES, (notice) => this.#hear(notice));
   }
 
-  /** Null: at this node. */
+  /** Calls the holder on node `at`, or the local one if `at` is null. */
   call(at: NodeId | null, call: Call): Promise<Uint8Array> {
     return at === null ? this.#perform(call) : this.#peers.call(at, call);
   }
@@ -123,7 +126,7 @@ export class Holder {
       return this.#hold(call, snapshot, snapshot.meta);
     }
     const records = () => this.node.backup?.records(group) ?? null;
-    // Never a second one, which would lack what the first has.
+    // Never open a second journal: it would lack the changes in the first.
     const journal = held?.source ?? (call.type === "follow" ? new Journal(records, this.#budget) : null);
     if (!(journal instanceof Journal)) throw new Interruption("the changes are gone");
     this.#hold(call, journal, EMPTY);

@@ -1,4 +1,7 @@
-/** The records that one replica has changed since they were last fetched. It exists only while a backup follows the shard. */
+/**
+ * A journal of the records that one replica has changed since the last fetch. It exists only while a backup
+ * follows the shard.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Change } from "../../backup/changes.ts";
 import { Interruption } from "../../backup/errors.ts";
@@ -28,7 +31,9 @@ export class Journal {
   readonly #marked: Layer[] = [];
   #problem: string | null = null;
 
-  /** It is complete from its first `mark` on. `current`: null without a working replica. */
+  /**
+   * The journal is complete from its first `mark` on. `current` returns null if there is no working replica.
+   */
   constructor(current: () => ReplicaRecords | null, budget: Budget) {
     const records = current();
     if (records === null) throw new Interruption("it has no working replica");
@@ -37,7 +42,7 @@ export class Journal {
     this.#records = records;
     this.#generation = records.generation;
     this.#budget = budget;
-    // Indexes follow from these. A space that is dropped needs no mention: no header names it ever again.
+    // Indexes are derived from these records. Dropped spaces need no entry: no header refers to them again.
     this.#untap = records.tap((space, id, value) => {
       if (!isKeySpace(space) && !isElementSpace(space) && space !== ITEMS) return;
       budget.bytes -= this.#open.set(space, id, value);

@@ -1,4 +1,7 @@
-/** Slow calls with long results between nodes, made of inquiries, which are answered at once and in one frame. */
+/**
+ * Slow RPCs with large results between nodes, built on inquiries, which must be answered immediately and in
+ * one frame.
+ */
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Interruption } from "../../backup/errors.ts";
@@ -17,7 +20,7 @@ interface Question<Call> {
   readonly from?: number;
 }
 
-/** Neither: it is under way. */
+/** If neither field is set, the call is still running. */
 interface Answer {
   readonly error?: string;
   readonly slice?: string;

@@ -1,4 +1,4 @@
-/** Brings the keys of a backup to the shards that own them here. */
+/** Routes the keys of a backup to the shards that own them in this cluster. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { inParallel } from "../../backup/attempts.ts";
 import { decodeChunk } from "../../backup/chunks.ts";
@@ -71,7 +71,7 @@ export class Restores implements RestoreEndpoint {
         r: Math.min(spec.quorum.r, replicas),
         w: Math.min(spec.quorum.w, replicas),
       };
-      // Left out, it would become the default of a new keyspace.
+      // If omitted, the value would become the default for a new keyspace.
       const saved = spec.minInSync ?? (waitsForAll(spec) ? 1 : undefined);
       const minInSync = typeof saved === "number" ? Math.min(saved, replicas) : saved;
       await this.#administer({
@@ -136,7 +136,10 @@ export class Restores implements RestoreEndpoint {
     return tally;
   }
 
-  /** Its prefix is another keyspace's here, so that `default` would refuse it. It is kept for a take-over. */
+  /**
+   * Whether the key's prefix belongs to another keyspace here, so that `default` would reject it. Such keys
+   * are kept for a take-over.
+   */
   #isHidden(keyspace: string, { key }: Piece): boolean {
     return (
       keyspace === DEFAULT_KEYSPACE &&
@@ -165,7 +168,7 @@ export class Restores implements RestoreEndpoint {
   async users(users: Users): Promise<string[]> {
     await currentKeyspaces(this.#node);
     const known = new Set(this.#node.users().map(({ name }) => name));
-    // A cluster takes no user before an administrator.
+    // A cluster accepts no other user until it has an administrator.
     const missing = users
       .filter(({ name }) => !known.has(name))
       .sort((a, b) => Number(isAdministrator(b)) - Number(isAdministrator(a)));
@@ -185,7 +188,10 @@ export class Restores implements RestoreEndpoint {
   }
 }
 
-/** Under `paxos`, new keys begin above the versions of forgotten ones. This one stores only its version, and is soon forgotten. */
+/**
+ * Under `paxos`, new keys start above the versions of forgotten keys. This key stores only its version, and
+ * is soon forgotten.
+ */
 function expiredKey(): [key: string, piece: Uint8Array] {
   const key = "\0restored";
   const writer = new ByteWriter();
@@ -193,7 +199,7 @@ function expiredKey(): [key: string, piece: Uint8Array] {
   return [key, writer.finish()];
 }
 
-/** What goes into one command. */
+/** Splits pieces into batches of one command each. */
 function batchesOf(keyspace: KeyspaceInfo, pieces: readonly Piece[]): [ShardInfo, Piece[]][] {
   const { name, replication, shardList, limits } = keyspace;
   const { perKey = false } = promisesOf(replication);

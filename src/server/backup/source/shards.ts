@@ -1,4 +1,4 @@
-/** A node's callbacks as promises, and its failures sorted into those that may pass and those that will not. */
+/** Wraps a node's callbacks as promises, and classifies its failures as transient or permanent. */
 import { BackupError, Interruption } from "../../backup/errors.ts";
 import { binaryBytes } from "../../../core/bytes.ts";
 import { ERRORS, type ErrorCode, mayPass, hintFor } from "../../../core/errors.ts";
@@ -20,7 +20,7 @@ export const stored = <T>(read: (done: Done<T>) => void): Promise<T> =>
     read((error, value) => (error === null ? resolve(value!) : reject(new Interruption(error.message)))),
   );
 
-/** The keys have moved, or their keyspace was dropped or migrated: the next attempt reads the catalog again. */
+/** The keys have moved, or their keyspace was dropped or migrated. The next attempt rereads the catalog. */
 const OUTDATED: readonly ErrorCode[] = ["wrong-shard", "unknown-keyspace"];
 
 export function errorOf(code: ErrorCode | null, message: string): Error {

@@ -94,7 +94,10 @@ export async function* snapshotChunks(ranges: Ranges, content: Content): Chunks 
   yield* chunker.finish();
 }
 
-/** As chunks of changes: the records that are no keys of the shard yet, and that later changes may turn into keys. */
+/**
+ * Yields, as change chunks, the records that are not yet keys of the shard but that later changes may turn
+ * into keys.
+ */
 export async function* hiddenChunks(ranges: Ranges, group: number, { space, arriving }: Origin): Chunks {
   const encoded = (name: string, records: readonly LoadedRecord[]) =>
     encodeChanges(

@@ -1,4 +1,7 @@
-/** Keeps this node's journal, and collects the statuses and journals of the others while somebody asks for them. */
+/**
+ * Keeps this node's event journal, and collects the statuses and journals of other nodes while there are
+ * readers.
+ */
 import type { NodeId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/machine.ts";
 import type { KvorumNode, NodeStatus } from "../../../node/api.ts";
@@ -14,7 +17,7 @@ const REUSE_MS_PER_REPLICA = 4;
 export class ClusterObserver {
   readonly #node: KvorumNode;
   readonly #journal = new Journal();
-  /** By name, so that what a node has told outlives its process. */
+  /** Keyed by node name, so that a node's events outlive its process. */
   #journals = new Map<string, readonly Observation[]>();
   #reports: Promise<Reports> | null = null;
   #reportsUntil: Millis = 0;
@@ -84,7 +87,7 @@ export class ClusterObserver {
   }
 }
 
-/** Without what the asking node has in its own catalog, or does not show. */
+/** Strips what the requesting node has in its own catalog or does not show. */
 const briefly = (status: NodeStatus): NodeStatus => ({
   ...status,
   keyspaces: [],

@@ -1,4 +1,4 @@
-/** The cluster as far as a user may see it. */
+/** The cluster overview, filtered to what a user may see. */
 import type { NodeStatus } from "../../../node/api.ts";
 import { type Outage, outagesOf } from "../../../node/report/availability.ts";
 import {
@@ -47,7 +47,7 @@ export function overviewOf({ own, nodes }: Reports, access: Access): Overview {
         shard,
         group,
         health: outages.has(group) ? "unavailable" : replicas.some(isImpaired) ? "degraded" : "healthy",
-        // A sleeping leader does not know that it has lost its majority.
+        // A quiesced leader does not know that it has lost its majority.
         leader: outages.has(group) && !KEEPS_LEADER.has(outages.get(group)!) ? null : leader,
         term,
         commitIndex,

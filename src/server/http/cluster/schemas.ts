@@ -1,4 +1,4 @@
-/** What the routes under /v1/cluster answer. */
+/** Response schemas of the routes under /v1/cluster. */
 import { z } from "zod";
 import type { Diagnosis } from "../../../node/report/diagnosis.ts";
 import { EVENT_KINDS, EVENT_TONES } from "../../../node/report/journal.ts";

@@ -1,4 +1,7 @@
-/** What a command line knows about each command: its help, whether it writes, and whether to ask first. */
+/**
+ * Command metadata for the console's command line: help, whether a command writes, and whether it needs
+ * confirmation.
+ */
 import { z } from "zod";
 import type { Command } from "../../resp/session.ts";
 

@@ -82,7 +82,7 @@ export function serveCommands(
   app.post(PATH, async (request, reply) => {
     const limit = check(query, request.query, "the query").timeout ?? DEFAULT_TIMEOUT_MS;
     const given = check(body, request.body, "the body");
-    // Ignored, they would promise what is not kept.
+    // Reject these headers: ignoring them would imply guarantees that do not hold.
     for (const header of ["idempotency-key", "kvorum-fence"])
       if (header in request.headers) throw malformed(header, "this route takes none");
     const words = wordsOf(given.command);

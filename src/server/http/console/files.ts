@@ -42,7 +42,7 @@ const TYPES: Readonly<Record<string, string>> = {
   ".svg": "image/svg+xml",
 };
 
-/** Programs, and browsers that ask for `/?plain`, get the status page: it says something without running a script. */
+/** Programs, and browsers that request `/?plain`, get the status page, which needs no JavaScript. */
 const wantsConsole = ({ routeOptions, headers, query }: FastifyRequest): boolean =>
   routeOptions.url === "/" && names(headers.accept, "text/html") && !Object.hasOwn(query as object, "plain");
 

@@ -88,7 +88,8 @@ export function serveSessions(
   { node, security, authentication, sessions }: Behind,
   settings: ConsoleSettings,
 ): void {
-  // A status describes every replica. What is needed of it does not change once the node belongs to a cluster.
+  // Cached, since a status describes every replica and these fields are fixed once the node has joined a
+  // cluster.
   let self: Self | undefined;
   app.get("/v1/console", async (request, reply): Promise<z.infer<typeof state>> => {
     void reply.header("cache-control", "no-store");

@@ -1,9 +1,10 @@
 /**
- * Sessions of the console. It sends the header `Kvorum-Console` with every request, with a token if it has one. Whatever has
- * that header is read-only unless its token says otherwise.
+ * Console sessions. The console sends the header `Kvorum-Console` with every request, with a token if it has
+ * one. A request with that header is read-only unless its token is unlocked.
  *
- * A token is `SESSION` or, once unlocked, `SESSION.UNLOCK`. Both parts are random, so it says nothing of the password, and nothing
- * on a disk or in a backup helps to make one. Without a login, `SESSION` is `none`. What a token stands for is in `tickets.ts`.
+ * A token is `SESSION` or, once unlocked, `SESSION.UNLOCK`. Both parts are random, so a token reveals nothing
+ * about the password and cannot be derived from a disk or backup. Without a login, `SESSION` is `none`.
+ * `tickets.ts` holds what tokens stand for.
  */
 import { createHash, randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
@@ -48,12 +49,14 @@ export class ConsoleSessions {
     await Promise.all(idsOf(token).map((id) => this.#tickets.end(id)));
   }
 
-  /** Before a token is judged: another node may have issued it. */
+  /** Call before validating a token, since another node may have issued it. */
   async fetch(token: string): Promise<void> {
     if (this.#mode !== "off") await Promise.all(idsOf(token).map((id) => this.#tickets.fetch(id)));
   }
 
-  /** Null: the token is not that of a running session. Whether the password has changed since is for `Security.access` to say. */
+  /**
+   * Returns null unless the token belongs to a live session. `Security.access` checks for password changes.
+   */
   principal(token: string): Principal | null {
     const ticket = this.#mode === "off" ? null : this.#tickets.valid(idOf(sessionOf(token)));
     return ticket?.kind === "session" ? ticket.principal : null;
@@ -76,7 +79,10 @@ export class ConsoleSessions {
     return unlocked;
   }
 
-  /** A token with which this process acts for the session's user, whatever the lock says. Never to be given to the tab. */
+  /**
+   * A token with which this process acts for the session's user, regardless of the lock. Never send it to the
+   * browser.
+   */
   forProgram(token: string): string {
     const own = `${sessionOf(token)}.${this.#programSecret}`;
     if (this.#tickets.valid(idOf(own)) === null)

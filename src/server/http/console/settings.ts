@@ -1,3 +1,4 @@
+/** The settings of the web console. */
 export const CONSOLE_MODES = ["on", "read-only", "off"] as const;
 export const CONSOLE_COLORS = ["gray", "blue", "green", "orange", "red", "purple"] as const;
 

@@ -1,8 +1,9 @@
 /**
- * What the consoles' tokens stand for, in the memory of every node. A node tells the others of each ticket that it issues or
- * ends, and asks them about those it is shown, so one that was down or cut off catches up. None of this needs a majority.
+ * Tickets record what console tokens stand for, in every node's memory. A node broadcasts each ticket that it
+ * issues or revokes, and asks its peers about tokens presented to it, so a node that was down or partitioned
+ * catches up. No quorum is needed.
  *
- * A ticket changes once, when it is ended. So copies merge in any order.
+ * A ticket changes only once, when it is revoked, so copies merge in any order.
  */
 import type { KvorumNode } from "../../../node/api.ts";
 import { BoundedMap } from "../../security/bounded-map.ts";
@@ -26,7 +27,7 @@ type Exchange = (message: Ticket | string) => readonly Promise<Ticket | null>[];
 
 export const RECHECK_MS = 5_000;
 const MAX_TICKETS = 10_000;
-/** Strangers can make up tokens. */
+/** Bounds lookups, since unauthenticated clients can invent tokens. */
 const MAX_LOOKUPS = 64;
 const TOPIC = "console-ticket";
 
@@ -55,12 +56,12 @@ export class Tickets {
     if (this.#held.get(id) === undefined) await this.#ask(id);
   }
 
-  /** Waits for nobody: a node that is shown the token before it is told, asks. */
+  /** Does not wait for peers: a node that sees the token before the broadcast looks it up. */
   issue(id: string, entitlement: Entitlement, lifetimeMs: number): void {
     void this.#publish({ ...entitlement, id, until: this.now() + lifetimeMs, isEnded: false });
   }
 
-  /** Resolves once all that can be reached know. */
+  /** Revokes a ticket. Resolves once all reachable nodes know. */
   async end(id: string): Promise<void> {
     const ticket = this.#held.get(id);
     if (ticket?.isEnded === false) await this.#publish({ ...ticket, isEnded: true });
@@ -86,7 +87,7 @@ export class Tickets {
     await Promise.all(this.exchange(ticket));
   }
 
-  /** Only the first lookup is waited for, or a paused node would hold up a tab with a stale token again and again. */
+  /** Wait only for the first lookup, or a paused node would repeatedly delay a tab with a stale token. */
   async #ask(id: string): Promise<void> {
     let asked = this.#asked.get(id);
     const isDue = asked === undefined || Math.abs(this.now() - asked.at) >= RECHECK_MS;

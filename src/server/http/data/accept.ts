@@ -1,4 +1,4 @@
-/** What a caller would take, by its `Accept` header (RFC 9110, section 12.5.1). Which of them it likes best does not matter here. */
+/** Parses the `Accept` header (RFC 9110, section 12.5.1). The order of preference is ignored. */
 
 /** Whether `type`, such as `application/json`, is named itself. */
 export function names(accept: string | undefined, type: string): boolean {

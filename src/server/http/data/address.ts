@@ -1,7 +1,7 @@
 /**
- * How the keys of a keyspace are called from outside. Inside, a key of the keyspace `carts` begins with `carts:`, which is
- * how Redis clients write it and how requests find their shard (`RoutingTable.keyspaceOfKey`); here the path names the
- * keyspace, and keys go without. Keys of the default keyspace have no such beginning.
+ * Maps between external and internal keys. Internally, a key of the keyspace `carts` has the prefix `carts:`,
+ * as Redis clients write it and as routing expects (`RoutingTable.keyspaceOfKey`). Over HTTP the path names
+ * the keyspace, and keys have no prefix. Keys of the default keyspace never have one.
  */
 import { binaryString } from "../../../core/bytes.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
@@ -17,18 +17,20 @@ export class Addressing {
     this.#others = new Set(keyspaces.map(({ name }) => name).filter((name) => name !== keyspace));
   }
 
-  /** The key as the shards know it; null: by that key, they would take it for another keyspace's (`owner`). */
+  /** Returns the internal key, or null if it would be routed to another keyspace (`owner`). */
   inside(key: Uint8Array): Uint8Array | null {
     if (this.#prefix.length > 0) return Buffer.concat([this.#prefix, key]);
     return this.owner(key) === null ? key : null;
   }
 
-  /** What all its keys that begin with `prefix` begin with inside. */
+  /** The internal prefix of all keys that start with `prefix`. */
   insidePrefix(prefix: Uint8Array): Uint8Array {
     return Buffer.concat([this.#prefix, prefix]);
   }
 
-  /** Null: nobody can reach the key by this keyspace; it was here before the keyspace that its beginning names now. */
+  /**
+   * Returns the external key, or null if it is hidden: it predates the keyspace that its prefix now names.
+   */
   outside(key: Uint8Array): Uint8Array | null {
     if (this.#prefix.length > 0) {
       const begins = Buffer.compare(key.subarray(0, this.#prefix.length), this.#prefix) === 0;

@@ -1,4 +1,6 @@
-/** Running commands for a request, with the options that every request can carry; failures become problems of HTTP. */
+/**
+ * Runs commands for an HTTP request, with the common request options, and converts failures to HTTP problems.
+ */
 import type { Ack } from "../../../core/machine.ts";
 import type { Consistency } from "../../../core/replications.ts";
 import { invariant } from "../../../core/assert.ts";
@@ -33,7 +35,7 @@ const IDEMPOTENCY_KEY = /^[\x21-\x7e]{1,128}$/;
 
 type Argument = Uint8Array | string | number;
 
-/** Lists from a body are passed as they are: spread out, a long one would overflow the stack. */
+/** Lists from a body are passed as arrays: spreading a long one would overflow the stack. */
 export function commandCall(name: string, ...args: readonly (Argument | readonly Argument[])[]): CommandCall {
   const spec = commandNamed(name);
   return {
@@ -65,8 +67,8 @@ export function block(request: WriteRequest, call: CommandCall): Promise<Reply> 
 }
 
 /**
- * Null: a watched key has another version by now, and nothing was done. Failures of single calls stand among the replies,
- * unless a `mode` or a fence makes it all or nothing.
+ * Returns null, with nothing applied, if a watched key has changed. Failures of single calls appear among the
+ * replies, unless a `mode` or a fence makes the transaction all-or-nothing.
  */
 export async function transact(
   request: WriteRequest,
@@ -167,7 +169,7 @@ export function noSuchKey(): HttpProblem {
   return httpProblem("no-such-key");
 }
 
-/** RESP's texts without what only RESP needs: the prefix. `problem` takes the certainty and the hint off. */
+/** Strips the RESP prefix from an error message. `problem` strips the certainty and the hint. */
 export function problemOf({ message, code }: Failure): HttpProblem {
   const [prefix, ...words] = message.split(" ");
   const text = words.join(" ");

@@ -14,7 +14,10 @@ export interface Fence {
   readonly token: number;
 }
 
-/** Those of the header `Kvorum-Fence: key=token, …`, and that of the body. Throws unless the caller may read their locks. */
+/**
+ * The fences in the header `Kvorum-Fence: key=token, …` and in the body. Throws unless the caller may read
+ * their locks.
+ */
 export function fencesOf(incoming: Incoming, inBody: Fence | undefined): readonly Fence[] {
   const fences = incoming.headers["kvorum-fence"]?.toString().split(",").map(parseFence) ?? [];
   if (inBody !== undefined) fences.push(inBody);

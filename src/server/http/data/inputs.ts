@@ -1,4 +1,4 @@
-/** What callers send, as schemas: the same ones check requests and describe them in the OpenAPI document. */
+/** Input schemas, used both to validate requests and to describe them in the OpenAPI document. */
 import { z } from "zod";
 import { ACKS } from "../../../core/replications.ts";
 
@@ -56,7 +56,7 @@ export const bytes = z
   )
   .meta({ description: "Text, encoded as UTF-8, or { base64 } for bytes that are not UTF-8." });
 
-/** The same on the way out. */
+/** The same encoding in responses. */
 export const bytesOut = z.union([z.string(), z.strictObject({ base64: z.string() })]);
 
 export type JsonBytes = z.infer<typeof bytesOut>;
@@ -75,7 +75,7 @@ export function jsonOf(value: Uint8Array): JsonBytes {
 const INTEGER_EXPECTED =
   'expected a whole number, or its digits as text beyond 2^53, such as "9007199254740993"';
 
-/** A counter holds a signed 64-bit integer. Of a JSON number beyond 2^53, nobody knows whether it was rounded on its way. */
+/** A counter is a signed 64-bit integer. A JSON number beyond 2^53 may have been rounded in transit. */
 export const integer = z
   .union([z.int(INTEGER_EXPECTED), z.string().regex(/^-?\d{1,19}$/, INTEGER_EXPECTED)], INTEGER_EXPECTED)
   .transform(String)
@@ -112,15 +112,15 @@ const ack = z.enum(ACKS).meta({
 
 /** Query parameters of every request. */
 export const COMMON = { timeout: timeout.optional(), keyEncoding };
-/** Of every read. */
+/** Query parameters of every read. */
 export const READING = {
   ...COMMON,
   consistency: consistency.optional(),
   maxStaleness: maxStaleness.optional(),
 };
-/** Of every write. */
+/** Query parameters of every write. */
 export const WRITING = { ...COMMON, ack: ack.optional() };
-/** Of everything that answers page by page. */
+/** Query parameters of paginated routes. */
 export const PAGING = {
   limit: z
     .string()
@@ -133,7 +133,7 @@ export const PAGING = {
 };
 export const cursorOut = z.string().nullable().meta({ description: "For the next page; null at the end." });
 
-/** Too many are refused before each of them is looked at. */
+/** Rejects an oversized list before validating its elements. */
 export const bounded = <List extends z.ZodArray>(most: number, list: List) =>
   z.preprocess((given, context) => {
     if (Array.isArray(given) && given.length > most)

@@ -29,7 +29,7 @@ const INDEXES: Readonly<Record<string, string>> = {
   directory: ".directories",
 };
 
-/** However sparse the keys are, one request takes no more steps than this; its page may then be short of its limit. */
+/** The limit on scan steps per request. With sparse keys, a page may therefore be shorter than its limit. */
 const MOST_STEPS = 16;
 
 interface Position {
@@ -109,7 +109,7 @@ async function keyPage(
 /** Describing a key can take milliseconds, so other requests are served in between. */
 const DESCRIBED_AT_ONCE = 8;
 
-/** A page of the keys of one type, each with what `describe` says of it, given the key as the shards know it. */
+/** A page of the keys of one type, each with the result of `describe` for its internal key. */
 export async function describedPage<Facts extends object>(
   request: Parameters<typeof keyPage>[0],
   type: string,

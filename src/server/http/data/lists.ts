@@ -1,4 +1,4 @@
-/** Sequences that grow and shrink at both ends. */
+/** HTTP routes for lists. */
 import { z } from "zod";
 import type { Reply } from "../../../core/reply.ts";
 import { block, commandCall, malformed, read, write, type WriteRequest } from "./calls.ts";

@@ -1,4 +1,4 @@
-/** How a family of routes describes an operation that batches and transactions can contain (`operations.ts`). */
+/** Describes a kind of operation that batches and transactions can contain (`operations.ts`). */
 import { z } from "zod";
 import type { Reply } from "../../../core/reply.ts";
 import type { CommandCall } from "../../../data/engine/contract.ts";
@@ -13,13 +13,13 @@ export interface OperationKind<
 > {
   /** Its fields besides `op`, `keyspace` and `key`. */
   readonly takes: Takes;
-  /** Must be the same for the same request, or a repetition with its `Idempotency-Key` would not be recognised. */
+  /** Must be deterministic, or a retry with the same `Idempotency-Key` would not be recognised. */
   call(key: Uint8Array, given: Given): CommandCall;
   readonly gives: Gives;
   result(reply: Reply): z.infer<Gives>;
 }
 
-/** Holds the functions against the schemas. */
+/** Type-checks the functions against the schemas. */
 export const operationKind = <Takes extends z.ZodRawShape, Gives extends z.ZodType>(
   kind: OperationKind<Takes, Gives, z.infer<z.ZodObject<Takes>>>,
 ): OperationKind => kind;

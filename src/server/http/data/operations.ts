@@ -1,4 +1,4 @@
-/** The operations of batches and transactions. Each is one command on one key; a new kind is one more entry of `KINDS`. */
+/** The operations of batches and transactions. Each is one command on one key; add new kinds to `KINDS`. */
 import { z } from "zod";
 import type { Reply } from "../../../core/reply.ts";
 import type { CommandCall } from "../../../data/engine/contract.ts";

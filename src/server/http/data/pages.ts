@@ -1,6 +1,6 @@
 /**
- * Listings page by page. A cursor says where the next page begins, so that the server keeps nothing, and what is there from
- * the first page to the last is listed exactly once, at whatever node each page is asked for.
+ * Pagination. A cursor encodes where the next page starts, so the server keeps no state. An item that exists
+ * throughout is listed exactly once, whichever node serves each page.
  */
 import { invariant } from "../../../core/assert.ts";
 import type { Reply } from "../../../core/reply.ts";

@@ -1,4 +1,4 @@
-/** Sorted sets whose scores stand for places on Earth. */
+/** HTTP routes for geospatial indexes: sorted sets whose scores encode coordinates. */
 import { z } from "zod";
 import { binaryString } from "../../../core/bytes.ts";
 import { type Double, NullArray, type Reply } from "../../../core/reply.ts";

@@ -1,13 +1,13 @@
 /**
- * How far a watcher of a keyspace has come: a revision for each of its shards. As text it is the id of every event, and what
- * a watcher that was interrupted comes back with, at whatever node.
+ * The position of a keyspace watcher: one revision per shard. Its text form is the id of each event, with
+ * which an interrupted watcher resumes on any node.
  */
 import { ByteReader, ByteWriter, CodecError } from "../../../core/bytes.ts";
 import { type GroupId, groupId } from "../../../core/ids.ts";
 
 /**
- * Group numbers are never used again: those of a keyspace that was dropped stand for nothing that is there now. The
- * entry of the system group, which nobody watches, holds the cluster's tag. Older versions ignore it, and write none.
+ * Group numbers are never reused, so those of a dropped keyspace match nothing. The entry of the system
+ * group, which is never watched, holds the cluster's tag. Older versions ignore it and do not write it.
  */
 export type Positions = ReadonlyMap<GroupId, number>;
 
@@ -23,7 +23,7 @@ export function formatPositions(positions: Positions): string {
   return Buffer.from(writer.finish()).toString("base64url");
 }
 
-/** Null: no watcher ever had this. */
+/** Returns null if the text is not a valid position. */
 export function parsePositions(text: string): Positions | null {
   if (!/^[A-Za-z0-9_-]+$/.test(text)) return null;
   const positions = new Map<GroupId, number>();

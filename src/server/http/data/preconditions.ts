@@ -1,6 +1,6 @@
 /**
- * Entity tags. The tag of a key is its version: another one after every change, also after it came and went, and never that
- * of a key that does not exist. A write with `If-Match` is compare-and-set.
+ * Entity tags. A key's tag is its version, which changes with every write, even across deletion, and never
+ * equals that of an absent key. A write with `If-Match` is a compare-and-set.
  */
 import type { Checked } from "./route.ts";
 import { malformed } from "./calls.ts";
@@ -17,7 +17,7 @@ export type Precondition =
 
 export const etagOf = (version: number): string => `"${version}"`;
 
-/** Of a write. One tag is what compare-and-set means; lists of tags are refused. */
+/** The precondition of a write. Compare-and-set takes one tag, so lists of tags are rejected. */
 export function preconditionOf({ incoming }: Checked<unknown, unknown>): Precondition {
   const match = incoming.headers["if-match"];
   const noneMatch = incoming.headers["if-none-match"];
@@ -38,7 +38,7 @@ export function preconditionOf({ incoming }: Checked<unknown, unknown>): Precond
   return version % 2 === 0 ? { kind: "version", version } : { kind: "impossible" };
 }
 
-/** Of a read: the caller has this version already. */
+/** Whether the caller of a read already has this version. */
 export function isKnown({ incoming }: Checked<unknown, unknown>, version: number): boolean {
   const known = incoming.headers["if-none-match"];
   if (known === undefined) return false;

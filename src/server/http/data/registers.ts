@@ -178,7 +178,7 @@ const expire = route(
 
 export const registerRoutes: readonly DataRoute[] = [get, put, remove, expire];
 
-/** What a duration was taken for: one without a unit is of milliseconds, which surprises people. */
+/** Echoes how a duration was parsed: one without a unit is in milliseconds, which surprises people. */
 const expiresIn = (ttl: number | null | undefined): Readonly<Record<string, string>> =>
   ttl === null || ttl === undefined ? {} : { "kvorum-expires-in": formatDuration(ttl) };
 
@@ -230,14 +230,17 @@ function notMet({ kind }: Precondition): HttpProblem {
   }
 }
 
-/** As JSON where that is asked for and true. Null: only JSON would do, and it is none. */
+/**
+ * Labels the value as JSON if that is requested and valid. Null if only JSON is acceptable and the value is
+ * not JSON.
+ */
 function labelOf(value: Uint8Array, accept: string | undefined): string | null {
   if (!names(accept, JSON_TYPE)) return BYTES;
   if (isJson(value)) return JSON_TYPE;
   return accepts(accept, BYTES) ? BYTES : null;
 }
 
-/** A value is stored as it is sent: what is labelled as JSON has to be JSON in UTF-8, which everybody reads. */
+/** Values are stored as sent, so a value labelled as JSON must be valid JSON in UTF-8. */
 function refuseOtherThanJson(value: Uint8Array): void {
   if (isJson(value)) return;
   throw malformed("the body", `it is labelled ${JSON_TYPE}, and is not JSON in UTF-8`);

@@ -1,6 +1,6 @@
 /**
- * One route of the data API: what it takes, what it answers, and what it does. Requests are checked against the same schemas
- * from which `openapi.ts` describes the route.
+ * Defines a route of the data API: its input, responses and handler. Requests are validated against the same
+ * schemas from which `openapi.ts` documents the route.
  */
 import type { IncomingHttpHeaders } from "node:http";
 import { z } from "zod";
@@ -110,7 +110,7 @@ export function route<Q extends typeof COMMON & z.ZodRawShape, B extends "none" 
     query,
     async handle(incoming) {
       const { params, addressing } = incoming;
-      // Ignored, it would let through what the caller wants to be kept out.
+      // Ignoring the fence would allow a write that the caller wants rejected.
       if (refusesFence && incoming.headers["kvorum-fence"] !== undefined)
         throw problem("bad-request", "Malformed: Kvorum-Fence: this route takes none.");
       const checkedQuery = check(query, incoming.query, "the query");
@@ -148,8 +148,8 @@ export function decodeName(text: string, name: string, encoding: "utf8" | "base6
 }
 
 /**
- * The path ends with a slash, or has two in a row. That is what clients make of `/keys/.` and `/maps/m/fields/..` before they send
- * them, so it must not be taken for the list of them.
+ * The error for a path with a trailing or doubled slash. Clients normalize `/keys/.` and `/maps/m/fields/..`
+ * to that, so it must not be treated as a request for the listing.
  */
 export const nameless = (): HttpProblem =>
   problem(
@@ -157,7 +157,10 @@ export const nameless = (): HttpProblem =>
     'A name is missing in the path. To list, leave out the slash at the end. Names that URLs cannot hold are given in base64url, with keyEncoding=base64url: "." is Lg, ".." is Li4, the empty one is =.',
   );
 
-/** A key of a transaction, as the shards know it. Who may not read the keyspace does not learn whether it exists. */
+/**
+ * The internal form of a transaction's key. A caller who may not read the keyspace does not learn whether it
+ * exists.
+ */
 export function keyIn(
   incoming: Incoming,
   { keyspace, key }: { readonly keyspace: string; readonly key: Uint8Array },

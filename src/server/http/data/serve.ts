@@ -1,4 +1,4 @@
-/** Puts the routes of the data API behind the HTTP door. */
+/** Registers the routes of the data API with the HTTP endpoint. */
 import type { IncomingMessage } from "node:http";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import type { KeyspaceInfo, KvorumNode } from "../../../node/api.ts";
@@ -67,7 +67,7 @@ const ENVELOPE_BYTES = 64 * 1024;
 
 const urlOf = (path: string): string => `${DATA_PATH}${path}`.replace(/\{(\w+)\}/g, ":$1");
 
-/** Errors that pass by themselves: too many requests or logins, no leader, a node that starts. */
+/** Statuses of transient errors: too many requests or logins, no leader, a starting node. */
 const PASSING: ReadonlySet<number> = new Set([429, 503, 504]);
 
 function serveWatches(app: FastifyInstance, node: KvorumNode, authentication: Authentication): void {
@@ -79,7 +79,7 @@ function serveWatches(app: FastifyInstance, node: KvorumNode, authentication: Au
     method: watchRoute.method,
     url: urlOf(watchRoute.path),
     exposeHeadRoute: false,
-    // Any other status than 200 ends a browser's EventSource for good; after a stream that ends, it comes back.
+    // Any status but 200 closes a browser's EventSource for good, whereas it reconnects after a stream ends.
     onSend: async (request, reply, payload) => {
       if (!PASSING.has(reply.statusCode) || !names(request.headers.accept, EVENT_STREAM)) return payload;
       void reply.code(200).headers(STREAM_HEADERS);
@@ -104,7 +104,7 @@ function serveWatches(app: FastifyInstance, node: KvorumNode, authentication: Au
 interface Door {
   readonly node: KvorumNode;
   readonly authentication: Authentication;
-  /** What ends the long polls that are under way. */
+  /** Callbacks that end the pending long polls. */
   readonly polls: Set<() => void>;
 }
 

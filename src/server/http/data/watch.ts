@@ -1,4 +1,7 @@
-/** Watching the keys of a keyspace: server-sent events, resumable at every node (WHATWG HTML, "Server-sent events"). */
+/**
+ * Watches the keys of a keyspace as server-sent events, resumable on any node (WHATWG HTML, "Server-sent
+ * events").
+ */
 import type { ServerResponse } from "node:http";
 import { z } from "zod";
 import { ERRORS, type ErrorCode } from "../../../core/errors.ts";
@@ -158,7 +161,7 @@ export class WatchStream {
   #begin(from: Positions | null): void {
     for (const { shard: number, group } of this.#request.keyspace.shardList) {
       const after = from?.get(group);
-      // The position is of another keyspace of this name, or of before its shards were these.
+      // The position belongs to another keyspace of this name, or to an earlier set of shards.
       if (from !== null && after === undefined) this.#tellCompacted(number, "There are other shards now.");
       this.#watch(number, group, after);
     }
@@ -211,7 +214,7 @@ export class WatchStream {
       onStart: (revision) => {
         this.#positions.set(group, revision);
         shard.started = true;
-        // Nothing is told before there is somebody to tell.
+        // Hold events back until the response is attached.
         if (this.#response === null) shard.handle.pause();
         this.#checkOpened();
       },
@@ -280,7 +283,7 @@ export class WatchStream {
     this.#write(block("compacted", null, { ...error, hint, shard: number }));
   }
 
-  /** The position goes on also where nothing under the prefix changes. */
+  /** Advances the position even when nothing under the prefix changes. */
   #beat(): void {
     this.#write(`: heartbeat\nid: ${this.#id}\n\n`);
   }

@@ -1,6 +1,7 @@
 /**
- * Snapshots of topics for any number of viewers. A topic is read once for all of them, and only while it has any. As each snapshot
- * replaces the one before, nothing is queued for a slow viewer: it gets the newest when it reads again.
+ * Fans out snapshots of topics to viewers. A topic is read once for all viewers, and only while it has any.
+ * Each snapshot replaces the previous one, so nothing is queued for a slow viewer: it gets the newest when it
+ * reads again.
  */
 import type { Writable } from "node:stream";
 import { ERRORS, type ErrorCode } from "../../../core/errors.ts";

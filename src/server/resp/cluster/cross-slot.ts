@@ -1,4 +1,7 @@
-/** CROSSSLOT: clients that are redirected expect, as from Redis Cluster, that nothing atomic spans several shards. */
+/**
+ * CROSSSLOT errors: as with Redis Cluster, cluster-aware clients expect that no atomic operation spans
+ * shards.
+ */
 import { binaryBytes } from "../../../core/bytes.ts";
 import type { Failure } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
@@ -22,7 +25,7 @@ export function crossSlotOfCommand(client: Client, command: Command, args: Args)
     client,
     positions.map((position) => args[position]!),
   );
-  // What is malformed is told so, wherever its keys are.
+  // A malformed command gets its own error, wherever its keys are.
   return refusal === null ? null : (command.spec.validate?.(args) ?? refusal);
 }
 

@@ -1,4 +1,4 @@
-/** The members of the cluster as the clients of one door are told of them. */
+/** The cluster's members as reported to the clients of one endpoint. */
 import type { Address } from "../../../core/world.ts";
 import type { NodeInfo } from "../../../node/api.ts";
 import { parseAddress } from "../../notation.ts";
@@ -6,13 +6,13 @@ import type { Door, ServerContext } from "../session.ts";
 import type { ClusterNode } from "./slot-map.ts";
 
 /**
- * Where a client of this door finds another node's door of the same kind; null: it has none. Who comes by the port for cluster-aware clients
- * is sent to such ports only, who has asked for redirects on a plain port to plain ports only.
+ * The address of another node's endpoint of the same kind, or null. Clients of the cluster port are sent only
+ * to cluster ports, and clients that requested redirects on a plain port only to plain ports.
  */
 export const addressFor = ({ resp, cluster = "" }: NodeInfo, door: Door): Address | null =>
   parseAddress(door.keyspace === null ? resp : cluster);
 
-/** Those that clients of this door can be told of. */
+/** The nodes that can be reported to this endpoint's clients. */
 export function clusterNodes({ node, door }: Pick<ServerContext, "node" | "door">): readonly ClusterNode[] {
   const self = node.status().id;
   return node.nodes().flatMap((info) => {

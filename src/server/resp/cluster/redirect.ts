@@ -1,4 +1,4 @@
-/** MOVED: whether a command should rather be sent to another node, for clients that have asked to be told so. */
+/** MOVED redirects, for clients that have opted in to them. */
 import type { GroupId } from "../../../core/ids.ts";
 import { Failure } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
@@ -9,9 +9,10 @@ import { addressFor } from "./nodes.ts";
 type Client = Pick<Session, "cluster" | "consistency" | "server">;
 
 /**
- * The redirect, or null: the command is done here or forwarded from here. Only keys of the keyspace that the client's slot map describes
- * count: a redirect for any other one would put the leader of another shard into that map. The same for keys of several shards.
- * `queued`: between MULTI and EXEC, where reads have to be ordered too.
+ * Returns the redirect, or null if the command runs here or is forwarded. Only keys of the keyspace in the
+ * client's slot map are redirected: any other redirect would put another shard's leader into that map. The
+ * same holds for keys in several shards. `queued` is true between MULTI and EXEC, where reads must be ordered
+ * too.
  */
 export function redirection(client: Client, command: Command, args: Args, queued: boolean): Failure | null {
   if (client.cluster === null) return null;
@@ -39,7 +40,7 @@ export function redirection(client: Client, command: Command, args: Args, queued
   return new Failure(`MOVED ${hashSlot(first)} ${address.host}:${address.port}`);
 }
 
-/** What WATCH reads is linearizable, whatever the connection has chosen. */
+/** WATCH reads linearizably, whatever the connection's consistency level. */
 const onlyReads = (command: Command): boolean =>
   command.kind === "data" ? command.spec.access === "read" : command.kind === "ordered";
 

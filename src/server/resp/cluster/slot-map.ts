@@ -1,20 +1,20 @@
 /**
- * What Redis Cluster calls the slot map: for every slot the one node that a client should ask. Here it is that of one keyspace,
- * since each keyspace has shards and leaders of its own.
+ * The Redis Cluster slot map: for each slot, the node that clients should contact. It describes one keyspace,
+ * since each keyspace has its own shards and leaders.
  */
 import { promisesOf } from "../../../core/replications.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import { type KeyspaceInfo, type ShardInfo } from "../../../node/api.ts";
 import { slotsOfShard } from "../../../core/placement/hash-slot.ts";
 
-/** A node as cluster-aware clients reach it: by its port for them, at the door that tells. */
+/** A node as cluster-aware clients reach it, by its port of the same kind as the reporting endpoint. */
 export interface ClusterNode {
   readonly id: NodeId;
   readonly host: string;
   readonly port: number;
   readonly peerPort: number;
   readonly up: boolean;
-  /** It is the node that tells. */
+  /** Whether this is the reporting node. */
   readonly self: boolean;
 }
 
@@ -25,9 +25,10 @@ export interface SlotRange {
 }
 
 /**
- * In the order of the slots, neighbours with one node joined. A slot belongs to the leader of its shard; while nobody knows one that can be
- * reached, to a replica that can, else to the node that tells: each of them forwards. Where replicas merge, all take part alike.
- * `nodes`: those that can be told. A slot is left out only when not even the node itself can be.
+ * Returns slot ranges in order, merging neighbours with the same node. A slot belongs to its shard's leader;
+ * if no reachable leader is known, to a reachable replica, else to the reporting node, either of which
+ * forwards. Replicas that merge share the slots equally. `nodes` are those that can be reported; a slot is
+ * omitted only if even this node cannot be.
  */
 export function slotMap(
   { replication, shards, shardList }: KeyspaceInfo,

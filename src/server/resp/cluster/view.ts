@@ -1,4 +1,4 @@
-/** What there is to tell a cluster-aware client: its keyspace, the nodes that it can reach, and who has which slots. */
+/** The cluster as reported to a cluster-aware client: its keyspace, the reachable nodes and their slots. */
 import { promisesOf } from "../../../core/replications.ts";
 import { Failure } from "../../../core/reply.ts";
 import type { GroupId, NodeId } from "../../../core/ids.ts";
@@ -39,7 +39,9 @@ export function clusterView(
   return { cluster, keyspace, nodes, ranges: slotMap({ ...keyspace, shardList }, nodes), encrypted };
 }
 
-/** A node that has no replica of a shard hardly knows who leads it: then the leaders are asked. */
+/**
+ * Asks the leaders if necessary, since a node rarely knows the leader of a shard that it does not replicate.
+ */
 export function fullClusterView(session: Session, done: (view: ClusterView | Failure) => void): void {
   const view = clusterView(session);
   const self = view instanceof Failure ? undefined : view.nodes.find((node) => node.self);
@@ -58,7 +60,10 @@ export function fullClusterView(session: Session, done: (view: ClusterView | Fai
   );
 }
 
-/** The slots that this node is listed with. Who knows Redis Cluster asks every node that is listed, and adds up. Null: a plain client, which asks one. */
+/**
+ * The slots listed for this node. Cluster-aware clients query every listed node and sum the results. Null for
+ * a plain client, which queries only one.
+ */
 export function ownSlots(session: Session): SlotSet | Failure | null {
   if (session.cluster === null) return null;
   const view = clusterView(session);

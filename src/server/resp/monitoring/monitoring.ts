@@ -1,4 +1,6 @@
-/** What the doors of a node have seen of commands: INFO commandstats, latencystats and errorstats, and SLOWLOG. */
+/**
+ * Command statistics of a node's RESP endpoints: INFO commandstats, latencystats and errorstats, and SLOWLOG.
+ */
 import type { Failure } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { type Command, fullName } from "../session.ts";
@@ -7,7 +9,7 @@ import { Slowlog } from "./slowlog.ts";
 
 export interface CommandStats {
   calls: number;
-  /** From when its turn came until it was answered: replication included, waiting for earlier commands not. */
+  /** Time from start to reply. Includes replication, but not the wait for earlier commands. */
   microseconds: number;
   /** Refused before they began, for their number of arguments or a missing role. */
   rejected: number;
@@ -15,7 +17,7 @@ export interface CommandStats {
   readonly latency: Histogram;
 }
 
-/** Words that errors begin with are the store's own; should they ever not be, memory is bounded. */
+/** Error prefixes come from the store and are few; this bounds memory in case they are not. */
 const MOST_ERRORS = 128;
 
 export class Monitoring {

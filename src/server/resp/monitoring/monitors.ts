@@ -4,9 +4,9 @@ import { Status } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import type { Command, Session } from "../session.ts";
 
-/** Of the arguments in one line. */
+/** The limit on argument bytes in one line. */
 const MOST_BYTES = 16 * 1024;
-/** Their arguments may hold passwords. */
+/** Commands whose arguments may contain passwords. */
 const REDACTED: ReadonlySet<string> = new Set(["auth", "hello", "acl", "config"]);
 const ESCAPES: Readonly<Record<string, string>> = {
   '"': '"',

@@ -1,4 +1,7 @@
-/** The slowest commands of late, as SLOWLOG tells them. Arguments are cut as in Redis, so an entry has at most some 4 KiB. */
+/**
+ * Recent slow commands, for SLOWLOG. Arguments are truncated as in Redis, so an entry takes about 4 KiB at
+ * most.
+ */
 import type { Args } from "../../../data/engine/contract.ts";
 
 export interface SlowCommand {
@@ -14,11 +17,14 @@ export interface SlowCommand {
 const MOST_WORDS = 32;
 const MOST_BYTES = 128;
 const LONGEST = 10_000;
-/** On a busy node every command is slow: so many are added before the oldest are let go, all at once. */
+/** On a busy node every command is slow, so old entries are evicted in batches of this size. */
 const MOST_EXTRA = 128;
 const REDACTED = Buffer.from("(redacted)");
 
-/** Arguments pin all that was read with them, so they are copied; after this delay, by which most entries of a busy node are gone. */
+/**
+ * Arguments pin their read buffer, so they are copied, but only after this delay, by which a busy node has
+ * evicted most entries.
+ */
 const COPY_AFTER_MS = 200;
 
 interface Client {
@@ -45,7 +51,7 @@ export class Slowlog {
     return this.#limit;
   }
 
-  /** Longer ones would take too much memory. */
+  /** The maximum length of the log, which bounds its memory. */
   static readonly LONGEST = LONGEST;
 
   set limit(limit: number) {

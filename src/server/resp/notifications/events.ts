@@ -1,10 +1,10 @@
-/** What Redis calls the events of a keyspace, from what a shard tells of its changes. */
+/** Translates a shard's changes into Redis keyspace events. */
 import { findCommand } from "../../../data/commands/commands.ts";
 import type { KeyChange, KeyEventName } from "../../../data/engine/key-events.ts";
 import type { WatchedChange } from "../../../node/api.ts";
 
 export interface KeyEvent {
-  /** By which `notify-keyspace-events` chooses, such as `g` or `$`. */
+  /** The event class in `notify-keyspace-events`, such as `g` or `$`. */
   readonly type: string;
   readonly name: string;
   readonly key: Uint8Array;

@@ -1,7 +1,7 @@
 /**
- * Keyspace notifications: changes of keys as messages in `__keyspace@0__:KEY` and `__keyevent@0__:EVENT`, for those who listen at this
- * node. While they are off, nothing is watched. While they are on, this node watches every shard, so it tells of writes that came in anywhere, by
- * any client, each once and a shard's in their order.
+ * Keyspace notifications: publishes key changes to this node's subscribers of `__keyspace@0__:KEY` and
+ * `__keyevent@0__:EVENT`. While enabled, the node watches every shard, so it reports writes made through any
+ * node, each once and in order per shard. While disabled, nothing is watched.
  */
 import { isCutOff } from "../../../core/cut-off.ts";
 import { promisesOf } from "../../../core/replications.ts";
@@ -14,12 +14,15 @@ export class Notifications {
   readonly #node: KvorumNode;
   readonly #log: Logger;
   readonly #watched = new Map<GroupId, WatchHandle>();
-  /** Where the watch of a shard goes on that was interrupted; null: with what comes next. */
+  /** Where each shard's interrupted watch resumes; null means at the next change. */
   readonly #resume = new Map<GroupId, number | null>();
-  /** The shards of which this node hears nothing. */
+  /** The shards that this node is cut off from. */
   readonly #cutOff = new Set<GroupId>();
   #flags = "";
-  /** The shards that there were when they were turned on are watched from then on, later ones from their beginning. */
+  /**
+   * Shards that exist when notifications are enabled are watched from that point, and later ones from their
+   * beginning.
+   */
   #isFollowing = false;
 
   constructor(node: KvorumNode, log: Logger) {
@@ -31,13 +34,13 @@ export class Notifications {
     return this.#flags;
   }
 
-  /** Canonical ones. */
+  /** Takes flags in canonical form. */
   set flags(flags: string) {
     this.#flags = flags;
     this.follow();
   }
 
-  /** Shards come and go: to be called now and then. */
+  /** Call periodically to pick up added and removed shards. */
   follow(): void {
     const isOn = /[KE]/.test(this.#flags) && /[^KEmn]/.test(this.#flags);
     const groups = new Set<GroupId>();
@@ -51,7 +54,7 @@ export class Notifications {
     }
     if (!isOn) this.#resume.clear();
     for (const group of this.#cutOff) if (!groups.has(group)) this.#cutOff.delete(group);
-    // Subscribers that come back are sent away again only if another node can serve them better.
+    // Reconnected subscribers are disconnected again only if another node can serve them better.
     if (this.#cutOff.size > 0 && !this.#node.status().ready) this.#interrupt();
     for (const group of groups) {
       if (this.#watched.has(group)) continue;

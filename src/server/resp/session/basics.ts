@@ -138,7 +138,8 @@ export const BASIC_COMMANDS: readonly SessionCommand[] = [
       else if (timeout === undefined) done(new Failure("ERR timeout is not an integer or out of range"));
       else if (timeout < 0) done(new Failure("ERR timeout is negative"));
       else {
-        // What is surely true for every key: the smallest majority of all shards, less the one that Redis calls the primary. That one alone may be enough.
+        // Report a bound that holds for every key: the smallest majority of any shard, minus the replica that
+        // Redis calls the primary. That replica alone may suffice.
         const disks = session.server.node.keyspaces().flatMap((keyspace) => {
           const { external, views, acks } = promisesOf(keyspace.replication);
           if (external === true) return [];

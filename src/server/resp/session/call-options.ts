@@ -1,3 +1,4 @@
+/** Derives the options of calls to the node from a connection's settings. */
 import { type Consistency, promisesOf } from "../../../core/replications.ts";
 import type { CallOptions } from "../../../node/api.ts";
 import type { SeenPositions } from "../../../node/requests/seen-positions.ts";
@@ -6,7 +7,7 @@ import { routingKeyOf } from "../../../data/scripts/scope.ts";
 import type { Session } from "../session.ts";
 import { mayPublish, scriptHomeOf } from "../authorise.ts";
 
-/** Linearizable is what a connection begins with, not what it asks of keyspaces that have no such reads. */
+/** Linearizable is only a connection's default: it is not demanded of keyspaces that have no such reads. */
 export const optionsByConsistency = (positions: SeenPositions | undefined): Session["callOptions"] => ({
   linearizable: { positions },
   sequential: { positions, consistency: "sequential" },
@@ -18,17 +19,17 @@ const NOTHING_CHOSEN: CallOptions = {};
 type Chooser = Pick<Session, "consistency" | "quorum" | "ack" | "server" | "tracker" | "callOptions">;
 
 export function chooseConsistency(session: Session, consistency: Consistency): void {
-  // A sequential read would overtake linearizable ones that are under way, and show an older state behind them.
+  // A sequential read could overtake in-flight linearizable ones, and return older state after them.
   if (consistency === "sequential" && session.consistency !== consistency) session.awaitEarlierCommands();
   session.consistency = consistency;
 }
 
-/** How a connection's calls are to be done. A stale reply would stay in a client's cache for good. */
+/** A connection's call options. A stale reply would stay in a client's cache forever. */
 export const callOptionsOf = (
   session: Pick<Session, "consistency" | "tracker" | "callOptions">,
 ): CallOptions => session.callOptions[session.tracker === null ? session.consistency : "linearizable"];
 
-/** The same of a call with keys, with what the connection has chosen for keyspaces such as theirs. */
+/** The options for a call with keys, including the connection's choices for that kind of keyspace. */
 export function callOptionsFor(session: Chooser, { spec, args }: CommandCall): CallOptions {
   const options = callOptionsOf(session);
   const position = hasChosen(session) ? spec.keys(args)[0] : undefined;
@@ -61,7 +62,10 @@ export function forScripts(
 
 const hasChosen = ({ quorum, ack }: Chooser): boolean => quorum !== null || ack !== null;
 
-/** R and W hold in quorum keyspaces, up to the number of their replicas; an ack where writes can choose it. Other keyspaces keep what they say. */
+/**
+ * R and W apply to quorum keyspaces, up to their replica count, and an ack applies where writes can choose
+ * it. Other keyspaces keep their own settings.
+ */
 function choicesFor(
   { quorum, ack, server }: Chooser,
   key: Uint8Array,

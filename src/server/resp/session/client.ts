@@ -1,4 +1,4 @@
-/** CLIENT: what a session says about itself, and what others may know of it. */
+/** CLIENT: setting and inspecting the properties of connections. */
 import { Failure, NULL_ARRAY, OK, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { NOT_AN_INTEGER, SYNTAX_ERROR, textOf } from "../failures.ts";
@@ -253,7 +253,7 @@ function kill(session: Session, args: Args): Reply {
   return found.length;
 }
 
-/** Who disconnects itself still gets the answer. */
+/** A client that kills its own connection still gets the reply. */
 function end(session: Session, client: Session): void {
   if (client === session) session.closeAfterReply();
   else client.kill(`CLIENT KILL by ${session.peer}`);

@@ -1,4 +1,6 @@
-/** CLUSTER: what cluster-aware clients ask, answered about the keyspace that the connection has chosen. Plain clients are refused. */
+/**
+ * CLUSTER: answers cluster-aware clients about the connection's chosen keyspace. Plain clients get an error.
+ */
 import { Failure, MapReply, type Reply } from "../../../core/reply.ts";
 import { hashSlot, SLOTS, shardOfSlot } from "../../../core/placement/hash-slot.ts";
 import type { ClusterNode, SlotRange } from "../cluster/slot-map.ts";
@@ -98,7 +100,10 @@ function told(subcommand: string, tell: (view: ClusterView) => Reply): OrderedCo
   };
 }
 
-/** Forty hexadecimal digits, as in Redis: the node's number, which is what tools show of it, then the cluster's 32. */
+/**
+ * Forty hex digits, as in Redis: the node's number, which is the part that tools show, then the cluster's 32
+ * digits.
+ */
 const nodeName = (cluster: string, { id }: ClusterNode): string => id.toString(16).padStart(8, "0") + cluster;
 
 const rangesOf = ({ ranges }: ClusterView, { id }: ClusterNode): readonly SlotRange[] =>
@@ -123,7 +128,10 @@ function describeCluster({ nodes, ranges }: ClusterView): Reply {
   return bulk(fields.map(([name, value]) => `${name}:${value}\r\n`).join(""));
 }
 
-/** Every node is a master: to Redis that is who takes writes. Which shards it holds without leading them is not told. */
+/**
+ * Every node is listed as a master, which in Redis means that it accepts writes. Follower replicas are not
+ * reported.
+ */
 function listNodes(view: ClusterView): Reply {
   const lines = view.nodes.map((node) => {
     const flags = `${node.self ? "myself," : ""}master${node.up ? "" : ",fail"}`;
@@ -163,7 +171,10 @@ function listShards(view: ClusterView): Reply {
   });
 }
 
-/** Shows `visit` the keys of a slot, until it answers false. `slot` undefined: it was no number; `invalid` is for one that does not exist. */
+/**
+ * Passes the keys of a slot to `visit` until it returns false. `slot` is undefined if it was not a number;
+ * `invalid` is the error for a slot that does not exist.
+ */
 function visitSlot(
   session: Session,
   slot: number | undefined,

@@ -66,7 +66,7 @@ export const COMMAND_COMMAND = {
       : COMMAND.run(session, args)) as typeof COMMAND.run,
 };
 
-/** What is told of a command, or of a subcommand such as `client|list`. */
+/** The description of a command, or of a subcommand such as `client|list`. */
 interface Entry {
   readonly name: string;
   readonly arity: number;
@@ -145,7 +145,7 @@ const PROBE_ARGUMENTS = 6;
 const hasMovableKeys = ({ syntax, undeclaredKeys }: CommandSpec): boolean =>
   undeclaredKeys !== undefined || /\b(?:numkeys|STREAMS|STORE)\b/.test(syntax);
 
-/** Where the keys stand, found out by asking the command about calls of two lengths. Positions count the name as 0. */
+/** Finds the key positions by probing the command with calls of two lengths. The name is position 0. */
 export function keyRange(spec: CommandSpec): KeyRange {
   const least = Math.max(1, Math.abs(spec.arity) - 1);
   const keysOfCall = (length: number): readonly number[] =>

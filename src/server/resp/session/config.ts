@@ -1,4 +1,4 @@
-/** CONFIG: what clients ask for at connect, answered with what is true here. */
+/** CONFIG: answers the queries that clients send on connect with this node's actual values. */
 import { Failure, MapReply, OK, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { compileGlob, refuseGlobs } from "../../../data/engine/glob.ts";
@@ -79,7 +79,7 @@ const RESET: readonly (keyof RespStats)[] = [
   "bytesOut",
 ];
 
-/** All of them or none. */
+/** Sets all parameters or none. */
 function setParameters(session: Session, args: Args): Reply {
   if (args.length % 2 !== 0) return SYNTAX_ERROR;
   const wanted = new Map<string, readonly [Parameter, string]>();

@@ -1,4 +1,7 @@
-/** Commands over all keyspaces go by the node's catalog, which may lack one. The log of `default` has them all. */
+/**
+ * Commands over all keyspaces use the node's catalog, which may be stale. The log of `default` knows all
+ * keyspaces.
+ */
 import { binaryString } from "../../../core/bytes.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
@@ -29,7 +32,10 @@ function agrees({ server }: Session, words: Args, writes: boolean): boolean {
   return known.size === 0;
 }
 
-/** The command, begun once the node knows the keyspaces that there are. Reads that may be stale do not wait. */
+/**
+ * Wraps a command to start only once the node knows all current keyspaces. Reads that may be stale do not
+ * wait.
+ */
 export function withCurrentKeyspaces(command: OrderedCommand): OrderedCommand {
   const writes = command.everywhere === "write";
   const run: OrderedCommand["run"] = (session, args, done) => {

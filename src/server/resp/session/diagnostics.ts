@@ -1,4 +1,7 @@
-/** Commands of Redis' own diagnostics. Where there is nothing to tell, that is said in the shape clients expect. */
+/**
+ * Redis' diagnostic commands. Those with nothing to report return an empty reply in the shape that clients
+ * expect.
+ */
 import { Failure, MapReply, OK, type Reply, Status } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { textOf } from "../failures.ts";

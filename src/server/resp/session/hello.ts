@@ -1,4 +1,7 @@
-/** HELLO and AUTH: protocol version and identity. While there are no users, `default` is everybody, with any password. */
+/**
+ * HELLO and AUTH: protocol version and authentication. While there are no users, `default` accepts any
+ * password.
+ */
 import { Failure, MapReply, OK, type Reply } from "../../../core/reply.ts";
 import type { LoginOutcome } from "../../security/security.ts";
 import { USERS_LOADING } from "../../security/starting.ts";

@@ -1,4 +1,4 @@
-/** All commands that the door answers itself, by way of the node or not. */
+/** All commands that the RESP endpoint handles itself, with or without calling the node. */
 import type { SessionCommand } from "../session.ts";
 import { BASIC_COMMANDS } from "./basics.ts";
 import { CLIENT } from "./client.ts";

@@ -72,7 +72,10 @@ function section(name: string, fields: Fields): string {
   return `# ${title}\r\n${fields.map(([field, value]) => `${field}:${value}\r\n`).join("")}`;
 }
 
-/** As far as this node knows right now: a shard that does not answer at once is left out, and of a part of one its share is told. */
+/**
+ * Estimates key counts. A shard that does not answer promptly is skipped, and a partial shard counts
+ * proportionally.
+ */
 function estimateKeys(session: Session, done: (keys: number) => void): void {
   const { node } = session.server;
   const portions = portionsOf(session);

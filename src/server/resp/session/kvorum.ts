@@ -1,4 +1,4 @@
-/** KVORUM: what Redis has no command for. */
+/** KVORUM: subcommands for features that Redis has no command for. */
 import { ACKS, promisesOf } from "../../../core/replications.ts";
 import { InvariantError } from "../../../core/assert.ts";
 import { Failure, MapReply, OK, type Reply } from "../../../core/reply.ts";

@@ -1,3 +1,4 @@
+/** The LOCK.KEEP command. `kept-locks.ts` renews the locks. */
 import { refusalOf } from "../authorise.ts";
 import type { OrderedCommand } from "../session.ts";
 

@@ -62,7 +62,7 @@ export function pageOf(reply: Reply): Page | Failure {
   throw new CodecError("a scan of a shard answered something that is no page");
 }
 
-/** One page after the other, until there is none, or `visit` says that it wants no more, or a failure; it says so in this turn or later. */
+/** Visits pages until the end, a failure, or `visit` asks to stop, which it may do synchronously or later. */
 export function eachPage(
   node: KvorumNode,
   group: GroupId,

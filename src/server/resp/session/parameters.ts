@@ -1,6 +1,6 @@
 /**
- * What CONFIG knows. Some parameters are true of this node, and some of those can be changed. Of those that mean nothing here, the ones
- * whose being ignored harms nobody are accepted and given back; the others are refused with the reason.
+ * The parameters of CONFIG. Some reflect this node, and some of those can be changed. Parameters with no
+ * meaning here are accepted and echoed if ignoring them is harmless, and otherwise rejected with the reason.
  */
 import { canonicalFlags, UNKNOWN_CLASS } from "../notifications/flags.ts";
 import type { RespOptions } from "../options.ts";
@@ -8,7 +8,7 @@ import type { Session } from "../session.ts";
 
 export interface Parameter {
   get(session: Session): string;
-  /** Null: it is accepted, and `apply` changes it. A text: why not. */
+  /** Returns null if the value is accepted, so that `apply` can set it; otherwise the reason. */
   check(value: string, session: Session): string | null;
   apply(value: string, session: Session): void;
 }
@@ -61,7 +61,7 @@ function number(
 
 type Changeable = "maxConnections" | "maxBulkBytes" | "maxCommandBytes" | "idleTimeout" | "keepAlive";
 
-/** `unit`: of the option, in that of Redis. */
+/** `unit` converts between the option's unit and that of Redis. */
 const option = (
   name: Changeable,
   range: readonly [number, number],
@@ -78,7 +78,7 @@ const option = (
     parse,
   );
 
-/** True, and not to be changed: setting it to what it is does nothing. */
+/** A read-only parameter. Setting it to its current value is a no-op. */
 function fixed(
   value: string | ((session: Session) => string),
   why = "can't set immutable config",
@@ -148,7 +148,10 @@ const KNOWN: Readonly<Record<string, Parameter>> = {
   ),
 };
 
-/** How Redis stores and frees things is not how Kvorum does: these change nothing that a client can see. With Redis' defaults. */
+/**
+ * Parameters of Redis' storage internals, with Redis' defaults. They have no effect that a client could
+ * observe here.
+ */
 const HARMLESS: Readonly<Record<string, string>> = {
   "active-defrag-cycle-max": "25",
   "active-defrag-cycle-min": "1",

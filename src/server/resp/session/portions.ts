@@ -1,6 +1,7 @@
 /**
- * What a command without a key is about: all keys that the client may read. Clients that know Redis Cluster ask every node that is listed and
- * add up, so there each key is told by one node: by the one that is listed with its slot, whatever keyspace it is in.
+ * The scope of a keyless command: all keys that the client may read. Cluster-aware clients query every listed
+ * node and sum the results, so for them each key, in any keyspace, is reported only by the node listed for
+ * its slot.
  */
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { KvorumNode, ShardInfo } from "../../../node/api.ts";
@@ -17,7 +18,7 @@ import { firstFailure, onShard } from "./shards.ts";
 export interface Portion extends ShardInfo {
   /** Null: all keys. */
   readonly slots: SlotSet | null;
-  /** How much of the shard's slots that is. */
+  /** The fraction of the shard's slots that this covers. */
   readonly share: number;
 }
 
@@ -53,7 +54,7 @@ export function keysIn({ slots }: Portion, { elements }: Page): readonly Uint8Ar
   return slots === null ? keys : keys.filter((key) => slots.hasKey(key));
 }
 
-/** A shard knows how many keys it has; what is only a part of it has to be walked. */
+/** A whole shard knows its key count; part of a shard must be scanned. */
 export function countKeys(session: Session, portion: Portion, done: (reply: Reply) => void): void {
   if (portion.slots === null) {
     onShard(session.server.node, portion.group, ".dbsize", [], callOptionsOf(session), done);
@@ -113,7 +114,10 @@ export function flushKeys(session: Session, portion: Portion, done: (reply: Repl
   });
 }
 
-/** Where no command can name several keys. Each removal is a request with a timeout of its own, so any number of keys can go. */
+/**
+ * The fallback where no command can take several keys. Each removal has its own timeout, so any number of
+ * keys can be removed.
+ */
 function flushKeyByKey(
   node: KvorumNode,
   portion: Portion,

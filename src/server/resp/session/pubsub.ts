@@ -110,7 +110,7 @@ export const PUBSUB_COMMANDS: readonly SessionCommand[] = [
   }),
 ];
 
-/** Listens once this node takes part in all these channels: then nothing that is published from now on is missed. */
+/** Subscribes once this node has joined all the channels, so that nothing published afterwards is missed. */
 function listen(session: Session, names: Args, done: (reply: Output) => void, begin: () => void): void {
   const { maxSubscriptions } = session.server.options;
   if (session.subscriber.count + names.length > maxSubscriptions) {
@@ -128,7 +128,7 @@ function listen(session: Session, names: Args, done: (reply: Output) => void, be
   for (const name of names) session.server.node.channels.join(name, joined, names.length);
 }
 
-/** They ask the other nodes. Names of channels are for those who may listen. */
+/** Subcommands that query other nodes. Only users who may subscribe see channel names. */
 export const PUBSUB_LATER: readonly OrderedCommand[] = [
   told("channels", -1, activeChannels),
   told("shardchannels", -1, (nodes, args) => activeChannels(nodes, args, true)),
@@ -173,8 +173,9 @@ function told(
 }
 
 /**
- * Clients that know Redis Cluster ask every node that is listed, and add up: each tells of its own clients, and the first one also of those at nodes
- * that are not listed, as they have no slots. To all others any node tells of the whole cluster.
+ * Cluster-aware clients query every listed node and sum the results, so each node reports its own clients,
+ * and the first also those of unlisted nodes, which have no slots. For other clients, any node reports the
+ * whole cluster.
  */
 function countedBy(session: Session, nodes: readonly NodeListeners[]): readonly NodeListeners[] {
   const view = clusterView(session);

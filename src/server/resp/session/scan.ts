@@ -1,6 +1,7 @@
 /**
- * SCAN, HSCAN, SSCAN and ZSCAN. What is there from the start of a scan to its end is returned exactly once: shards are walked one
- * after the other, and each in the order of its keys. Cursors are good at the node that gave them (see `cursors.ts`).
+ * SCAN, HSCAN, SSCAN and ZSCAN. An element that exists throughout a scan is returned exactly once: shards are
+ * scanned one after another, each in key order. A cursor is valid only on the node that issued it
+ * (`cursors.ts`).
  */
 import { binaryString } from "../../../core/bytes.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
@@ -90,8 +91,9 @@ function startOf(session: Session): ScanPosition | Failure {
 }
 
 /**
- * A scan for a client that knows Redis Cluster keeps to the slots that this node was listed with when it began, also if another node leads them
- * by now. Those that it has been given since are walked in the end: whoever had them may not have been asked yet, and will not tell them.
+ * A cluster-aware client's scan covers the slots listed for this node when it began, even if another node
+ * leads them now. Slots gained since are scanned at the end: their previous owner may not have been asked
+ * yet, and will not report them.
  */
 function nextRound(session: Session, { slots, ...position }: ScanPosition): ScanPosition | null {
   const own = slots === undefined ? null : ownSlots(session);

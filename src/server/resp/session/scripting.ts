@@ -1,4 +1,7 @@
-/** SCRIPT and FUNCTION. Sources are records of the home shard (docs/SCRIPTS.md), so what one node is told holds at all. */
+/**
+ * SCRIPT and FUNCTION. Sources are stored in the home shard (docs/SCRIPTS.md), so a change through one node
+ * applies to all.
+ */
 import { promisesOf } from "../../../core/replications.ts";
 import { Failure, OK, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";

@@ -1,6 +1,6 @@
 /**
- * Subcommands that are not answered at once: those that are done where their keys live, as any command on data is, with its roles and in
- * the order of the session; and those that ask other nodes.
+ * Asynchronous subcommands: those that run where their keys live, with the roles and ordering of any data
+ * command, and those that query other nodes.
  */
 import type { Args } from "../../../data/engine/contract.ts";
 import type { Command, DataCommand } from "../session.ts";
@@ -30,7 +30,10 @@ function onData(name: string, internal: string): DataCommand {
   return { kind: "data", name, arity: spec.arity, spec, pairs: false };
 }
 
-/** The subcommand that is meant by a command with these arguments; its own are those behind the first. Null: none of these here. */
+/**
+ * Returns the asynchronous subcommand that these arguments name, or null. Its own arguments follow the first
+ * one.
+ */
 export function subcommandOf(command: Command, args: Args): Command | null {
   if (command.kind === "data" || !CONTAINERS.has(command.name)) return null;
   return LATER.get(`${command.name}|${word(args[0]).toLowerCase()}`) ?? null;

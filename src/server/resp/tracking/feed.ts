@@ -1,4 +1,4 @@
-/** The changed keys of all ordered shards, or word that some may have been missed. */
+/** Reports the changed keys of all ordered shards, or that some changes may have been missed. */
 import { isCutOff } from "../../../core/cut-off.ts";
 import type { GroupId, NodeId } from "../../../core/ids.ts";
 import { promisesOf } from "../../../core/replications.ts";
@@ -39,8 +39,8 @@ export class Feed {
   }
 
   /**
-   * To be called now and then. A new keyspace takes keys of `default`; a lost leader may mean lost writes, or that this
-   * node is cut off.
+   * Call periodically. A new keyspace takes over keys of `default`, and a lost leader may mean lost writes or
+   * that this node is partitioned.
    */
   follow(): void {
     let isSteady = true;
@@ -84,7 +84,7 @@ export class Feed {
         onEnd: (error, detail) => {
           const shard = this.#shards.get(group)!;
           const wasCovered = shard.started;
-          // While one shard stays out of reach, each new attempt must not empty the caches for all the others.
+          // While one shard stays unreachable, retries must not keep flushing the caches for all the others.
           if (isCutOff(error, detail)) Object.assign(shard, { handle: null, started: false });
           else this.#shards.delete(group);
           if (wasCovered || !this.#shards.has(group)) this.#listener.anyMayHaveChanged();

@@ -6,9 +6,9 @@ import { Feed } from "./feed.ts";
 
 /** Keys are binary strings. */
 export interface Cache {
-  /** Those of the changed keys that it wants to hear of without having read them. */
+  /** The changed keys that the client wants reported without having read them. */
   broadcast(keys: readonly string[]): readonly string[];
-  /** Asked once for each change that it would hear of. */
+  /** Called once for each change that would be reported to the client. */
   skips(key: string): boolean;
   /** Null: all keys. */
   invalidate(keys: readonly string[] | null): void;
@@ -17,9 +17,9 @@ export interface Cache {
 type Limits = Pick<RespOptions, "maxSubscriberBytes">;
 
 const MOST_BYTES = 64 * 1024 * 1024;
-/** Keys of this weight are named in one turn, perhaps during an election. */
+/** The total weight of keys invalidated by name in one turn, which may happen during an election. */
 const MOST_NAMED_BYTES = 4 * 1024 * 1024;
-/** Of one key for one client; no less than the message that invalidates it. */
+/** The cost of tracking one key for one client; at least the size of its invalidation message. */
 const weightOf = (key: string): number => key.length + 256;
 
 export class TrackingTable {
@@ -131,8 +131,9 @@ export class TrackingTable {
   }
 
   /**
-   * Names the keys where it can: before 6.4, node-redis does not apply "all keys" to a read under way, and keeps its reply for good.
-   * All clients share the room for names, since they may redirect to one, which too many would disconnect.
+   * Invalidates by name where possible: before 6.4, node-redis does not apply "all keys" to an in-flight
+   * read, and caches its reply forever. All clients share the budget for names, since they may redirect to
+   * one client, which too many names would disconnect.
    */
   anyMayHaveChanged(): void {
     let room = Math.min(MOST_NAMED_BYTES, this.#limits.maxSubscriberBytes / 2);

@@ -1,12 +1,13 @@
 /**
- * Client-side caching, for one connection. No stale value stays cached, because:
+ * Client-side caching for one connection. No stale value stays cached, because:
  *
- * 1. a key is remembered before it is read, and the read is linearizable: any change that it misses is still to be reported;
- * 2. an invalidation queues behind the replies of all commands that have started, so it also covers a read under way;
- * 3. a key whose changes would not be reported is invalidated with each read.
+ * 1. A key is tracked before it is read, and the read is linearizable, so any change that it misses is
+ *   reported later.
+ * 2. An invalidation queues behind the replies of all started commands, so it also covers an in-flight read.
+ * 3. A key whose changes would not be reported is invalidated with each read.
  *
- * Changes do not say who made them. For NOLOOP one report is skipped for each write of ours that is sure to cause one: if the one skipped
- * was somebody else's, ours follows, and is passed on in its place.
+ * Changes do not identify their writer. For NOLOOP, one report is skipped for each of our writes that is sure
+ * to cause one. If the skipped report was another client's, ours follows and is delivered in its place.
  */
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
@@ -146,7 +147,8 @@ export class Tracker implements Cache {
       this.#ownWrites.clear();
       this.#send([null]);
     } else if (!keys.every((key) => this.#mayRead(key))) {
-      // They were read under another login or role. The client has to drop them, but may not hear their names.
+      // The keys were read under another login or role. The client must drop them, but may not see their
+      // names.
       this.#table.forgetAllOf(this);
       this.invalidate(null);
     } else if (keys.length > 0) {

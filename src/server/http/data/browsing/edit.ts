@@ -1,6 +1,6 @@
 /**
- * Changes by somebody who has looked at a key. They depend on the element that was seen, not on the key's version: a person could never
- * edit one field of a hash in which another counts.
+ * Interactive edits of a key. They are conditional on the element that the user saw, not on the key's
+ * version; otherwise nobody could edit one field of a hash while another is being incremented.
  */
 import { randomUUID } from "node:crypto";
 import { z } from "zod";
@@ -15,7 +15,7 @@ import { type DataRoute, route } from "../route.ts";
 import { scoreText } from "./elements.ts";
 import { type Ask, asking, digestOf, siblingsOf, summaryOf } from "./shown.ts";
 
-/** For a key that others change between the check and the write. */
+/** Attempts for a key that changes between the check and the write. */
 const ATTEMPTS = 20;
 
 const was = z.string().nullable().optional().meta({
@@ -82,7 +82,7 @@ function planOf({ key, keyOf, body: { change: edit } }: Request, ask: Ask): Plan
       return { calls: [call("hdel", edit.field)], present: () => ask("hget", edit.field) };
     case "addMember": {
       const { member, replaces = member } = edit;
-      // In this order the set is never empty, which would cost it its expiry.
+      // Add before removing, so that the set never becomes empty and loses its expiry.
       return { calls: [call("sadd", member), ...(member.equals(replaces) ? [] : [call("srem", replaces)])] };
     }
     case "removeMember":
@@ -194,7 +194,7 @@ async function editMerging(request: Request, ask: Ask, plan: Plan): Promise<void
     throw problem("contradiction", "In a keyspace that merges, only strings can be created with an expiry.");
   await verify(request, ask, plan);
   if (edit.op === "resolve") {
-    // Whoever resolves by hand expects one value to remain, not a new sibling.
+    // A manual resolution should leave one value, not add a sibling.
     const [token] = (await ask(".siblings", ...(edit.field ? [edit.field] : []))) as [Uint8Array];
     if (!edit.token.equals(token)) throw changed();
   }

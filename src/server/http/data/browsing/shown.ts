@@ -1,4 +1,4 @@
-/** What is told of a key, and of values that may be too large to show. */
+/** Summaries of keys, and truncation of values that are too large to show. */
 import { createHash } from "node:crypto";
 import { z } from "zod";
 import type { Reply, Status } from "../../../../core/reply.ts";

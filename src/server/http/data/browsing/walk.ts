@@ -1,6 +1,7 @@
 /**
- * The keys of all shards in byte order, a bounded stretch at a time. The shard that lags furthest is read next, and everything before its
- * position is complete. So one key is the whole cursor, however many shards there are.
+ * Iterates over the keys of all shards in byte order, in bounded steps. The shard that lags furthest is read
+ * next, and everything before its position is complete, so a single key serves as the cursor for any number
+ * of shards.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { z } from "zod";
@@ -12,10 +13,10 @@ import { cursorOf, fromCursor, pageOf } from "../pages.ts";
 import { type Checked, decodeName } from "../route.ts";
 import { keyType } from "./shown.ts";
 
-/** About as many keys are looked at for one request, and at most as many bytes of them kept. */
+/** Per request: the approximate limit on keys examined, and the limit on key bytes kept. */
 const MOST_KEYS = 40_000;
 const MOST_BYTES = 8 * 1024 * 1024;
-/** One read; others are served between two of them. */
+/** Keys per read. Other requests are served between reads. */
 const STEP_KEYS = 1000;
 const LEAST_STEP_KEYS = 16;
 const SHARDS_AT_ONCE = 8;
@@ -62,8 +63,8 @@ export const cursorAt = (key: string): string => cursorOf(binaryBytes(key))!;
 export const folderOf = (key: string, common: number): string => key.slice(0, key.indexOf(":", common) + 1);
 
 /**
- * Ends early once it has the first `wanted` matches. With `folds`, a folder (`folderOf`, after the pattern's literal
- * prefix) stands for all matches in it, and the rest of it is not read.
+ * Stops early once it has the first `wanted` matches. With `folds`, a folder (`folderOf`, after the pattern's
+ * literal prefix) stands for all matches in it, and its remaining keys are skipped.
  */
 export async function walk(
   request: Checked<Search, unknown>,

@@ -1,4 +1,4 @@
-/** What the routes of directories share. */
+/** Helpers shared by the directory routes. */
 import { z } from "zod";
 import type { DirectoryCall } from "../../../../data/types/directory/calls.ts";
 import { write } from "../calls.ts";

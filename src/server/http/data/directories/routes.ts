@@ -1,4 +1,4 @@
-/** For the clients of a service, and those who look after it. */
+/** Directory routes for the clients and operators of a service. */
 import { z } from "zod";
 import { directoryCalls } from "../../../../data/types/directory/calls.ts";
 import { BATCH } from "../../../../data/types/directory/limits.ts";

@@ -1,4 +1,4 @@
-/** For the servers of a service: their lease, and the keys that come and go. */
+/** Directory routes for the servers of a service: leases, and the keys that they gain and lose. */
 import { z } from "zod";
 import { directoryCalls } from "../../../../data/types/directory/calls.ts";
 import { BATCH, MOST_BACKLOG, MOST_HOT_KEYS } from "../../../../data/types/directory/limits.ts";

@@ -1,4 +1,4 @@
-/** What the routes of queues share. */
+/** Helpers shared by the queue routes. */
 import { isUtf8 } from "node:buffer";
 import { z } from "zod";
 import type { Reply } from "../../../../core/reply.ts";

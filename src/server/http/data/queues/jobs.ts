@@ -1,4 +1,4 @@
-/** For producers: adding jobs, and what becomes of them. */
+/** Queue routes for producers: adding jobs and following their outcome. */
 import { z } from "zod";
 import { queueCalls } from "../../../../data/types/queue/calls.ts";
 import { CHILD_STATES, MOST_ADDED } from "../../../../data/types/queue/limits.ts";

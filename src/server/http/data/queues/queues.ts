@@ -1,4 +1,4 @@
-/** For those who look after queues. */
+/** Queue routes for operators. */
 import { z } from "zod";
 import { queueCalls } from "../../../../data/types/queue/calls.ts";
 import { MOST_AT_ONCE } from "../../../../data/types/queue/limits.ts";
