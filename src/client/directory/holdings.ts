@@ -1,5 +1,5 @@
 /**
- * The keys of one server, each on its way through the service's handlers.
+ * The lifecycle of one server's keys through the service's handlers.
  *
  * ```
  *   queued ──▶ acquiring ──▶ held ──▶ finishing ──▶ releasing ──▶ over
@@ -7,8 +7,8 @@
  *      └─ recalled before it began: its state passes on untouched ──┘
  * ```
  *
- * `queued` waits for the key's previous holding here to be over, `finishing` for the requests that are running. Once a holding has a reason
- * to end, it is over within the time for a handover, whatever the handlers do.
+ * `queued` waits for the key's previous holding on this server to end, `finishing` for running requests. Once
+ * a holding has a reason to end, it ends within the handover time, whatever the handlers do.
  */
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -17,7 +17,10 @@ import type { Order } from "../../data/types/directory/replies.ts";
 import type { ClientRuntime } from "../driver.ts";
 import type { ServerLease } from "./server-lease.ts";
 
-/** Only after `moved` and `drained` does the state go to a next owner. After `lost` there may be one already. */
+/**
+ * Why a key is released. Only `moved` and `drained` pass the state on. After `lost` there may already be a
+ * new owner.
+ */
 export type ReleaseReason = "moved" | "drained" | "forgotten" | "lost" | "closed";
 
 export interface Holding {
@@ -27,10 +30,10 @@ export interface Holding {
   readonly lease: ServerLease;
   readonly since: Millis;
   phase: "queued" | "acquiring" | "held" | "finishing" | "releasing" | "over";
-  /** As it was handed over, until the service has taken it up. */
+  /** The state as handed over, until the service has acquired it. */
   state: Uint8Array | undefined;
   reason: ReleaseReason | null;
-  /** Its requests may act no longer. */
+  /** Whether its requests must stop acting. */
   stopped: boolean;
   running: number;
   /** Connections and the like that keep it from being idle. */
@@ -55,9 +58,9 @@ export class Holdings {
   readonly #handover: Millis;
   readonly #service: Service;
   readonly #onOver: () => void;
-  /** The oldest of each key. */
+  /** The oldest holding of each key. */
   readonly #byKey = new Map<string, Holding>();
-  /** Those that have no reason to end, by token. */
+  /** The holdings that are not ending, by token. */
   readonly staying = new Map<number, Holding>();
   readonly ending = new Set<Holding>();
 
@@ -96,7 +99,10 @@ export class Holdings {
     else previous.next = holding;
   }
 
-  /** No request begins from now on. Those that run get half of the time, so that one that hangs does not cost the state. */
+  /**
+   * Stops admitting requests. Running ones get half of the handover time, so that a hung one does not lose
+   * the state.
+   */
   end(holding: Holding, reason: ReleaseReason): void {
     if (!this.staying.delete(holding.token)) return;
     holding.reason = reason;
@@ -110,7 +116,7 @@ export class Holdings {
     this.#releaseIfQuiet(holding);
   }
 
-  /** The lease is over: nothing is waited for. */
+  /** Ends all holdings without waiting, because the lease is over. */
   endAll(reason: "lost" | "closed"): void {
     for (const holding of [...this.ending, ...this.staying.values()]) {
       holding.reason = reason;
@@ -130,7 +136,8 @@ export class Holdings {
     holding.phase = "acquiring";
     this.#service.acquire(holding, (succeeded) => {
       if (holding.phase === "over") {
-        // It was given up on. The service still has to let go, unless the key has come back meanwhile.
+        // The acquire was abandoned. The service must still release the key, unless it has come back
+        // meanwhile.
         if (succeeded && !this.#byKey.has(holding.key)) this.#service.release(holding, () => undefined);
       } else if (succeeded) {
         holding.state = undefined;
@@ -147,7 +154,7 @@ export class Holdings {
 
   #release(holding: Holding): void {
     holding.phase = "releasing";
-    // After a pause this is what finds the lease over, and changes the reason.
+    // After a pause, this call detects an expired lease and changes the reason.
     holding.lease.isHeld();
     this.#stop(holding);
     this.#service.release(holding, (state) => this.#finish(holding, state));

@@ -1,5 +1,6 @@
 /**
- * A server as a member of a directory: joins, obeys orders, drains, and joins again after a loss. No promises: the simulator runs this.
+ * The state machine of a server in a directory: joins, executes orders, drains, and rejoins after losing its
+ * lease. Uses callbacks, so that the simulator can run it.
  *
  * ```
  *             granted            drained, closed
@@ -29,7 +30,7 @@ export interface HotKeys {
 
 export interface MemberTerms
   extends LeaseTimes, Pick<Joining, "url" | "name" | "zone" | "weight" | "shares"> {
-  /** Nobody else may use it. */
+  /** Must be unique to this member. */
   readonly instance: string;
   readonly idle?: Millis | undefined;
   readonly hotKeys?: HotKeys | undefined;
@@ -41,13 +42,13 @@ export type ServingStatus = ServerStatus | "joining" | "drained" | "closed";
 
 export interface MemberListener extends Service {
   onStatus(status: ServingStatus): void;
-  /** The last call. With an error if it never joined, or lost keys that it was to hand over. */
+  /** The final callback. Has an error if the server never joined, or lost keys that it was to hand over. */
   onOver(error: KvorumError | null): void;
 }
 
-/** Between attempts to join again that were refused. */
+/** The pause before rejoining after a refusal. */
 const REFUSED_MS = 1000;
-/** Handlers that compute must not keep requests and renewals waiting for a whole batch of keys. */
+/** A time slice, so that CPU-bound handlers do not block requests and renewals for a whole batch of keys. */
 const SLICE_MS = 10;
 
 export class Member {
@@ -57,14 +58,14 @@ export class Member {
   readonly #listener: MemberListener;
   readonly #usage: Usage;
   #phase: "joining" | "leased" | "leaving" | "over" = "joining";
-  /** The latest one, held or not. */
+  /** The latest lease, held or not. */
   #lease: ServerLease | null = null;
   #status: ServingStatus = "joining";
-  /** As the directory last said. */
+  /** The status that the directory last reported. */
   #standing: ServerStatus = "up";
   #wantsToLeave = false;
   #failure: KvorumError | null = null;
-  /** Of the latest lease, and not yet obeyed. */
+  /** The latest lease's orders that are not yet executed. */
   #orders: Order[] = [];
   #obeyed: (() => void) | null = null;
   #advancing = false;
@@ -97,7 +98,7 @@ export class Member {
     return this.#status;
   }
 
-  /** While it holds. */
+  /** The lease, or null unless it is held. */
   get lease(): ServerLease | null {
     return this.#lease?.isHeld() === true ? this.#lease : null;
   }
@@ -108,7 +109,7 @@ export class Member {
     return holding?.phase === "held" && holding.lease.isHeld() ? holding : undefined;
   }
 
-  /** The same, counted as a request. */
+  /** Like `held`, and counts a request. */
   use(key: string): Holding | undefined {
     const holding = this.held(key);
     if (holding !== undefined) this.#usage.count(holding);
@@ -226,7 +227,7 @@ export class Member {
     }
   }
 
-  /** After anything that may let orders, a drain or the leaving go on. */
+  /** Makes progress on orders, draining and leaving. Called after any event that may unblock them. */
   #advance(): void {
     if (this.#advancing) return;
     const { staying, ending } = this.holdings;
@@ -250,7 +251,7 @@ export class Member {
     if (this.#phase === "leaving" && staying.size + ending.size === 0) this.#leave();
   }
 
-  /** False: they have used up their slice, and there may be more to do. */
+  /** Returns false if the handlers used up their time slice, and work may remain. */
   #callHandlers(lease: ServerLease): boolean {
     const { clock } = this.#remote.driver;
     const { staying, ending } = this.holdings;

@@ -4,7 +4,7 @@ import type { SpanningCommand } from "../calls/across-shards.ts";
 import { word } from "../calls/operation.ts";
 import type { Names } from "./names.ts";
 
-/** A `difference` is what the first has and no other. */
+/** A `difference` is the members of the first set that are in no other. */
 export type Combination = "union" | "intersection" | "difference";
 
 const VERBS = { union: "union", intersection: "inter", difference: "diff" } as const;
@@ -12,9 +12,9 @@ const VERBS = { union: "union", intersection: "inter", difference: "diff" } as c
 interface Combining {
   readonly how: Combination;
   readonly sources: readonly string[];
-  /** Left out, not undefined, where nothing is written. */
+  /** Omitted, not undefined, if nothing is written. */
   readonly destination?: string;
-  /** Behind the keys. */
+  /** The arguments after the keys. */
   readonly words?: readonly string[];
 }
 

@@ -1,4 +1,4 @@
-/** What goes into an atomic batch, and what comes out of it. */
+/** The conditions and results of an atomic batch. */
 import { KvorumError } from "../../core/errors.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { WatchedKey } from "../../data/engine/contract.ts";
@@ -12,8 +12,8 @@ import type { Names } from "./names.ts";
 
 export interface BatchOptions {
   /**
-   * Keys and the versions that they must still have; null: the key must be absent. That a key is absent may rarely be denied
-   * though it is true, when others have just been deleted: then ask again.
+   * The version that each key must still have; null: the key must be absent. An absence check can rarely fail
+   * spuriously, when other keys have just been deleted: retry then.
    */
   readonly ifVersions: Readonly<Record<string, number | null>>;
 }
@@ -23,7 +23,10 @@ export type BatchResults<Batch extends readonly Operation<unknown>[]> = {
   -readonly [I in keyof Batch]: Batch[I] extends Operation<infer R> ? R : never;
 };
 
-/** Throws `BatchError` where some were refused, and the first error where all were: nothing was done then. */
+/**
+ * Throws `BatchError` if some operations were refused, or the first error if all were (nothing was applied
+ * then).
+ */
 export function batchResults<const Batch extends readonly Operation<unknown>[]>(
   operations: Batch,
   replies: readonly Reply[],
@@ -34,7 +37,7 @@ export function batchResults<const Batch extends readonly Operation<unknown>[]>(
     try {
       return decode(reply);
     } catch (error) {
-      // Its own failure must not hide that the others were done.
+      // A failure to decode one result must not hide that the other operations were applied.
       if (error instanceof KvorumError) return error;
       throw error;
     }
@@ -45,7 +48,10 @@ export function batchResults<const Batch extends readonly Operation<unknown>[]>(
   return results as BatchResults<Batch>;
 }
 
-/** A key that has to be absent is watched under the version that its absence has now. Null: it is there. */
+/**
+ * Returns the keys and versions to watch. A key that must be absent is watched at the current version of its
+ * absence; returns null if such a key exists.
+ */
 export async function watchedBy(
   caller: Caller,
   names: Names,
@@ -57,7 +63,7 @@ export async function watchedBy(
     ...(signal === undefined ? {} : { signal }),
   };
   if (idempotencyKey !== undefined && Object.values(versions).includes(null)) {
-    // What was done for the key before would be taken for somebody else's doing.
+    // The effect of an earlier call with this idempotency key would be mistaken for another writer's.
     throw new KvorumError(
       "contradiction",
       "A batch with an idempotency key cannot ask for a key to be absent.",
@@ -76,7 +82,7 @@ export async function watchedBy(
       return { key, version: numberOf(reply) };
     }),
   );
-  // Versions are even while a key is there.
+  // A key's version is even while the key exists.
   return watched.some(({ version }, i) => isPresent(version) && Object.values(versions)[i] === null)
     ? null
     : watched;
@@ -91,5 +97,5 @@ export function checkedVersion(version: number): number {
   );
 }
 
-/** Of what `.version` answers. */
+/** Interprets a reply of `.version`. */
 const isPresent = (version: number): boolean => version % 2 === 0;

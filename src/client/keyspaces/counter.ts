@@ -10,7 +10,7 @@ import type { Names } from "./names.ts";
 import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
 import { type EntryPage, type PageOptions, type ScanOptions, scanned } from "./scan.ts";
 
-/** What transactions have of it. */
+/** The reads available in transactions. */
 const READS = [...KEY_READS, "get"] as const;
 const WRITES = [...KEY_WRITES, "increment", "decrement", "set", "delete"] as const;
 
@@ -52,8 +52,9 @@ export class CounterOperations<N extends number | bigint = number> extends KeyOp
 }
 
 /**
- * `N` is what counts are read as. A `number` holds them exactly up to 2^53 - 1; a larger one is never rounded: reading it is a definite
- * `invalid-value`, and a write that answers it an `inexact-reply`, as it was done.
+ * A keyspace of counters, read as type `N`. A `number` is exact up to 2^53 - 1, and a larger count is never
+ * rounded: reading it is a definite `invalid-value`, and a write that returns it is applied but throws
+ * `inexact-reply`.
  */
 export class CounterKeyspace<N extends number | bigint = number, Choices = unknown> extends Keyspace<
   CounterOperations<N>,
@@ -69,17 +70,17 @@ export class CounterKeyspace<N extends number | bigint = number, Choices = unkno
     return scoped(this.operations, scope, READS, WRITES);
   }
 
-  /** 0 for a key that is not there. */
+  /** Returns the count; 0 for a missing key. */
   get(key: string, options?: ReadOptions): Promise<N> {
     return this.reading((at) => at.get(key), options);
   }
 
-  /** The count after it. Beyond 64 bits: a definite `bad-request`. */
+  /** Adds to the count and returns the new value. Overflowing 64 bits is a definite `bad-request`. */
   increment(key: string, by?: number | bigint, options?: WriteOptions & Choices): Promise<N> {
     return this.writing((at) => at.increment(key, by), options, "additive");
   }
 
-  /** The count after it. */
+  /** Subtracts from the count and returns the new value. */
   decrement(key: string, by?: number | bigint, options?: WriteOptions & Choices): Promise<N> {
     return this.writing((at) => at.decrement(key, by), options, "additive");
   }
@@ -88,7 +89,7 @@ export class CounterKeyspace<N extends number | bigint = number, Choices = unkno
     return this.writing((at) => at.set(key, value), options);
   }
 
-  /** Whether it was there. */
+  /** Deletes the key. Returns whether it existed. */
   delete(key: string, options?: WriteOptions & Choices): Promise<boolean> {
     return this.writing((at) => at.delete(key), options);
   }
@@ -103,7 +104,7 @@ export class CounterKeyspace<N extends number | bigint = number, Choices = unkno
     return this.orderedPage(options, (stored) => this.operations.stored(stored));
   }
 
-  /** The changes from now on, or from an earlier revision, with the counts after them. */
+  /** Watches for changes, from now or from an earlier revision. Each carries the new count. */
   watch(options?: WatchOptions): Watch<N> {
     return this.watching((stored) => this.operations.stored(stored), options);
   }

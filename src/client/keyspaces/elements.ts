@@ -1,4 +1,4 @@
-/** Walking through the elements of one set or map. */
+/** Iterates over the elements of one set or map. */
 import type { Caller } from "../calls/caller.ts";
 import { READ_OPTIONS, type ReadOptions } from "../calls/options.ts";
 import { arrayOf, bytesOf, bytesOrNull } from "../calls/replies.ts";
@@ -7,7 +7,7 @@ import { PAGE_OPTIONS, pageSizeArg } from "./scan.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 
 export type ElementOptions = ReadOptions & {
-  /** About as many are fetched at a time. Default 500, at most 10 000. */
+  /** Approximate number of elements per request. Default 500, at most 10 000. */
   readonly pageSize?: number;
 };
 
@@ -17,7 +17,7 @@ const ELEMENT_OPTIONS: OptionNames<Omit<ElementOptions, keyof ReadOptions>> = {
 
 const NOTHING = new Uint8Array(0);
 
-/** Pages of what the scan finds. */
+/** Yields the scan's results page by page. */
 export async function* elements(
   caller: Caller,
   name: ".sscan" | ".hscan" | ".zscan",

@@ -1,8 +1,8 @@
-/** Several values as arguments. */
+/** Encodes several values as command arguments. */
 import { KvorumError } from "../../core/errors.ts";
 import type { Args } from "../calls/operation.ts";
 
-/** A promise only where one of the values needs one. Throws a definite `bad-request` without any value. */
+/** Returns a promise only if a value is validated asynchronously. No values: a definite `bad-request`. */
 export function encodedAll<T>(
   values: readonly T[],
   encode: (value: T) => Uint8Array | Promise<Uint8Array>,

@@ -1,4 +1,4 @@
-/** Integers as the application has them: as `number`, which holds them exactly up to 2^53 - 1, or as `bigint`. */
+/** Converts integers to and from `number`, which is exact up to 2^53 - 1, or `bigint`. */
 import { binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Reply } from "../../core/reply.ts";
@@ -11,7 +11,10 @@ export type IntegerType<N extends number | bigint> = (integer: bigint) => N;
 export const asNumber: IntegerType<number> = exactNumber;
 export const asBigint: IntegerType<bigint> = (integer) => integer;
 
-/** What a write answered. It was done: an answer that the type cannot hold is an `inexact-reply`, which is not definite. */
+/**
+ * Converts a write's reply. If the type cannot hold it, throws `inexact-reply`, which is not definite: the
+ * write was applied.
+ */
 export function answered<N extends number | bigint>(reply: Reply, type: IntegerType<N>): N {
   const integer = bigintOf(reply);
   try {
@@ -25,14 +28,17 @@ export function answered<N extends number | bigint>(reply: Reply, type: IntegerT
   }
 }
 
-/** What is stored under a key, in decimal. Throws `InvalidValueError`. */
+/** Parses a stored decimal integer. Throws `InvalidValueError`. */
 export function storedInteger(stored: Uint8Array): bigint {
   const text = binaryString(stored);
   if (/^-?\d+$/.test(text)) return BigInt(text);
   throw new InvalidValueError([{ path: [], message: "The key does not hold an integer" }]);
 }
 
-/** An integer to be sent. Throws a definite `bad-request` for what is none, or may have been rounded before it came here. */
+/**
+ * Encodes an integer argument. Throws a definite `bad-request` for a non-integer, or a number that may
+ * already have been rounded.
+ */
 export function integer(value: number | bigint): number | bigint {
   if (typeof value === "bigint" || Number.isSafeInteger(value)) return value;
   const whole = Number.isInteger(value) ? "; beyond 2^53, give a bigint, such as 2n ** 60n" : "";

@@ -1,4 +1,4 @@
-/** What all keyspaces have in common, whatever type their data is of. */
+/** The base class of keyspaces: the methods that all data types share. */
 import { hasRevisions } from "../../core/replications.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -86,16 +86,16 @@ export class KeyOperations {
   }
 }
 
-/** Those of them that transactions have. */
+/** The reads among these that are available in transactions. */
 export const KEY_READS = ["exists", "expiresIn"] as const;
 export const KEY_WRITES = ["expire", "persist"] as const;
 
-/** Of a write that takes no lifetime. */
+/** The options of a write that takes no expiry. */
 export const KEY_WRITE_OPTIONS = { ...WRITE_OPTIONS, ...NO_LIFETIME };
 
 const BATCH_OPTIONS: OptionNames<BatchOptions> = { ifVersions: "versions watch" };
 
-/** Milliseconds for Kvorum. Throws a definite `bad-request` for what is no duration. */
+/** Converts a duration to whole milliseconds. Throws a definite `bad-request` for an invalid one. */
 export function wholeMillis(duration: Millis): number {
   const whole = Math.ceil(duration);
   if (Number.isSafeInteger(whole) && whole > 0) return whole;
@@ -105,15 +105,15 @@ export function wholeMillis(duration: Millis): number {
   );
 }
 
-/** For watches of keyspaces whose values are collections: another client has put a string there. */
+/** Thrown in a watch of a collection keyspace when another client has stored a string there. */
 export function notAString(): never {
   throw new InvalidValueError([{ path: [], message: "The key holds another type." }]);
 }
 
-/** A string of the type of data that the keyspace holds, as `.scan` wants it. */
+/** The keyspace's data type, as `.scan` names it. */
 export type StoredType = "string" | "list" | "set" | "zset" | "stream" | "hash" | "lock" | "ledger";
 
-/** `Choices`: what its writes can choose besides what all can. */
+/** The base class of keyspaces. `Choices` is the extra options of its writes. */
 export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
   readonly #caller: Caller;
   readonly #operations: Ops;
@@ -125,40 +125,41 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
     this.#type = type;
   }
 
-  /** As it is called in the catalog. */
+  /** The keyspace's name in the catalog. */
   get name(): string {
     return this.#operations.names.keyspace;
   }
 
-  /** Whether the key is there. */
+  /** Returns whether the key exists. */
   exists(key: string, options?: ReadOptions): Promise<boolean> {
     return this.reading((at) => at.exists(key), options);
   }
 
-  /** The key expires after so many milliseconds of its shard's time. False: it is not there. */
+  /** Expires the key after `after` milliseconds of its shard's time. Returns false if the key is missing. */
   expire(key: string, after: Millis, options?: WriteOptions & Choices): Promise<boolean> {
     return this.writing((at) => at.expire(key, after), options);
   }
 
-  /** The key does not expire any more. False: it is not there, or never would have. */
+  /** Removes the key's expiry. Returns false if the key is missing or had none. */
   persist(key: string, options?: WriteOptions & Choices): Promise<boolean> {
     return this.writing((at) => at.persist(key), options);
   }
 
-  /** Milliseconds; null: never. Undefined: the key is not there. */
+  /** Returns the milliseconds until the key expires; null if it never does, undefined if it is missing. */
   expiresIn(key: string, options?: ReadOptions): Promise<Millis | null | undefined> {
     return this.reading((at) => at.expiresIn(key), options);
   }
 
   /**
-   * All keys that begin with `prefix`, in byte order: with placement `range` all of them, else within each shard. A key that is there from the beginning to the end comes
-   * exactly once; one that comes or goes meanwhile may or may not. Many keys are fetched at a time.
+   * Iterates over the keys that begin with `prefix`, in byte order: globally with placement `range`, else
+   * within each shard. A key that exists throughout is returned exactly once; one created or deleted
+   * meanwhile may or may not be. Keys are fetched in pages.
    */
   keys(options: ScanOptions = {}): AsyncGenerator<string, void, undefined> {
     return scanned(options, (page) => this.keyPage(page).then(({ keys, cursor }) => [keys, cursor]));
   }
 
-  /** The same by hand: some keys, and the cursor to go on with, which stays good across clients and failovers. */
+  /** Returns one page of `keys`, and a cursor for the next that stays valid across clients and failovers. */
   async keyPage(options: PageOptions = {}): Promise<KeyPage> {
     checkOptions(options, PAGE_OPTIONS, READ_OPTIONS);
     return this.overShards(options, () => this.#keyPage(options));
@@ -184,7 +185,10 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
     return readOrderedPage(this.#caller, this.#operations.names, this.#type, options, decode);
   }
 
-  /** How many keys there are: each shard's own count, taken one after another. Keys that expired lately may still count. */
+  /**
+   * Counts the keys by summing the shards' counts, read one after another. Recently expired keys may be
+   * included.
+   */
   async count(options?: ReadOptions): Promise<number> {
     checkOptions(options, READ_OPTIONS);
     const counts = await this.overShards(options, () =>
@@ -202,11 +206,13 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
   }
 
   /**
-   * Several operations in one atomic step: nobody sees some of them without the others. Their keys must lie in one shard (give
-   * them a common `{tag}`) or be placed by range, else a definite `cross-shard`. An operation that is refused (a key of another type, say) leaves the
-   * others done: `batch-partly-refused`, a `BatchError` with all results; if all are refused, the first one's error.
+   * Runs several operations atomically. Their keys must be in one shard (give them a common `{tag}`) or be
+   * placed by range, else a definite `cross-shard`. If one operation is refused (for a key of another type,
+   * say), the others are still applied, and a `BatchError` (`batch-partly-refused`) has all results. If all
+   * are refused, the first one's error is thrown.
    *
-   * With `ifVersions`, nothing is done unless these keys still have these versions (null: are absent); the result is null then.
+   * With `ifVersions`, the batch runs only if these keys still have these versions (null: are absent);
+   * otherwise the result is null.
    */
   batch<const Batch extends readonly Operation<unknown>[]>(
     operations: (at: Ops) => Batch,
@@ -258,7 +264,10 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
     return { shards, present: info?.layout && present };
   }
 
-  /** For reads that go by the list of shards, which is outdated once the keyspace has been created anew or restored. */
+  /**
+   * Runs a read that depends on the list of shards, which goes stale if the keyspace is recreated or
+   * restored.
+   */
   protected async overShards<R>(options: ReadOptions | undefined, read: () => Promise<R>): Promise<R> {
     try {
       if (this.info !== undefined) return await read();
@@ -269,7 +278,7 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
     return read();
   }
 
-  /** A call by key is repeated until the topology fits the cluster. Rejects with `unknown-keyspace`. */
+  /** Uses a call by key, which is retried until the topology is current. Rejects with `unknown-keyspace`. */
   async #updateTopology({ timeout, signal }: ReadOptions = {}): Promise<void> {
     const keys = [this.#operations.names.inside("-")];
     await this.#caller.read(
@@ -295,7 +304,7 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
     );
   }
 
-  /** What is not waiting for a schema is sent before this returns: calls leave in the order in which they are made. */
+  /** Sends synchronously unless a schema is asynchronous, so that calls leave in the order they were made. */
   #single<R>(
     make: (at: Ops) => Operation<R>,
     options: object | undefined,
@@ -317,7 +326,7 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
     }
   }
 
-  /** Null: a watched key has another version. */
+  /** Returns null if a watched key has another version. */
   protected async transact(
     operations: readonly Operation<unknown>[],
     watched: readonly WatchedKey[],
@@ -344,7 +353,10 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
     return this.#caller;
   }
 
-  /** In order. Definite `no-leader` while some are missing in the topology: the keyspace is being made, or moved. */
+  /**
+   * The shards, in order. Throws a definite `no-leader` while the topology lacks some, as when the keyspace
+   * is being created or moved.
+   */
   protected get shards(): readonly ShardInfo[] {
     const { info } = this;
     const shards = [...(info?.shardList ?? [])].sort((a, b) => a.shard - b.shard);

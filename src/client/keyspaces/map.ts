@@ -1,4 +1,4 @@
-/** A keyspace with values under names (fields) for each key. */
+/** A keyspace with a map of fields to values for each key. */
 import { KvorumError } from "../../core/errors.ts";
 import { MapReply, type Reply } from "../../core/reply.ts";
 import type { Caller } from "../calls/caller.ts";
@@ -17,7 +17,7 @@ import type { Names } from "./names.ts";
 import { addWithin, scoped, type Scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
 import { nameText } from "../calls/name-text.ts";
 
-/** What transactions have of it. */
+/** The reads available in transactions. */
 const READS = [...KEY_READS, "get", "getMany", "getAll", "has", "size"] as const;
 const WRITES = [...KEY_WRITES, "set", "setMany", "delete", "deleteMany", "increment", "clear"] as const;
 
@@ -73,7 +73,7 @@ export class MapOperations<In, Out> extends KeyOperations {
     return this.read("hlen", key, [], numberOf);
   }
 
-  /** Only where the values are numbers, as JSON, or of `bigint()`. */
+  /** Only for maps of JSON numbers or of `bigint()`. */
   increment(
     this: MapOperations<number, number>,
     key: string,
@@ -135,7 +135,7 @@ export class MapKeyspace<In, Out = In, Choices = unknown> extends Keyspace<MapOp
     (typeof READS)[number],
     (typeof WRITES)[number]
   > & {
-    /** False: the field is there already, and stays as it is. */
+    /** Sets the field only if it is missing. Returns false if it exists. */
     readonly add: (key: string, field: string, value: In) => Promise<boolean>;
   } {
     const at = this.operations;
@@ -145,27 +145,27 @@ export class MapKeyspace<In, Out = In, Choices = unknown> extends Keyspace<MapOp
     });
   }
 
-  /** Undefined: there is no such field. */
+  /** Returns the field's value, or undefined if it is missing. */
   get(key: string, field: string, options?: ReadOptions): Promise<Out | undefined> {
     return this.reading((at) => at.get(key, field), options);
   }
 
-  /** In the order of the fields, of one moment. */
+  /** Reads several fields atomically. The values are in the order of `fields`. */
   getMany(key: string, fields: readonly string[], options?: ReadOptions): Promise<(Out | undefined)[]> {
     return this.reading((at) => at.getMany(key, fields), options);
   }
 
-  /** All fields as they are at one moment; none for a key that is not there. Very large: `too-large`, use `entries`. */
+  /** Reads all fields atomically; none for a missing key. A very large map is `too-large`: use `entries`. */
   getAll(key: string, options?: ReadOptions): Promise<Map<string, Out>> {
     return this.reading((at) => at.getAll(key), options);
   }
 
-  /** Whether the field is new. */
+  /** Sets a field. Returns whether it is new. */
   set(key: string, field: string, value: In, options?: WriteOptions & Choices): Promise<boolean> {
     return this.writing((at) => at.set(key, field, value), options);
   }
 
-  /** How many of the fields are new. Other fields stay. */
+  /** Sets several fields and keeps the others. Returns how many are new. */
   setMany(
     key: string,
     fields: Readonly<Record<string, In>>,
@@ -174,22 +174,22 @@ export class MapKeyspace<In, Out = In, Choices = unknown> extends Keyspace<MapOp
     return this.writing((at) => at.setMany(key, fields), options);
   }
 
-  /** False: the field is there already, and stays as it is. */
+  /** Sets the field only if it is missing. Returns false if it exists. */
   add(key: string, field: string, value: In, options?: ConditionalWriteOptions & Choices): Promise<boolean> {
     return this.writing((at) => at.add(key, field, value), options, "conditional");
   }
 
-  /** Whether the field was there. A map without fields is not there. */
+  /** Deletes a field. Returns whether it existed. Deleting the last field deletes the key. */
   delete(key: string, field: string, options?: WriteOptions & Choices): Promise<boolean> {
     return this.writing((at) => at.delete(key, field), options);
   }
 
-  /** How many of the fields were there. */
+  /** Deletes several fields. Returns how many existed. */
   deleteMany(key: string, fields: readonly string[], options?: WriteOptions & Choices): Promise<number> {
     return this.writing((at) => at.deleteMany(key, fields), options);
   }
 
-  /** Removes the whole map. Whether it was there. */
+  /** Deletes the whole map. Returns whether it existed. */
   clear(key: string, options?: WriteOptions & Choices): Promise<boolean> {
     return this.writing((at) => at.clear(key), options);
   }
@@ -198,12 +198,15 @@ export class MapKeyspace<In, Out = In, Choices = unknown> extends Keyspace<MapOp
     return this.reading((at) => at.has(key, field), options);
   }
 
-  /** How many fields there are. */
+  /** Returns the number of fields. */
   size(key: string, options?: ReadOptions): Promise<number> {
     return this.reading((at) => at.size(key), options);
   }
 
-  /** The field's number after it; one that is not there is 0. Only for maps of numbers, as JSON, or of `bigint()`. */
+  /**
+   * Adds to a field and returns the new value; a missing field counts as 0. Only for maps of JSON numbers or
+   * of `bigint()`.
+   */
   increment(
     this: MapKeyspace<number, number>,
     key: string,
@@ -224,18 +227,18 @@ export class MapKeyspace<In, Out = In, Choices = unknown> extends Keyspace<MapOp
     by?: number | bigint,
     options?: WriteOptions & Choices,
   ): Promise<number | bigint> {
-    // The codec decides between them, when this runs.
+    // The codec decides at run time between `number` and `bigint`.
     const incremented = (at: unknown) => (at as MapOperations<number, number>).increment(key, field, by);
     return this.writing(incremented, options, "additive");
   }
 
-  /** Walks through the fields, many at a time. One that is there from the beginning to the end comes exactly once. */
+  /** Iterates over the fields, fetched in pages. A field that exists throughout is returned exactly once. */
   async *entries(key: string, options: ElementOptions = {}): AsyncGenerator<[string, Out], void, undefined> {
     for await (const page of elements(this.caller, ".hscan", this.operations.names, key, options))
       for (let i = 0; i < page.length; i += 2) yield this.operations.pair(page[i]!, page[i + 1]!);
   }
 
-  /** The keys whose fields change from now on, or from an earlier revision. What changed in them has to be read. */
+  /** Watches for keys whose fields change, from now or from an earlier revision. Changes carry no values. */
   watch(options?: WatchOptions): Watch<never> {
     return this.watching(notAString, options);
   }

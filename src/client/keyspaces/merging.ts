@@ -1,11 +1,11 @@
 /**
- * Keyspaces whose replicas merge, as their users see them: what the classes beside this file can do there. What needs one order for
- * everybody (versions, conditions, batches, watches) is missing, so that it does not compile; called all the same, it is a
- * definite `contradiction`, before anything is sent.
+ * The public types of keyspaces whose replicas merge: subsets of the classes in this folder. Methods that
+ * need a total order (versions, conditions, batches, watches) are left out, so they do not compile; if called
+ * anyway, they throw a definite `contradiction` before sending anything.
  *
- * A write is taken by one node and reaches the others later, or when a partition heals. A read answers from what has arrived where it is
- * read. What a write returns besides (whether a member was new, what the count is) is true of the replica that took it, and not of
- * the others.
+ * One node accepts a write, and the others get it later, or when a partition heals. A read returns what has
+ * arrived at the replicas that it reads. A write's result (whether a member was new, the new count) holds
+ * only for the replica that accepted it.
  */
 import type { Millis } from "../../core/machine.ts";
 import type { MergingReadOptions, MergingWriteOptions } from "../calls/options.ts";
@@ -14,47 +14,52 @@ import type { KeyPage } from "./scan.ts";
 import type { Siblings } from "./sibling-register.ts";
 
 export interface MergingScanOptions extends MergingPageSize {
-  /** Only keys that begin with it. */
+  /** Only keys with this prefix. */
   readonly prefix?: string;
 }
 
 export interface MergingPageSize {
-  /** About as many are fetched at a time. Default 500, at most 10 000. */
+  /** Approximate number of keys per request. Default 500, at most 10 000. */
   readonly pageSize?: number;
 }
 
 export interface MergingKeyspace {
-  /** As it is called in the catalog. */
+  /** The keyspace's name in the catalog. */
   readonly name: string;
   exists(key: string, options?: MergingReadOptions): Promise<boolean>;
-  /** The key expires after so many milliseconds. False: it is not there. */
+  /** Expires the key after `after` milliseconds. Returns false if the key is missing. */
   expire(key: string, after: Millis, options?: MergingWriteOptions): Promise<boolean>;
-  /** The key does not expire any more. False: it is not there, or never would have. */
+  /** Removes the key's expiry. Returns false if the key is missing or had none. */
   persist(key: string, options?: MergingWriteOptions): Promise<boolean>;
-  /** Milliseconds; null: never. Undefined: the key is not there. */
+  /** Returns the milliseconds until the key expires; null if it never does, undefined if it is missing. */
   expiresIn(key: string, options?: MergingReadOptions): Promise<Millis | null | undefined>;
   /** All keys that begin with `prefix`, in byte order within each shard. */
   keys(options?: MergingScanOptions & MergingReadOptions): AsyncGenerator<string, void, undefined>;
-  /** The same by hand: some keys, and the cursor to go on with. */
+  /** Returns one page of `keys`, and a cursor for the next. */
   keyPage(
     options?: MergingScanOptions & MergingReadOptions & { readonly cursor?: string | undefined },
   ): Promise<KeyPage>;
-  /** How many keys there are. */
+  /** Returns the number of keys. */
   count(options?: MergingReadOptions): Promise<number>;
 }
 
-/** Of concurrent values of one key, `conflicts` says which remain. */
+/** Registers whose replicas merge. `conflicts` decides which concurrent values of a key are kept. */
 export interface MergingRegisterKeyspace<In, Out = In> extends MergingKeyspace {
-  /** Undefined: the key is not there. */
+  /** Returns the value, or undefined for a missing key. */
   get(key: string, options?: MergingReadOptions): Promise<Out | undefined>;
-  /** In the order of the keys; undefined for those that are not there. */
+  /** Returns the values in the order of `keys`; undefined for missing keys. */
   getMany(keys: readonly string[], options?: MergingReadOptions): Promise<(Out | undefined)[]>;
   set(key: string, value: In, options?: MergingWriteOptions & Expiry): Promise<void>;
-  /** All concurrent values. A definite `contradiction` unless the keyspace was made with `conflicts: "siblings"`. */
+  /**
+   * Returns all concurrent values. A definite `contradiction` unless the keyspace has `conflicts:
+   * "siblings"`.
+   */
   siblings(key: string, options?: MergingReadOptions): Promise<Siblings<Out>>;
-  /** Puts `value` in the place of the siblings that came with the token; what was written since stays beside it. */
+  /**
+   * Replaces the siblings that were read with `token` by `value`. Values written since remain as siblings.
+   */
   resolve(key: string, token: Uint8Array, value: In, options?: MergingWriteOptions): Promise<void>;
-  /** Whether the key was there. */
+  /** Deletes the key. Returns whether it existed. */
   delete(key: string, options?: MergingWriteOptions): Promise<boolean>;
   /** Like `keys`, with the values. */
   entries(
@@ -62,9 +67,12 @@ export interface MergingRegisterKeyspace<In, Out = In> extends MergingKeyspace {
   ): AsyncGenerator<readonly [string, Out], void, undefined>;
 }
 
-/** Increments of all replicas add up. One whose outcome is unknown is not sent again by itself: it could count twice. */
+/**
+ * Counters that sum the increments of all replicas. An increment with an unknown outcome is not retried,
+ * since it could count twice.
+ */
 export interface MergingCounterKeyspace<N extends number | bigint = number> extends MergingKeyspace {
-  /** 0 for a key that is not there. */
+  /** Returns the count; 0 for a missing key. */
   get(key: string, options?: MergingReadOptions): Promise<N>;
   increment(key: string, by?: number | bigint, options?: MergingWriteOptions): Promise<N>;
   decrement(key: string, by?: number | bigint, options?: MergingWriteOptions): Promise<N>;
@@ -72,26 +80,29 @@ export interface MergingCounterKeyspace<N extends number | bigint = number> exte
   delete(key: string, options?: MergingWriteOptions): Promise<boolean>;
 }
 
-/** A member that is added outlives a removal which had not seen it; with `conflict: "latest"` the later of the two wins. */
+/**
+ * Sets whose replicas merge. An add wins over a concurrent removal; with `conflict: "latest"` the later one
+ * wins.
+ */
 export interface MergingSetKeyspace<In, Out = In> extends MergingKeyspace {
   add(key: string, member: In, options?: MergingWriteOptions): Promise<boolean>;
-  /** How many of them are new. At least one has to be given. */
+  /** Adds one or more members. Returns how many are new. */
   addAll(key: string, members: readonly In[], options?: MergingWriteOptions): Promise<number>;
   remove(key: string, member: In, options?: MergingWriteOptions): Promise<boolean>;
-  /** How many of them were members. At least one has to be given. */
+  /** Removes one or more members. Returns how many were in the set. */
   removeAll(key: string, members: readonly In[], options?: MergingWriteOptions): Promise<number>;
   clear(key: string, options?: MergingWriteOptions): Promise<boolean>;
   has(key: string, member: In, options?: MergingReadOptions): Promise<boolean>;
   hasEach(key: string, members: readonly In[], options?: MergingReadOptions): Promise<boolean[]>;
   size(key: string, options?: MergingReadOptions): Promise<number>;
-  /** A definite `too-large` for very large sets: walk through their `members`. */
+  /** Returns all members. A very large set is a definite `too-large`: use `members`. */
   all(key: string, options?: MergingReadOptions): Promise<Out[]>;
   members(key: string, options?: MergingPageSize & MergingReadOptions): AsyncGenerator<Out, void, undefined>;
 }
 
-/** Fields merge one by one; of concurrent values of one field, `conflicts` says which remain. */
+/** Maps that merge field by field. `conflicts` decides which concurrent values of a field are kept. */
 export interface MergingMapKeyspace<In, Out = In> extends MergingKeyspace {
-  /** Undefined: there is no such field. */
+  /** Returns the field's value, or undefined if it is missing. */
   get(key: string, field: string, options?: MergingReadOptions): Promise<Out | undefined>;
   getMany(key: string, fields: readonly string[], options?: MergingReadOptions): Promise<(Out | undefined)[]>;
   getAll(key: string, options?: MergingReadOptions): Promise<Map<string, Out>>;
@@ -102,7 +113,9 @@ export interface MergingMapKeyspace<In, Out = In> extends MergingKeyspace {
   clear(key: string, options?: MergingWriteOptions): Promise<boolean>;
   has(key: string, field: string, options?: MergingReadOptions): Promise<boolean>;
   size(key: string, options?: MergingReadOptions): Promise<number>;
-  /** Only for maps of numbers, as JSON, or of `bigint()`. Not sent again by itself, as in counters. */
+  /**
+   * Only for maps of JSON numbers or of `bigint()`. As for counters, not retried after an unknown outcome.
+   */
   increment(
     this: MergingMapKeyspace<number, number>,
     key: string,

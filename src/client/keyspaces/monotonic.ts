@@ -11,7 +11,7 @@ export interface MonotonicKeyspace<N extends number | bigint = number> extends P
   MergingRegisterKeyspace<N>,
   "name" | "get" | "getMany" | "exists" | "delete" | "keys" | "keyPage" | "entries" | "count"
 > {
-  /** The key keeps what it has if that is higher (`max`) or lower (`min`). Safe to repeat. */
+  /** Writes the value unless the key has a higher (`max`) or lower (`min`) one. Idempotent. */
   set(key: string, value: N, options?: MergingWriteOptions): Promise<void>;
 }
 
@@ -35,7 +35,7 @@ function monotonic<N extends number | bigint>(
   };
 }
 
-/** For each key the highest number that was written to it, at any node. */
+/** Declares a keyspace that keeps, for each key, the highest number written at any node. */
 export function max(options?: MonotonicOptions<number>): Opened<MonotonicKeyspace>;
 export function max(options: MonotonicOptions<bigint>): Opened<MonotonicKeyspace<bigint>>;
 export function max<N extends number | bigint>(
@@ -44,7 +44,7 @@ export function max<N extends number | bigint>(
   return monotonic("max", options);
 }
 
-/** For each key the lowest number that was written to it, at any node. */
+/** Declares a keyspace that keeps, for each key, the lowest number written at any node. */
 export function min(options?: MonotonicOptions<number>): Opened<MonotonicKeyspace>;
 export function min(options: MonotonicOptions<bigint>): Opened<MonotonicKeyspace<bigint>>;
 export function min<N extends number | bigint>(

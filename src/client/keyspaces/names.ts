@@ -1,9 +1,9 @@
-/** Keys as the application has them, and as they are inside: those of a keyspace other than the default one carry its name. */
+/** Converts between the application's keys and full keys, which carry the name of a non-default keyspace. */
 import { encodeText, decodeText } from "../schema/codec.ts";
 import { InvalidValueError } from "../errors.ts";
 import { nameText } from "../calls/name-text.ts";
 
-/** Keys without a prefix live there. */
+/** The keyspace of keys without a prefix. */
 const DEFAULT_KEYSPACE = "default";
 
 export class Names {
@@ -15,7 +15,10 @@ export class Names {
     this.#prefix = encodeText(keyspace === DEFAULT_KEYSPACE ? "" : `${keyspace}:`);
   }
 
-  /** Also of a prefix of keys. Throws `bad-request` for what is no key, `InvalidValueError` for what UTF-8 cannot hold. */
+  /**
+   * Returns the full key, or full prefix. Throws `bad-request` for an invalid key, and `InvalidValueError` if
+   * UTF-8 cannot encode it.
+   */
   inside(key: string, what?: string): Uint8Array {
     const own = encodeText(nameText(key, what));
     const bytes = new Uint8Array(this.#prefix.length + own.length);
@@ -24,7 +27,10 @@ export class Names {
     return bytes;
   }
 
-  /** Throws `InvalidValueError` for a key that another client wrote and that is not UTF-8. */
+  /**
+   * Returns the application's key. Throws `InvalidValueError` if another client wrote a key that is not
+   * UTF-8.
+   */
   outside(key: Uint8Array): string {
     try {
       return decodeText(key.subarray(this.#prefix.length));
@@ -33,7 +39,7 @@ export class Names {
     }
   }
 
-  /** For people to read: what is not UTF-8 is replaced. */
+  /** Like `outside`, for display: invalid UTF-8 is replaced. */
   similar(key: Uint8Array): string {
     return new TextDecoder().decode(key.subarray(this.#prefix.length));
   }

@@ -1,6 +1,7 @@
 /**
- * Keyspaces whose replicas agree on each key by itself (`paxos`), as their users see them. What spans keys (batches, `getMany`,
- * transactions, fences, watches) is missing, so that it does not compile; sent all the same, it is a definite `contradiction`.
+ * The public types of keyspaces with per-key consensus (`paxos`). Methods that span keys (batches, `getMany`,
+ * transactions, fences, watches) are left out, so they do not compile; if sent anyway, they are a definite
+ * `contradiction`.
  */
 import type { CounterKeyspace } from "./counter.ts";
 import type { RegisterKeyspace } from "./register.ts";

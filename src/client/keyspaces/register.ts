@@ -26,19 +26,19 @@ import { transact, TRANSACTION_OPTIONS } from "../transactions/transact.ts";
 import { untilSwapped, type UpdateOptions, type Updater } from "./update.ts";
 import { isMerging, promisesOf } from "../../core/replications.ts";
 
-/** What transactions have of it. */
+/** The reads available in transactions. */
 const READS = [...KEY_READS, "get"] as const;
 const WRITES = [...KEY_WRITES, "set", "delete"] as const;
 
-/** What becomes of the key's expiry. By default a new value never expires. */
+/** How a write sets the key's expiry. By default a new value never expires. */
 export type Expiry =
   | {
-      /** Milliseconds of the shard's time after which the key is gone. */
+      /** Milliseconds of the shard's time until the key expires. */
       readonly expiresIn?: Millis;
       readonly keepExpiry?: never;
     }
   | {
-      /** The expiry stays what it was. */
+      /** Keeps the key's current expiry. */
       readonly keepExpiry: true;
       readonly expiresIn?: never;
     };
@@ -54,9 +54,12 @@ const UPDATE_OPTIONS: OptionNames<UpdateOptions> = { ...TRANSACTION_OPTIONS, exp
 
 export interface Entry<T> {
   readonly value: T;
-  /** For `compareAndSet`: another one after every change of the key, also after it came and went. */
+  /**
+   * The version for `compareAndSet`. It changes with every change of the key, including creation and
+   * deletion.
+   */
   readonly version: number;
-  /** Milliseconds; null: never. */
+  /** Milliseconds until the key expires; null: never. */
   readonly expiresIn: Millis | null;
 }
 
@@ -83,7 +86,7 @@ export class RegisterOperations<In, Out> extends KeyOperations {
     );
   }
 
-  /** Only where the key is absent. */
+  /** Sets the key only if it is missing. */
   add(key: string, value: In, expiry: Expiry = {}): Operation<boolean> {
     const words = [word("nx"), ...expiryWords(expiry)];
     return this.write("set", key, this.#args(value, words), (reply) => reply !== null).taking(expiry, EXPIRY);
@@ -132,10 +135,13 @@ function expiryWords({ expiresIn, keepExpiry }: Expiry): Args {
   return expiresIn === undefined ? [] : [word("px"), word(wholeMillis(expiresIn))];
 }
 
-/** MGET of more would make other requests wait. */
+/** A larger MGET would delay other requests. */
 const KEYS_PER_READ = 200;
 
-/** `In` is what can be written, `Out` what is read: they differ where the schema transforms. */
+/**
+ * A keyspace of registers. `In` is the type written and `Out` the type read; they differ if the schema
+ * transforms.
+ */
 export class RegisterKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
   RegisterOperations<In, Out>,
   Choices
@@ -149,9 +155,9 @@ export class RegisterKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     (typeof READS)[number],
     (typeof WRITES)[number]
   > & {
-    /** In the order of the keys; undefined for those that are not there. */
+    /** Returns the values in the order of `keys`; undefined for missing keys. */
     readonly getMany: (keys: readonly string[]) => Promise<(Out | undefined)[]>;
-    /** False: the key is there already, and stays as it is. */
+    /** Sets the key only if it is missing. Returns false if it exists. */
     readonly add: (key: string, value: In, expiry?: Expiry) => Promise<boolean>;
   } {
     const at = this.operations;
@@ -170,17 +176,20 @@ export class RegisterKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     });
   }
 
-  /** Undefined: the key is not there. */
+  /** Returns the value, or undefined for a missing key. */
   get(key: string, options?: ReadOptions): Promise<Out | undefined> {
     return this.reading((at) => at.get(key), options);
   }
 
-  /** The value with its version and expiry, all of one moment. */
+  /** Reads the value, its version and its expiry atomically. */
   getEntry(key: string, options?: ReadOptions): Promise<Entry<Out> | undefined> {
     return this.reading((at) => at.entry(key), options);
   }
 
-  /** In the order of the keys; undefined for those that are not there. The values of one shard are of one moment. */
+  /**
+   * Returns the values in the order of `keys`; undefined for missing keys. The keys of one shard are read
+   * atomically.
+   */
   async getMany(keys: readonly string[], options?: ReadOptions): Promise<(Out | undefined)[]> {
     checkOptions(options, READ_OPTIONS);
     return this.#getMany(keys, options);
@@ -215,17 +224,20 @@ export class RegisterKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     return this.writing((at) => at.set(key, value, options), options);
   }
 
-  /** False: the key is there already, and stays as it is. */
+  /** Sets the key only if it is missing. Returns false if it exists. */
   async add(key: string, value: In, options?: ConditionalWriteOptions & Choices & Expiry): Promise<boolean> {
     return (await this.compareAndSet(key, null, value, options)).swapped;
   }
 
-  /** Whether the key was there. */
+  /** Deletes the key. Returns whether it existed. */
   delete(key: string, options?: WriteOptions & Choices): Promise<boolean> {
     return this.writing((at) => at.delete(key), options);
   }
 
-  /** Writes only if the key still has this version (of `getEntry`, or of the last swap); null: only if it is absent. */
+  /**
+   * Writes only if the key still has this version (from `getEntry` or the last swap); null: only if it is
+   * missing.
+   */
   async compareAndSet(
     key: string,
     version: number | null,
@@ -265,14 +277,14 @@ export class RegisterKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
   }
 
   /**
-   * Replaces the value by what `change` makes of it, exactly once and without overwriting anybody's write, and answers
-   * the new value. `change` gets undefined for an absent key, and deletes the key by returning undefined. It runs
-   * again if the key has changed meanwhile, so it should have no other effects.
+   * Atomically replaces the value by the result of `change`, exactly once, and returns the new value.
+   * `change` gets undefined for a missing key, and deletes the key by returning undefined. It runs again if
+   * the key has changed meanwhile, so it should have no other side effects.
    *
-   * Throws what `change` throws, or `conflict` when attempts or time have run out; nothing is written then.
+   * Throws the error of `change`, or `conflict` when attempts or time run out; nothing is written then.
    */
   async update(key: string, change: Updater<In, Out>, options: UpdateOptions = {}): Promise<Out | undefined> {
-    // Who asks for `keepExpiry`, as with `set`, gets what is the default here.
+    // Accept `keepExpiry`, as `set` does: it is the default here.
     checkOptions(options, UPDATE_OPTIONS, { keepExpiry: "" });
     const { caller, operations: at } = this;
     const { expiresIn, fence } = options;
@@ -292,7 +304,7 @@ export class RegisterKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
         "contradiction",
         `"${this.name}" is replicated by ${replication}: update needs raft.`,
       );
-    // Where there is one order a transaction does it, and takes turns with its rivals, so that none starves.
+    // Ordered keyspaces use a transaction, which queues with its competitors so that none starves.
     if (promisesOf(replication).ordered) {
       const body = async (_: unknown, scope: TransactionScope): Promise<Out | undefined> => {
         const { write, result } = await changed(await scope.read(at.get(key)), "set");
@@ -310,12 +322,12 @@ export class RegisterKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     });
   }
 
-  /** The changes from now on, or from an earlier revision. Values of up to 64 KiB come with them. */
+  /** Watches for changes, from now or from an earlier revision. Changes carry values of up to 64 KiB. */
   watch(options?: WatchOptions): Watch<Out> {
     return this.watching((value) => this.operations.value(value), options);
   }
 
-  /** Like `keys`, with the values: of one moment for each page of a shard. */
+  /** Like `keys`, with the values. The values of each page of a shard are read atomically. */
   entries(options: ScanOptions = {}): AsyncGenerator<readonly [string, Out], void, undefined> {
     return scanned(options, (page) => this.entryPage(page).then(({ entries, cursor }) => [entries, cursor]));
   }

@@ -1,4 +1,4 @@
-/** Walking through all keys of a keyspace, or all elements of one key, page by page. */
+/** Paged scans over the keys of a keyspace or the elements of one key. */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { ShardInfo } from "../../node/api.ts";
@@ -13,22 +13,22 @@ import { intersection, restOf, spanOfPrefix } from "../../core/placement/spans.t
 import type { OptionNames } from "../calls/check-options.ts";
 
 export type ScanOptions = ReadOptions & {
-  /** Only keys that begin with it. */
+  /** Only keys with this prefix. */
   readonly prefix?: string;
   /** The lowest key. This, `to` and `reverse` need placement `range`. */
   readonly from?: string;
-  /** Only keys below it. */
+  /** The exclusive upper bound. */
   readonly to?: string;
   /** From the highest key downwards; `from` and `to` mean the same. */
   readonly reverse?: boolean;
-  /** At most so many in all. */
+  /** The maximum total number of keys. */
   readonly limit?: number;
-  /** About as many are fetched at a time. Default 500, at most 10 000. */
+  /** Approximate number of keys per request. Default 500, at most 10 000. */
   readonly pageSize?: number;
 };
 
 export type PageOptions = ScanOptions & {
-  /** Where the page before ended. Only good with the same keyspace, bounds and direction. */
+  /** The cursor of the previous page. Valid only with the same keyspace, bounds and direction. */
   readonly cursor?: string | undefined;
 };
 
@@ -43,14 +43,14 @@ export const PAGE_OPTIONS: OptionNames<Omit<PageOptions, keyof ReadOptions>> = {
 };
 
 export interface KeyPage {
-  /** Possibly none, though there are more. */
+  /** May be empty even if more pages follow. */
   readonly keys: readonly string[];
   /** Where the next page begins; undefined: this was the last one. */
   readonly cursor: string | undefined;
 }
 
 export interface EntryPage<T> {
-  /** Possibly none, though there are more. */
+  /** May be empty even if more pages follow. */
   readonly entries: readonly (readonly [key: string, value: T])[];
   readonly cursor: string | undefined;
 }
@@ -58,7 +58,7 @@ export interface EntryPage<T> {
 export const PAGE_SIZE = 500;
 const LARGEST_PAGE = 10_000;
 
-/** One step in one shard. */
+/** Reads one page from one shard. */
 export async function readPage(
   caller: Caller,
   names: Names,
@@ -80,7 +80,7 @@ export async function readPage(
   return { keys: keys.map((key) => names.outside(key)), cursor: cursorAfter(bytesOrNull(next!)) };
 
   function cursorAfter(position: Uint8Array | null): string | undefined {
-    // Keys come in byte order: beyond the prefix there is none with it.
+    // Keys come in byte order, so no key with the prefix can follow.
     if (position !== null && startsWith(position, start)) return `${index}.${btoa(binaryString(position))}`;
     return index + 1 < shards.length ? `${index + 1}.${btoa(binaryString(start))}` : undefined;
   }
@@ -89,7 +89,9 @@ export async function readPage(
 export const asksForOrder = ({ from, to, reverse }: ScanOptions): boolean =>
   (from ?? to) !== undefined || reverse === true;
 
-/** One step through a keyspace that is placed by range. The node finds the ranges; `decode` asks for the values of strings. */
+/**
+ * Reads one page of a range-placed keyspace; the node finds the ranges. `decode` also fetches string values.
+ */
 export async function readOrderedPage<T = undefined>(
   caller: Caller,
   names: Names,
@@ -123,7 +125,7 @@ export async function readOrderedPage<T = undefined>(
     limit: checkedSize(pageSize, limit),
     values: decode !== undefined,
   });
-  // To the leader of the shard where it probably begins.
+  // Route to the leader of the shard where the page probably begins.
   const start = reverse ? intersection(span, { from: "", to: `${inside("")}\xff` }).to : span.from;
   const target = { kind: "keys", keyspace: names.keyspace, keys: [binaryBytes(start)] } as const;
   const [next, keys, values] = (await caller.read(
@@ -147,7 +149,7 @@ function checkedSize(pageSize: number, limit = Infinity): number {
   throw new KvorumError("bad-request", `pageSize must be a whole number from 1 to ${LARGEST_PAGE}.`);
 }
 
-/** Everything from the first page to the last. */
+/** Yields the items of all pages. */
 export async function* scanned<T>(
   options: ScanOptions,
   read: (options: PageOptions) => Promise<readonly [items: readonly T[], cursor: string | undefined]>,

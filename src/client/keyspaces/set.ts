@@ -14,7 +14,7 @@ import { readAcross, writeAcross } from "../calls/across-shards.ts";
 import { type Combination, combining } from "./algebra.ts";
 import { checkOptions } from "../calls/check-options.ts";
 
-/** What transactions have of it. */
+/** The reads available in transactions. */
 const READS = [...KEY_READS, "has", "hasEach", "size", "all"] as const;
 const WRITES = [...KEY_WRITES, "add", "addAll", "remove", "removeAll", "clear"] as const;
 
@@ -70,8 +70,8 @@ export class SetOperations<In, Out> extends KeyOperations {
 }
 
 /**
- * Adding and removing a member can be repeated without harm, unlike an increment: a set needs no session to be right, only
- * its answers (whether the member was new) do.
+ * A keyspace of sets. Adding and removing a member are idempotent, so the set is correct without a session;
+ * only the results (whether the member was new) need one.
  */
 export class SetKeyspace<In, Out = In, Choices = unknown> extends Keyspace<SetOperations<In, Out>, Choices> {
   constructor(caller: Caller, names: Names, values: Values<In, Out>) {
@@ -84,27 +84,27 @@ export class SetKeyspace<In, Out = In, Choices = unknown> extends Keyspace<SetOp
     return scoped(this.operations, scope, READS, WRITES);
   }
 
-  /** Whether it is new. */
+  /** Adds a member. Returns whether it is new. */
   add(key: string, member: In, options?: WriteOptions & Choices): Promise<boolean> {
     return this.writing((at) => at.add(key, member), options);
   }
 
-  /** How many of them are new. At least one has to be given. */
+  /** Adds one or more members. Returns how many are new. */
   addAll(key: string, members: readonly In[], options?: WriteOptions & Choices): Promise<number> {
     return this.writing((at) => at.addAll(key, members), options);
   }
 
-  /** Whether it was a member. A set without members is not there. */
+  /** Removes a member. Returns whether it was in the set. Removing the last member deletes the key. */
   remove(key: string, member: In, options?: WriteOptions & Choices): Promise<boolean> {
     return this.writing((at) => at.remove(key, member), options);
   }
 
-  /** How many of them were members. At least one has to be given. */
+  /** Removes one or more members. Returns how many were in the set. */
   removeAll(key: string, members: readonly In[], options?: WriteOptions & Choices): Promise<number> {
     return this.writing((at) => at.removeAll(key, members), options);
   }
 
-  /** Removes the whole set. Whether it was there. */
+  /** Deletes the whole set. Returns whether it existed. */
   clear(key: string, options?: WriteOptions & Choices): Promise<boolean> {
     return this.writing((at) => at.clear(key), options);
   }
@@ -121,12 +121,12 @@ export class SetKeyspace<In, Out = In, Choices = unknown> extends Keyspace<SetOp
     return this.reading((at) => at.size(key), options);
   }
 
-  /** All members as they are at one moment. A definite `too-large` for very large sets: walk through their `members`. */
+  /** Reads all members atomically. A very large set is a definite `too-large`: use `members`. */
   all(key: string, options?: ReadOptions): Promise<Out[]> {
     return this.reading((at) => at.all(key), options);
   }
 
-  /** Of the sets as they are at one moment, in any shards. */
+  /** Returns the union, intersection or difference of sets in any shards, read atomically. */
   async combine(how: Combination, sources: readonly string[], options?: ReadOptions): Promise<Out[]> {
     checkOptions(options, READ_OPTIONS);
     const reply = await readAcross(
@@ -137,7 +137,7 @@ export class SetKeyspace<In, Out = In, Choices = unknown> extends Keyspace<SetOp
     return arrayOf(reply).map((member) => this.operations.decoded(bytesOf(member)));
   }
 
-  /** Replaces `destination` by the result. Its size. */
+  /** Like `combine`, but stores the result in `destination`, replacing it. Returns its size. */
   async combineInto(
     destination: string,
     how: Combination,
@@ -149,13 +149,15 @@ export class SetKeyspace<In, Out = In, Choices = unknown> extends Keyspace<SetOp
     return numberOf(await writeAcross(this.caller, command, options));
   }
 
-  /** Walks through the members, many at a time. One that is there from the beginning to the end comes exactly once. */
+  /**
+   * Iterates over the members, fetched in pages. A member that exists throughout is returned exactly once.
+   */
   async *members(key: string, options: ElementOptions = {}): AsyncGenerator<Out, void, undefined> {
     for await (const page of elements(this.caller, ".sscan", this.operations.names, key, options))
       for (const member of page) yield this.operations.decoded(member);
   }
 
-  /** The keys whose members change from now on, or from an earlier revision. What changed in them has to be read. */
+  /** Watches for keys whose members change, from now or from an earlier revision. Changes carry no values. */
   watch(options?: WatchOptions): Watch<never> {
     return this.watching(notAString, options);
   }

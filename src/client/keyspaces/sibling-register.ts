@@ -1,4 +1,4 @@
-/** A register whose replicas merge: with `conflicts: "siblings"`, concurrent values can be seen and resolved. */
+/** A merging register. With `conflicts: "siblings"`, concurrent values can be read and resolved. */
 import { arrayOf, bytesOf } from "../calls/replies.ts";
 import type { Caller } from "../calls/caller.ts";
 import { Operation } from "../calls/operation.ts";
@@ -8,9 +8,9 @@ import type { Names } from "./names.ts";
 import { RegisterKeyspace } from "./register.ts";
 
 export interface Siblings<T> {
-  /** The latest first, which is what `get` shows; none: the key is not there. */
+  /** The concurrent values, latest first; `get` returns the first. Empty if the key is missing. */
   readonly values: readonly T[];
-  /** What was seen, for `resolve`. */
+  /** The causal context to pass to `resolve`. */
   readonly token: Uint8Array;
 }
 
@@ -36,7 +36,7 @@ export class SiblingRegisterKeyspace<In, Out = In> extends RegisterKeyspace<In, 
     );
   }
 
-  /** Not sent again by itself: a repetition at another node would be a sibling of the first. */
+  /** Not retried by default: a retry at another node would create a sibling of the first write. */
   resolve(key: string, token: Uint8Array, value: In, options?: MergingWriteOptions): Promise<void> {
     return this.writing(
       ({ names }) => {

@@ -1,4 +1,4 @@
-/** Read, change, write: again until no other write has come between the read and the write. */
+/** An optimistic read-modify-write loop, repeated until no other write intervenes. */
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Caller } from "../calls/caller.ts";
@@ -7,16 +7,16 @@ import { pauseAfter } from "../machine/backoff.ts";
 import { BACKOFF, limitsOf, type TransactionOptions } from "../transactions/transact.ts";
 
 export interface UpdateOptions extends TransactionOptions {
-  /** Milliseconds after which the new value is gone; null: never. Default: the key's expiry stays what it was. */
+  /** Milliseconds until the new value expires; null: never. Default: keeps the key's current expiry. */
   readonly expiresIn?: Millis | null;
 }
 
-/** Gets the present value, and answers the next one. Undefined stands for an absent key, both ways. */
+/** Maps the current value to the new one. Undefined means a missing key, as argument and as result. */
 export type Updater<In, Out = In> = (value: Out | undefined) => In | undefined | Promise<In | undefined>;
 
 /**
- * For keyspaces without turns at their keys: repeats `attempt` while it answers null, after random pauses. Throws a
- * definite `conflict` when attempts or time have run out.
+ * For keyspaces that cannot queue at keys: repeats `attempt` with random backoff while it returns null.
+ * Throws a definite `conflict` when attempts or time run out.
  */
 export async function untilSwapped<R>(
   caller: Caller,
@@ -30,7 +30,7 @@ export async function untilSwapped<R>(
     const done = await attempt(bounds);
     if (done !== null) return done.result;
     const pause = pauseAfter(made, BACKOFF, random.next());
-    // A conflict is a better end than a write whose outcome the deadline leaves unknown.
+    // Prefer a definite conflict to a write that the deadline would leave with an unknown outcome.
     if (made >= attempts || clock.now() + pause + 2 * (clock.now() - began) >= deadline)
       throw new KvorumError("conflict", `The key was changed by others during each of ${made} attempts.`);
     await new Promise<void>((resolve) => void clock.setTimer(pause, resolve));

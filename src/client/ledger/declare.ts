@@ -18,13 +18,16 @@ import type { FitsJson } from "../schema/json-type.ts";
 export type LedgerOf<In, Out = In, Choices = unknown> = Opened<LedgerKeyspace<In, Out, Choices>>;
 
 export interface LedgerOptions {
-  /** Where trusted heads outlive the client, such as `localStorage`. Default: in its memory. */
+  /** Persists trusted heads beyond the client, for example `localStorage`. Default: in memory. */
   readonly heads?: HeadStore;
 }
 
 const LEDGER_OPTIONS: OptionNames<LedgerOptions> = { heads: "" };
 
-/** For each key an append-only history, which the client verifies without trusting the server. */
+/**
+ * Declares a keyspace with an append-only history per key, which the client verifies without trusting the
+ * server.
+ */
 export function ledger<S extends StandardSchema>(
   options: CheckedOptions<S, AckedOptions> & LedgerOptions,
 ): LedgerOf<InputOf<S>, OutputOf<S>, OfAck>;

@@ -1,6 +1,7 @@
 /**
- * A keyspace with a ledger for each key. The client keeps one trusted head a ledger, which only a consistency proof moves forward, and
- * hands out only entries that an inclusion proof ties to it. Its first head is trusted on first use.
+ * A keyspace with a ledger for each key. The client keeps one trusted head per ledger, advances it only with
+ * a consistency proof, and returns only entries with an inclusion proof. The first head is trusted on first
+ * use.
  */
 import { KvorumError } from "../../core/errors.ts";
 import { sameBytes } from "../../data/types/ledger/hashes.ts";
@@ -34,7 +35,10 @@ import type { TrustedHeads } from "./trusted-heads.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 
 export interface LedgerEntry<T> extends EntryFacts {
-  /** Throws `InvalidValueError` if another client wrote what cannot be decoded: such an entry does not hold up the others. */
+  /**
+   * Decoded on access: throws `InvalidValueError` if another client wrote an undecodable value, so that such
+   * an entry does not block the others.
+   */
   readonly value: T;
 }
 
@@ -80,7 +84,10 @@ export class LedgerKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     return scoped(this.operations, scope, ["exists", "size"], ["append"]);
   }
 
-  /** Appends, and verifies that the entry is there. If the append is acknowledged and its proof cannot be fetched: `unknown`. */
+  /**
+   * Appends an entry and verifies its inclusion. Throws `unknown` if the append is acknowledged but its proof
+   * cannot be fetched.
+   */
   append(
     key: string,
     value: In,
@@ -89,7 +96,9 @@ export class LedgerKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     return this.appendMany(key, [value], options);
   }
 
-  /** Up to 1,000 entries in one step. The receipt is that of the last, whose hash covers the others. */
+  /**
+   * Appends up to 1,000 entries atomically. Returns the receipt of the last, whose hash covers the others.
+   */
   async appendMany(
     key: string,
     values: readonly In[],
@@ -119,7 +128,7 @@ export class LedgerKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     }
   }
 
-  /** The present head, verified to extend the trusted one, and trusted from now on. */
+  /** Fetches the current head, verifies that it extends the trusted one, and trusts it from then on. */
   head(key: string, options?: Bounds): Promise<LedgerHead> {
     return this.#advance(key, Infinity, options);
   }
@@ -135,7 +144,7 @@ export class LedgerKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     return all;
   }
 
-  /** The entries that are there when it starts, fetched page by page. */
+  /** Iterates over the entries that exist at the start, fetched in pages. */
   async *entries(
     key: string,
     { from = 0, limit = Infinity, ...bounds }: LedgerRange = {},
@@ -153,7 +162,10 @@ export class LedgerKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
       };
   }
 
-  /** Every entry once and in order; then waits for more, through failovers. Throws `aborted` for the signal or a closed client. */
+  /**
+   * Yields every entry once and in order, then waits for more, across failovers. Throws `aborted` if the
+   * signal aborts or the client closes.
+   */
   async *follow(
     key: string,
     { from = 0, ...bounds }: Omit<LedgerRange, "limit"> = {},
@@ -174,18 +186,21 @@ export class LedgerKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     }
   }
 
-  /** A receipt under the present head. Undefined: there is no such entry. */
+  /** Returns the entry's receipt under the current head, or undefined if there is no such entry. */
   async prove(key: string, index: number, options?: Bounds): Promise<Receipt | undefined> {
     const head = await this.head(key, options);
     if (checkedCount(index) >= head.size) return undefined;
     return receiptOf(await this.#page(key, index, index + 1, head, options));
   }
 
-  /** Verifies that the present head extends one from elsewhere: a receipt's, another client's, a published one. */
+  /**
+   * Verifies that the current head extends `earlier`, such as a receipt's, another client's or a published
+   * head.
+   */
   async proveConsistency(key: string, earlier: LedgerHead, options?: Bounds): Promise<ConsistencyProof> {
     if (!isHead(earlier))
       throw new KvorumError("bad-request", "A head has a size, and a root of 64 hexadecimal digits.");
-    // The first head that is trusted must not be one that fails here.
+    // Do not adopt a first trusted head that fails this check.
     if (this.trusted(key) === undefined) {
       const { head } = await this.#extension(key, earlier, undefined, options);
       if (this.trusted(key) === undefined) this.#heads.set(key, head);
@@ -204,29 +219,35 @@ export class LedgerKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     return head;
   }
 
-  /** The last head that was verified. Asks nobody. */
+  /** Returns the last verified head, without contacting the cluster. */
   trusted(key: string): LedgerHead | undefined {
     return this.#heads.get(key);
   }
 
-  /** For a ledger that is known to have been dropped or restored: the next head is trusted unseen. */
+  /**
+   * Forgets the trusted head of a ledger known to be dropped or restored. The next head is trusted
+   * unverified.
+   */
   forget(key: string): void {
     this.#heads.delete(key);
   }
 
-  /** Removes the whole ledger if `head` is its present one, else a definite `conflict`. Whether it was there. */
+  /**
+   * Deletes the ledger if `head` is its current head, else throws a definite `conflict`. Returns whether it
+   * existed.
+   */
   async drop(key: string, head: LedgerHead, options?: ConditionalWriteOptions & Choices): Promise<boolean> {
     const dropped = await this.writing((at) => at.drop(key, head), options, "conditional");
     if (dropped) this.forget(key);
     return dropped;
   }
 
-  /** The keys whose ledgers grow or are dropped. */
+  /** Watches for keys whose ledgers grow or are dropped. */
   watch(options?: WatchOptions): Watch<never> {
     return this.watching(notAString, options);
   }
 
-  /** A trusted head of at least `size` entries, or else the present one. */
+  /** Returns a trusted head of at least `size` entries, or else the current one. */
   async #advance(key: string, size: number, bounds?: Bounds): Promise<LedgerHead> {
     for (;;) {
       const known = this.trusted(key) ?? EMPTY;
@@ -237,7 +258,8 @@ export class LedgerKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
         if (head.size > known.size) this.#heads.set(key, head);
         return head;
       }
-      // Another call has moved on meanwhile. Two heads that extend the same one need not extend each other.
+      // Another call has advanced the trusted head. Two heads that extend the same one need not extend each
+      // other.
       size = Math.min(size, head.size);
     }
   }
@@ -269,7 +291,7 @@ export class LedgerKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     }
   }
 
-  /** At least the entry `from`. */
+  /** Returns a page that has at least the entry `from`. */
   async #page(key: string, from: number, to: number, head: LedgerHead, bounds?: Bounds): Promise<Inclusion> {
     const count = Math.min(to - from, MOST_ENTRIES);
     const { entries, proof } = await this.#ask(
@@ -296,7 +318,7 @@ export class LedgerKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     return receiptOf(page);
   }
 
-  /** Always linearizable: a replica that lags would look like a ledger that was cut short. */
+  /** Always linearizable: a lagging replica would look like a truncated ledger. */
   async #ask<R>(
     key: string,
     make: (at: LedgerOperations<In, Out>) => Operation<R>,

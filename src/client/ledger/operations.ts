@@ -1,4 +1,4 @@
-/** The commands behind a keyspace of ledgers. What they answer is the server's word: `keyspace.ts` verifies it. */
+/** The commands of a ledger keyspace. Their replies are untrusted until `keyspace.ts` verifies them. */
 import {
   type Appended,
   appendedOf,
@@ -18,7 +18,7 @@ import type { Values } from "../schema/values.ts";
 import type { OptionNames } from "../calls/check-options.ts";
 
 export interface LedgerCondition {
-  /** Only while the ledger has so many entries; otherwise a definite `conflict`. */
+  /** Appends only if the ledger has exactly this many entries; otherwise a definite `conflict`. */
   readonly ifSize?: number;
 }
 

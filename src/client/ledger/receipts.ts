@@ -15,7 +15,7 @@ export interface JsonEntry extends EntryFacts {
   readonly data: string | { readonly base64: string };
 }
 
-/** Shows that an entry is among those that `head` stands for. */
+/** Proof that an entry is included in `head`. */
 export interface Receipt extends JsonEntry {
   readonly head: LedgerHead;
   readonly proof: readonly string[];
@@ -32,7 +32,7 @@ export function jsonEntry(entry: RawEntry): JsonEntry {
 
 const encoder = /* @__PURE__ */ new TextEncoder();
 
-/** Null: it has no data. Its other fields are checked with its hash. */
+/** Returns null if the entry has no data. Its other fields are checked with its hash. */
 export function rawEntry(entry: JsonEntry): RawEntry | null {
   const data: unknown = entry?.data;
   if (typeof data === "string")
@@ -44,8 +44,8 @@ export function rawEntry(entry: JsonEntry): RawEntry | null {
 }
 
 /**
- * Whether the receipt's entry is in `head` (RFC 6962, 2.1.1). Needs no server. Anybody can make up a receipt with a head to match:
- * `head` has to be one that you trust, or that `verifyConsistency` ties to one.
+ * Whether the receipt's entry is in `head` (RFC 6962, 2.1.1). Needs no server. Anyone can forge a receipt
+ * with a matching head, so `head` must be one that you trust, or that `verifyConsistency` ties to one.
  */
 export function verifyReceipt(receipt: Receipt, head: LedgerHead): boolean {
   const entry = rawEntry(receipt);

@@ -1,8 +1,8 @@
 import { KvorumError } from "../../core/errors.ts";
 
-/** `tampered`: what the server shows of a ledger does not fit its hashes, or the head that the client trusts. */
+/** `tampered`: a ledger from the server contradicts its own hashes or the client's trusted head. */
 export class TamperedError extends KvorumError {
-  /** The first entry that does not fit; null where only heads contradict each other. */
+  /** The first inconsistent entry; null if only heads contradict each other. */
   readonly index: number | null;
   readonly #appended: boolean;
 
@@ -12,7 +12,7 @@ export class TamperedError extends KvorumError {
     this.#appended = appended;
   }
 
-  /** False from an append: the server had acknowledged it. */
+  /** False if an append threw it, since the server had acknowledged the write. */
   override get definite(): boolean {
     return !this.#appended;
   }

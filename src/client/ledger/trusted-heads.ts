@@ -3,7 +3,7 @@ import { KvorumError } from "../../core/errors.ts";
 import { headText, type LedgerHead, parseHead } from "../../data/types/ledger/verify.ts";
 import { nameText } from "../calls/name-text.ts";
 
-/** As `localStorage`. It is synchronous, so that a head is compared and replaced in one step. */
+/** Storage like `localStorage`. It is synchronous, so that a head is compared and replaced atomically. */
 export interface HeadStore {
   getItem(name: string): string | null | undefined;
   setItem(name: string, head: string): void;

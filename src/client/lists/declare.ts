@@ -15,7 +15,7 @@ import type { FitsJson } from "../schema/json-type.ts";
 
 export type ListOf<In, Out = In, Choices = unknown> = Opened<ListKeyspace<In, Out, Choices>>;
 
-/** For each key a sequence of values, which grows and shrinks at both ends. */
+/** Declares a keyspace with a double-ended list of values for each key. */
 export function list<S extends StandardSchema>(
   options: CheckedOptions<S, AckedOptions>,
 ): ListOf<InputOf<S>, OutputOf<S>, OfAck>;

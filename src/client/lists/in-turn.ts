@@ -1,4 +1,6 @@
-/** Waiting in a list's line, as nodes do for Redis clients (`data/commands/pops/SPEC.md`). */
+/**
+ * Fair blocking pops: waits in a list's queue, as nodes do for Redis clients (`data/commands/pops/SPEC.md`).
+ */
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Reply } from "../../core/reply.ts";
@@ -11,7 +13,7 @@ import { arrayOf } from "../calls/replies.ts";
 import { STOP_WAIT_MS, waitFor } from "../watch/waiting.ts";
 import { type SpanningCommand, writeAcross } from "../calls/across-shards.ts";
 
-/** Long, since an attempt that is given up may have taken a value. */
+/** Long, because an abandoned attempt may have popped a value. */
 const ATTEMPT_TIMEOUT_MS = 30_000;
 
 export class Turns {
@@ -23,7 +25,7 @@ export class Turns {
     this.#newWaiter = waiterNames(() => caller.driver.random.next());
   }
 
-  /** The reply of a blocking pop or move, given without its timeout; null when the time is up. */
+  /** Runs a blocking pop or move, given without its timeout argument. Returns null when the wait is over. */
   async take(command: SpanningCommand, wait: Millis, given: WriteOptions): Promise<Reply> {
     const { signal } = given;
     const options = { timeout: ATTEMPT_TIMEOUT_MS, ...given, [KEEPS_OUTCOME]: true };
@@ -69,7 +71,7 @@ export class Turns {
       served = result !== undefined;
       return result ?? null;
     } finally {
-      // A place that cannot be given up is passed over by the next waiter.
+      // If leaving the queue fails, the next waiter skips this place.
       const bounds = signal?.aborted === true ? { timeout: STOP_WAIT_MS } : {};
       if (!served && !driver.closed) await Promise.allSettled([this.#write(leave, bounds)]);
       forget();

@@ -14,12 +14,15 @@ import { word } from "../calls/operation.ts";
 import { arrayOf } from "../calls/replies.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 
-/** What transactions have of it. Their writes answer nothing: `get` a value, then `pop` it. */
+/** The reads available in transactions. Writes return nothing there: `get` a value, then `pop` it. */
 const READS = [...KEY_READS, "get", "indexOf", "range", "size"] as const;
 const WRITES = [...KEY_WRITES, "push", "pushAll", "pop", "set", "remove", "trim", "clear"] as const;
 
 export interface PopOptions extends ListEnd {
-  /** How long to wait for a value, in line with all other waiters; may be `Infinity`. `timeout` then bounds each attempt. Default 0. */
+  /**
+   * Milliseconds to wait for a value, queued with other waiters; may be `Infinity`. `timeout` then bounds
+   * each attempt. Default 0.
+   */
   readonly wait?: Millis;
 }
 
@@ -49,17 +52,20 @@ export class ListKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     return scoped(this.operations, scope, READS, WRITES);
   }
 
-  /** The new size. */
+  /** Pushes a value. Returns the new size. */
   push(key: string, value: In, options?: ListEnd & WriteOptions & Choices): Promise<number> {
     return this.writing((at) => at.push(key, value, options), options);
   }
 
-  /** The new size. The values keep their order, at either end. At least one has to be given. */
+  /** Pushes one or more values, which keep their order at either end. Returns the new size. */
   pushAll(key: string, values: readonly In[], options?: ListEnd & WriteOptions & Choices): Promise<number> {
     return this.writing((at) => at.pushAll(key, values, options), options);
   }
 
-  /** Undefined: there is no value, and none came in time. A wait that is aborted just as it gets a value still returns it. */
+  /**
+   * Pops a value, or returns undefined if none arrived in time. A wait that is aborted just as it gets a
+   * value still returns it.
+   */
   async pop(key: string, options?: PopOptions & WriteOptions & Choices): Promise<Out | undefined> {
     if (options?.wait === undefined || options.wait === 0)
       return this.writing(
@@ -78,7 +84,7 @@ export class ListKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     return decoded(reply && arrayOf(reply)[1]!);
   }
 
-  /** Pops a value and pushes it, in one step, between any shards. Undefined as for `pop`. */
+  /** Atomically moves a value between lists in any shards. Returns it, or undefined as `pop` does. */
   async move(
     source: string,
     destination: string,
@@ -96,7 +102,7 @@ export class ListKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     );
   }
 
-  /** Up to `count` values, in the order in which they leave. */
+  /** Pops up to `count` values, and returns them in the order popped. */
   popMany(key: string, count: number, options?: ListEnd & WriteOptions & Choices): Promise<Out[]> {
     return this.writing((at) => at.popMany(key, count, options), options);
   }
@@ -106,7 +112,7 @@ export class ListKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     return this.writing((at) => at.set(key, index, value), options);
   }
 
-  /** Removes all equal values, or the first `count`. How many there were. */
+  /** Removes all equal values, or the first `count`. Returns how many were removed. */
   remove(
     key: string,
     value: In,
@@ -115,27 +121,27 @@ export class ListKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     return this.writing((at) => at.remove(key, value, options), options);
   }
 
-  /** Keeps only this range. A list without values is not there. */
+  /** Keeps only this range. An emptied list is deleted. */
   trim(key: string, range: ListRange, options?: WriteOptions & Choices): Promise<void> {
     return this.writing((at) => at.trim(key, range), options);
   }
 
-  /** Removes the whole list. Whether it was there. */
+  /** Deletes the whole list. Returns whether it existed. */
   clear(key: string, options?: WriteOptions & Choices): Promise<boolean> {
     return this.writing((at) => at.clear(key), options);
   }
 
-  /** 0 is the head, -1 the tail. */
+  /** Returns the value at an index: 0 is the head, -1 the tail. */
   get(key: string, index: number, options?: ReadOptions): Promise<Out | undefined> {
     return this.reading((at) => at.get(key, index), options);
   }
 
-  /** Of the first equal value. */
+  /** Returns the index of the first equal value. */
   indexOf(key: string, value: In, options?: ReadOptions): Promise<number | undefined> {
     return this.reading((at) => at.indexOf(key, value), options);
   }
 
-  /** Values as they are at one moment: at most a million, and 64 MiB. */
+  /** Reads a range atomically: at most a million values and 64 MiB. */
   range(key: string, options?: ListRange & ReadOptions): Promise<Out[]> {
     return this.reading((at) => at.range(key, options), options);
   }
@@ -144,7 +150,7 @@ export class ListKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     return this.reading((at) => at.size(key), options);
   }
 
-  /** The keys whose lists change. What changed in them has to be read. */
+  /** Watches for keys whose lists change. Changes carry no values. */
   watch(options?: WatchOptions): Watch<never> {
     return this.watching(notAString, options);
   }

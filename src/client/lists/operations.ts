@@ -14,7 +14,9 @@ export interface ListEnd {
   readonly at?: "head" | "tail";
 }
 
-/** As for `Array.slice`: `end` is not included, and negative indexes count from the tail. Default: everything. */
+/**
+ * As in `Array.slice`: `end` is exclusive, and negative indexes count from the tail. Default: the whole list.
+ */
 export interface ListRange {
   readonly start?: number;
   readonly end?: number;

@@ -1,4 +1,4 @@
-/** How keyspaces of locks, elections and ephemeral keys are declared. */
+/** Declarations of keyspaces of locks, elections and ephemeral keys. */
 import { KvorumError } from "../../core/errors.ts";
 import { hasRevisions } from "../../core/replications.ts";
 import type {
@@ -31,11 +31,11 @@ function leased<Handle>(options: Options, handleOf: (leases: Leases) => Handle):
   return { kind: "opened", options, open: (caller, names) => handleOf(new Leases(caller, names, options)) };
 }
 
-/** A mutex, read/write lock or semaphore for each key. */
+/** Declares a keyspace with a mutex, read/write lock or semaphore for each key. */
 export const lock = (options: Options = {}): Opened<LockKeyspace> =>
   leased(options, (leases) => new LockKeyspace(leases));
 
-/** At most one leader for each key, with a value that observers see. */
+/** Declares a keyspace of elections: at most one leader per key, with a value that observers see. */
 export function election<S extends StandardSchema>(
   options: CheckedOptions<S, Options>,
 ): Opened<ElectionKeyspace<InputOf<S>, OutputOf<S>>>;
@@ -48,7 +48,7 @@ export function election(options: Options & ValueOptions<unknown, unknown> = {})
   return leased(options, (leases) => new ElectionKeyspace(leases, valuesOf(options)));
 }
 
-/** A value for each key, for as long as the client lives that set it. */
+/** Declares a keyspace whose keys exist only as long as the client that set them. */
 export function ephemeral<S extends StandardSchema>(
   options: CheckedOptions<S, Options>,
 ): Opened<EphemeralKeyspace<InputOf<S>, OutputOf<S>>>;

@@ -17,13 +17,16 @@ import { checkOptions } from "../calls/check-options.ts";
 export interface Leader<T> {
   readonly value: T;
   readonly owner: string;
-  /** Greater for each new leader. */
+  /** The fencing token, greater for each new leader. */
   readonly token: number;
 }
 
-/** Releasing it resigns. */
+/** A won election. Release it to resign. */
 export type Leadership<T> = Lock & {
-  /** Gives observers another value, without an election. Rejects with `fenced` when the leadership is over. */
+  /**
+   * Publishes a new value to observers, without an election. Rejects with `fenced` if the leadership has
+   * ended.
+   */
   proclaim(value: T): Promise<void>;
 };
 
@@ -36,7 +39,10 @@ export class ElectionKeyspace<In, Out = In> {
     this.#values = values;
   }
 
-  /** Resolves when this candidate leads; candidates lead in the order in which they asked. The value has at most 8 KiB. */
+  /**
+   * Resolves when this candidate is elected. Candidates lead in the order of their calls. `value`: at most 8
+   * KiB.
+   */
   async campaign(key: string, value: In, options: LeaseOptions & Waiting = {}): Promise<Leadership<In>> {
     checkOptions(options, LEASE_OPTIONS, WAITING_OPTIONS);
     const { encode } = this.#values;
@@ -45,12 +51,12 @@ export class ElectionKeyspace<In, Out = In> {
     return Object.assign(grant.lock, { proclaim: async (next: In) => grant.setValue(await encode(next)) });
   }
 
-  /** Null: nobody leads. */
+  /** Returns the current leader, or null. */
   async leader(key: string, options?: ReadOptions): Promise<Leader<Out> | null> {
     return this.#leaderOf(await this.#leases.inspect(key, options));
   }
 
-  /** The present leader, then each change of leader or value. A slow reader skips to the latest one. */
+  /** Yields the current leader, then each change of leader or value. A slow reader skips to the latest. */
   async *observe(key: string, options: Observing = {}): AsyncGenerator<Leader<Out> | null, void, undefined> {
     for await (const lock of this.#leases.observe(key, options)) yield this.#leaderOf(lock);
   }

@@ -22,11 +22,17 @@ import { Registration } from "./registration.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 import { nameText } from "../calls/name-text.ts";
 
-/** They count when the key is created, not when its value is replaced. */
+/** These options apply when the key is created, not when its value is replaced. */
 export interface EphemeralOptions extends LeaseOptions, Pick<Observing, "signal"> {
-  /** Milliseconds to wait while another client has the key, such as this program before it crashed. Default: not at all. */
+  /**
+   * Milliseconds to wait while another client holds the key, such as this program before a crash. Default: no
+   * wait.
+   */
   readonly wait?: Millis;
-  /** With `fenced`: the key may be gone, and comes back as soon as it can. With any other error it stays away. */
+  /**
+   * Called when the key may be lost. After `fenced` it is recreated as soon as possible; after other errors
+   * it is not.
+   */
   readonly onLost?: (error: KvorumError) => void;
 }
 
@@ -56,8 +62,9 @@ export class EphemeralKeyspace<In, Out = In> {
   }
 
   /**
-   * Creates the key, or replaces the value (at most 8 KiB) of one that this client has. It is gone when the client is closed, or a
-   * `ttl` after it was last heard of. Rejects with a `LockedError` if another client has it.
+   * Creates the key, or replaces its value (at most 8 KiB) if this client holds it. The key is deleted when
+   * the client closes, or `ttl` after its last renewal. Rejects with a `LockedError` if another client holds
+   * it.
    */
   set(key: string, value: In, options: EphemeralOptions = {}): Promise<void> {
     return this.#inTurn(key, async (name) => {
@@ -74,7 +81,10 @@ export class EphemeralKeyspace<In, Out = In> {
     });
   }
 
-  /** False: this client does not have the key, or the cluster did not answer and it ends with its lease. */
+  /**
+   * Deletes the key. Returns false if this client does not hold it, or if the cluster did not answer; the key
+   * then expires with its lease.
+   */
   delete(key: string): Promise<boolean> {
     return this.#inTurn(key, async (name) => {
       const own = this.#own.get(name);
@@ -88,7 +98,7 @@ export class EphemeralKeyspace<In, Out = In> {
     return holder === undefined ? undefined : this.#values.decode(holder.value);
   }
 
-  /** Of all clients, sorted by key. One that comes or goes meanwhile may or may not be there. */
+  /** Lists the keys of all clients, sorted. A key created or deleted meanwhile may or may not be included. */
   async list(options: ScanOptions = {}): Promise<Map<string, Out>> {
     const values = new Map<string, Out>();
     for (const [key, { holders }] of await this.#all(options))
@@ -97,14 +107,14 @@ export class EphemeralKeyspace<In, Out = In> {
   }
 
   /**
-   * A `set` for each key that is there, then what changes: applied to a map, they keep it current. It goes on through failures that
-   * pass. A slow reader skips to a key's latest value.
+   * Yields a `set` for each existing key, then the changes; applied to a map, they keep it current. Continues
+   * across transient failures. A slow reader skips to a key's latest value.
    */
   async *watch(
     options: Observing & { readonly prefix?: string } = {},
   ): AsyncGenerator<EphemeralChange<Out>, void, undefined> {
     checkOptions(options, OBSERVING_OPTIONS, { prefix: PAGE_OPTIONS.prefix });
-    /** The state of each key that was told. */
+    /** The last state reported for each key. */
     const told = new Map<string, string>();
     for await (const [key, lock] of this.#look(options, told)) {
       if (lock?.holders[0] === undefined) {
@@ -116,7 +126,7 @@ export class EphemeralKeyspace<In, Out = In> {
     }
   }
 
-  /** Every key, then each one that changes; from the start again whenever a change may have been missed. */
+  /** Yields every key, then each one that changes. Restarts whenever a change may have been missed. */
   async *#look(
     options: Observing & { readonly prefix?: string },
     told: ReadonlyMap<string, unknown>,

@@ -1,5 +1,6 @@
 /**
- * One claim to a lock: waits for it, renews its lease, and says when it may be lost. No promises: the simulator runs this.
+ * One claim to a lock: waits for it, renews its lease, and reports when it may be lost. Uses callbacks, so
+ * that the simulator can run it.
  *
  * ```
  *             granted               fenced, or not renewed in time
@@ -7,8 +8,8 @@
  *      └── refused, timed out, cancelled ──┴── released, closed ─────▲
  * ```
  *
- * The shard starts a lease after its request was sent, and nobody knows how long before the reply arrives. So it is counted
- * from the sending, less a margin for clocks (docs/LOCKS.md, "Clocks").
+ * The shard starts a lease at an unknown time between the request and the reply. The client therefore counts
+ * it from the sending, minus a margin for clock drift (docs/LOCKS.md, "Clocks").
  */
 import { KvorumError } from "../../core/errors.ts";
 import { type NotYet, SOON } from "../../core/key-waits.ts";
@@ -25,26 +26,26 @@ import { LockedError } from "./locked-error.ts";
 
 export interface LeaseTerms {
   readonly keyspace: string;
-  /** Whole, with the keyspace's prefix. */
+  /** The full key, with the keyspace's prefix. */
   readonly key: Uint8Array;
-  /** Nobody else may use it. */
+  /** Must be unique to this claim. */
   readonly owner: Uint8Array;
   readonly ttl: Millis;
-  /** The lease counts as lost so long before its end. Default: a tenth of it. */
+  /** The lease counts as lost this long before it expires. Default: a tenth of it. */
   readonly margin?: Millis | undefined;
   readonly permits: number;
   readonly value: Uint8Array;
-  /** Takes a place in the line if the lock is held. */
+  /** Whether to queue if the lock is held. */
   readonly waits: boolean;
-  /** Until it is granted. */
+  /** How long to wait for the grant. */
   readonly timeout: Millis;
 }
 
 export interface LeaseListener {
-  /** The shard has given it a place in the line, or kept it. */
+  /** Called when the shard has given the claim a place in the queue, or kept it. */
   onQueued?(token: number): void;
   onGranted(token: number): void;
-  /** The last call: why it was not granted, or is not held any more. */
+  /** The final callback: why the lock was not granted, or is no longer held. */
   onOver(reason: KvorumError): void;
 }
 
@@ -56,12 +57,12 @@ export class LeaseKeeper {
   readonly #driver: ClientDriver;
   readonly #terms: LeaseTerms;
   readonly #listener: LeaseListener;
-  /** For how long after a request was sent its lease is relied on. */
+  /** How long the lease is trusted after a request was sent. */
   readonly #trusted: Millis;
   #state: "waiting" | "holding" | "over" = "waiting";
   #token = 0;
   #validUntil: Millis = 0;
-  /** Why it is not granted so far. */
+  /** Why the lock has not been granted yet. */
   #obstacle: Standing | KvorumError | null = null;
   #mayHaveClaim = false;
   #renewal: TimerHandle | null = null;
@@ -93,7 +94,9 @@ export class LeaseKeeper {
     });
   }
 
-  /** By the clock, not by timers: after a pause those come late. Tells the listener if it finds the lease over. */
+  /**
+   * Checks the clock, since timers fire late after a pause. Notifies the listener if the lease has expired.
+   */
   isHeld(): boolean {
     if (this.#state === "holding" && this.#driver.clock.now() >= this.#validUntil) this.#lapse();
     return this.#state === "holding";
@@ -106,13 +109,16 @@ export class LeaseKeeper {
     this.#stopWaiting?.();
   }
 
-  /** After the grant. `done`: whether the shard confirms that it was held until now. Otherwise it ends with its lease at the latest. */
+  /**
+   * Releases a granted lock. `done` gets whether the shard confirmed that it was held until now; if not, it
+   * ends with its lease at the latest.
+   */
   release(done: (confirmed: boolean) => void): void {
     this.#end(new KvorumError("aborted", "The lock was released."));
     this.#leave(done);
   }
 
-  /** After the grant. */
+  /** Sets the value of a granted lock. */
   setValue(value: Uint8Array, done: OutcomeListener): void {
     if (!this.isHeld()) {
       done({ ok: false, error: new KvorumError("fenced") });
@@ -131,7 +137,7 @@ export class LeaseKeeper {
     if (waits) args.push(word("BLOCK"), word(0));
     const sentAt = this.#driver.clock.now();
     const timeout = Math.min(REQUEST_TIMEOUT_MS, Math.max(SHORTEST_REQUEST_MS, deadline - sentAt));
-    // Exactly once: a copy that arrived after the release would take the lock again, for nobody.
+    // Exactly once: a duplicate that arrived after the release would take the lock again, with no holder.
     this.#send(".lock-claim", args, "exactly-once", timeout, (outcome) => {
       if (outcome.ok) tried(this.#claimed(standingOf(outcome.reply), sentAt));
       else {
@@ -193,7 +199,7 @@ export class LeaseKeeper {
       if (!this.isHeld()) return;
       const sentAt = clock.now();
       const timeout = Math.min(REQUEST_TIMEOUT_MS, renewalPeriod(this.#trusted) * 1.5);
-      // Repeated as freely as a read: a copy can only prolong a lease that still runs.
+      // Renewals are safe to repeat: a duplicate can only extend a lease that is still running.
       this.#send("lock.renew", [word(this.#token), word(this.#terms.ttl)], "read", timeout, (outcome) => {
         if (!this.isHeld()) return;
         if (outcome.ok) this.#extend(sentAt);
@@ -207,7 +213,7 @@ export class LeaseKeeper {
     this.#lose(new KvorumError("fenced", `The lease of ${this.#terms.ttl} ms was not renewed in time.`));
   }
 
-  /** The lock is not given back: the margin is the time that its owner has to stop. */
+  /** Does not release the lock: its holder needs the margin to stop. */
   #lose(reason: KvorumError): void {
     this.#forgetClient?.();
     this.#end(reason);

@@ -1,4 +1,4 @@
-/** What locks, elections and ephemeral keys have in common: in the shard, each is a lock. */
+/** Code shared by locks, elections and ephemeral keys, which are all locks in the shard. */
 import { binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -17,16 +17,18 @@ import type { LeaseTerms } from "./lease-keeper.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 import { nameText } from "../calls/name-text.ts";
 
-/** Given with the keyspace, or with one call. */
+/** Lease options, set for the keyspace or for one call. */
 export interface LeaseOptions {
-  /** Milliseconds for which a client that has died keeps it: 100 to a week. Default 10 000. */
+  /** The lease in milliseconds, and so how long a dead client keeps it: 100 to a week. Default 10 000. */
   readonly ttl?: Millis;
   /**
-   * Milliseconds before the end of an unrenewed lease at which it counts as lost, to allow for clocks that differ: at most half of
-   * `ttl`. Default: a tenth.
+   * Milliseconds before expiry at which an unrenewed lease counts as lost, to allow for clock drift: at most
+   * half of `ttl`. Default: a tenth.
    */
   readonly margin?: Millis;
-  /** The name that others see, of at most 230 bytes; it need not be unique. Default: host name and process id. */
+  /**
+   * The name shown to others: at most 230 bytes, not necessarily unique. Default: host name and process id.
+   */
   readonly owner?: string;
 }
 
@@ -38,9 +40,9 @@ export interface Waiting {
 }
 
 export interface Observing {
-  /** Ends it with `aborted`. */
+  /** Ends the observation with `aborted`. */
   readonly signal?: AbortSignalLike;
-  /** Ends it with `no-leader` when all nodes that the client reaches stay cut off. Default: it waits for them. */
+  /** Fails with `no-leader` if all reachable nodes stay cut off. Default: waits for them. */
   readonly requireLeader?: boolean;
 }
 
@@ -69,7 +71,7 @@ export class Leases extends Keyspace<KeyOperations> {
     return this.caller.driver;
   }
 
-  /** Of an exclusive claim without a value, under an owner of its own. */
+  /** The terms of an exclusive claim without a value, under a unique owner. */
   terms(key: string, options: LeaseOptions & Waiting, waits: boolean): LeaseTerms {
     const defaults = this.#defaults;
     const { margin = defaults.margin, timeout = waits ? Infinity : this.caller.defaultTimeout } = options;
@@ -109,7 +111,10 @@ export class Leases extends Keyspace<KeyOperations> {
     return this.watching(notAString, options);
   }
 
-  /** The present holders, then the latest ones whenever they differ. It goes on as long as a watch would. */
+  /**
+   * Yields the current holders, then the latest ones after each change. Survives the same failures as a
+   * watch.
+   */
   async *observe(key: string, options: Observing): AsyncGenerator<LockFields, never, undefined> {
     checkOptions(options, OBSERVING_OPTIONS);
     const { signal, requireLeader } = options;
@@ -127,7 +132,7 @@ export class Leases extends Keyspace<KeyOperations> {
   }
 }
 
-/** Without an import, which web pages could not bundle. */
+/** Avoids imports of Node's modules, which web pages could not bundle. */
 function processName(): string {
   const { process } = globalThis as { readonly process?: Partial<NodeJS.Process> };
   const host = process?.getBuiltinModule?.("node:os").hostname();

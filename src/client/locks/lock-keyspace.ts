@@ -9,7 +9,7 @@ import { type Lock, obtain } from "./lock.ts";
 import { LockedError, readable } from "./locked-error.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 
-/** Default: exclusive. Only those who ask for the same hold a lock together. */
+/** The lock mode. Default: exclusive. Only claims of the same mode hold a lock together. */
 type Mode =
   | {
       /** A read lock: held together with other readers, while no exclusive holder has it. */
@@ -17,7 +17,7 @@ type Mode =
       readonly permits?: never;
     }
   | {
-      /** A semaphore: so many hold it at a time, at most 1000. */
+      /** A semaphore with this many permits, at most 1000. */
       readonly permits: number;
       readonly shared?: never;
     };
@@ -36,10 +36,10 @@ export interface LockState {
   readonly holders: readonly {
     readonly owner: string;
     readonly token: number;
-    /** Milliseconds, unless it is renewed. */
+    /** Milliseconds until the lease expires, unless it is renewed. */
     readonly expiresIn: Millis;
   }[];
-  /** Those who have died lately may still count. */
+  /** The number of waiters. Recently dead ones may be included. */
   readonly waiting: number;
 }
 
@@ -51,14 +51,18 @@ export class LockKeyspace {
   }
 
   /**
-   * Waits for the lock behind those who asked before, through failovers. Not reentrant: a second call waits for the first one's
-   * release. Rejects at `timeout` with a `LockedError` that names the holder, or with what kept the cluster from answering.
+   * Waits for the lock in FIFO order, across failovers. Not reentrant: a second call waits for the first
+   * one's release. At `timeout`, rejects with a `LockedError` that names the holder, or with the error that
+   * kept the cluster from answering.
    */
   acquire(key: string, options: AcquireOptions = {}): Promise<Lock> {
     return this.#obtain(key, options, true);
   }
 
-  /** Null: it is held, or others wait for it. `timeout` bounds the request, and has the client's default. */
+  /**
+   * Takes the lock without waiting; null if it is held or has waiters. `timeout` bounds the request, and
+   * defaults to the client's.
+   */
   async tryAcquire(key: string, options: AcquireOptions = {}): Promise<Lock | null> {
     try {
       return await this.#obtain(key, options, false);
@@ -68,7 +72,7 @@ export class LockKeyspace {
     }
   }
 
-  /** Who holds it, and how many wait. */
+  /** Returns the lock's holders and the number of waiters. */
   async inspect(key: string, options?: ReadOptions): Promise<LockState> {
     const { holders, waiting } = await this.#leases.inspect(key, options);
     return {
@@ -77,12 +81,15 @@ export class LockKeyspace {
     };
   }
 
-  /** Takes it from its holders: they are fenced at once, and notice at their next renewal. Waiters line up anew. False: it was free. */
+  /**
+   * Revokes the lock. Its holders are fenced at once, and notice at their next renewal; waiters queue again.
+   * Returns false if it was free.
+   */
   revoke(key: string, options?: WriteOptions): Promise<boolean> {
     return this.#leases.revoke(key, options);
   }
 
-  /** The locks that are in use. */
+  /** Iterates over the keys of the locks in use. */
   keys(options?: ScanOptions): AsyncGenerator<string, void, undefined> {
     return this.#leases.keys(options);
   }

@@ -1,4 +1,4 @@
-/** A lock that is held, as the application has it. */
+/** The application's handle to a held lock. */
 import { KvorumError } from "../../core/errors.ts";
 import { abortReason, type AbortSignalLike, onAbort, type RealAbortSignal } from "../calls/abort-signal.ts";
 import type { ClientDriver } from "../driver.ts";
@@ -12,21 +12,25 @@ type Disposing = SymbolConstructor extends { readonly asyncDispose: infer Key ex
   : unknown;
 
 interface Held extends Fence {
-  /** As others see it: the name that was given, `#`, and a random part. */
+  /** The owner that others see: the given name, `#`, and a random suffix. */
   readonly owner: string;
   /**
-   * Aborts when the lock may be lost (its reason is a `fenced` error, or what refused the renewal), and when it is released.
-   * Reading this property checks the clock, so `lock.signal.throwIfAborted()` is right even straight after a pause.
+   * Aborts when the lock is released or may be lost (the reason is then a `fenced` error, or the renewal's
+   * refusal). Reading this property checks the clock, so `lock.signal.throwIfAborted()` is correct even right
+   * after a pause.
    */
   readonly signal: RealAbortSignal;
   /**
-   * Never rejects. True: it was held until now. False: it was lost before, or the cluster did not answer and it ends with its
-   * lease. Further calls answer the same.
+   * Releases the lock; never rejects. Resolves to true if it was held until now. False means that it was
+   * already lost, or that the cluster did not answer and the lease will expire. Further calls return the
+   * same.
    */
   release(): Promise<boolean>;
 }
 
-/** Renewed in the background until it is released, also by `await using` or by closing the client. */
+/**
+ * A held lock. Renewed in the background until released, which `await using` and closing the client also do.
+ */
 export type Lock = Held & Disposing;
 
 export interface Grant {

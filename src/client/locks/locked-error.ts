@@ -1,12 +1,12 @@
 import { KvorumError } from "../../core/errors.ts";
 import { heldBy, type Standing } from "../../data/types/lock/replies.ts";
 
-/** For people to read: what is not UTF-8 is replaced. */
+/** Decodes bytes for display, replacing invalid UTF-8. */
 export const readable = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 
-/** `locked`: definite. */
+/** `locked` (definite): another owner holds the lock. */
 export class LockedError extends KvorumError {
-  /** Of several, the one who has held it longest. */
+  /** The holder; of several, the oldest. */
   readonly holder: { readonly owner: string; readonly token: number };
 
   constructor(key: Uint8Array, { holder, holderToken, holders }: Standing) {

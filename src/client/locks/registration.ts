@@ -1,4 +1,4 @@
-/** An ephemeral key of this client: a lock with a value, which is taken again whenever it was lost. */
+/** An ephemeral key of this client: a lock with a value, reacquired whenever it is lost. */
 import { KvorumError } from "../../core/errors.ts";
 import type { ClientDriver } from "../driver.ts";
 import type { LeaseTerms } from "./lease-keeper.ts";
@@ -6,7 +6,7 @@ import { type Grant, obtain } from "./lock.ts";
 
 export class Registration {
   readonly #driver: ClientDriver;
-  /** The owner stays: if the lease has not ended in the shard yet, taking it again just renews it. */
+  /** The owner is reused, so reacquiring a lease that has not expired in the shard just renews it. */
   #terms: LeaseTerms;
   #grant: Grant;
   readonly #onLost: (error: KvorumError) => void;
@@ -20,7 +20,7 @@ export class Registration {
     void this.#keep();
   }
 
-  /** It was deleted, or cannot be taken again. */
+  /** Whether the key was deleted, or cannot be reacquired. */
   get isOver(): boolean {
     return this.#ended.signal.aborted;
   }

@@ -1,10 +1,12 @@
 /**
- * Enqueues a batch of an outbox once, without a clock, a lock, or the queue's memory of ids.
+ * Enqueues an outbox batch exactly once, without relying on clocks, locks or the queue's deduplication of
+ * ids.
  *
- * A queue has one open batch at a time, with a random name. Beside the queue lies a *mark*: the name of the batch that was enqueued last.
- * A relay (1) reads the mark, (2) reads the batch if it is still open, (3) commits the jobs and the new mark if the mark has not changed,
- * and (4) closes the batch. Had the batch been enqueued before 1, the mark would name it, since no later one was opened until 2. Had it
- * been enqueued after 1, step 3 would conflict. Random names, unlike a counter, do not come again after PostgreSQL is restored.
+ * A queue has one open batch at a time, with a random name. A *mark* stored beside the queue names the batch
+ * that was enqueued last. A relay (1) reads the mark, (2) reads the batch if it is still open, (3) commits
+ * the jobs and the new mark if the mark is unchanged, and (4) closes the batch. Had the batch been enqueued
+ * before 1, the mark would name it, since no later one was opened until 2. Had it been enqueued after 1, step
+ * 3 would conflict. Random names, unlike a counter, do not repeat after PostgreSQL is restored.
  */
 import { Operation } from "../calls/operation.ts";
 import { bytesOf } from "../calls/replies.ts";
@@ -22,7 +24,7 @@ export interface Destination<In = never> {
 }
 
 export interface Delivered {
-  /** Of the rows that this call has enqueued. */
+  /** The ids of the rows that this call enqueued. */
   readonly ids: readonly string[];
   readonly refusals: Refusals;
 }
@@ -34,7 +36,10 @@ export function keyOf(queue: Destination): string {
   return `${names.keyspace}:${names.outside(key)}`;
 }
 
-/** Steps 1 to 3. The mark is a hash that also has the refusals, as a relay with another schema may be the one to close the batch. */
+/**
+ * Steps 1 to 3. The mark is a hash that also stores the refusals, because a relay with another schema may
+ * close the batch.
+ */
 export function deliver(
   tables: OutboxTables,
   queue: Destination,
@@ -66,7 +71,10 @@ export function deliver(
   );
 }
 
-/** The table's constraints and `encoded` catch all that the queue could have against one row, so none spoils its batch. */
+/**
+ * The table's constraints and `encoded` catch every row that the queue would refuse, so no row fails its
+ * batch.
+ */
 async function sortOut(
   inlet: Inlet<never>,
   rows: readonly Row[],
@@ -84,7 +92,7 @@ async function sortOut(
         at: at === null ? undefined : Number(at),
       });
     } catch (error) {
-      // Also whatever a schema throws: retrying would hold up the whole queue.
+      // Any error of a schema refuses the row too: retrying would block the whole queue.
       refusals[id] = storable(error).slice(0, Math.min(MOST_ERROR_CHARACTERS, inlet.remote.maxValueBytes));
     }
   }

@@ -1,4 +1,4 @@
-/** PostgreSQL remembers the highest fencing token that it has seen of each lock, and refuses lower ones. */
+/** Fencing in PostgreSQL: stores the highest token seen for each lock, and rejects lower ones. */
 import { escapeLiteral, type Pool } from "pg";
 import type { Fence } from "../transactions/fence.ts";
 import { KvorumError } from "../../core/errors.ts";
@@ -8,7 +8,7 @@ const STALE_TOKEN = "KV001";
 const NO_TRANSACTION = "25P01";
 
 export class Fences {
-  /** What `setUp` runs, for a migration tool. */
+  /** The DDL that `setUp` runs, for migration tools. */
   readonly ddl: string;
   readonly #pool: Pool;
   readonly #table: string;
@@ -19,7 +19,7 @@ export class Fences {
     this.#pool = pool;
     this.#table = names.qualified();
     this.#check = names.qualified("_check");
-    // The row stays locked until the commit, so a new holder cannot come between an old one's check and its writes.
+    // The row stays locked until commit, so no new holder can come between an old one's check and its writes.
     const body = `
 DECLARE highest bigint;
 BEGIN
@@ -38,11 +38,15 @@ CREATE OR REPLACE FUNCTION ${this.#check}(text, bigint) RETURNS void LANGUAGE pl
     return setUp(this.#pool, this.#table, "key, token", this.ddl);
   }
 
-  /** Call it first in a transaction. Throws `fenced` if a later holder has passed this check; the transaction then cannot commit. */
+  /**
+   * Call this first in a transaction. Throws `fenced` if a later holder has passed the check; the transaction
+   * then cannot commit.
+   */
   async check(sql: Queryable, { key, token }: Fence): Promise<void> {
     refusePool(sql);
     try {
-      // Fails outside a transaction, where the check would protect nothing. The insert takes this lock anyway.
+      // LOCK fails outside a transaction, where the check would be useless. The insert takes this lock
+      // anyway.
       await sql.query(`LOCK ${this.#table} IN ROW EXCLUSIVE MODE`, []);
       await sql.query(`SELECT ${this.#check}($1, $2)`, [key, token]);
     } catch (error) {

@@ -1,4 +1,7 @@
-/** An effect in PostgreSQL happens once, because its transaction also records the job's key. */
+/**
+ * The inbox pattern: an effect in PostgreSQL happens once, because its transaction also records the job's
+ * key.
+ */
 import type { Pool, PoolClient, QueryResult } from "pg";
 import { onAbort } from "../calls/abort-signal.ts";
 import { checkOptions } from "../calls/check-options.ts";
@@ -20,7 +23,10 @@ import {
 } from "./sql.ts";
 
 export interface InboxOptions extends TableOptions {
-  /** Milliseconds between two statements after which PostgreSQL ends the transaction: a frozen worker blocks the next one no longer. Default 30 000. */
+  /**
+   * Milliseconds between statements after which PostgreSQL aborts the transaction, so that a frozen worker
+   * cannot block the next one. Default 30 000.
+   */
   readonly idleTimeout?: Millis;
 }
 
@@ -43,7 +49,7 @@ const MOST_KEY_BYTES = 1024;
 const PRUNED_AT_ONCE = 10_000;
 
 export class Inbox {
-  /** What `setUp` runs, for a migration tool. */
+  /** The DDL that `setUp` runs, for migration tools. */
   readonly ddl: string;
   readonly #pool: Pool;
   readonly #table: string;
@@ -69,7 +75,9 @@ CREATE INDEX IF NOT EXISTS ${names.bare("_age")} ON ${this.#table} (recorded_at)
     return setUp(this.#pool, this.#table, "key, result, recorded_at", this.ddl);
   }
 
-  /** Commits the effect unless an earlier attempt has, and then acknowledges the job with the result of the one that did. */
+  /**
+   * Commits the effect unless an earlier attempt did, then acknowledges the job with the committed result.
+   */
   async commit<Result>(
     job: Pick<Job<unknown, Result>, "idempotencyKey" | "signal" | "ack">,
     effect: Effect<NoInfer<Result> | QueryResult | void>,
@@ -81,7 +89,9 @@ CREATE INDEX IF NOT EXISTS ${names.bare("_age")} ON ${this.#table} (recorded_at)
     await job.ack((await this.once(job.idempotencyKey, run, job)).result);
   }
 
-  /** Commits the effect unless one with this key has been; waits for one that is under way. The signal rolls it back. */
+  /**
+   * Commits the effect at most once per key, waiting for a concurrent one. Aborting the signal rolls it back.
+   */
   async once<R>(
     key: string,
     effect: Effect<R>,
@@ -113,7 +123,9 @@ CREATE INDEX IF NOT EXISTS ${names.bare("_age")} ON ${this.#table} (recorded_at)
     }
   }
 
-  /** Begins a transaction with the key, where a second worker waits for the outcome of the first. */
+  /**
+   * Begins a transaction and inserts the key, which makes a second worker wait for the outcome of the first.
+   */
   async #claim(sql: PoolClient, key: string): Promise<Claim> {
     for (let attempt = 1; ; attempt++) {
       await sql.query(this.#begin);
@@ -129,7 +141,8 @@ CREATE INDEX IF NOT EXISTS ${names.bare("_age")} ON ${this.#table} (recorded_at)
         );
         return { stored: rows[0]?.stored ?? null };
       } catch (error) {
-        // Above READ COMMITTED, a key that was committed after this transaction's snapshot takes a new snapshot.
+        // Above READ COMMITTED, seeing a key committed after this transaction's snapshot requires a new
+        // snapshot.
         if (!hasSqlState(error, SERIALIZATION_FAILURE) || attempt === MAX_CLAIM_ATTEMPTS) throw error;
         await sql.query("ROLLBACK");
       }
@@ -160,7 +173,10 @@ CREATE INDEX IF NOT EXISTS ${names.bare("_age")} ON ${this.#table} (recorded_at)
     return { duplicate: false, result };
   }
 
-  /** Forgets keys that are older than so many milliseconds, and counts them. A job that comes again after that has its effect again. */
+  /**
+   * Deletes keys older than `olderThan` milliseconds, and returns their number. A job redelivered after that
+   * runs its effect again.
+   */
   async prune({ olderThan }: { readonly olderThan: Millis }): Promise<number> {
     const age = duration("olderThan", olderThan, LONGEST_MS);
     for (let pruned = 0; ;) {
@@ -176,7 +192,7 @@ CREATE INDEX IF NOT EXISTS ${names.bare("_age")} ON ${this.#table} (recorded_at)
   }
 }
 
-/** `(sql) => sql.query(…)` does not mean to return anything. Several statements answer with an array. */
+/** `(sql) => sql.query(…)` returns a query result only by accident. Several statements return an array. */
 function isQueryResult(value: unknown): boolean {
   const first: unknown = Array.isArray(value) ? value[0] : value;
   return (

@@ -1,4 +1,4 @@
-/** `kvorum/postgres`: queues and locks together with PostgreSQL's transactions. docs/POSTGRES.md is the manual. */
+/** `kvorum/postgres`: combines queues and locks with PostgreSQL transactions. See docs/POSTGRES.md. */
 export { Fences } from "./fences.ts";
 export { type Effect, Inbox, type InboxOptions, type Recorded } from "./inbox.ts";
 export { Outbox, type OutboxStats, type RowOptions } from "./outbox.ts";

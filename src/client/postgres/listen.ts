@@ -1,4 +1,4 @@
-/** Hearing of new rows, and sleeping until then. */
+/** Wakes relays through LISTEN/NOTIFY when rows are inserted. */
 import { Client, type ClientConfig } from "pg";
 import { onAbort } from "../calls/abort-signal.ts";
 import { STOP_WAIT_MS } from "../watch/waiting.ts";
@@ -7,7 +7,7 @@ import { CHANNEL, PATIENCE_MS } from "./outbox-tables.ts";
 
 const HEARTBEAT_MS = 10_000;
 
-/** For one sleeper. A ring while it is awake ends its next sleep. */
+/** Wakes a single sleeper. Ringing while it is awake ends its next sleep. */
 export class Alarm {
   #hasRung = false;
   #wake: (() => void) | undefined;
@@ -35,7 +35,10 @@ interface Listener {
   onRows(queue: string): void;
 }
 
-/** Listens until the signal aborts, and throws when the connection fails. It is not one of the pool, which relays could otherwise exhaust. */
+/**
+ * Listens until the signal aborts, and throws if the connection fails. Uses its own connection, so that
+ * relays cannot exhaust the pool.
+ */
 export async function listen(
   config: ClientConfig | string,
   listener: Listener,

@@ -1,18 +1,19 @@
 /**
- * The tables of an outbox, and the relays' steps on them. Each step is one statement, so a relay that freezes between two holds no lock.
- * Values leave as text, whatever type parsers the application has given to `pg`.
+ * The tables of an outbox, and the relay's statements on them. Each step is one statement, so a relay that
+ * freezes between steps holds no lock. Values are selected as text, to bypass any type parsers that the
+ * application has given to `pg`.
  */
 import { escapeLiteral, type Pool, type QueryResultRow } from "pg";
 import { LATEST_TIME, MOST_NAME_BYTES, TOP_PRIORITY } from "../../data/types/queue/limits.ts";
 import { DEFAULT_QUEUE } from "../../data/types/queue/calls.ts";
 import { DURABLY, readCommitted, type TableNames } from "./sql.ts";
 
-/** Of all outboxes. The payload is the key of the queue. */
+/** The NOTIFY channel of all outboxes. The payload is the queue's key. */
 export const CHANNEL = "kvorum_outbox";
-/** A connection that takes longer to answer is given up. */
+/** A connection that takes longer to answer is abandoned. */
 export const PATIENCE_MS = 30_000;
 
-/** The reply to so many jobs fits into what a session remembers. */
+/** Small enough that a session can remember the reply. */
 const BATCH_ROWS = 500;
 const BATCH_BYTES = 4 * 1024 * 1024;
 const MOST_DATA_BYTES = 16 * 1024 * 1024;
@@ -32,7 +33,7 @@ export interface Claim {
   readonly state: "empty" | "opened" | "busy";
 }
 
-/** Why the queue does not take rows, by their ids. */
+/** The reasons why the queue refused rows, by row id. */
 export type Refusals = Readonly<Record<string, string>>;
 
 export class OutboxTables {
@@ -75,7 +76,10 @@ CREATE OR REPLACE TRIGGER notify AFTER INSERT OR UPDATE ON ${this.rows}
 CREATE INDEX IF NOT EXISTS ${names.bare("_waiting")} ON ${this.rows} (queue_key, seq) WHERE error IS NULL;`;
   }
 
-  /** Opens a batch of the oldest rows, unless one is open. There is no cursor that a row which commits late could fall behind. */
+  /**
+   * Opens a batch of the oldest rows, unless one is open. Uses no cursor, which could skip a row that commits
+   * late.
+   */
   async claim(queue: string): Promise<Claim> {
     const [claim] = await this.query<Claim>(
       `WITH seen AS (SELECT * FROM ${this.batches} WHERE queue_key = ${escapeLiteral(queue)}),
@@ -102,7 +106,7 @@ CREATE INDEX IF NOT EXISTS ${names.bare("_waiting")} ON ${this.rows} (queue_key,
     return this.claim(queue);
   }
 
-  /** None once the batch is closed. */
+  /** Returns the batch's rows; none once it is closed. */
   read(queue: string, batch: string): Promise<Row[]> {
     return this.query<Row>(
       `SELECT id::text, data::text, job_group AS group, priority::text, ceil(extract(epoch FROM run_at) * 1000)::text AS at
@@ -110,7 +114,7 @@ CREATE INDEX IF NOT EXISTS ${names.bare("_waiting")} ON ${this.rows} (queue_key,
     );
   }
 
-  /** Deletes the batch's rows, except that refused ones get their errors. Does nothing the second time. */
+  /** Deletes the batch's rows, but keeps refused ones and records their errors. Idempotent. */
   async close(queue: string, batch: string, refusals: Refusals): Promise<void> {
     const refused = `ARRAY[${Object.keys(refusals).map(escapeLiteral).join()}]::uuid[]`;
     await this.query(

@@ -1,4 +1,6 @@
-/** Jobs as rows of the application's own SQL transactions, which relays move into queues. */
+/**
+ * The transactional outbox: jobs are rows in the application's SQL transactions, which relays move to queues.
+ */
 import { randomUUID } from "node:crypto";
 import type { Pool } from "pg";
 import { Gauge, Registry } from "prom-client";
@@ -17,7 +19,7 @@ import { checkName, type Queryable, refusePool, setUp, TableNames, type TableOpt
 export type RowOptions = Pick<JobOptions<never>, "group" | "priority" | "delay" | "at">;
 
 export interface OutboxStats {
-  /** Its key, such as `jobs:default`. */
+  /** The queue's key, such as `jobs:default`. */
   readonly queue: string;
   readonly waiting: number;
   readonly refused: number;
@@ -32,7 +34,7 @@ const GAUGES: readonly (readonly [name: string, help: string, of: (stats: Outbox
 ];
 
 export class Outbox {
-  /** What `setUp` runs, for a migration tool. */
+  /** The DDL that `setUp` runs, for migration tools. */
   readonly ddl: string;
   readonly #pool: Pool;
   readonly #name: string;
@@ -52,8 +54,9 @@ export class Outbox {
   }
 
   /**
-   * Inserts a row in the transaction that is open on `sql`, and answers its id, which will be the job's. Nothing is sent to Kvorum.
-   * Given a queue and not just its name, it throws the `invalid-value` or `too-large` that a relay would meet.
+   * Inserts a row in the transaction that is open on `sql`, and returns its id, which becomes the job's id.
+   * Sends nothing to Kvorum. Given a queue rather than its name, it throws the `invalid-value` or `too-large`
+   * that a relay would hit later.
    */
   async enqueue<In = unknown>(
     sql: Queryable,
@@ -85,7 +88,10 @@ export class Outbox {
     return new Relay(this.#tables, [queues].flat(), this.#pool.options, options);
   }
 
-  /** For each queue that has rows or has had a relay. Read from the table, so it is right also when no relay runs. */
+  /**
+   * Statistics for each queue that has rows or has had a relay. Read from the table, so they need no running
+   * relay.
+   */
   async stats(): Promise<OutboxStats[]> {
     const rows = await this.#tables.query<Record<keyof OutboxStats, string>>(
       `SELECT queue_key AS queue, count(id) - count(error) AS waiting, count(error) AS refused,

@@ -1,4 +1,7 @@
-/** When a relay works, and how it lives through outages. That each row is enqueued once depends on none of this: see `delivery.ts`. */
+/**
+ * The relay's loop: scheduling and recovery from outages. Exactly-once enqueueing is in `delivery.ts`, and
+ * does not depend on it.
+ */
 import type { ClientConfig } from "pg";
 import { onAbort } from "../calls/abort-signal.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
@@ -13,7 +16,7 @@ import type { Claim, OutboxTables } from "./outbox-tables.ts";
 import { duration } from "./sql.ts";
 
 export interface RelayOptions {
-  /** Milliseconds between looks at the table when no notification comes. Default 5000. */
+  /** Milliseconds between polls of the table when no notification arrives. Default 5000. */
   readonly poll?: Millis;
   /** Milliseconds for which a batch is left to the relay that opened it. Default 1000. */
   readonly takeover?: Millis;
@@ -21,7 +24,10 @@ export interface RelayOptions {
   readonly listen?: ClientConfig | string | false;
   /** Stops the relay, as `stop` and closing the client do. */
   readonly signal?: AbortSignal;
-  /** Gets refused rows, and the errors of an outage unless they repeat. If it throws, the relay stops and `done` rejects. Default: `console.error`. */
+  /**
+   * Receives refused rows, and the errors of an outage except repeats. If it throws, the relay stops and
+   * `done` rejects. Default: `console.error`.
+   */
   readonly onError?: (error: unknown) => void;
   /** Awaited between enqueueing rows and deleting them. For logs and counters: a crash can skip it. */
   readonly onEnqueued?: (ids: readonly string[], queue: string) => void | Promise<void>;
@@ -64,7 +70,7 @@ export class Relay {
     this.done = this.#run(new Map(queues.map((queue) => [keyOf(queue), queue])), options.listen ?? config);
   }
 
-  /** A batch that it leaves open is finished by the next relay. */
+  /** Stops the relay. The next relay finishes any batch that it leaves open. */
   stop(): Promise<void> {
     this.#stopping.abort();
     return this.done;
@@ -133,7 +139,7 @@ export class Relay {
       );
   }
 
-  /** No error is final: a missing table or privilege can be mended while the relay runs. */
+  /** Retries every error: a missing table or privilege can be fixed while the relay runs. */
   async #repeat(step: (recovered: () => void) => Promise<void>): Promise<void> {
     const { signal } = this.#stopping;
     let outage = { failures: 0, reported: "" };

@@ -1,4 +1,4 @@
-/** What the outbox, the inbox and the fences share: names, set-up, and checks of options. */
+/** Helpers shared by the outbox, the inbox and the fences: names, set-up, and option checks. */
 import { escapeIdentifier, type Pool, type QueryResult, type QueryResultRow } from "pg";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 import { KvorumError } from "../../core/errors.ts";
@@ -19,7 +19,7 @@ export interface TableOptions {
 
 export const TABLE_OPTIONS: OptionNames<TableOptions> = { table: "tableName", schema: "schemaName" };
 
-/** PostgreSQL truncates longer names, which could make two of them one. */
+/** PostgreSQL truncates longer names, which could make two of them collide. */
 const MOST_IDENTIFIER_BYTES = 63;
 /** Leaves room for the suffixes of indexes and functions. */
 const MOST_TABLE_BYTES = 50;
@@ -27,13 +27,16 @@ const MOST_TABLE_BYTES = 50;
 const SETUP_LOCK = 0x6b766f72756d;
 const DAY_MS = 86_400_000;
 
-/** An expression that makes its transaction's commit wait for the disk: Kvorum must not act on what a crash of PostgreSQL could undo. */
+/**
+ * An SQL expression that makes its transaction's commit wait for the disk. Kvorum must not act on data that a
+ * PostgreSQL crash could undo.
+ */
 export const DURABLY = `CASE current_setting('synchronous_commit')
   WHEN 'off' THEN set_config('synchronous_commit', 'on', true) ELSE '' END`;
 
 /** The quoted names of a table and of the objects that belong to it. */
 export class TableNames {
-  /** Unquoted, for people. */
+  /** Unquoted, for messages. */
   readonly shown: string;
   readonly #table: string;
   readonly #prefix: string;
@@ -75,9 +78,9 @@ export const hasSqlState = (error: unknown, state: string): error is Error =>
   error instanceof Error && "code" in error && error.code === state;
 
 /**
- * Runs a statement of our own, whatever the database's default. At a stricter level of isolation it could fail for
- * a concurrent one, and its reads could abort the application's transactions. Statements that are sent together are
- * one transaction, but take no parameters.
+ * Runs an internal statement at READ COMMITTED, whatever the database's default. At a stricter level it could
+ * fail because of a concurrent one, and its reads could abort the application's transactions. Statements that
+ * are sent together form one transaction, but take no parameters.
  */
 export async function readCommitted<R extends QueryResultRow>(
   pool: Pool,

@@ -1,4 +1,4 @@
-/** One attempt at a job: from its take until it has an outcome and its handler, if any, has ended. */
+/** One attempt at a job: from being taken until it has an outcome and its handler, if any, has ended. */
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import { type Ack, type FailOptions, type QueueCall, queueCalls } from "../../data/types/queue/calls.ts";
@@ -14,7 +14,7 @@ import type { Declared, Remote } from "./remote.ts";
 import { checkOptions } from "../calls/check-options.ts";
 import { FAIL_OPTIONS, RELEASE_OPTIONS } from "./option-names.ts";
 
-/** A larger result travels alone, so that a full batch of acknowledgements fits into a request. */
+/** A larger result is sent alone, so that a full batch of acknowledgements fits into a request. */
 const GATHERED_RESULT_BYTES = 4096;
 
 /** The consumer, as its attempts see it. */
@@ -27,7 +27,7 @@ export interface Worker<Data, Result, Tx> {
   report(error: unknown, job: Job<Data, Result, Tx>): void;
   /** Resolves when there is room for another handler. */
   started(attempt: Attempt<Data, Result, Tx>): Promise<void>;
-  /** Its work is done: the next job can be asked for together with its acknowledgement. */
+  /** The attempt's work is done, so the next job can be requested together with its acknowledgement. */
   vacated(attempt: Attempt<Data, Result, Tx>): void;
   ended(attempt: Attempt<Data, Result, Tx>): void;
 }
@@ -47,7 +47,7 @@ export class Attempt<Data, Result, Tx> implements Job<Data, Result, Tx>, Leased 
   readonly #outcome = deferred<JobOutcome>();
   #hasOutcome = false;
   #handler: "none" | "running" | "ended" = "none";
-  /** The last try to settle it, and how many are under way. */
+  /** The latest try to settle the job, and the number of tries in flight. */
   #settlement: Promise<unknown> | null = null;
   #settling = 0;
   #loss: KvorumError | null = null;
@@ -84,7 +84,7 @@ export class Attempt<Data, Result, Tx> implements Job<Data, Result, Tx>, Leased 
     return this.#settling > 0;
   }
 
-  /** Nothing is under way that would give it an outcome. */
+  /** Whether nothing in progress would give the attempt an outcome. */
   get isUnattended(): boolean {
     return !this.#hasOutcome && this.#handler !== "running" && !this.isSettling;
   }
@@ -105,7 +105,7 @@ export class Attempt<Data, Result, Tx> implements Job<Data, Result, Tx>, Leased 
     let conclude: () => Promise<unknown>;
     try {
       const result = await handler(this.data, this.signal);
-      // A commit that has failed fails the job, also if the handler has caught that or has not waited for it.
+      // A failed commit fails the job, even if the handler caught the error or did not await it.
       if (this.#settlement !== null && !this.#hasOutcome) await this.#settlement;
       // A handler that was told to stop may have returned with half of its work done.
       if (this.#loss !== null && !this.#hasOutcome) throw this.#loss;
@@ -167,7 +167,8 @@ export class Attempt<Data, Result, Tx> implements Job<Data, Result, Tx>, Leased 
   ): Promise<R> {
     const { remote } = this.#worker;
     const committed = remote.caller.transact<Tx, R>(async (tx, scope) => {
-      // The shard of the first command for a queue decides, and its keys are not held. The result follows when it is known.
+      // The shard of the first queue command decides the transaction, so its keys are not locked. The result
+      // is filled in once known.
       const ack = deferred<QueueCall<void>>();
       scope.write(remote.operation("queue.ack", ack.promise));
       const result = await body(tx);
@@ -221,7 +222,10 @@ export class Attempt<Data, Result, Tx> implements Job<Data, Result, Tx>, Leased 
     this.#worker.report(why, this);
   }
 
-  /** After an error the job is still this worker's to settle, unless its lease is gone, which the next renewal shows. */
+  /**
+   * After an error this worker must still settle the job, unless the next renewal shows that the lease is
+   * gone.
+   */
   #settle(sent: Promise<JobOutcome>): Promise<void> {
     this.#settling++;
     const settlement = sent.then(
@@ -231,7 +235,7 @@ export class Attempt<Data, Result, Tx> implements Job<Data, Result, Tx>, Leased 
       },
       (error: unknown) => {
         this.#settling--;
-        // Whoever cannot reach the queue must not keep the job by renewals once it can again.
+        // A worker that could not reach the queue must not keep the job by renewing once it reconnects.
         if (this.isUnattended && (this.#loss !== null || isPassing(error))) this.#end("lost");
         throw error;
       },

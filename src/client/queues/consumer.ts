@@ -1,9 +1,9 @@
 /**
- * Takes jobs while a loop asks for them and fewer than `concurrency` are at work.
+ * A queue consumer: takes jobs while its loop asks for them and fewer than `concurrency` are running.
  *
  * ```
- *        stop(), signal, break, a lasting error              all jobs are settled, or the grace is over
- *  open ────────────────────────────────────────▶ stopping ─────────────────────────────────────────────▶ stopped
+ *        stop(), signal, break, a permanent error          all jobs are settled, or the grace is over
+ *  open ─────────────────────────────────────────▶ stopping ──────────────────────────────────────────▶ stopped
  * ```
  */
 import { KvorumError } from "../../core/errors.ts";
@@ -21,17 +21,23 @@ import { Leases } from "./leases.ts";
 import type { Declared, Remote } from "./remote.ts";
 
 export interface ConsumeOptions<Data = unknown, Result = unknown, Tx = unknown> {
-  /** Jobs at a time, up to 10 000. Default 1. */
+  /** The maximum number of concurrent jobs, up to 10 000. Default 1. */
   readonly concurrency?: number;
-  /** Milliseconds after which the jobs of a worker that has died go to another; renewed while it lives. 100 to a day. Default 30 000. */
+  /**
+   * The lease on each job in milliseconds, renewed while the worker lives; when it expires, the job goes to
+   * another worker. 100 to a day. Default 30 000.
+   */
   readonly lease?: Millis;
   /** Stops the consumer, as `stop` does. */
   readonly signal?: AbortSignalLike;
-  /** Milliseconds that handlers have to finish when it stops; then their signals abort and their jobs are given back. Up to a day. Default 30 000. */
+  /**
+   * Milliseconds that handlers get to finish after a stop; then their signals abort and their jobs are
+   * released. Up to a day. Default 30 000.
+   */
   readonly grace?: Millis;
   /**
-   * Gets what handlers throw, leases that are lost, and (without a job) the first error of each outage. If it throws, the consumer stops and
-   * the loop throws that. Default: `console.error`.
+   * Receives errors of handlers, lost leases, and (without a job) the first error of each outage. If it
+   * throws, the consumer stops and the loop rethrows. Default: `console.error`.
    */
   readonly onError?: (error: unknown, job: Job<Data, Result, Tx> | undefined) => void;
 }
@@ -39,9 +45,12 @@ export interface ConsumeOptions<Data = unknown, Result = unknown, Tx = unknown> 
 const MOST_CONCURRENCY = 10_000;
 const SHORTEST_LEASE_MS = 100;
 const DEFAULT_GRACE_MS = 30_000;
-/** Of takes and acknowledgements: they outlast a failover, as one with an unknown outcome costs its jobs an attempt. */
+/**
+ * The timeout of takes and acknowledgements. It outlasts a failover, because an unknown outcome costs the
+ * jobs an attempt.
+ */
 const PATIENCE_MS = 30_000;
-/** After the grace, for giving jobs back. Those for which that is too short return with their leases. */
+/** The time to release jobs after the grace period. Any that remain return when their leases expire. */
 const LAST_WORDS_MS = 2000;
 const WRITING = { delivery: "exactly-once", timeout: PATIENCE_MS } as const;
 
@@ -57,13 +66,16 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
   readonly #lease: Millis;
   readonly #grace: Millis;
   readonly #onError: ConsumeOptions<Data, Result, Tx>["onError"];
-  /** Attempts that have not ended; those of them that count against the concurrency; those that `run` has started. */
+  /**
+   * In order: attempts that have not ended, those that count against the concurrency, and those started by
+   * `run`.
+   */
   readonly #open = new Set<Attempt<Data, Result, Tx>>();
   readonly #working = new Set<Attempt<Data, Result, Tx>>();
   readonly #running = new Set<Attempt<Data, Result, Tx>>();
   /** Taken, and not yet given to the loop. */
   readonly #ready: Attempt<Data, Result, Tx>[] = [];
-  /** There while the loop waits, for a job or for room. */
+  /** Set while the loop waits for a job or for room. */
   #change: Deferred<void> | null = null;
   #isTaking = false;
   #isCutOff = false;
@@ -122,7 +134,10 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
     return this;
   }
 
-  /** Waits through outages. Throws what will not pass, such as `forbidden`, once the running handlers have ended. */
+  /**
+   * Waits through outages. Throws permanent errors, such as `forbidden`, once the running handlers have
+   * ended.
+   */
   async next(): Promise<IteratorResult<Job<Data, Result, Tx>, undefined>> {
     while (this.#stopped === null) {
       const attempt = this.#ready.shift();
@@ -132,7 +147,9 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
     return this.#end();
   }
 
-  /** The loop was left. A job that it has dropped loses an attempt: it may be what made the loop throw. */
+  /**
+   * Called when the loop is left. A job that it dropped loses an attempt, since it may have caused the throw.
+   */
   return(): Promise<IteratorReturnResult<undefined>> {
     void this.stop();
     for (const attempt of this.#open)
@@ -141,7 +158,10 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
     return this.#end();
   }
 
-  /** Takes no more jobs, gives back those that have not begun, and waits for the others, for up to `grace`. Then the loop ends. */
+  /**
+   * Stops taking jobs, releases those not yet started, and waits up to `grace` for the others. Then the loop
+   * ends.
+   */
   stop(): Promise<void> {
     return (this.#stopped ??= this.#stop());
   }
@@ -160,7 +180,7 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
       timer = clock.setTimer(LAST_WORDS_MS, () => this.#giveUp());
       this.#wake();
     });
-    // A take that may have reached the queue goes on after this, and gives back what it brings.
+    // A take that may have reached the queue continues after this, and releases the jobs that it returns.
     let awaitsTake = true;
     const takeTimer = clock.setTimer(STOP_WAIT_MS, () => {
       awaitsTake = false;
@@ -255,7 +275,7 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
   async #take(): Promise<{ readonly value: null } | NotYet> {
     const worker = this.#worker;
     const { clock } = this.#driver;
-    // They may free the next job of a group.
+    // Acknowledgements may unblock the next job of a group.
     worker.acks.flush();
     const count = Math.min(MOST_AT_ONCE, this.#concurrency - this.#working.size);
     let askedAt = clock.now();
@@ -265,7 +285,7 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
     let { jobs } = taken;
     if (jobs.length === 0) return { retryAfter: taken.dueIn };
     if (clock.now() - askedAt > this.#lease / 2) {
-      // The take has lived through a failover or a stall, and nobody knows when its leases began.
+      // The take spanned a failover or a stall, so the start of its leases is unknown.
       askedAt = clock.now();
       const holds = await Promise.all(jobs.map(({ receipt }) => worker.leases.renew(receipt)));
       jobs = jobs.filter((_job, i) => holds[i]);

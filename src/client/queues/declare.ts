@@ -1,4 +1,4 @@
-/** `jobs: queue<T>()` among the keyspaces of a client. */
+/** Declares a queue among a client's keyspaces: `jobs: queue<T>()`. */
 import { DEFAULT_QUEUE, type JobSettings } from "../../data/types/queue/calls.ts";
 import type { Codec } from "../schema/codec.ts";
 import type {
@@ -18,9 +18,9 @@ import { JOB_SETTINGS } from "./option-names.ts";
 import type { FitsJson } from "../schema/json-type.ts";
 
 export type QueueOptions<Result = unknown> = OrderedOptions & {
-  /** For the jobs and schedules that this client adds, where they do not say otherwise. */
+  /** Default settings of the jobs and schedules that this client adds. */
   readonly defaults?: JobSettings;
-  /** How results become bytes. Default: JSON. */
+  /** The codec of results. Default: JSON. */
   readonly results?: Codec<Result>;
 };
 
@@ -36,7 +36,10 @@ export interface QueueOf<In, Out = In, Result = unknown> extends Opened<object> 
   readonly results: Pick<Values<Result, Result>, "decode">;
 }
 
-/** Jobs with data of one type, each leased to one worker at a time. A queue lies in one shard, so its keyspace is created with one. */
+/**
+ * Declares a job queue. Each job is leased to one worker at a time. A queue lives in one shard, so its
+ * keyspace is created with one.
+ */
 export function queue<S extends StandardSchema, Result = unknown>(
   options: CheckedOptions<S, QueueOptions<Result>> & EncodableResult<Result>,
 ): QueueOf<InputOf<S>, OutputOf<S>, NoInfer<Result>>;

@@ -1,4 +1,4 @@
-/** From the jobs that an application gives to the commands that add them. */
+/** Converts the application's jobs to the commands that enqueue them. */
 import { KvorumError } from "../../core/errors.ts";
 import { type JobOptions, type NewJob, queueCalls } from "../../data/types/queue/calls.ts";
 import { MOST_AT_ONCE } from "../../data/types/queue/limits.ts";
@@ -12,12 +12,12 @@ import { checkOptions } from "../calls/check-options.ts";
 
 type Encoding<In> = Pick<Declared<In, unknown, never>, "values" | "defaults">;
 
-/** Of one command: its data, and its reply, which a session has to remember. */
+/** Limits of one command: on its data, and on its reply, which a session has to remember. */
 const PART_BYTES = 4 * 1024 * 1024;
 const PART_REPLY_BYTES = 60 * 1024;
 const REPLY_BYTES_PER_JOB = 32;
 
-/** A promise only where a schema answers with one, so that jobs leave in the order of the calls. */
+/** Returns a promise only for an asynchronous schema, so that jobs are sent in call order. */
 function encoded<In>(
   { values, defaults }: Encoding<In>,
   jobs: readonly NewJob<In>[],
@@ -31,7 +31,8 @@ function encoded<In>(
       filled.catch(() => undefined);
       pending.push(filled);
     }
-    // Field by field: a spread with additions gives each object a shape of its own, which makes every later access slow.
+    // Copy field by field: a spread with additions gives each object its own shape, which slows later
+    // accesses.
     const made = {
       data: data as Uint8Array,
       children: job.children?.map(encode),
@@ -54,11 +55,11 @@ function encoded<In>(
   return pending.length === 0 ? all : Promise.all(pending).then(() => all);
 }
 
-/** Over a job and its descendants. */
+/** Sums over a job and its descendants. */
 const total = <T>(job: NewJob<T>, of: (job: NewJob<T>) => number): number =>
   (job.children ?? []).reduce((sum, child) => sum + total(child, of), of(job));
 
-/** A job is never parted from its children. */
+/** Splits jobs into commands, keeping each job with its children. */
 function partsOf<T>(jobs: readonly NewJob<T>[], bytesOf: (job: NewJob<T>) => number): NewJob<T>[][] {
   const parts: NewJob<T>[][] = [];
   let room = { jobs: 0, bytes: 0, reply: 0 };
@@ -107,7 +108,7 @@ export async function enqueue<In>(
   return done;
 }
 
-/** A queue inside a transaction. Jobs are added at the commit; give an `id` to one that you want to find again. */
+/** A queue inside a transaction. Jobs are added at the commit; set an `id` to find one again. */
 export interface QueueInTransaction<In> {
   enqueue(data: In, options?: JobOptions<In>): void;
   enqueueMany(jobs: readonly NewJob<In>[]): void;

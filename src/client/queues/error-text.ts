@@ -1,7 +1,7 @@
-/** What a handler has thrown, as the text that its job keeps. */
+/** Formats what a handler threw as the error text stored with its job. */
 import { MOST_NOTE_BYTES } from "../../data/types/queue/limits.ts";
 
-/** So many of the errors within an error are told. */
+/** The maximum number of nested errors to include. */
 const MAX_ERRORS = 12;
 const UNPRINTABLE = "An object was thrown that JSON cannot show.";
 
@@ -10,13 +10,13 @@ interface Entry {
   readonly frames: readonly string[];
 }
 
-/** Told by its shape: `instanceof` fails for errors of other realms, such as those of Node's own modules in Jest. */
+/** Checks the shape: `instanceof` fails for errors of other realms, such as Node's own modules under Jest. */
 const isError = (value: unknown): value is Error & Record<string, unknown> =>
   value instanceof Error || Object.prototype.toString.call(value) === "[object Error]";
 
 /**
- * The error with its stack, then its `cause` and `errors` with theirs. Messages have the first claim to the bytes
- * that a job keeps, so that neither a long stack nor one long message hides a cause. Never throws.
+ * Formats the error with its stack, then its `cause` and `errors` with theirs. Messages get the byte budget
+ * first, so that neither a long stack nor one long message hides a cause. Never throws.
  */
 export function errorText(thrown: unknown): string {
   let entries: readonly Entry[];
@@ -28,7 +28,7 @@ export function errorText(thrown: unknown): string {
   }
   const headings = entries.map(({ heading }) => heading);
   let room = MOST_NOTE_BYTES - (entries.length - 1);
-  // The shortest first: what they leave of an equal share goes to the longer ones.
+  // Shortest first, so that the unused part of an equal share goes to the longer headings.
   const bySize = [...headings.keys()].sort((a, b) => headings[a]!.length - headings[b]!.length);
   for (const [done, at] of bySize.entries()) {
     headings[at] = cut(headings[at]!, Math.floor(room / (headings.length - done)));
@@ -68,7 +68,9 @@ function entriesOf(thrown: unknown): Entry[] {
   return isCut ? [...entries, { heading: "… and more errors", frames: [] }] : entries;
 }
 
-/** As the stack begins, unless the message was changed since. An error without a message is told by its code. */
+/**
+ * The start of the stack, unless the message was changed since. An error without a message shows its code.
+ */
 function headingOf(error: Error & Record<string, unknown>): string {
   const { stack, message, code } = error;
   const isCurrent = typeof stack === "string" && stack.includes(message);
@@ -109,6 +111,6 @@ function valueText(value: unknown): string {
 
 const sizeOf = (text: string): number => new TextEncoder().encode(text).length;
 
-/** Between two characters. */
+/** Truncates at a character boundary. */
 const cut = (text: string, bytes: number): string =>
   text.slice(0, new TextEncoder().encodeInto(text, new Uint8Array(bytes)).read);

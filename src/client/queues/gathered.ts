@@ -1,4 +1,4 @@
-/** What is asked for in one turn of the event loop leaves as one command. */
+/** Batches the requests of one event loop turn into one command. */
 import { MOST_AT_ONCE } from "../../data/types/queue/limits.ts";
 import type { ClientRuntime } from "../driver.ts";
 

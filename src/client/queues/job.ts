@@ -1,4 +1,4 @@
-/** A job as a worker has it. */
+/** The worker's view of a job. */
 import type { Millis } from "../../core/machine.ts";
 import type { FailOptions } from "../../data/types/queue/calls.ts";
 import type { Child } from "../../data/types/queue/replies.ts";
@@ -9,16 +9,22 @@ import type { TransactionOptions } from "../transactions/transact.ts";
 /** Progress is JSON in every queue. */
 export const PROGRESS = /* @__PURE__ */ valuesOf<unknown, unknown>({});
 
-/** How an attempt ended. `failed`: there will be another. `lost`: the lease ended first, or no answer came; the queue knows what holds. */
+/**
+ * How an attempt ended. `failed`: the job will be retried. `lost`: the lease ended first or no reply came, so
+ * only the queue knows the job's state.
+ */
 export type JobOutcome = "completed" | "failed" | "dead" | "released" | "lost";
 
-/** What it returns is the job's result, unless it has settled the job itself. */
+/** Handles a job. Its return value is the job's result, unless it has settled the job itself. */
 export type JobHandler<Data, Result> = (
   data: Data,
   signal: RealAbortSignal,
 ) => Result | void | Promise<Result | void>;
 
-/** `ack`, `commit`, `fail` and `release` settle it. They throw a definite `fenced` once the lease has ended. */
+/**
+ * A leased job. `ack`, `commit`, `fail` and `release` settle it, and throw a definite `fenced` once the lease
+ * has ended.
+ */
 export interface Job<Data, Result = unknown, Tx = unknown> {
   readonly id: string;
   /** Throws `invalid-value` if the queue's codec cannot read it. */
@@ -26,14 +32,14 @@ export interface Job<Data, Result = unknown, Tx = unknown> {
   /** From 1 to `attempts`. */
   readonly attempt: number;
   readonly attempts: number;
-  /** The same in every attempt, and no other job's: for services that recognize a repeated request. */
+  /** Unique to the job and the same in every attempt: for services that deduplicate requests. */
   readonly idempotencyKey: string;
   readonly group: string | null;
   /** Milliseconds since 1970, by the cluster's clock. */
   readonly addedAt: number;
   /** Aborts when the lease may be lost, or a stopping consumer waits no longer. */
   readonly signal: RealAbortSignal;
-  /** Never rejects. */
+  /** Resolves when the attempt ends. Never rejects. */
   readonly outcome: Promise<JobOutcome>;
 
   /**
@@ -41,15 +47,18 @@ export interface Job<Data, Result = unknown, Tx = unknown> {
    * handler**, so a loop that awaits it runs `concurrency` jobs at a time; `outcome` waits for this job. Errors go to the consumer's `onError`.
    */
   run(handler: JobHandler<Data, Result>): Promise<void>;
-  /** Commits the writes of `body` and the acknowledgement in one transaction: both happen once, or neither. What it returns is the result. */
+  /**
+   * Commits the writes of `body` and the acknowledgement in one transaction: both happen once, or neither.
+   * The return value of `body` is the job's result.
+   */
   commit<R extends Result | void>(body: (tx: Tx) => R | Promise<R>, options?: TransactionOptions): Promise<R>;
   ack(result?: Result): Promise<void>;
-  /** Counts the attempt: the job is tried again after its backoff, or is a dead letter. */
+  /** Fails the attempt: the job is retried after its backoff, or becomes a dead letter. */
   fail(reason: unknown, options?: FailOptions): Promise<void>;
-  /** Gives it back without counting the attempt. */
+  /** Returns the job to the queue without counting the attempt. */
   release(options?: { readonly delay?: Millis }): Promise<void>;
-  /** Up to 2 KiB of JSON, which `get` shows, also to a later attempt. */
+  /** Stores up to 2 KiB of JSON as the job's progress, which `get` shows, also to a later attempt. */
   progress(value: unknown): Promise<void>;
-  /** With their results, in the order in which they were added. */
+  /** Returns the job's children with their results, in the order in which they were added. */
   children(): Promise<Child<Result>[]>;
 }

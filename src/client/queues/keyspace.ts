@@ -1,4 +1,4 @@
-/** A queue as its users have it. docs/QUEUES.md is the manual. */
+/** The public API of a queue. See docs/QUEUES.md. */
 import { ERRORS, KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import {
@@ -72,7 +72,7 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
 > {
   readonly #remote: Remote;
   readonly #declared: Declared<In, Out, Result>;
-  /** Every change of the queue wakes all who wait for a result, and they look together. */
+  /** Every change of the queue wakes all callers of `result`, so their reads are batched. */
   readonly #states: Gathered<string, JobState | null>;
 
   constructor(remote: Remote, declared: Declared<In, Out, Result>) {
@@ -83,12 +83,15 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
     );
   }
 
-  /** Of its keyspace. */
+  /** The name of the queue's keyspace. */
   get name(): string {
     return this.#remote.names.keyspace;
   }
 
-  /** Another queue of the keyspace, with the same types; the keyspace's own is named `default`. It exists from its first write on. */
+  /**
+   * Returns another queue of the keyspace, with the same types; the main one is named `default`. A queue is
+   * created by its first write.
+   */
   named(name: string): QueueKeyspace<In, Out, Result, Tx> {
     return new QueueKeyspace(new Remote(this.#remote.caller, this.#remote.names, name), this.#declared);
   }
@@ -109,8 +112,8 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
   }
 
   /**
-   * Any number of jobs, in their order, in writes of up to 1000. If a later write fails, the error is `unknown` and says how many were enqueued;
-   * in a transaction it is all or none.
+   * Enqueues any number of jobs in order, in writes of up to 1000. If a later write fails, the error is
+   * `unknown` and says how many were enqueued. In a transaction it is all or none.
    */
   async enqueueMany(jobs: readonly NewJob<In>[], options?: WriteOptions): Promise<Enqueued[]> {
     checkOptions(options, WRITE_OPTIONS);
@@ -118,27 +121,32 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
     return enqueue(this.#remote, this.#declared, jobs, options);
   }
 
-  /** Jobs for `for await`, each leased until it is settled. Throws a `bad-request` for options out of range. */
+  /**
+   * Returns a consumer for `for await`. Each job is leased until settled. Throws `bad-request` for options
+   * out of range.
+   */
   consume(options: ConsumeOptions<Out, Result, Tx> = {}): Consumer<Out, Result, Tx> {
     checkOptions(options, CONSUME_OPTIONS);
     return new Consumer(this.#remote, this.#declared, options);
   }
 
-  /** Undefined for a job that the queue does not know, or no longer. */
+  /** Returns the job, or undefined if the queue does not have it (any more). */
   async get(id: string, options?: ReadOptions): Promise<JobInfo<Out, Result, unknown> | undefined> {
     checkOptions(options, READ_OPTIONS);
     const job = await this.#remote.read(queueCalls.job(jobId(id)), options);
     return job === null ? undefined : this.#decoded(job);
   }
 
-  /** Waits until the job is completed. Throws `job-dead` with its last error, `unknown-job`, `timeout` or `aborted`. */
+  /**
+   * Waits for the job's result. Throws `job-dead` with its last error, `unknown-job`, `timeout` or `aborted`.
+   */
   async result(id: string, options: ResultOptions = {}): Promise<Result> {
     checkOptions(options, BOUNDS);
     const { timeout, signal } = options;
     id = jobId(id);
     const remote = this.#remote;
     const isOpen = (state: JobState | null): boolean => state !== null && !isFinished(state);
-    // An id that is refused must not spoil the look of the others.
+    // An invalid id must not fail the batched read of the others.
     let isKnown = false;
     const job = await waitFor(
       remote.caller.driver,
@@ -181,29 +189,32 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
     return this.#remote.read(queueCalls.stats(), options);
   }
 
-  /** Starts a dead letter over, with all its attempts. False: it is not one. */
+  /** Requeues a dead letter with all its attempts. Returns false if the job is not a dead letter. */
   async retry(id: string, options?: WriteOptions): Promise<boolean> {
     checkOptions(options, WRITE_OPTIONS);
     return (await this.#remote.write(queueCalls.retry([jobId(id)]), options)).done === 1;
   }
 
-  /** Starts all dead letters over, a thousand at a time, and counts them. */
+  /** Requeues all dead letters, a thousand at a time. Returns their number. */
   retryAll(options?: Bounds): Promise<number> {
     return this.#inRounds(queueCalls.retry(), options);
   }
 
-  /** Whether it was there. A worker that runs it loses its lease. */
+  /** Removes a job; a worker that runs it loses its lease. Returns whether it existed. */
   async remove(id: string, options?: WriteOptions): Promise<boolean> {
     checkOptions(options, WRITE_OPTIONS);
     return (await this.#remote.write(queueCalls.remove([jobId(id)]), options)) === 1;
   }
 
-  /** Removes the jobs in these states, a thousand at a time, and counts them. Default: waiting, delayed and blocked. */
+  /**
+   * Removes the jobs in these states, a thousand at a time, and returns their number. Default: waiting,
+   * delayed and blocked.
+   */
   async drain(states?: readonly JobState[], options?: Bounds): Promise<number> {
     return states?.length === 0 ? 0 : this.#inRounds(queueCalls.drain(states), options);
   }
 
-  /** No job starts, at any worker; active ones go on. False: it was paused already. */
+  /** Pauses the queue for all workers; active jobs continue. Returns false if it was already paused. */
   async pause(options?: WriteOptions): Promise<boolean> {
     checkOptions(options, WRITE_OPTIONS);
     return this.#remote.write(queueCalls.pause(), options);
@@ -214,14 +225,17 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
     return this.#remote.write(queueCalls.resume(), options);
   }
 
-  /** Stored with the queue, and kept by all workers together. */
+  /** Sets limits, which are stored with the queue and apply across all workers. */
   async limit(limits: QueueLimits, options?: WriteOptions): Promise<void> {
     checkOptions(limits, QUEUE_LIMITS);
     checkOptions(options, WRITE_OPTIONS);
     return this.#remote.write(queueCalls.limit(limits), options);
   }
 
-  /** Creates or replaces the schedule of this name, and answers its next time. Declaring the same times again changes no run. */
+  /**
+   * Creates or replaces the named schedule, and returns its next run time. Declaring the same times again
+   * changes no run.
+   */
   async schedule(name: string, data: In, options: ScheduleOptions & WriteOptions): Promise<number> {
     checkOptions(options, SCHEDULE_OPTIONS, WRITE_OPTIONS);
     const { values, defaults } = this.#declared;
@@ -233,7 +247,7 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
     );
   }
 
-  /** Whether it was there. Jobs that it has added stay. */
+  /** Removes a schedule, but not the jobs that it added. Returns whether it existed. */
   async unschedule(name: string, options?: WriteOptions): Promise<boolean> {
     checkOptions(options, WRITE_OPTIONS);
     return this.#remote.write(queueCalls.unschedule(scheduleName(name)), options);
@@ -244,7 +258,7 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
     return this.#remote.read(queueCalls.schedules(), options);
   }
 
-  /** Ends after as many as there were at first, even if others keep coming. */
+  /** Stops after as many jobs as there were at the start, even if more keep arriving. */
   async #inRounds(call: QueueCall<Round>, options: Bounds | undefined): Promise<number> {
     checkOptions(options, WRITE_OPTIONS);
     let done = 0;

@@ -1,6 +1,7 @@
 /**
- * Keeps the leases of a consumer's jobs. A lease is counted from the moment its request was sent, so it ends here no later than in the shard,
- * as long as the two clocks run at the same pace. Only the shard decides whether an acknowledgement counts.
+ * Renews the leases of a consumer's jobs. A lease counts from when its request was sent, so it ends here no
+ * later than in the shard, provided both clocks run at the same rate. Only the shard decides whether an
+ * acknowledgement counts.
  */
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -26,7 +27,7 @@ export class Leases {
   readonly #renewals: Gathered<string, boolean>;
   readonly #ends = new Map<Leased, Millis>();
   #timer: TimerHandle | null = null;
-  /** Why the last renewal got no answer; told with the leases that run out for it. */
+  /** Why the last renewal got no reply. Reported with the leases that expire as a result. */
   #trouble = "";
 
   constructor(remote: Remote, duration: Millis) {
@@ -37,7 +38,7 @@ export class Leases {
     );
   }
 
-  /** Whether it still held. */
+  /** Renews one lease. Resolves to whether it was still held. */
   renew(receipt: string): Promise<boolean> {
     return this.#renewals.ask(receipt);
   }

@@ -52,7 +52,7 @@ export const RELEASE_OPTIONS: OptionNames<Pick<FailOptions, "delay">> = { delay:
 export const FAIL_OPTIONS: OptionNames<FailOptions> = { ...RELEASE_OPTIONS, dead: "" };
 export const QUEUE_LIMITS: OptionNames<QueueLimits> = { concurrency: "", rate: "limiter rateLimit" };
 
-/** Of the jobs and all their descendants. */
+/** Checks the options of the jobs and all their descendants. */
 export function checkJobOptions(jobs: readonly NewJob<unknown>[] = []): void {
   for (const job of jobs) {
     checkOptions(job, NEW_JOB);

@@ -1,16 +1,16 @@
 /**
- * JSON in one canonical form: members in the order of their names (by UTF-16 units), no spaces. Equal values have equal bytes,
- * so that a set recognises its members and an idempotency key its request. What JSON would change or drop in silence (NaN, a
- * Date, a Map, a function, a sparse array) is refused; a member that is `undefined` is left out, as if it were not there.
+ * Canonical JSON: members sorted by name (in UTF-16 units), no spaces. Equal values have equal bytes, so that
+ * a set recognises its members and an idempotency key its request. Values that JSON would silently change or
+ * drop (NaN, a Date, a Map, a function, a sparse array) are rejected; an `undefined` member is omitted.
  */
 import { InvalidValueError } from "../errors.ts";
 
-/** Deeper, a value is taken for one that contains itself. */
+/** A deeper value is assumed to be cyclic. */
 const MAX_DEPTH = 200;
 
 type Replace = (value: unknown) => unknown;
 
-/** Throws `InvalidValueError`. `replace` gets the value and each value in it, and answers what is written for it. */
+/** Throws `InvalidValueError`. `replace` maps the value, and each nested value, to what is written. */
 export function canonicalJson(value: unknown, replace?: Replace): string {
   return write(value, [], replace);
 }
@@ -54,7 +54,10 @@ export function isPlain(value: object): boolean {
 
 const RICH_KINDS = ["Date", "Map", "Set", "Uint8Array"] as const;
 
-/** Which of the classes of `richJson` it is of. By name, as test runners have several realms; never a subclass. */
+/**
+ * Returns which class of `richJson` the value has, excluding subclasses. Compares names, because test runners
+ * have several realms.
+ */
 export function richKindOf(value: object): (typeof RICH_KINDS)[number] | null {
   const name = value.constructor?.name === "Buffer" ? "Uint8Array" : value.constructor?.name;
   const tag = Object.prototype.toString.call(value);

@@ -1,15 +1,15 @@
-/** How the values of a keyspace become bytes. */
+/** Codecs: conversions between a keyspace's values and bytes. */
 import { InvalidValueError } from "../errors.ts";
 import { canonicalJson } from "./canonical-json.ts";
 import { parseJson } from "./exact-json.ts";
 import { nameText } from "../calls/name-text.ts";
 
 /**
- * Values as bytes, and back. `decode(encode(value))` equals `value`; equal values have equal bytes where they are members of a
- * set. Both may throw: a value that cannot be written, or bytes that no value has. The bytes are not kept by `decode`.
+ * Converts values to bytes and back. `decode(encode(value))` must equal `value`, and equal members of a set
+ * must have equal bytes. Both methods may throw on invalid input. `decode` must not retain the bytes.
  */
 export interface Codec<T> {
-  /** Says in error messages how the bytes were to be read. */
+  /** Names the encoding in error messages. */
   readonly name?: string;
   readonly encode: (value: T) => Uint8Array;
   readonly decode: (bytes: Uint8Array) => T;
@@ -31,7 +31,7 @@ export function json<T>(): Codec<T> {
 export function text(): Codec<string> {
   return {
     name: "text",
-    // As "" or "[object Object]", different members of a set would be one.
+    // Reject non-strings: coerced to "" or "[object Object]", different members of a set would collide.
     encode: (value) => encodeText(typeof value === "boolean" ? String(value) : nameText(value, "It")),
     decode: (bytes) => decoder.decode(bytes),
   };
@@ -59,7 +59,7 @@ export function bytes(): Codec<Uint8Array> {
   return {
     name: "bytes",
     encode: (value) => {
-      // Of a string, an ArrayBuffer, a DataView or any other object, `from` would make zeros or nothing.
+      // For a string, an ArrayBuffer, a DataView or any other object, `from` would yield zeros or nothing.
       if (!(ArrayBuffer.isView(value) && "length" in value) && !Array.isArray(value))
         throw new TypeError("it is not a Uint8Array");
       return Uint8Array.from(value);
@@ -68,12 +68,12 @@ export function bytes(): Codec<Uint8Array> {
   };
 }
 
-/** Throws `InvalidValueError` for a lone surrogate, which UTF-8 would replace in silence. */
+/** Throws `InvalidValueError` for a lone surrogate, which UTF-8 would silently replace. */
 export function encodeText(value: string): Uint8Array {
   if (/\p{Surrogate}/u.test(value))
     throw new InvalidValueError([{ path: [], message: "UTF-8 cannot encode a lone surrogate." }]);
   return encoder.encode(value);
 }
 
-/** Throws `TypeError` for what is not UTF-8. */
+/** Throws `TypeError` for invalid UTF-8. */
 export const decodeText = (given: Uint8Array): string => decoder.decode(given);

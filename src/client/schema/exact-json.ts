@@ -1,15 +1,15 @@
 /**
- * JSON as `JSON.parse` reads it, except that no number becomes another one in silence: other languages write integers that a
- * JavaScript number does not hold (9007199254740993 would become 9007199254740992).
+ * Like `JSON.parse`, but rejects numbers that would be silently rounded. Other languages write integers that
+ * a JavaScript number cannot hold (9007199254740993 would become 9007199254740992).
  */
 import { InvalidValueError } from "../errors.ts";
 
-/** Only with so many digits, or an exponent of three, can a number be one that is not held. */
+/** Only a number with this many digits, or a three-digit exponent, can be unrepresentable. */
 const SUSPICIOUS = /[\d.]{16}|[eE]\+?\d{3}/;
-/** Strings, so that digits in them are passed over, and numbers. */
+/** Matches numbers, and strings so that their digits are skipped. */
 const STRINGS_AND_NUMBERS = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/gs;
 
-/** Throws `SyntaxError` for what is not JSON, `InvalidValueError` for a number that would be another one. */
+/** Throws `SyntaxError` for invalid JSON, `InvalidValueError` for a number that would be rounded. */
 export function parseJson(text: string): unknown {
   const value: unknown = JSON.parse(text);
   if (!SUSPICIOUS.test(text)) return value;
@@ -21,7 +21,10 @@ export function parseJson(text: string): unknown {
   return value;
 }
 
-/** Below 2^53 a number stands for the double next to it, as everywhere. Beyond, it has to be that double, or how JavaScript writes it. */
+/**
+ * Below 2^53 a literal stands for the nearest double, as usual. Beyond that it must equal the double exactly,
+ * or as JavaScript prints it.
+ */
 function isHeld(literal: string): boolean {
   const number = Number(literal);
   if (Math.abs(number) <= Number.MAX_SAFE_INTEGER) return true;
@@ -30,7 +33,7 @@ function isHeld(literal: string): boolean {
   return given === decimal(String(number)) || given === decimal(String(BigInt(number)));
 }
 
-/** One form for each value: its digits without zeros at the ends, and the power of ten of the last one. */
+/** Normalizes a literal: its digits without leading and trailing zeros, and the last digit's power of ten. */
 function decimal(literal: string): string {
   const [, sign, whole, fraction = "", exponent = "0"] = /^(-?)(\d+)(?:\.(\d+))?(?:[eE]([+-]?\d+))?$/.exec(
     literal,

@@ -1,10 +1,12 @@
 /** Refuses at compile time what `canonical-json.ts` would refuse when the first value is written. */
 
 /**
- * `unknown` if JSON holds a `T`; otherwise a sentence, to which nothing is assignable, so that the compiler prints it.
+ * `unknown` if JSON can hold a `T`; otherwise a message type to which nothing is assignable, so that the
+ * compiler prints it.
  *
- * It is a look-up and not a conditional type so that `function declare<T>() { return register<T>(); }` compiles:
- * while `T` is open the compiler takes the index for any string, whereas nothing is assignable to an open condition.
+ * It is an indexed lookup rather than a conditional type so that `function declare<T>() { return
+ * register<T>(); }` compiles: for an unresolved `T` the compiler treats the index as any string, whereas
+ * nothing is assignable to an unresolved conditional type.
  */
 export type FitsJson<T, Option extends string = "codec"> = {
   readonly [fits: string]: unknown;
@@ -15,7 +17,7 @@ export type FitsJson<T, Option extends string = "codec"> = {
 
 type RichKind = "a bigint" | "a Date" | "a Map" | "a Set" | "bytes";
 
-/** What JSON lacks of the things in a `T`. Eight levels are looked at, which ends recursive types. */
+/** The parts of `T` that JSON cannot hold. Stops at eight levels, to terminate on recursive types. */
 type Misfit<T, Depth extends readonly 0[] = []> = unknown extends T
   ? never
   : Depth["length"] extends 8

@@ -1,6 +1,6 @@
 /**
- * What a client declares about its keyspaces: the type of their data, how values become bytes, and what it relies on about
- * replication and limits. Only what is declared is compared with the cluster's catalog.
+ * Keyspace declarations: the data type, the codec, and the replication and limits that the client relies on.
+ * Only declared settings are compared with the cluster's catalog.
  */
 import type { Ack } from "../../core/machine.ts";
 import type {
@@ -38,29 +38,39 @@ interface InOrder extends CommonOptions {
   readonly conflicts?: never;
 }
 
-/** The cluster leaves replicas out that fail, and takes them in again. */
+/** Options of protocols with an in-sync set, from which failed replicas are removed until they recover. */
 interface WithMinInSync extends Omit<InOrder, "minInSync"> {
   /**
-   * With fewer replicas a shard refuses writes. Default: `majority`, and 1 with `ack: "primary"`. It counts when the
-   * keyspace is created: `connect` accepts a keyspace in which it was changed since.
+   * A shard with fewer in-sync replicas refuses writes. Default: `majority`, or 1 with `ack: "primary"`.
+   * Applies only at creation: `connect` accepts a keyspace in which it has been changed since.
    */
   readonly minInSync?: MinInSync;
 }
 
-/** A write is done when those have it on disk for whom it waits: by default a majority. Single writes can choose as well. */
+/**
+ * A write is acknowledged once the chosen replicas have it on disk, by default a majority. Each write can
+ * override this.
+ */
 export type AckedOptions = WithMinInSync & { readonly replication: AckedReplication; readonly ack?: Ack };
 
 /** All replicas execute a write and answer, and the first answer counts. */
 interface ActiveOptions extends Omit<WithMinInSync, "answer" | "order"> {
   readonly replication: "active";
-  /** `first`, the default: one replica has it on disk and a majority in memory, so two faults at once can lose it. `uniform`: a majority has it on disk. */
+  /**
+   * - `first` (default): one replica has the write on disk and a majority in memory, so two simultaneous
+   *   faults can lose it.
+   * - `uniform`: a majority has it on disk.
+   */
   readonly answer?: Answer;
   /** Default: `sequencer`. */
   readonly order?: Ordering;
   readonly ack?: never;
 }
 
-/** Linearizable. With `raft`, the default, a write is done when a majority of the replicas has it on disk; with `primary` that can be chosen, with `chain` all have it. */
+/**
+ * Options of linearizable keyspaces. A write is acknowledged once it is on disk at a majority with `raft`
+ * (the default), at the chosen replicas with `primary`, and at all with `chain`.
+ */
 export type OrderedOptions =
   | (InOrder & { readonly replication?: "raft" | "chain"; readonly ack?: never })
   | (WithMinInSync & { readonly replication: "chain"; readonly ack?: never })
@@ -68,22 +78,24 @@ export type OrderedOptions =
   | ActiveOptions;
 
 /**
- * Writable on every side of a partition, and equal on all of them once it has healed. By protocol, what can be chosen with it: one member of
- * the union each, so that a contradiction does not compile.
+ * Options of merging keyspaces, which are writable on every side of a partition and converge once it heals.
+ * The union has one member per protocol, so that contradictory options do not compile.
  */
 export type MergingOptions = CommonOptions & {
   readonly ack?: never;
-  /** What concurrent writes of one value become. Default: `latest`. */
+  /** How concurrent writes of one value are resolved. Default: `latest`. */
   readonly conflicts?: Conflicts;
 } & (
     | { readonly replication: "gossip"; readonly quorum?: never }
     | { readonly replication: "quorum"; readonly quorum?: Partial<QuorumSpec> }
   );
 
-/** Each key is linearizable by itself, and no node's failure makes anybody wait. For registers and counters. */
+/** Each key is linearizable on its own, and a node's failure causes no pause. For registers and counters. */
 export type PerKeyOptions = InOrder & { readonly replication: "paxos"; readonly ack?: never };
 
-/** Stored in the etcd that the nodes were started with, and linearizable. For registers, counters and locks. */
+/**
+ * Linearizable, and stored in the etcd that the nodes were started with. For registers, counters and locks.
+ */
 export interface EtcdOptions extends InOrder {
   readonly replication: "etcd";
   readonly replicas?: never;
@@ -97,7 +109,7 @@ export type KeyspaceOptions = OrderedOptions | MergingOptions | PerKeyOptions | 
 /** Without a codec values are JSON. */
 type Encodable<T> = { readonly codec: object } | FitsJson<T>;
 
-/** In place of `never`: of overloads that all fail, the compiler explains the last, which is that without a schema. */
+/** Used instead of `never`: if all overloads fail, the compiler explains the last, which has no schema. */
 interface MisplacedSchema extends StandardSchema {
   readonly "a schema takes no type argument, and needs { codec: richJson() } for what JSON cannot hold": never;
 }
@@ -116,7 +128,7 @@ export type CheckedOptions<S extends StandardSchema, O = OrderedOptions> = O & {
   readonly codec?: Codec<OutputOf<S>> | Codec<unknown>;
 } & Encodable<OutputOf<S>>;
 
-/** Its writes can choose what they wait for. */
+/** Marks a keyspace whose writes can choose their `ack`. */
 export interface Acked {
   readonly options: AckedOptions;
 }
@@ -231,7 +243,7 @@ type AnyValueOptions = KeyspaceOptions & {
   readonly codec?: Pick<Codec<never>, "name" | "encode"> & Pick<Codec<unknown>, "decode">;
 };
 
-/** What the overloads of the four functions below promise. */
+/** The return type of the overloads of the four functions below. */
 type Described<Kind extends "register" | "set" | "map"> = Descriptor & {
   readonly kind: Kind;
   readonly values: Values<never, never>;
@@ -250,7 +262,7 @@ const described = <Kind extends "register" | "set" | "map">(
     }),
   }) as Described<Kind>;
 
-/** One value for each key, read and replaced as a whole, with a version that grows. */
+/** Declares a keyspace with one versioned value for each key, read and replaced as a whole. */
 export function register<S extends StandardSchema>(
   options: CheckedOptions<S, AckedOptions>,
 ): Register<InputOf<S>, OutputOf<S>> & Acked;
@@ -280,11 +292,11 @@ export function register(options: AnyValueOptions = {}): Descriptor {
 }
 
 interface AsBigint {
-  /** Counts are read as `bigint`, exactly, whatever their size. Default: as `number`, and one beyond 2^53 - 1 is an error. */
+  /** Reads counts as exact `bigint`s. Default: as `number`, where a count beyond 2^53 - 1 is an error. */
   readonly bigint: true;
 }
 
-/** A 64-bit integer for each key; one that is not there is 0. */
+/** Declares a keyspace with a 64-bit integer for each key. A missing key counts as 0. */
 export function counter(options: AckedOptions & AsBigint): BigintCounter & Acked;
 export function counter(options: AckedOptions): Counter & Acked;
 export function counter(options: MergingOptions & AsBigint): MergingBigintCounter;
@@ -298,10 +310,13 @@ export function counter({ bigint, ...options }: KeyspaceOptions & Partial<AsBigi
   return { kind: "counter", options, ...(bigint === true ? { bigint } : {}) } as Descriptor;
 }
 
-/** Of an addition and a removal the later one wins: short for `conflicts: "timestamps"`, by default with `gossip`. */
+/** The later of an add and a removal wins: short for `conflicts: "timestamps"`, by default with `gossip`. */
 type LatestOptions = Partial<MergingOptions> & { readonly conflict: "latest"; readonly conflicts?: never };
 
-/** A set of values for each key. Members are equal when their bytes are: with JSON, when they have equal contents. */
+/**
+ * Declares a keyspace with a set for each key. Members are compared by their bytes, so JSON members by
+ * content.
+ */
 export function set<S extends StandardSchema>(
   options: CheckedOptions<S, LatestOptions>,
 ): MergingSetOf<InputOf<S>, OutputOf<S>>;
@@ -330,7 +345,7 @@ export function set({
   return described("set", chosen as AnyValueOptions);
 }
 
-/** Values under names (fields) for each key, each read and replaced on its own. */
+/** Declares a keyspace with a map of fields for each key. Each field is read and replaced on its own. */
 export function map<S extends StandardSchema>(
   options: CheckedOptions<S, AckedOptions>,
 ): MapOf<InputOf<S>, OutputOf<S>> & Acked;

@@ -1,11 +1,11 @@
 /**
- * Canonical JSON in which an object with one member stands for each value that JSON lacks:
+ * Canonical JSON with a tagged, one-member object for each value that JSON lacks:
  *
  *     {"$date":"2026-01-01T00:00:00.000Z"}  {"$bigint":"12"}   {"$bytes":"AQI="}  {"$number":"NaN"}
  *     {"$map":[[key,value],…]}              {"$set":[…]}       {"$undefined":null}
  *
- * An object of the program that looks like one of these gets one more `$`, which is taken off when it is read. This
- * format is stored: a new tag would change the meaning of existing data.
+ * An application object that looks like one of these is escaped with another `$`, which is removed on
+ * reading. This format is stored: a new tag would change the meaning of existing data.
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { canonicalJson, isPlain, richKindOf } from "./canonical-json.ts";
@@ -15,9 +15,10 @@ import { parseJson } from "./exact-json.ts";
 const TAG = /^\$+(date|bigint|bytes|number|map|set|undefined)$/;
 
 /**
- * JSON, and at any depth `Date`, `Map`, `Set`, `bigint`, `Uint8Array`, `NaN`, the infinities and `undefined`. A value
- * always has the same bytes. Maps and sets keep their order, so it is part of the value; objects do not. A `Buffer`
- * is read as a `Uint8Array`. Instances of other classes are refused.
+ * A codec for JSON plus, at any depth, `Date`, `Map`, `Set`, `bigint`, `Uint8Array`, `NaN`, the infinities
+ * and `undefined`. The encoding is deterministic. The order of maps and sets is kept and is part of the
+ * value; that of objects is not. A `Buffer` is read as a `Uint8Array`. Instances of other classes are
+ * rejected.
  */
 export function richJson<T>(): Codec<T> {
   return {
@@ -52,7 +53,7 @@ function tagged(value: unknown): unknown {
   }
 }
 
-/** The only member that is written of the object, if it has the name of a tag. */
+/** Returns the name of the object's only written member, if it looks like a tag. */
 function taggedMember(value: object): readonly [string, unknown] | null {
   const members = Object.entries(value).filter(([, member]) => member !== undefined);
   return members.length === 1 && TAG.test(members[0]![0]) ? members[0]! : null;

@@ -1,6 +1,6 @@
 /**
- * The published interface of validators, version 1 (standardschema.dev), as far as it is used here: zod, valibot, arktype and
- * others implement it. Written out, because an interface is no reason for a dependency.
+ * The part of Standard Schema version 1 (standardschema.dev) that the client uses. zod, valibot, arktype and
+ * others implement it. Copied here to avoid a dependency.
  */
 export interface StandardSchema<Input = unknown, Output = Input> {
   readonly "~standard": {
@@ -21,7 +21,7 @@ export interface StandardIssue {
 }
 
 type TypesOf<S extends StandardSchema> = NonNullable<S["~standard"]["types"]>;
-/** What may be written: before the schema's defaults and transformations. */
+/** The type that may be written, before the schema's defaults and transformations. */
 export type InputOf<S extends StandardSchema> = TypesOf<S>["input"];
-/** What is stored, and read. */
+/** The type that is stored and read. */
 export type OutputOf<S extends StandardSchema> = TypesOf<S>["output"];

@@ -1,15 +1,15 @@
-/** A schema and a codec together: what is written is checked and then encoded, what is read is decoded. */
+/** Combines a schema and a codec: writes are validated and encoded, reads are decoded. */
 import { InvalidValueError } from "../errors.ts";
 import { type Codec, json } from "./codec.ts";
 import type { StandardIssue, StandardResult, StandardSchema } from "./standard-schema.ts";
 
 /**
- * Values are checked when they are written: what is stored is the schema's output. What is read is decoded and not checked
- * again, since a schema that transforms would transform twice.
+ * Values are validated when written, and the schema's output is stored. Reads are decoded but not validated
+ * again, since a transforming schema would transform twice.
  */
 export interface Values<In, Out> {
   readonly codecName: string;
-  /** A promise only where the schema answers with one. Throws, or rejects with, `InvalidValueError`. */
+  /** Returns a promise only for an asynchronous schema. Throws, or rejects with, `InvalidValueError`. */
   readonly encode: (value: In) => Uint8Array | Promise<Uint8Array>;
   /** Throws `InvalidValueError`. */
   readonly decode: (bytes: Uint8Array) => Out;

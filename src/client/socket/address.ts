@@ -1,6 +1,6 @@
 /**
- * `kvorum://[user[:password]@]host[:port][,host[:port]…]`; `kvorums:` is the same over TLS. With `http:` or `https:` they are HTTP ports,
- * which web pages can reach.
+ * Parses cluster URLs: `kvorum://[user[:password]@]host[:port][,host[:port]…]`, or `kvorums:` for TLS. With
+ * `http:` or `https:` the ports are HTTP ports, which web pages can reach.
  */
 import { KvorumError } from "../../core/errors.ts";
 import type { SocketAddress } from "./channel.ts";

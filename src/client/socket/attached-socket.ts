@@ -19,11 +19,11 @@ export interface Login {
 }
 
 interface AttachedSocketOptions extends Login {
-  /** Present: TLS. */
+  /** If present, the connection uses TLS. */
   readonly tls?: TlsOptions;
 }
 
-/** As long as a node's answer to AUTH or ATTACH may be. */
+/** The maximum size of a node's reply to AUTH or ATTACH. */
 const MAX_GREETING_BYTES = 4096;
 
 export const dialSocket =
@@ -63,7 +63,7 @@ class AttachedSocket implements Channel {
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
-    // Until it is gone, it may still report an error.
+    // The socket may still emit an error while it closes.
     this.#socket.on("error", () => undefined);
     this.#socket.destroy();
   }

@@ -1,4 +1,4 @@
-/** What a link needs of whatever carries it: frames (src/api/wire) to one node and back. TCP and TLS do, and a browser's WebSocket. */
+/** The frame transport (src/api/wire) under a link to one node. Implemented by TCP, TLS and WebSocket. */
 import type { ErrorCode } from "../../core/errors.ts";
 
 export interface SocketAddress {
@@ -6,7 +6,7 @@ export interface SocketAddress {
   readonly port: number;
 }
 
-/** Why there is no connection. `unauthenticated` will not pass by itself. */
+/** Why a connection failed. `unauthenticated` is permanent. */
 export interface LinkError {
   readonly code: Extract<
     ErrorCode,
@@ -19,14 +19,14 @@ export interface ChannelOwner {
   /** Logged in: frames may be sent. */
   onAttached(): void;
   onFrame(frame: Uint8Array): void;
-  /** Nothing comes after that. Without `onAttached` before: why it never came to that. */
+  /** The final callback. Without an earlier `onAttached`, it says why connecting failed. */
   onLost(code: LinkError["code"], detail: string): void;
 }
 
 export interface Channel {
-  /** Only once it is attached. */
+  /** May be called only after `onAttached`. */
   send(frame: Uint8Array): void;
-  /** Says nothing to the owner any more. */
+  /** Closes the channel, without further callbacks to its owner. */
   close(): void;
 }
 

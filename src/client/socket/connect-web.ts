@@ -1,4 +1,4 @@
-/** From an address to a database where there is nothing but HTTP: in web pages. */
+/** `connect` for web pages, which can reach only the nodes' HTTP ports. */
 import { KvorumError } from "../../core/errors.ts";
 import type { ClientOptions, Database, Keyspaces } from "../connect.ts";
 import { parseTarget, type Target } from "./address.ts";
@@ -8,9 +8,10 @@ import { dialWebSocket } from "./web-socket.ts";
 export type WebConnectOptions<K extends Keyspaces> = ClientOptions<K> & Common;
 
 /**
- * Connects to the cluster of which the nodes in `url` are a part, `http://host:port[,host:port…]` or the same with `https:`, checks that
- * its keyspaces are what is declared, and gives them to you, each with the methods of its type. The ports are those for HTTP. These nodes alone
- * are talked to: they ask the others. Pages of other origins need the nodes' `corsOrigins`.
+ * Connects to a cluster, checks that its keyspaces match the declarations, and returns them with the methods
+ * of their types. `url` is `http://host:port[,host:port…]` or the same with `https:`, with the nodes' HTTP
+ * ports. The client talks only to these nodes, which forward to the others. Pages of other origins must be in
+ * the nodes' `corsOrigins`.
  *
  * Rejects as `connect` does outside of browsers.
  */

@@ -1,4 +1,4 @@
-/** From an address to a database: the client over sockets. */
+/** `connect` for Node.js: the client over sockets. */
 import { KvorumError } from "../../core/errors.ts";
 import type { ClientOptions, Database, Keyspaces } from "../connect.ts";
 import { directories } from "../directory/directory.ts";
@@ -13,17 +13,18 @@ export type ConnectOptions<K extends Keyspaces> = ClientOptions<K> &
   Common & {
     /** For `kvorums:`, as in Node's `tls.connect`: `ca`, and `cert` with `key` where the nodes want one. */
     readonly tls?: TlsOptions;
-    /** Where a node is to be reached whose own address is this one: for forwarded ports and proxies. */
+    /** Maps a node's advertised address to the one to dial, for forwarded ports and proxies. */
     readonly route?: (address: SocketAddress) => SocketAddress;
   };
 
 /**
- * Connects to the cluster of which the nodes in `url` are a part, `kvorum://host:port[,host:port…]`, checks that its
- * keyspaces are what is declared, and gives them to you, each with the methods of its type. `http://host:port` is for what runs in web
- * pages, too: it goes through these nodes' HTTP ports.
+ * Connects to a cluster, checks that its keyspaces match the declarations, and returns them with the methods
+ * of their types. `url` names some of its nodes: `kvorum://host:port[,host:port…]`. `http://host:port` goes
+ * through the nodes' HTTP ports, and also works in web pages.
  *
- * Rejects with `unreachable` when no node answers within `openTimeout`, `unauthenticated` when user and password do not fit,
- * `unknown-keyspace` or `contradiction` when the cluster's keyspaces are others. All of these are definite.
+ * Rejects with `unreachable` if no node answers within `openTimeout`, `unauthenticated` for a wrong user or
+ * password, and `unknown-keyspace` or `contradiction` if the cluster's keyspaces differ. All of these are
+ * definite.
  */
 export async function connect<const K extends Keyspaces = Record<never, never>>(
   url: string,

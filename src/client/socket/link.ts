@@ -1,4 +1,4 @@
-/** What is said over one channel to one node: requests out and replies in, and watches. It repeats nothing. */
+/** The client protocol over one channel to one node: requests, replies and watches. It never retries. */
 import { CodecError } from "../../core/bytes.ts";
 import { ERRORS } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
@@ -19,29 +19,32 @@ import type { Channel, Dial, LinkError, SocketAddress } from "./channel.ts";
 import { PendingMap } from "../../core/pending-map.ts";
 
 export interface LinkOptions {
-  /** Opens the way to a node. */
+  /** Opens a channel to a node. */
   readonly dial: Dial;
   /** Milliseconds until an attempt to connect is given up. */
   readonly connectTimeout: number;
-  /** Milliseconds of silence, while answers are awaited, after which the node is asked for a sign of life. */
+  /** Milliseconds of silence, while replies are awaited, after which the node is pinged. */
   readonly silence: number;
 }
 
 export interface LinkOwner {
   onAttached(): void;
   onTopology(topology: WireTopology): void;
-  /** Called once, after everything that was open has been answered. `error`: why it never was attached, or was lost. */
+  /**
+   * Called once, after all open requests have been answered. `error`: why the link failed to attach, or was
+   * lost.
+   */
   onClose(error: LinkError): void;
 }
 
 interface LinkWatch {
   readonly listener: WatchListener;
-  /** Everything up to this revision has been told. */
+  /** All events up to this revision have been delivered. */
   told: number | null;
   paused: boolean;
   /** The node waits until it is asked for the next page. */
   owesMore: boolean;
-  /** What came while it was paused: a page at most, and the end. */
+  /** Messages received while the watch was paused: at most one page, and the end. */
   held: WatchMessage[];
 }
 
@@ -173,11 +176,11 @@ export class Link {
     this.#lastHeard = performance.now();
     this.#asked = false;
     this.#watchdog = setInterval(() => this.#watch(), this.#options.silence / 2);
-    // A program may end meanwhile; a browser's timers know no such thing.
+    // Do not keep the process alive. Timers in browsers have no `unref`.
     this.#watchdog.unref?.();
   }
 
-  /** A machine that lost its power says nothing, for ever. */
+  /** Detects a dead peer: a machine that lost power never closes its connections. */
   #watch(): void {
     if (performance.now() - this.#lastHeard < this.#options.silence) return;
     if (this.idle && !this.#asked) {
@@ -269,7 +272,7 @@ export class Link {
     this.#owner.onClose(this.#error);
   }
 
-  /** Everything sent may have been done. */
+  /** Fails all open requests. Any of them may have taken effect. */
   #answerAll(): void {
     const open = [...this.#pending.values()];
     const admin = [...this.#pendingAdmin.values()];

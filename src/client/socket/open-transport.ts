@@ -1,4 +1,4 @@
-/** What every way of connecting has in common. */
+/** Options and set-up shared by the Node.js and browser versions of `connect`. */
 import { KvorumError } from "../../core/errors.ts";
 import { NodeClock } from "../../io/world/node-clock.ts";
 import { type ClientOptions, type Database, type Keyspaces, openClient } from "../connect.ts";
@@ -7,14 +7,14 @@ import { type SocketOptions, SocketTransport } from "./socket-transport.ts";
 import type { OptionNames } from "../calls/check-options.ts";
 
 export interface Common {
-  /** Of a user of the cluster, where it has users. They go before those in the address. */
+  /** Credentials, if the cluster has users. They override those in the URL. */
   readonly user?: string;
   readonly password?: string;
   /** Milliseconds until an attempt to connect to a node is given up. Default 3 000. */
   readonly connectTimeout?: number;
 }
 
-/** With those that only `connect` in Node.js reads. */
+/** Includes the options that only `connect` in Node.js reads. */
 const SOCKET_OPTIONS: OptionNames<Common & Record<"tls" | "route", unknown>> = {
   user: "username",
   password: "pass auth",
@@ -46,7 +46,7 @@ export async function openTransport<const K extends Keyspaces>(
     retryInterval: RETRY_MS,
   });
   try {
-    // Chance is for jitter only.
+    // Randomness is used only for jitter.
     const random = { next: () => Math.random() };
     return await openClient(transport, { clock: new NodeClock(), random }, options, SOCKET_OPTIONS);
   } catch (error) {
@@ -54,7 +54,7 @@ export async function openTransport<const K extends Keyspaces>(
   }
 }
 
-/** Why nobody could be reached is known to the transport. */
+/** Adds the transport's last connection error, which explains why no node was reached. */
 function explained(error: unknown, { lastError }: SocketTransport): unknown {
   if (!(error instanceof KvorumError) || error.code !== "unreachable" || lastError === null) return error;
   return new KvorumError("unreachable", `No node could be reached. The last attempt: ${lastError.detail}.`);

@@ -1,6 +1,6 @@
 /**
- * Brings the client's requests to the nodes of a cluster over sockets: one connection a node, opened when the first request
- * for it comes. Who the nodes are it learns from the first that answers.
+ * The client's transport over sockets: one connection per node, opened on the first request for it. It
+ * discovers the nodes from the first seed that answers.
  */
 import { ERRORS, type ErrorCode, KvorumError } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
@@ -24,15 +24,15 @@ import { Link, type LinkOptions } from "./link.ts";
 export interface SocketOptions extends LinkOptions {
   /** Nodes to begin with; one that answers is enough. */
   readonly seeds: readonly SocketAddress[];
-  /** Where a node is to be reached whose RESP address is this one: for port forwarding and proxies. */
+  /** Maps a node's advertised RESP address to the one to dial, for port forwarding and proxies. */
   readonly route?: (address: SocketAddress) => SocketAddress;
   /** Only the seeds can be reached, as from a web page: they forward what is for others. */
   readonly seedsOnly?: boolean;
-  /** Milliseconds between two rounds of asking everybody, while nobody answers. */
+  /** Milliseconds between rounds of connection attempts while no node answers. */
   readonly retryInterval: number;
 }
 
-/** What waits for a connection. */
+/** A request that waits for a connection. */
 interface Waiting {
   start(link: Link): void;
   fail(error: LinkError): void;
@@ -45,7 +45,7 @@ interface Place {
   waiting: Waiting[];
 }
 
-/** Between two rounds while the nodes refuse the client: its password is no longer right, and the next attempt will not change that. */
+/** The longest pause between rounds while nodes reject the client's password, which a retry will not fix. */
 const LONGEST_RETRY_MS = 60_000;
 
 const TRIM_INTERVAL_MS = 1_000;
@@ -54,7 +54,7 @@ export class SocketTransport implements ClientTransport {
   readonly #options: SocketOptions;
   readonly #places = new Map<NodeId, Place>();
   #listener: TransportListener | null = null;
-  /** Connections of which it is not known yet to which node they lead. */
+  /** Connections whose node is not yet known. */
   readonly #unnamed = new Set<Link>();
   #asking = false;
   #round: ReturnType<typeof setTimeout> | null = null;
@@ -64,7 +64,7 @@ export class SocketTransport implements ClientTransport {
   #refusals = 0;
   #hasLostLink = false;
   #closed = false;
-  /** Why nobody could be reached last. */
+  /** The most recent connection error. */
   lastError: LinkError | null = null;
 
   constructor(options: SocketOptions) {
@@ -80,7 +80,7 @@ export class SocketTransport implements ClientTransport {
     if (this.#asking || this.#closed) return;
     this.#asking = true;
     const open = [...this.#places.values()].flatMap(({ link }) => (link?.attached === true ? [link] : []));
-    // Each in turn would be tidier, but one that has fallen silent must not be asked alone.
+    // Ask all links rather than one in turn, since that one may have gone silent.
     if (open.length > 0) for (const link of open) link.askTopology();
     else this.#askSeeds();
   }
@@ -176,7 +176,10 @@ export class SocketTransport implements ClientTransport {
     return this.#options.seedsOnly === true ? null : (this.#listener!.subset?.() ?? null);
   }
 
-  /** Closes idle connections outside of the subset: to seeds, and to nodes that stood in. One stays, to ask for the topology. */
+  /**
+   * Closes idle connections outside the subset, to seeds and fallback nodes. Keeps one to ask for the
+   * topology.
+   */
   #trim(): void {
     const subset = this.#subset()!;
     let open = [...this.#places.values()].filter(({ link }) => link?.attached === true).length;
@@ -190,7 +193,7 @@ export class SocketTransport implements ClientTransport {
     }
   }
 
-  // Who is there
+  // Discovery
 
   #askSeeds(): void {
     const known = (this.#subset() ?? [...this.#places.keys()]).flatMap(
@@ -200,7 +203,7 @@ export class SocketTransport implements ClientTransport {
     for (const address of all.values()) this.#open(address, null);
   }
 
-  /** While nobody answers, everybody is asked again. */
+  /** Retries all nodes while none answers. */
   #askAgain(): void {
     if (this.#closed || this.#round !== null) return;
     const { retryInterval } = this.#options;
@@ -216,7 +219,7 @@ export class SocketTransport implements ClientTransport {
     let named = node;
     const link: Link = new Link(this.#options.route?.(address) ?? address, this.#options, {
       onAttached: () => {
-        // Another cluster may answer at this address now. Its topology then comes before all else that it says.
+        // Another cluster may answer at this address now. Its topology must arrive before any of its replies.
         if (named === null || this.#hasLostLink) link.askTopology();
         if (named !== null) this.#flush(named, link);
       },
@@ -239,7 +242,7 @@ export class SocketTransport implements ClientTransport {
     return link;
   }
 
-  /** False: it is not needed, as there is another one to that node. */
+  /** Returns false if the link is redundant, because the node already has one. */
   #adopt(node: NodeId | null, link: Link): boolean {
     if (node === null) return false;
     const place = this.#place(node);

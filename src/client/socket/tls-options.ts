@@ -1,4 +1,4 @@
-/** The options of Node's `tls.connect`, in types that need none of Node's: web projects do not have those. */
+/** The options of Node's `tls.connect`, declared without Node's types, which web projects lack. */
 type Bytes = string | Uint8Array;
 
 interface ServerCertificate {
@@ -12,7 +12,7 @@ interface ServerCertificate {
   readonly raw: Uint8Array;
 }
 
-/** A method's parameters may be more precise where it is given. */
+/** Declared as methods, so that an implementation may narrow its parameter types. */
 interface Checks {
   checkServerIdentity(hostname: string, certificate: ServerCertificate): Error | undefined;
 }
@@ -25,7 +25,7 @@ export interface TlsOptions extends Readonly<Partial<Record<Rare, unknown>>> {
   /** PEM: the client's own certificate, where the nodes want one. */
   readonly cert?: Bytes | readonly Bytes[] | undefined;
   readonly key?: Bytes | readonly (Bytes | object)[] | undefined;
-  /** Of the key. */
+  /** The passphrase of `key`. */
   readonly passphrase?: string | undefined;
   readonly pfx?: Bytes | readonly (Bytes | object)[] | undefined;
   /** The name that the node's certificate has to have, where it is not that of the address. */

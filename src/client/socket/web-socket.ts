@@ -34,7 +34,7 @@ function open(socket: WebSocket, owner: ChannelOwner): ReturnType<Dial> {
     if (closed) return;
     if (data instanceof ArrayBuffer) owner.onFrame(new Uint8Array(data));
   });
-  // What an error was is told to nobody but the browser's console; "close" follows.
+  // Only the browser's console gets the details of an error; a "close" event follows it.
   socket.addEventListener("close", ({ code, reason }) => {
     if (closed) return;
     closed = true;
@@ -48,7 +48,7 @@ function open(socket: WebSocket, owner: ChannelOwner): ReturnType<Dial> {
       );
   });
   return {
-    // The types of the DOM refuse shared memory, in which no frame lies.
+    // The DOM's types reject shared memory, which frames never use.
     send: (frame) => socket.send(frame as Uint8Array<ArrayBuffer>),
     close: () => {
       closed = true;

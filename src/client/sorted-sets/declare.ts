@@ -17,7 +17,9 @@ import type { FitsJson } from "../schema/json-type.ts";
 
 export type SortedSetOf<In, Out = In, Choices = unknown> = Opened<SortedSetKeyspace<In, Out, Choices>>;
 
-/** For each key distinct members in the order of their scores, and of their bytes where scores are equal. */
+/**
+ * Declares a keyspace with a sorted set for each key: distinct members, ordered by score and then by bytes.
+ */
 export function sortedSet<S extends StandardSchema>(
   options: CheckedOptions<S, AckedOptions>,
 ): SortedSetOf<InputOf<S>, OutputOf<S>, OfAck>;

@@ -26,7 +26,7 @@ import { type Combination, combining } from "../keyspaces/algebra.ts";
 import type { Area, Nearby, Place } from "./places.ts";
 import { checkOptions } from "../calls/check-options.ts";
 
-/** What transactions have of it. */
+/** The reads available in transactions. */
 const READS = [
   ...KEY_READS,
   "score",
@@ -68,7 +68,7 @@ export class SortedSetKeyspace<In, Out = In, Choices = unknown> extends Keyspace
     return scoped(this.operations, scope, READS, WRITES);
   }
 
-  /** Whether the member is new; with `only`, whether anything changed. */
+  /** Adds a member or updates its score. Returns whether it is new; with `only`, whether anything changed. */
   add(
     key: string,
     member: In,
@@ -78,7 +78,7 @@ export class SortedSetKeyspace<In, Out = In, Choices = unknown> extends Keyspace
     return this.writing((at) => at.add(key, member, score, options), options);
   }
 
-  /** How many are new; with `only`, how many are new or changed. At least one has to be given. */
+  /** Adds one or more members. Returns how many are new; with `only`, how many are new or changed. */
   addAll(
     key: string,
     entries: readonly Scored<In>[],
@@ -87,27 +87,27 @@ export class SortedSetKeyspace<In, Out = In, Choices = unknown> extends Keyspace
     return this.writing((at) => at.addAll(key, entries, options), options);
   }
 
-  /** The new score. A member that is not there starts at 0. */
+  /** Adds to a member's score, and returns the new score. A missing member starts at 0. */
   increment(key: string, member: In, by = 1, options?: WriteOptions & Choices): Promise<number> {
     return this.writing((at) => at.increment(key, member, by), options, "additive");
   }
 
-  /** Whether it was a member. A sorted set without members is not there. */
+  /** Removes a member. Returns whether it was in the set. Removing the last member deletes the key. */
   remove(key: string, member: In, options?: WriteOptions & Choices): Promise<boolean> {
     return this.writing((at) => at.remove(key, member), options);
   }
 
-  /** How many of them were members. */
+  /** Removes members. Returns how many were in the set. */
   removeAll(key: string, members: readonly In[], options?: WriteOptions & Choices): Promise<number> {
     return this.writing((at) => at.removeAll(key, members), options);
   }
 
-  /** How many were removed. */
+  /** Removes the members in a score range. Returns their number. */
   removeRange(key: string, range: ScoreRange, options?: WriteOptions & Choices): Promise<number> {
     return this.writing((at) => at.removeRange(key, range), options);
   }
 
-  /** Keeps the `keep` lowest members, or with `reverse` the highest. How many were removed. */
+  /** Keeps the `keep` lowest members, or with `reverse` the highest. Returns how many were removed. */
   trim(key: string, keep: number, options?: ScoreOrder & WriteOptions & Choices): Promise<number> {
     return this.writing((at) => at.trim(key, keep, options), options);
   }
@@ -122,7 +122,7 @@ export class SortedSetKeyspace<In, Out = In, Choices = unknown> extends Keyspace
     return this.writing((at) => at.popMax(key, count), options);
   }
 
-  /** Removes the whole sorted set. Whether it was there. */
+  /** Deletes the whole sorted set. Returns whether it existed. */
   clear(key: string, options?: WriteOptions & Choices): Promise<boolean> {
     return this.writing((at) => at.clear(key), options);
   }
@@ -135,22 +135,22 @@ export class SortedSetKeyspace<In, Out = In, Choices = unknown> extends Keyspace
     return this.reading((at) => at.scores(key, members), options);
   }
 
-  /** How many members come before it. */
+  /** Returns the number of members before this one. */
   rank(key: string, member: In, options?: ScoreOrder & ReadOptions): Promise<number | undefined> {
     return this.reading((at) => at.rank(key, member, options), options);
   }
 
-  /** How many members there are, in all or within a range. */
+  /** Returns the number of members, in total or within a range. */
   size(key: string, options?: ScoreRange & ReadOptions): Promise<number> {
     return this.reading((at) => at.size(key, options), options);
   }
 
-  /** Members in order, as they are at one moment: at most a million, and 64 MiB. */
+  /** Reads members in order, atomically: at most a million and 64 MiB. */
   range(key: string, options?: ScoreQuery & ReadOptions): Promise<Scored<Out>[]> {
     return this.reading((at) => at.range(key, options), options);
   }
 
-  /** For an index whose members all have the same score, and are stored by `codec: text()`. */
+  /** Reads a lexicographic range. All members must have the same score and use `codec: text()`. */
   rangeByText(key: string, options?: TextQuery & ReadOptions): Promise<Out[]> {
     return this.reading((at) => at.rangeByText(key, options), options);
   }
@@ -159,12 +159,12 @@ export class SortedSetKeyspace<In, Out = In, Choices = unknown> extends Keyspace
     return this.reading((at) => at.sizeByText(key, options), options);
   }
 
-  /** How many were removed. */
+  /** Removes a lexicographic range. Returns how many members were removed. */
   removeByText(key: string, range: TextRange, options?: WriteOptions & Choices): Promise<number> {
     return this.writing((at) => at.removeByText(key, range), options);
   }
 
-  /** Gives the member a score that stands for the place. Whether it is new. */
+  /** Adds a member with a score that encodes the place. Returns whether it is new. */
   addPlace(key: string, member: In, place: Place, options?: WriteOptions & Choices): Promise<boolean> {
     return this.writing((at) => at.addPlace(key, member, place), options);
   }
@@ -173,7 +173,7 @@ export class SortedSetKeyspace<In, Out = In, Choices = unknown> extends Keyspace
     return this.reading((at) => at.place(key, member), options);
   }
 
-  /** In metres. Undefined unless both are members. */
+  /** Returns the distance in metres, or undefined unless both are members. */
   distance(key: string, from: In, to: In, options?: ReadOptions): Promise<number | undefined> {
     return this.reading((at) => at.distance(key, from, to), options);
   }
@@ -183,7 +183,10 @@ export class SortedSetKeyspace<In, Out = In, Choices = unknown> extends Keyspace
     return this.reading((at) => at.nearby(key, area), options);
   }
 
-  /** Of the sorted sets as they are at one moment, in any shards; the lowest score first. */
+  /**
+   * Returns the union, intersection or difference of sorted sets in any shards, read atomically, lowest score
+   * first.
+   */
   async combine(
     how: Combination,
     sources: readonly string[],
@@ -195,7 +198,7 @@ export class SortedSetKeyspace<In, Out = In, Choices = unknown> extends Keyspace
     return this.operations.entries(await readAcross(this.caller, command, options));
   }
 
-  /** Replaces `destination` by the result. Its size. */
+  /** Like `combine`, but stores the result in `destination`, replacing it. Returns its size. */
   async combineInto(
     destination: string,
     how: Combination,
@@ -208,7 +211,10 @@ export class SortedSetKeyspace<In, Out = In, Choices = unknown> extends Keyspace
     return numberOf(await writeAcross(this.caller, command, options));
   }
 
-  /** Walks through the members in no particular order. One that is there throughout comes exactly once, also if its score changes. */
+  /**
+   * Iterates over the members in no particular order. A member that exists throughout is returned exactly
+   * once, even if its score changes.
+   */
   async *entries(key: string, options: ElementOptions = {}): AsyncGenerator<Scored<Out>, void, undefined> {
     for await (const page of elements(this.caller, ".zscan", this.operations.names, key, options)) {
       for (let at = 0; at < page.length; at += 2) {
@@ -218,7 +224,7 @@ export class SortedSetKeyspace<In, Out = In, Choices = unknown> extends Keyspace
     }
   }
 
-  /** The keys whose members or scores change. What changed in them has to be read. */
+  /** Watches for keys whose members or scores change. Changes carry no values. */
   watch(options?: WatchOptions): Watch<never> {
     return this.watching(notAString, options);
   }

@@ -2,15 +2,20 @@ import type { MergingReadOptions, MergingWriteOptions } from "../calls/options.t
 import type { MergingKeyspace, MergingPageSize } from "../keyspaces/merging.ts";
 import type { Scored, ScoreOrder, ScoreQuery, ScoreRange, TextQuery, TextRange } from "./operations.ts";
 
-/** Sorted sets whose replicas merge, member by member. Ranks and ranges sort the whole set, of at most 100,000 members. */
+/**
+ * Sorted sets that merge member by member. Ranks and ranges sort the whole set, of at most 100,000 members.
+ */
 export interface MergingSortedSetKeyspace<In, Out = In> extends Omit<
   MergingKeyspace,
   "expire" | "persist" | "expiresIn"
 > {
-  /** Whether the member is new. With `conflicts` `max` or `min`, only a higher or lower score replaces one. */
+  /**
+   * Returns whether the member is new. With `conflicts` `max` or `min`, only a higher or lower score replaces
+   * the old one.
+   */
   add(key: string, member: In, score: number, options?: MergingWriteOptions): Promise<boolean>;
   addAll(key: string, entries: readonly Scored<In>[], options?: MergingWriteOptions): Promise<number>;
-  /** By a whole number. Not sent again by itself, as in counters. */
+  /** Adds an integer to the score. As for counters, not retried after an unknown outcome. */
   increment(key: string, member: In, by?: number, options?: MergingWriteOptions): Promise<number>;
   remove(key: string, member: In, options?: MergingWriteOptions): Promise<boolean>;
   removeAll(key: string, members: readonly In[], options?: MergingWriteOptions): Promise<number>;

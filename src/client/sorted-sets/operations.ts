@@ -20,7 +20,10 @@ export interface Scored<T> {
 }
 
 export interface ScoreCondition {
-  /** Writes only `new` members, or only `existing` ones; or changes a score only to a `higher` or `lower` one, and adds new members. */
+  /**
+   * `new` only adds members, and `existing` only updates them. `higher` and `lower` change a score only in
+   * that direction, and still add new members.
+   */
   readonly only?: "new" | "existing" | "higher" | "lower";
 }
 
@@ -44,7 +47,10 @@ interface Paging extends ScoreOrder {
 
 export type ScoreQuery = ScoreRange & Paging;
 
-/** For members with equal scores, by the bytes of their text. `min` and `max` are included, `above` and `below` are not; all that are given hold. */
+/**
+ * A bytewise range of members with equal scores. `min` and `max` are inclusive, `above` and `below`
+ * exclusive; all given bounds apply.
+ */
 export interface TextRange {
   readonly prefix?: string;
   readonly min?: string;
@@ -55,11 +61,11 @@ export interface TextRange {
 
 export type TextQuery = TextRange & Paging;
 
-/** Not for a difference, which keeps the scores of the first. */
+/** How scores are combined. Not for a difference, which keeps the scores of the first set. */
 export interface Weighting {
   /** A factor for each source. Default 1. */
   readonly weights?: readonly number[];
-  /** Of a member's weighted scores. Default `sum`. */
+  /** How a member's weighted scores are aggregated. Default `sum`. */
   readonly aggregate?: "sum" | "min" | "max";
 }
 

@@ -1,4 +1,4 @@
-/** Members whose scores stand for places on Earth. */
+/** Geospatial members, whose scores encode places on Earth. */
 import type { Reply } from "../../core/reply.ts";
 import { type Args, checkedCount, word } from "../calls/operation.ts";
 import { arrayOf, doubleOf } from "../calls/replies.ts";

@@ -15,7 +15,9 @@ import type { FitsJson } from "../schema/json-type.ts";
 
 export type StreamOf<In, Out = In, Choices = unknown> = Opened<StreamKeyspace<In, Out, Choices>>;
 
-/** For each key a log of values, which readers follow alone or share in groups. */
+/**
+ * Declares a keyspace with a log of values for each key, which readers follow alone or in consumer groups.
+ */
 export function stream<S extends StandardSchema>(
   options: CheckedOptions<S, AckedOptions>,
 ): StreamOf<InputOf<S>, OutputOf<S>, OfAck>;

@@ -41,7 +41,7 @@ import {
 } from "./operations.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 
-/** What transactions have of it. */
+/** The reads available in transactions. */
 const READS = [...KEY_READS, "size", "range", "pending"] as const;
 const WRITES = [...KEY_WRITES, "append", "remove", "trim", "ack", "clear"] as const;
 
@@ -85,22 +85,22 @@ export class StreamKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     return scoped(this.operations, scope, READS, WRITES);
   }
 
-  /** The id of the new entry. */
+  /** Appends an entry. Returns its id. */
   append(key: string, value: In, options?: AppendOptions & WriteOptions & Choices): Promise<string> {
     return this.writing((at) => at.append(key, value, options), options);
   }
 
-  /** How many were there. A stream without entries stays, with its last id and its groups. */
+  /** Removes entries, and returns how many existed. An emptied stream keeps its last id and its groups. */
   remove(key: string, ids: string | readonly string[], options?: WriteOptions & Choices): Promise<number> {
     return this.writing((at) => at.remove(key, ids), options);
   }
 
-  /** Keeps the `keep` newest entries, or removes those `before` an id. How many were removed. */
+  /** Keeps the `keep` newest entries, or removes those `before` an id. Returns how many were removed. */
   trim(key: string, options: Retention & WriteOptions & Choices): Promise<number> {
     return this.writing((at) => at.trim(key, options), options);
   }
 
-  /** Removes the stream with its groups. Whether it was there. */
+  /** Deletes the stream with its groups. Returns whether it existed. */
   clear(key: string, options?: WriteOptions & Choices): Promise<boolean> {
     return this.writing((at) => at.clear(key), options);
   }
@@ -109,14 +109,14 @@ export class StreamKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     return this.reading((at) => at.size(key), options);
   }
 
-  /** Entries in order, as they are at one moment: at most a million, and 64 MiB. */
+  /** Reads entries in order, atomically: at most a million and 64 MiB. */
   range(key: string, options?: StreamQuery & ReadOptions): Promise<StreamEntry<Out>[]> {
     return this.reading((at) => at.range(key, options), options);
   }
 
   /**
-   * Every entry once and in order, unless it is removed before its turn; then waits for more, through failovers. Throws `aborted` for the
-   * signal or a closed client.
+   * Yields every entry once and in order, unless it is removed first; then waits for more, across failovers.
+   * Throws `aborted` if the signal aborts or the client closes.
    */
   async *follow(
     key: string,
@@ -140,7 +140,9 @@ export class StreamKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     }
   }
 
-  /** Creates the stream too, if need be. False: the group exists, and stays as it is. */
+  /**
+   * Creates a consumer group, and the stream if needed. Returns false, changing nothing, if the group exists.
+   */
   createGroup(key: string, group: string, options?: StreamStart & WriteOptions & Choices): Promise<boolean> {
     return this.writing(
       (at) => at.createGroup(key, group, options?.after).taking<StreamStart>(options ?? {}, START),
@@ -148,17 +150,20 @@ export class StreamKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     );
   }
 
-  /** Whether it was there. The stream must exist. */
+  /** Removes a consumer group. Returns whether it existed. The stream must exist. */
   removeGroup(key: string, group: string, options?: WriteOptions & Choices): Promise<boolean> {
     return this.writing((at) => at.removeGroup(key, group), options);
   }
 
-  /** How many entries were pending for it: nobody can claim them afterwards. */
+  /** Removes a consumer. Returns the number of its pending entries, which can no longer be claimed. */
   removeConsumer(key: string, options: GroupMember & WriteOptions & Choices): Promise<number> {
     return this.writing((at) => at.removeConsumer(key, options), options);
   }
 
-  /** Entries that nobody in the group has had. They are pending until `ack`, and may be so after an error that is not definite. */
+  /**
+   * Takes entries not yet delivered to the group. They are pending until `ack`, and may be so after an
+   * indefinite error.
+   */
   async take(key: string, options: StreamTake & Choices): Promise<StreamEntry<Out>[]> {
     checkOptions(options, TAKE, WRITE_OPTIONS);
     const { group, limit, signal, wait = 0 } = options;
@@ -190,7 +195,7 @@ export class StreamKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     return result ?? [];
   }
 
-  /** How many of them were pending. */
+  /** Acknowledges entries. Returns how many were pending. */
   ack(
     key: string,
     group: string,
@@ -200,7 +205,10 @@ export class StreamKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     return this.writing((at) => at.ack(key, group, ids), options);
   }
 
-  /** Takes over what has been pending for long. One call looks at ten times `limit` entries: go on while there is a cursor. */
+  /**
+   * Takes over entries pending for at least `idle`. One call examines ten times `limit` entries: continue
+   * while it returns a cursor.
+   */
   claim(key: string, options: StreamClaim & WriteOptions & Choices): Promise<Claimed<Out>> {
     return this.writing((at) => at.claim(key, options), options);
   }
@@ -209,7 +217,7 @@ export class StreamKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     return this.reading((at) => at.pending(key, group, options), options);
   }
 
-  /** The stream must exist. */
+  /** Lists the consumer groups. The stream must exist. */
   async groups(key: string, options?: ReadOptions): Promise<StreamGroup[]> {
     checkOptions(options, READ_OPTIONS);
     const inside = this.operations.names.inside(key);
@@ -217,7 +225,9 @@ export class StreamKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     return groupsOf(await this.caller.read(this.#target(inside), command, options), decodeText);
   }
 
-  /** The keys whose entries, groups or consumers change; not deliveries and acknowledgements. */
+  /**
+   * Watches for keys whose entries, groups or consumers change. Deliveries and acknowledgements do not count.
+   */
   watch(options?: WatchOptions): Watch<never> {
     return this.watching(notAString, options);
   }

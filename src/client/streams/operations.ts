@@ -25,19 +25,22 @@ export const DEFAULT_LIMIT = 100;
 export interface StreamEntry<T> {
   /** `milliseconds-sequence`; it grows from entry to entry. */
   readonly id: string;
-  /** Throws `InvalidValueError` if another client wrote what cannot be decoded: such an entry does not hold up the others. */
+  /**
+   * Decoded on access: throws `InvalidValueError` if another client wrote an undecodable value, so that such
+   * an entry does not block the others.
+   */
   readonly value: T;
 }
 
 export interface AppendOptions {
-  /** Above all earlier ones. Default: from the shard's time. */
+  /** The entry's id, greater than all earlier ones. Default: derived from the shard's time. */
   readonly id?: string;
-  /** Only so many of the newest entries stay. */
+  /** Trims the stream to this many of the newest entries. */
   readonly keep?: number;
 }
 
 export interface StreamRange {
-  /** Ids, both excluded. */
+  /** Exclusive bounds on the ids. */
   readonly after?: string;
   readonly before?: string;
   readonly limit?: number;
@@ -55,7 +58,7 @@ export interface GroupMember {
 }
 
 export interface StreamClaim extends GroupMember {
-  /** Only entries that have been pending for so long. */
+  /** Claims only entries that have been pending for at least this many milliseconds. */
   readonly idle: Millis;
   /** From the previous call. */
   readonly cursor?: string | null;

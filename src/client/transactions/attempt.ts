@@ -1,4 +1,4 @@
-/** One run of a transaction's function: what it has read, at which versions, and what it wants to write. */
+/** One run of a transaction's function: its read set with versions, and its buffered writes. */
 import { binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Reply } from "../../core/reply.ts";
@@ -12,18 +12,18 @@ import { type Fence, fenceCheck } from "./fence.ts";
 import type { TransactionScope } from "./scope.ts";
 import type { Turns } from "./turns.ts";
 
-/** Replies to reads, all of one moment, by `nameOf` their commands. */
+/** Replies to reads at a single point in time, keyed by `nameOf` their commands. */
 export type Snapshot = ReadonlyMap<string, Reply>;
 
 interface Touched extends PlacedKey {
-  /** Null: it was not read. */
+  /** Null if the key was not read. */
   version: number | null;
-  /** Transactions were taking turns at it when it was read. */
+  /** Whether transactions were queueing at the key when it was read. */
   isContended: boolean;
   readonly writes: Operation<unknown>[];
 }
 
-/** Versions that are asked for at a time. */
+/** The number of versions fetched per request. */
 const CHECKED_AT_ONCE = 1000;
 
 export class Attempt {
@@ -37,7 +37,7 @@ export class Attempt {
   #isOfOneMoment = true;
   /** Kept, as the function may have caught it. */
   #conflict: KvorumError | null = null;
-  /** The keys for whose sake it did not try to commit. */
+  /** The contended keys that made this attempt yield instead of committing. */
   #yielded: readonly Touched[] = [];
   #ended = false;
 
@@ -51,13 +51,13 @@ export class Attempt {
     return this.#writes.length > 0;
   }
 
-  /** `keyspace`: where its keys have to lie; null: wherever they do. */
+  /** `keyspace`: the keyspace that its keys must belong to; null: any. */
   scope(keyspace: string | null): TransactionScope {
     return {
       read: (operation) => this.#read(keyspace, operation),
       write: (operation) => {
         operation.checkAsPart();
-        // What a schema has against the value is thrown by the commit.
+        // A schema's rejection of the value is thrown by the commit.
         if (operation.rest instanceof Promise) operation.rest.catch(() => undefined);
         this.#touch(keyspace, operation.key).writes.push(operation);
         this.#writes.push(operation);
@@ -99,7 +99,10 @@ export class Attempt {
     return arrayOf(await this.#ask(touched, read));
   }
 
-  /** Only the shard knows what commands do: it tries the key's writes, reads, and keeps nothing. */
+  /**
+   * Read-your-writes. Only the shard can execute commands, so it applies the key's writes, reads, and rolls
+   * back.
+   */
   async #readWritten(touched: Touched, operation: Operation<unknown>): Promise<readonly Reply[]> {
     this.#isOfOneMoment = false;
     const calls = [versionOf(touched), ...(await commandsOf([...touched.writes, operation]))];
@@ -114,8 +117,8 @@ export class Attempt {
   }
 
   /**
-   * Throws `conflict` where something that was read has changed. `yields`: also instead of writing a key at which
-   * others wait for their turn, whom a client that commits in a loop would otherwise beat every time.
+   * Throws `conflict` if a key that was read has changed. With `yields`, also throws it instead of writing a
+   * key at which others are queued, since a client that commits in a loop would starve them.
    */
   async commit(fence: Fence | undefined, turns: Turns, yields: boolean): Promise<void> {
     if (!this.writes && fence === undefined) return this.confirmReads();
@@ -129,7 +132,7 @@ export class Attempt {
       calls.unshift(fenceCheck(fence));
       keys.push({ keyspace: null, key: calls[0]!.args[0]! });
     }
-    // Everybody wants a queue's one key, and keys of the shard that decides are not held.
+    // A queue's single key is hot, so let its shard decide: the deciding shard's keys are not locked.
     const decider = this.#writes.find(({ name }) => name.startsWith("queue."))?.key ?? null;
     await this.#caller.write(
       { kind: "shards", keys, decider },
@@ -140,7 +143,10 @@ export class Attempt {
     turns.onCommitted(written);
   }
 
-  /** After a conflict: keys that others want too. Of very many that were read, the first are looked at. */
+  /**
+   * After a conflict, returns the keys that others want too. Of a very large read set, checks only the first
+   * keys.
+   */
   async contendedKeys(): Promise<readonly PlacedKey[]> {
     if (this.#yielded.length > 0) return this.#yielded;
     const read = this.#keysRead.slice(0, CHECKED_AT_ONCE);
@@ -149,8 +155,8 @@ export class Attempt {
   }
 
   /**
-   * Throws `conflict` unless all that was read was so at one moment. Keys that have the same versions when they are asked for again had
-   * them between the two rounds; so this takes no log entry.
+   * Throws `conflict` unless all reads were consistent at one point in time. Keys whose versions are
+   * unchanged on a second read had them between the two rounds, so this needs no log entry.
    */
   async confirmReads(): Promise<void> {
     const read = this.#end();
@@ -162,7 +168,7 @@ export class Attempt {
       await Promise.all(read.slice(from, from + CHECKED_AT_ONCE).map(confirm));
   }
 
-  /** Answers the keys that were read. */
+  /** Ends the attempt, and returns the keys that were read. */
   #end(): readonly Touched[] {
     this.#ended = true;
     if (this.#conflict !== null) throw this.#conflict;
@@ -173,7 +179,7 @@ export class Attempt {
     return [...this.#keys.values()].filter(({ version }) => version !== null);
   }
 
-  /** The same reads again, all in one step, which writers cannot disturb. */
+  /** Repeats all reads in one atomic step, which writers cannot disturb. */
   async snapshot(): Promise<Snapshot> {
     const calls = [...this.#reads];
     const reply = await this.#caller.write(

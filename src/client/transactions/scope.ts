@@ -17,7 +17,9 @@ export interface Transactional<View> {
   [WITHIN](scope: TransactionScope): View;
 }
 
-/** Operations of a keyspace inside a transaction. Writes have no result, as they are done later. */
+/**
+ * A keyspace's operations inside a transaction. Writes have no result, since they are deferred to the commit.
+ */
 export type Scoped<Ops, Reads extends keyof Ops, Writes extends keyof Ops> = {
   readonly [Name in Reads | Writes]: Ops[Name] extends (...args: infer Args) => Operation<infer Result>
     ? (...args: Args) => Name extends Reads ? Promise<Result> : void
@@ -33,7 +35,7 @@ export function scoped<Ops, Reads extends keyof Ops, Writes extends keyof Ops>(
   const make = (name: keyof Ops, args: unknown[]): Operation<unknown> => {
     const method = operations[name] as (...args: unknown[]) => Operation<unknown>;
     const operation = method.apply(operations, args);
-    // Outside a transaction the same method takes options after its arguments: they must not pass unnoticed here.
+    // Outside a transaction the method takes trailing options. They must not be silently ignored here.
     const last = args.length > method.length ? args.at(-1) : undefined;
     if (typeof last === "object" && last !== null && isPlain(last)) operation.options ??= last;
     return operation;
@@ -45,8 +47,8 @@ export function scoped<Ops, Reads extends keyof Ops, Writes extends keyof Ops>(
 }
 
 /**
- * Does `write`, which changes nothing where something `exists`, and answers whether it will. The write is noted at
- * once, so it is done also for a function that does not wait for the answer, as it need not for other writes.
+ * Buffers `write`, which has no effect if its target `exists`, and resolves to whether it will have one. The
+ * write is buffered synchronously, so like other writes it need not be awaited.
  */
 export function addWithin(
   scope: TransactionScope,
@@ -54,7 +56,7 @@ export function addWithin(
   write: Operation<unknown>,
 ): Promise<boolean> {
   const isNew = scope.read(exists).then((isThere) => !isThere);
-  // Who does not wait for the answer has no use for its failure either; a conflict is kept for the commit.
+  // A caller that ignores the result ignores its failure too; a conflict is kept for the commit.
   isNew.catch(() => undefined);
   scope.write(write);
   return isNew;

@@ -1,6 +1,6 @@
 /**
- * Runs a transaction's function until it commits: optimistically at first, and after a conflict in its turn. No key
- * is held while it runs, so a client that dies blocks no read or write.
+ * Runs a transaction's function until it commits: optimistically at first, and after a conflict by queueing
+ * at the contended keys. No key is locked while the function runs, so a dead client blocks no read or write.
  */
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -18,7 +18,7 @@ import { keyspaceNameOf } from "../../core/keyspace-name.ts";
 export interface TransactionOptions {
   /** Milliseconds for all attempts together; at most ten minutes. Default 30 000. */
   readonly timeout?: Millis;
-  /** How often the function runs at most; then a `conflict` is thrown. Default: until the timeout. */
+  /** The maximum number of runs, after which `conflict` is thrown. Default: until the timeout. */
   readonly attempts?: number;
   readonly signal?: AbortSignalLike;
   /** Commits only while this lock is held; otherwise a definite `fenced`. */
@@ -36,10 +36,15 @@ export type TransactionBody<Tx, R> = (tx: Tx, scope: TransactionScope) => R | Pr
 
 const DEFAULT_TIMEOUT_MS = 30_000;
 export const BACKOFF: Backoff = { base: 2, cap: 250 };
-/** In its turn a transaction loses only to writers that take none, and others wait while it pauses. */
+/**
+ * A short backoff: during its turn a transaction loses only to writers that do not queue, and others wait for
+ * it.
+ */
 const BACKOFF_IN_TURN: Backoff = { base: 1, cap: 8 };
 
-/** Starts the time for all attempts. `bounds` are those of one request from then on, and throws when none is left. */
+/**
+ * Starts the timeout of all attempts. `bounds` returns those of the next request, and throws once time is up.
+ */
 export function limitsOf(
   { driver: { clock } }: Caller,
   { timeout = DEFAULT_TIMEOUT_MS, attempts = Infinity, signal }: TransactionOptions,
@@ -55,7 +60,7 @@ export function limitsOf(
   return { timeout, attempts, deadline, bounds };
 }
 
-/** `keyspace`: where the keys of the body's `scope` have to lie; null: wherever they do. */
+/** `keyspace`: the keyspace that the keys of the body's `scope` must belong to; null: any. */
 export async function transact<Tx, R>(
   caller: Caller,
   body: TransactionBody<Tx, R>,
@@ -77,14 +82,14 @@ export async function transact<Tx, R>(
         () => body(viewOf(caller, attempt) as Tx, attempt.scope(keyspace)),
         () => {
           commitBegan = clock.now();
-          // Only a run that can be repeated lets others go first: the line may be that of a dead client.
+          // Yield to waiters only if another run is possible: they may belong to a dead client.
           const mayRunAgain = made < attempts && deadline - commitBegan > 3 * (commitBegan - began);
           return attempt.commit(fence, turns, mayRunAgain && turns.areOffered);
         },
       );
       if (!(outcome instanceof KvorumError)) return outcome.result;
-      // A conflict is a better end than a commit whose outcome the deadline leaves unknown. A commit that
-      // waited among many rivals says little about the next one.
+      // Prefer a definite conflict to a commit that the deadline would leave with an unknown outcome. A
+      // commit that waited under heavy contention says little about the next one.
       const took = Math.min(clock.now(), commitBegan + timeout / 10) - began;
       const lastStart = deadline - 2 * took;
       if (made >= attempts || clock.now() >= lastStart) throw outcome;
@@ -95,7 +100,7 @@ export async function transact<Tx, R>(
         await new Promise<void>((resolve) => void clock.setTimer(pause, resolve));
       }
       if (!(await turns.wait(lastStart, signal)) || clock.now() >= lastStart) throw outcome;
-      // Who reads many keys would otherwise never find all of them at rest.
+      // Without a snapshot, a transaction that reads many busy keys might never see a consistent state.
       snapshot = attempt.writes ? null : await attempt.snapshot();
     }
   } finally {
@@ -103,7 +108,7 @@ export async function transact<Tx, R>(
   }
 }
 
-/** Answers the attempt's own conflict, and throws everything else. */
+/** Returns the attempt's own conflict, and throws all other errors. */
 async function run<R>(
   attempt: Attempt,
   body: () => R | Promise<R>,
@@ -113,7 +118,8 @@ async function run<R>(
   try {
     result = await body();
   } catch (thrown) {
-    // It may have thrown over a state that never was. Where that cannot be found out, its own error says most.
+    // The body may have thrown because of inconsistent reads. If that cannot be checked, report its own
+    // error.
     const doubt = await attempt.confirmReads().catch((error: unknown) => error);
     if (isConflict(doubt)) return doubt;
     throw thrown;
@@ -130,7 +136,7 @@ async function run<R>(
 const isConflict = (error: unknown): error is KvorumError =>
   error instanceof KvorumError && error.code === "conflict";
 
-/** A keyspace's part is made when it is first used: most transactions use few of them. */
+/** Creates each keyspace's view lazily: most transactions use few of them. */
 function viewOf({ handles }: Caller, attempt: Attempt): unknown {
   return new Proxy(Object.create(null) as Record<string, unknown>, {
     get(views, name: string) {

@@ -1,4 +1,4 @@
-/** The turns of one transaction at the keys where it has met others (`data/shard/transactions/SPEC.md`). */
+/** Fair queueing of one transaction at its contended keys (`data/shard/transactions/SPEC.md`). */
 import { binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -18,7 +18,7 @@ interface Turn extends PlacedKey {
   readonly waiter: Uint8Array;
 }
 
-/** A shard passes over all waiters of a dead client at once, by the start of their names. */
+/** A client's waiter names share a prefix, by which a shard skips all waiters of a dead client at once. */
 const WAITER_NAMES = new WeakMap<ClientDriver, () => string>();
 
 function newWaiter(driver: ClientDriver): Uint8Array {
@@ -31,7 +31,7 @@ const endOf = ({ key, waiter }: Turn): ClientCommand => ({ name: ".turn-end", ar
 
 export class Turns {
   readonly #caller: Caller;
-  /** By key. All transactions wait for turns in this order, so none waits for one that waits for it. */
+  /** Sorted by key. All transactions wait in this order, which prevents deadlock. */
   #turns: readonly Turn[] = [];
   #wasRefused = false;
   #forgetClose: (() => void) | null = null;
@@ -40,7 +40,7 @@ export class Turns {
     this.#caller = caller;
   }
 
-  /** Not by nodes of an older version, nor after a refusal, as in etcd. */
+  /** Whether turns are available: not on older nodes, nor after a refusal, as from an etcd keyspace. */
   get areOffered(): boolean {
     return !this.#wasRefused && (this.#caller.driver.topology?.clusterVersion ?? 0) >= TURNS_SINCE;
   }
@@ -53,7 +53,9 @@ export class Turns {
     return this.#turns.some(({ name }) => name === binaryString(key));
   }
 
-  /** Adds the first of these keys at which it has no turn yet. One is enough where all rivals share it. */
+  /**
+   * Queues at the first of these keys at which it has no turn yet. One is enough if all competitors share it.
+   */
   addOneOf(keys: readonly PlacedKey[]): boolean {
     const { driver } = this.#caller;
     const [first] = keys
@@ -70,7 +72,10 @@ export class Turns {
     return true;
   }
 
-  /** Until it is the transaction's turn at all its keys, or the cluster offers none. False: not by `deadline`. */
+  /**
+   * Waits for the transaction's turn at all its keys, or until the cluster offers none. Returns false at
+   * `deadline`.
+   */
   async wait(deadline: Millis, signal: Bounds["signal"]): Promise<boolean> {
     const { driver } = this.#caller;
     for (const turn of this.#turns) {
@@ -100,12 +105,15 @@ export class Turns {
       return notYetOf(reply) ?? { value: "taken" as const };
     } catch (error) {
       if (!(error instanceof KvorumError) || signal?.aborted === true || caller.driver.closed) throw error;
-      // The next run meets whatever is wrong for good, and says it in the words of the user's own commands.
+      // The next run hits any permanent error, and reports it in terms of the user's own commands.
       return { value: "refused" as const };
     }
   }
 
-  /** For a commit that writes these keys: their turns end in the same step, and their change wakes who is next. */
+  /**
+   * For a commit that writes these keys: their turns end in the same step, and the writes wake the next
+   * waiters.
+   */
   endsAt(written: readonly PlacedKey[]): readonly ClientCommand[] {
     return this.#at(written).map(endOf);
   }
@@ -128,7 +136,7 @@ export class Turns {
     this.#forgetClose = null;
   }
 
-  /** Tried once: a turn that does not end is passed over by the next waiter. */
+  /** Tried once: the next waiter skips a turn that does not end. */
   #giveUp(turns: readonly Turn[]): void {
     for (const turn of turns) this.#caller.driver.farewell(endOf(turn));
   }

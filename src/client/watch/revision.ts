@@ -1,7 +1,8 @@
 /**
- * Where a watch of a whole keyspace stands: one revision for each shard, as a string that the application keeps and gives back.
- * `first group | revision of shard 0 | revision of shard 1 | …`, each in base 36; the group tells a keyspace from one of the
- * same name that was dropped. The cluster's tag follows behind a dot; older clients and nodes give none.
+ * The revision of a keyspace watch: one revision per shard, as a string that the application stores to
+ * resume. The format is `first group | revision of shard 0 | revision of shard 1 | …`, each in base 36; the
+ * group distinguishes a keyspace from a dropped one of the same name. The cluster's tag follows after a dot,
+ * except from older clients and nodes.
  */
 import { KvorumError } from "../../core/errors.ts";
 import { isExternal } from "../../core/replications.ts";
@@ -20,19 +21,19 @@ export function encodeRevision(
   return cluster === undefined ? text : `${text}.${cluster.toString(36)}`;
 }
 
-/** None for a keyspace in etcd, whose revisions hold in every cluster that uses that etcd. */
+/** A keyspace in etcd has no tag, since its revisions are valid in every cluster that uses that etcd. */
 export function clusterTagFor(topology: Topology | null, shards: readonly ShardInfo[]): number | undefined {
   const keyspace = topology?.keyspaces.find(({ shardList }) => shardList[0]?.group === shards[0]?.group);
   return keyspace !== undefined && isExternal(keyspace.replication) ? undefined : topology?.cluster;
 }
 
-/** False also where the revision, or the cluster, does not say. */
+/** Also false if the revision or the cluster has no tag. */
 export function isOfAnotherCluster(revision: string, cluster: number | undefined): boolean {
   const tag = revision.includes(SEPARATOR) ? TAG.exec(revision)?.[1] : undefined;
   return tag !== undefined && cluster !== undefined && tag !== cluster.toString(36);
 }
 
-/** Throws a definite `bad-request` for what is no revision of these shards. */
+/** Throws a definite `bad-request` if the text is not a revision of these shards. */
 export function decodeRevision(shards: readonly ShardInfo[], revision: string): readonly number[] {
   const parts = revision.replace(TAG, "").split(SEPARATOR);
   const numbers = parts.map((part) =>

@@ -22,28 +22,28 @@ import { CROSSING_RETRY_MS, tellableUpTo } from "../../core/crossings.ts";
 import { rangedShards } from "../../core/placement/layout.ts";
 
 export interface ShardWatchListener {
-  /** It begins after `position`; told once, also where it is what was asked for. */
+  /** Called once, when the watch begins after `position`, even if that is the requested one. */
   onStart(): void;
-  /** In order, each once. Afterwards `position` is theirs. */
+  /** Delivers events in order, each once. Afterwards `position` includes them. */
   onEvents(events: readonly WatchEvent[]): void;
-  /** Where the changes of a key have to stay in order: up to where another shard has been told. */
+  /** How far another shard's events have been delivered. Keeps the changes of a moving key in order. */
   readonly positionOf?: (group: GroupId) => number;
-  /** The last call. `resumeFrom` with `compacted`: where events are still remembered. */
+  /** The final callback. With `compacted`, `resumeFrom` is where retained events begin. */
   onFailed(error: KvorumError, resumeFrom: number | null): void;
 }
 
 interface Watched {
   readonly group: GroupId;
-  /** Rather than at any replica. */
+  /** Watches at the leader rather than at any replica. */
   readonly atLeader?: boolean;
   /** Fails where all reachable nodes stay cut off from the shard. Default: it waits for them. */
   readonly requireLeader?: boolean;
 }
 
 const BACKOFF: Backoff = { base: 50, cap: 2_000 };
-/** Replicas are tried first, so one of so many nodes would be on the side of the majority. */
+/** Replicas are tried first, so this many nodes include one on the majority's side. */
 const ENOUGH_NODES = 5;
-/** With `requireLeader`, other nodes are tried for so long once one has said that it is cut off. */
+/** With `requireLeader`, how long other nodes are tried after one has reported that it is cut off. */
 const CUT_OFF_TIMEOUT_MS = 5000;
 
 export class ShardWatch {
@@ -59,12 +59,12 @@ export class ShardWatch {
   #failures = 0;
   /** The nodes that have failed since one last served. */
   readonly #avoid = new Set<NodeId>();
-  /** When the first of them said that it is cut off. */
+  /** When the first of those nodes reported that it is cut off. */
   #cutOffAt: Millis | null = null;
-  /** Grows with every attempt: what an earlier one still says is not heard. */
+  /** Incremented per attempt, so that messages of earlier attempts are ignored. */
   #attempt = 0;
 
-  /** `from`: null for the present. */
+  /** `from`: null to start at the current revision. */
   constructor(
     driver: ClientDriver,
     shard: Watched,
@@ -79,7 +79,7 @@ export class ShardWatch {
     this.#listener = listener;
   }
 
-  /** Everything up to there has been told; null before it has started. */
+  /** The revision up to which all events were delivered; null before the start. */
   get position(): number | null {
     return this.#position;
   }
@@ -113,7 +113,7 @@ export class ShardWatch {
     if (this.#paused) this.#handle.pause();
   }
 
-  /** What is on its way may still be told. */
+  /** Events in flight may still be delivered. */
   pause(): void {
     if (this.#paused) return;
     this.#paused = true;
@@ -134,7 +134,7 @@ export class ShardWatch {
     this.#handle = null;
   }
 
-  /** A replica, if there is one that did not just fail: it tells without asking others. */
+  /** Prefers a replica that has not just failed, since it can serve the watch without forwarding. */
   #choose(): NodeId | null {
     const leader = this.#shard.atLeader === true ? this.#driver.leaderOf(this.#shard.group) : null;
     if (leader !== null && !this.#avoid.has(leader)) return leader;

@@ -10,7 +10,7 @@ import { rangedShards } from "../../core/placement/layout.ts";
 /** Not a field of the driver: programs that never wait do not bundle this. */
 const WAITS = new WeakMap<ClientDriver, KeyWaits>();
 
-/** With callbacks, as the simulator needs them. Closing the client cancels every wait. */
+/** Returns the driver's waits, which use callbacks for the simulator. Closing the client cancels them all. */
 export function waitsOf(driver: ClientDriver): KeyWaits {
   const known = WAITS.get(driver);
   if (known !== undefined) return known;
@@ -19,7 +19,7 @@ export function waitsOf(driver: ClientDriver): KeyWaits {
     groupOf: (key) => driver.groupOfKey(key),
     reachOf: (group) => rangedShards(driver.topology?.keyspaces, group),
     watch(group, prefix, listener) {
-      // Spared followers hear of a change 10 ms after the leader.
+      // Watch at the leader: deferred followers learn of a change 10 ms later.
       const watch = new ShardWatch(driver, { group, atLeader: true, requireLeader: true }, prefix, null, {
         ...listener,
         onFailed: ({ code, message }) => listener.onEnd(code, message),
@@ -34,31 +34,35 @@ export function waitsOf(driver: ClientDriver): KeyWaits {
   return waits;
 }
 
-/** So long a stop waits for an answer of the cluster that it can do without. A failover takes less. */
+/** How long a stop waits for a reply that it can do without. Longer than a failover. */
 export const STOP_WAIT_MS = 1000;
 
-/** Another attempt may succeed: the cluster was not reached, or did not answer. */
+/** Whether an error is transient: the cluster was not reached, or did not answer. */
 export const isPassing = (error: unknown): boolean =>
   error instanceof KvorumError && (!error.definite || mayPass(error.code));
 
 interface Waiting {
-  /** Whole, with the keyspace's prefix. */
+  /** The full key, with the keyspace's prefix. */
   readonly key: Uint8Array;
-  /** Names what is waited for: of those who wait for the same thing, only the first tries again. */
+  /** Names the awaited condition. Among waiters for the same one, only the first retries. */
   readonly line: string;
   /** Default: for ever. */
   readonly timeout?: Millis | undefined;
   readonly signal?: AbortSignalLike | undefined;
-  /** Rejects with `no-leader` when all reachable nodes are cut off: for those who take silence for no change. */
+  /**
+   * Rejects with `no-leader` if all reachable nodes are cut off, for callers that take silence to mean no
+   * change.
+   */
   readonly requireLeader?: boolean | undefined;
   /** Attempts have no effect, so the signal need not wait for one. */
   readonly onlyReads?: boolean;
 }
 
 /**
- * Repeats `attempt` until it has a value, also after errors that pass and unknown outcomes. At the deadline: undefined, or the
- * error of the last attempt. Rejects with `aborted` for the signal or a closed client. An attempt that is under way is always
- * awaited, and its value returned, so that nothing it has taken gets lost; one that `onlyReads` is not.
+ * Repeats `attempt` until it yields a value, across transient errors and unknown outcomes. At the deadline,
+ * resolves to undefined or rejects with the last attempt's error. Rejects with `aborted` if the signal aborts
+ * or the client closes. Unless `onlyReads` is set, an attempt in flight is always awaited and its value
+ * returned, so that nothing it took is lost.
  */
 export function waitFor<T>(
   driver: ClientDriver,

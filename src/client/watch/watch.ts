@@ -1,4 +1,4 @@
-/** The changes of a whole keyspace as an async iterator: bounded, and good to go on from anywhere. */
+/** The changes of a keyspace as a resumable async iterator with a bounded buffer. */
 import { KvorumError } from "../../core/errors.ts";
 import type { ShardInfo, WatchedChange, WatchEvent } from "../../node/api.ts";
 import { abortReason, type AbortSignalLike, onAbort } from "../calls/abort-signal.ts";
@@ -12,20 +12,20 @@ import type { OptionNames } from "../calls/check-options.ts";
 import { BOUNDS } from "../calls/options.ts";
 
 export interface WatchOptions {
-  /** Only keys that begin with it. A flush concerns them all. */
+  /** Only keys with this prefix. Flushes are always reported. */
   readonly prefix?: string;
   /** A `revision` of an earlier watch with the same prefix: changes begin after it. Default: the present. */
   readonly from?: string;
   /**
-   * Ends the watch with `no-leader` when all nodes that the client reaches have been cut off from a shard for about
-   * ten seconds. Default: it waits until one of them serves again, and misses nothing.
+   * Ends the watch with `no-leader` once all reachable nodes have been cut off from a shard for about ten
+   * seconds. Default: waits until one serves again, and misses nothing.
    */
   readonly requireLeader?: boolean;
   /** Ends the watch: a definite `aborted`. */
   readonly signal?: AbortSignalLike;
   /**
-   * Bytes of changes that wait for the application, approximately; beyond it, the cluster is asked to wait. A reader that is
-   * so slow that the cluster has forgotten what comes next gets `compacted`. Default 1 MiB.
+   * Approximate limit on buffered changes, in bytes; beyond it the cluster is asked to pause. A reader that
+   * falls behind the cluster's retained history gets `compacted`. Default 1 MiB.
    */
   readonly bufferBytes?: number;
 }
@@ -42,12 +42,15 @@ export type Change<T> =
   | {
       readonly kind: "set";
       readonly key: string;
-      /** Undefined for sets and maps, and above 64 KiB: get it, if it is wanted; it may be a newer one by then. */
+      /**
+       * The new value. Undefined for sets and maps, and above 64 KiB: read the key then, which may return a
+       * newer one.
+       */
       readonly value: T | undefined;
-      /** Another client has written a value that cannot be read as one of this keyspace, or a key that is no text. */
+      /** Set if another client wrote a value that this keyspace cannot decode, or a key that is not text. */
       readonly invalid?: InvalidValueError;
     }
-  /** `expire`: its time had come. */
+  /** `expire`: the key's time to live ran out. */
   | { readonly kind: "delete" | "expire"; readonly key: string; readonly invalid?: InvalidValueError }
   /** Every key of the shard with this number is gone. */
   | { readonly kind: "flush"; readonly shard: number };
@@ -55,7 +58,7 @@ export type Change<T> =
 interface Waiting<T> {
   readonly change: Change<T>;
   readonly shard: number;
-  /** Of the shard once this has been taken; null within an event of which more is to come. */
+  /** The shard's position once this change is consumed; null if more changes of the same event follow. */
   readonly position: number | null;
   readonly bytes: number;
 }
@@ -65,7 +68,10 @@ interface Waiter<Value> {
   readonly reject: (error: KvorumError) => void;
 }
 
-/** Where keys move, shards cannot begin each at its own present: this answers revisions that fit together. */
+/**
+ * Returns mutually consistent start revisions. Where keys move, shards cannot each start at their own current
+ * one.
+ */
 type Present = () => Promise<readonly number[]>;
 
 export interface Placement {
@@ -76,16 +82,16 @@ export interface Placement {
 type Step<T> = IteratorResult<Change<T>, undefined>;
 
 const DEFAULT_BUFFER_BYTES = 1024 * 1024;
-/** What a change takes besides key and value. */
+/** Bytes charged per change, besides key and value. */
 const CHANGE_BYTES = 128;
 const RETRY_MS = 100;
 const DONE = { done: true, value: undefined } as const;
 
 /**
- * Changes of one shard come in the order in which they were done, each once, also while nodes fail and the watch goes on
- * elsewhere; there is no order between shards, except for a key that moves. It begins with the first `next` (of `for await`) or `started`. It tries
- * for ever to reach a node: a signal, `return` or the client's `close` ends it. It ends with `compacted` when
- * another cluster answers.
+ * A watch of a keyspace. Each shard's changes arrive in order and exactly once, across failovers. There is no
+ * order between shards, except for a key that moves. The watch begins with the first `next` (of `for await`)
+ * or `started`, and reconnects until a signal, `return` or the client's `close` ends it. It ends with
+ * `compacted` if another cluster answers.
  */
 export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, undefined> {
   readonly #driver: ClientDriver;
@@ -93,31 +99,33 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
   #shards: readonly ShardInfo[] = [];
   readonly #options: WatchOptions;
   #present: Present | undefined;
-  /** Null: it has been used. */
+  /** Null once it has been used. */
   #relocate: (() => Promise<Placement>) | null;
   readonly #decode: (value: Uint8Array) => T;
   #watches: readonly ShardWatch[] = [];
-  /** Of each shard: how many changes wait, and what has been taken by then. */
+  /** Per shard: the number of buffered changes, and the position that has been consumed. */
   #waiting: number[] = [];
   #taken: (number | null)[] = [];
   readonly #buffer: Waiting<T>[] = [];
-  /** Whose positions these are; undefined while only older nodes have answered. */
+  /** The cluster of these positions; undefined while only older nodes have answered. */
   #cluster: number | undefined;
-  /** `from` is of another cluster: the watch only finds out the present revision, for its error. */
+  /**
+   * Set if `from` belongs to another cluster. The watch then only fetches the current revision for its error.
+   */
   #isForeign = false;
   #bytes = 0;
   #notStarted = 0;
   #state: "new" | "open" | "over" = "new";
-  /** Told once, after what waits. */
+  /** Thrown once, after the buffered changes. */
   #error: KvorumError | null = null;
   readonly #nexts: Waiter<Step<T>>[] = [];
   #starters: Waiter<string>[] = [];
   #release: () => void = () => undefined;
 
   /**
-   * `placement`: by the client's topology, null if that lacks the keyspace. `relocate`: by the cluster's, for a
-   * keyspace that has been created or restored since. Throws a definite `bad-request` for a `from` of another
-   * keyspace.
+   * `placement` comes from the client's topology, and is null if that lacks the keyspace. `relocate` asks the
+   * cluster, for a keyspace created or restored since. Throws a definite `bad-request` if `from` belongs to
+   * another keyspace.
    */
   constructor(
     driver: ClientDriver,
@@ -165,8 +173,8 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
   }
 
   /**
-   * Up to where everything has been taken, for `from` of a later watch; undefined before it has started. The changes of one
-   * atomic batch share a revision: it moves on with the last of them.
+   * The revision up to which all changes were consumed, for `from` of a later watch; undefined before the
+   * start. The changes of an atomic batch share a revision, which advances with the last of them.
    */
   get revision(): string | undefined {
     if (this.#isForeign || this.#shards.length === 0) return this.#options.from;
@@ -181,8 +189,8 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
   }
 
   /**
-   * Begins, and tells where: every change after this revision will come. Who reads the present state after it and then the
-   * changes misses nothing.
+   * Starts the watch, and resolves to the revision after which every change is delivered. Reading the current
+   * state after this, and then the changes, misses nothing.
    */
   started(): Promise<string> {
     this.#begin();
@@ -234,9 +242,7 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
     }
   }
 
-  /**
-   * It has no position yet, so it can as well watch the keyspace that has taken the place of the one it was made for.
-   */
+  /** A watch without a position can switch to a keyspace that has replaced its original one. */
   get #mayStartAnew(): boolean {
     const isUntouched = this.#notStarted === this.#shards.length && this.#options.from === undefined;
     return isUntouched && this.#relocate !== null;
@@ -333,7 +339,7 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
     return this.#options.bufferBytes ?? DEFAULT_BUFFER_BYTES;
   }
 
-  /** Hands out what waits to those who wait. */
+  /** Delivers buffered changes to waiting readers. */
   #serve(): void {
     while (this.#nexts.length > 0) {
       const waiting = this.#buffer.shift();
@@ -353,7 +359,7 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
       for (const watch of this.#watches) watch.resume();
   }
 
-  /** At once: what waits is dropped. */
+  /** Ends the watch at once, dropping buffered changes. */
   #end(error: KvorumError | null): void {
     if (this.#state === "over") return;
     this.#buffer.length = 0;
@@ -374,7 +380,7 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
 
   #outside(shard: number, change: WatchedChange): Change<T> {
     if (change.kind === "flush") return { kind: "flush", shard };
-    // What others wrote wrongly would be met again and again: it is told as it is, and the watch goes on.
+    // Report invalid data as a change and continue: an error would recur on every resume.
     const key = attempted(() => this.#names.outside(change.key));
     if (key instanceof InvalidValueError) {
       const similar = { key: this.#names.similar(change.key), invalid: key };
