@@ -2,7 +2,7 @@
  * Active replication. SPEC.md has the rules, what each answer survives, and the tests that hold them.
  *
  *                                    ┌─▶ member: hold back ─▶ log ─▶ disk ─▶ execute ─┐
- *   front end: ticket ─▶ multicast ──┼─▶ member: hold back ─▶ log ─▶ disk ─▶ execute ─┼─▶ front end: the first answer counts
+ *   front end: ticket ─▶ multicast ──┼─▶ member: hold back ─▶ log ─▶ disk ─▶ execute ─┼─▶ first answer counts
  *                                    └─▶ member: hold back ─▶ log ─▶ disk ─▶ execute ─┘
  */
 import { invariant } from "../../core/assert.ts";
@@ -30,7 +30,10 @@ import type { ActiveInput, ActiveMessage, ActiveVocabulary } from "./messages.ts
 import type { ActiveOptions } from "./options.ts";
 import { enterView, joinMulticast, onRejoin } from "./terms.ts";
 
-/** One replica of a group under views (core/views.ts) whose members all take requests, execute them, and answer. */
+/**
+ * One replica of a group under views (core/views.ts) whose members all take requests, execute them, and
+ * answer.
+ */
 export class Active extends RelayMachine<ActiveVocabulary, Member> {
   constructor(options: ActiveOptions, recovered: RelayRecovered) {
     checkOptions(options);

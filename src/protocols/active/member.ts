@@ -39,7 +39,9 @@ export class TermState {
   announced: { readonly match: LogIndex; readonly last: LogIndex } = { match: 0, last: 0 };
   /** The last entry that needs the disks of a majority. */
   lastUniform: LogIndex = 0;
-  /** Reads whose mark is on its way through the order, and those that wait for the writes before their mark. */
+  /**
+   * Reads whose mark is on its way through the order, and those that wait for the writes before their mark.
+   */
   marking: readonly RequestId[] = [];
   readonly marked: { readonly place: number; readonly ids: readonly RequestId[] }[] = [];
   askedToRejoin = false;

@@ -51,7 +51,10 @@ export type Request = Write | { readonly type: "read" };
  */
 export type Seat = number;
 
-/** What members broadcast. Under a sequencer there are only offers, whose priority is 0; agreed.ts explains the others. */
+/**
+ * What members broadcast. Under a sequencer there are only offers, whose priority is 0; agreed.ts explains
+ * the others.
+ */
 export type Note =
   | { readonly type: "offer"; readonly priority: number; readonly request: Request }
   /** For the `offer`th offer of `seat`. */

@@ -1,6 +1,7 @@
 /**
- * Totally ordered multicast among the members of one term, on the machine of publish/subscribe (../broadcast): by its sequencer, or by agreed priorities on
- * its FIFO order. Its members never change, and it keeps nothing on disk: any change, and any restart, begins a term with a new one.
+ * Totally ordered multicast among the members of one term, on the machine of publish/subscribe
+ * (../broadcast): by its sequencer, or by agreed priorities on its FIFO order. Its members never change, and
+ * it keeps nothing on disk: any change, and any restart, begins a term with a new one.
  */
 import { invariant } from "../../core/assert.ts";
 import { type NodeId, nodeId, requestId } from "../../core/ids.ts";
@@ -57,7 +58,8 @@ export class Multicast {
       reliability: "reliable",
       order: isAgreed ? "fifo" : "total",
       lazy: true,
-      // A proposal must never be refused. The bound is on requests (`isFull`), from which all other notes follow.
+      // A proposal must never be refused. The bound is on requests (`isFull`), from which all other notes
+      // follow.
       maxUnstable: Number.MAX_SAFE_INTEGER,
       maxPayloadBytes: Number.MAX_SAFE_INTEGER,
       maxRepairBytes: options.maxInflightBytes,

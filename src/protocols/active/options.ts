@@ -1,3 +1,5 @@
+/** Options of active replication. */
+
 import type { Answer, Ordering } from "../../core/replications.ts";
 import type { RelayOptions } from "../relay/options.ts";
 

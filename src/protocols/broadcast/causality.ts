@@ -25,8 +25,9 @@ export function isCaused(p: Participant, item: DataItem, upTo: (sequence: Sequen
 }
 
 /**
- * Reliable: no member can deliver the message at this position after one that is published here now (R11). In FIFO
- * order messages carry no vector clock, so the others must have delivered it; its origin did when it published it.
+ * Reliable: no member can deliver the message at this position after one that is published here now (R11). In
+ * FIFO order messages carry no vector clock, so the others must have delivered it; its origin did when it
+ * published it.
  */
 export function follows(p: Participant, position: Position): boolean {
   const sequence = p.find(position, "data");

@@ -108,8 +108,9 @@ export function fifo(logs: readonly DeliveryLog[]): string | null {
 }
 
 /**
- * Nothing is delivered before what its publisher had published or delivered before it; where that is never delivered, it was told to be lost, or
- * came before a late member took part. `best-effort`: what is never delivered need not have been told in time.
+ * Nothing is delivered before what its publisher had published or delivered before it; where that is never
+ * delivered, it was told to be lost, or came before a late member took part. `best-effort`: what is never
+ * delivered need not have been told in time.
  */
 export function causal(logs: readonly DeliveryLog[], reliability: Reliability = "reliable"): string | null {
   const causes = causesOf(logs);

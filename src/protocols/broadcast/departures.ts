@@ -1,3 +1,5 @@
+/** Reliable broadcast: settles the messages of members that have left the view (R8). */
+
 import { advance } from "./order.ts";
 import type { Participant } from "./participant.ts";
 import { type Sequence, sequenceKey } from "./sequence.ts";

@@ -1,4 +1,7 @@
-/** Group broadcast: best-effort or reliable, in FIFO, causal or total order, through a visible hold-back queue. */
+/**
+ * Group broadcast: best-effort or reliable, in FIFO, causal or total order, through a visible hold-back
+ * queue.
+ */
 export { decodeBroadcastMessage, encodeBroadcastMessage } from "./codec.ts";
 export type * from "./messages.ts";
 export { checkBroadcastOptions, DEFAULT_BROADCAST_OPTIONS } from "./options.ts";

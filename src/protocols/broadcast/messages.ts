@@ -4,8 +4,8 @@ import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 
 /**
- * One uninterrupted membership of a node: in every view from the one numbered `since` on. A node that was away, or that has lost its
- * memory, comes back as another member, with a later `since`.
+ * One uninterrupted membership of a node: in every view from the one numbered `since` on. A node that was
+ * away, or that has lost its memory, comes back as another member, with a later `since`.
  */
 export interface Member {
   readonly node: NodeId;
@@ -34,7 +34,9 @@ interface ItemHead {
   readonly number: number;
   /** The view in which it was published. */
   readonly epoch: number;
-  /** Every member has delivered this lane's messages up to here, as the origin knows: nobody has to keep them. */
+  /**
+   * Every member has delivered this lane's messages up to here, as the origin knows: nobody has to keep them.
+   */
   readonly stable: number;
 }
 
@@ -42,7 +44,10 @@ interface ItemHead {
 export type Item =
   | (ItemHead & {
       readonly lane: "data";
-      /** What its origin had delivered of each other member (causal and total order); the vector clock without its own place. */
+      /**
+       * What its origin had delivered of each other member (causal and total order); the vector clock without
+       * its own place.
+       */
       readonly after: readonly Position[];
       /** Opaque; the machine never changes it. */
       readonly payload: Uint8Array;
@@ -93,7 +98,9 @@ export type BroadcastMessage =
       readonly receipts: readonly Receipt[];
     };
 
-/** A round: reliable broadcast compares what members have, best-effort broadcast gives up on what is missing. */
+/**
+ * A round: reliable broadcast compares what members have, best-effort broadcast gives up on what is missing.
+ */
 export type BroadcastTimer = "round";
 
 export type BroadcastInput =
@@ -107,9 +114,9 @@ export type BroadcastInput =
   | { readonly type: "unreachable"; readonly peer: NodeId };
 
 /**
- * Why messages will not be delivered here. Best effort: `gap`: they did not come in time, or others crowded them out; `unordered`: they came, but
- * no number for them. Both kinds: `departed`: their origin has left, and no member has them, or something that they depend on;
- * `excluded`: this node was out of the group.
+ * Why messages will not be delivered here. Best effort: `gap`: they did not come in time, or others crowded
+ * them out; `unordered`: they came, but no number for them. Both kinds: `departed`: their origin has left,
+ * and no member has them, or something that they depend on; `excluded`: this node was out of the group.
  */
 export type LossReason = "gap" | "unordered" | "departed" | "excluded";
 

@@ -1,3 +1,5 @@
+/** Options of group broadcast, with their defaults and validation. */
+
 import { invariant } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -10,11 +12,15 @@ export interface BroadcastOptions {
   readonly id: NodeId;
   readonly reliability: Reliability;
   readonly order: Order;
-  /** Reliable: a message is not passed on when it comes, only to those who turn out to lack it. Default: eager. */
+  /**
+   * Reliable: a message is not passed on when it comes, only to those who turn out to lack it. Default:
+   * eager.
+   */
   readonly lazy?: boolean;
   /**
-   * Reliable: so many messages of one publisher may be under way, that is, not known to be delivered by all. Further ones are refused as
-   * `overloaded`. Bounds what every member keeps: this many messages of each member, and of each that has left and is not settled.
+   * Reliable: so many messages of one publisher may be under way, that is, not known to be delivered by all.
+   * Further ones are refused as `overloaded`. Bounds what every member keeps: this many messages of each
+   * member, and of each that has left and is not settled.
    */
   readonly maxUnstable: number;
   /** Best effort: the size of the hold-back queue. When it overflows, the oldest message stops waiting. */

@@ -1,4 +1,7 @@
-/** Reliable: members compare what they have, send what others lack, and forget what all have delivered (R3, R4). */
+/**
+ * Reliable: members compare what they have, send what others lack, and forget what all have delivered (R3,
+ * R4).
+ */
 import type { BroadcastMessage, Item } from "./messages.ts";
 import type { Participant, Peer } from "./participant.ts";
 import { sameMember, sequenceKey } from "./sequence.ts";

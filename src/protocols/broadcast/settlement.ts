@@ -14,8 +14,9 @@ export interface Settlement {
 }
 
 /**
- * `departed`: sequences without an end. `receiptsOf`: what the others of the view have said of one, in this view. Null while something that
- * another one has is missing here: a repair brings it. `find` finds the sequence that a position is of.
+ * `departed`: sequences without an end. `receiptsOf`: what the others of the view have said of one, in this
+ * view. Null while something that another one has is missing here: a repair brings it. `find` finds the
+ * sequence that a position is of.
  */
 export function settle(
   departed: readonly Sequence[],

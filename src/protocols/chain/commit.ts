@@ -1,6 +1,7 @@
 /**
- * How an entry becomes committed. Each member passes the log on at once, and tells the next one up to where it and all before it have it durably. The tail
- * commits what it has durably with all others, and the news goes back along the chain.
+ * How an entry becomes committed. Each member passes the log on at once, and tells the next one up to where
+ * it and all before it have it durably. The tail commits what it has durably with all others, and the news
+ * goes back along the chain.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
@@ -13,7 +14,8 @@ import type { MessageOf } from "./messages.ts";
 /** Runs at the end of each step of the head, and of members whose log is a prefix of the head's. */
 export function workTheChain(r: Link): void {
   r.joinedAt ??= r.log.lastIndex;
-  // The next member gives up what our log lacks, and a recruit's may lack anything until it has an entry of this term.
+  // The next member gives up what our log lacks, and a recruit's may lack anything until it has an entry of
+  // this term.
   if (!r.hasMet && r.view!.recruits?.includes(r.id) === true && r.log.lastTerm !== r.term) return;
   if (!r.hasMet) meetReceivers(r);
   feedAll(r);

@@ -29,7 +29,10 @@ export class Link extends Relay<Outbox<ChainVocabulary>> {
   /** The commit index reported from downstream, and the one last reported upstream. */
   committedBehind: LogIndex = 0;
   reportedCommit: LogIndex = 0;
-  /** Where our log ended when it became a part of the head's in this term: whatever was committed before is in it. Null: it has not yet. */
+  /**
+   * Where our log ended when it became a part of the head's in this term: whatever was committed before is in
+   * it. Null: it has not yet.
+   */
   joinedAt: LogIndex | null = null;
   /** A `follow` that arrived before its view did. It is handled once we know our position. */
   early: { readonly from: NodeId; readonly message: MessageOf<"follow"> } | null = null;
@@ -102,8 +105,8 @@ export class Link extends Relay<Outbox<ChainVocabulary>> {
   }
 
   /**
-   * What is applied here, everybody has, also where the histories do not reach back so far; unless a promotion has
-   * lost it (V9).
+   * What is applied here, everybody has, also where the histories do not reach back so far; unless a
+   * promotion has lost it (V9).
    */
   override giveUpAfter(index: LogIndex): void {
     const mayBeLost = epochOf(this.log.lastTerm) < (this.view!.promotedIn ?? 0);

@@ -9,7 +9,10 @@ import { knowsCommit } from "./commit.ts";
 import type { Link } from "./link.ts";
 import type { MessageOf } from "./messages.ts";
 
-/** `clean`: no entry up to there that was not applied yet changes what is read. If that is all of our log, our state shows it as it is. */
+/**
+ * `clean`: no entry up to there that was not applied yet changes what is read. If that is all of our log, our
+ * state shows it as it is.
+ */
 export function onRead(r: Link, id: RequestId, clean: LogIndex | undefined): void {
   if (clean === r.log.lastIndex && r.isMember && r.isLinked && r.view!.established)
     r.out.emit({ type: "read-ready", ids: [id], index: r.commitIndex });

@@ -1,6 +1,7 @@
 /**
- * Gossip: every holder takes writes on its own, tells the others by rumor mongering, and anti-entropy finds what the rumors missed.
- * ../merging/SPEC.md has the rules, the invariants and the tests that hold them; SPEC.md those of rumors.
+ * Gossip: every holder takes writes on its own, tells the others by rumor mongering, and anti-entropy finds
+ * what the rumors missed. ../merging/SPEC.md has the rules, the invariants and the tests that hold them;
+ * SPEC.md those of rumors.
  *
  * ```
  *   propose ──▶ durable ──▶ applied ──▶ reply
@@ -81,8 +82,8 @@ export const DEFAULT_GOSSIP_OPTIONS: Omit<GossipOptions, "id" | "seed"> = {
 };
 
 /**
- * One replica. An acknowledged write is durable here, and reaches every holder that can be reached for long enough, unless this node's disk is lost before anybody
- * has heard of it. Reads see what this replica has.
+ * One replica. An acknowledged write is durable here, and reaches every holder that can be reached for long
+ * enough, unless this node's disk is lost before anybody has heard of it. Reads see what this replica has.
  */
 export class Gossip implements MergingMachine<GossipMessage, MergingRecord, GossipTimer> {
   readonly #replica: MergingReplica<GossipMessage, GossipTimer>;

@@ -17,7 +17,10 @@ export interface ToldRumor extends Rumor {
 }
 
 export type RumorMessage =
-  /** Push: `rumors` without asking. Pull: nothing but asking; the answer is rumors without asking. Push-pull: both. */
+  /**
+   * Push: `rumors` without asking. Pull: nothing but asking; the answer is rumors without asking. Push-pull:
+   * both.
+   */
   | { readonly type: "rumors"; readonly rumors: readonly ToldRumor[]; readonly asks: boolean }
   /** Feedback on the rumors received, if the stop rule needs it. */
   | {
@@ -41,16 +44,17 @@ export type RumorInput =
   | { readonly type: "message"; readonly from: NodeId; readonly message: RumorMessage };
 
 /**
- * Why a rumor is no longer spread here. `stopped`: the stop rule, the intended end. `aged`: it has lived for `maxRounds`.
- * `crowded-out`: more rumors came than may be infective at a time. The last two leave more to anti-entropy than the first.
+ * Why a rumor is no longer spread here. `stopped`: the stop rule, the intended end. `aged`: it has lived for
+ * `maxRounds`. `crowded-out`: more rumors came than may be infective at a time. The last two leave more to
+ * anti-entropy than the first.
  */
 export type RemovalReason = "stopped" | "aged" | "crowded-out";
 
 export type RumorEffect =
   | { readonly type: "send"; readonly to: NodeId; readonly message: RumorMessage }
   /**
-   * A rumor from another node, heard for the first time as far as the memory reaches: after it fell out of the memory it
-   * may come again, so what the host does with it must be idempotent.
+   * A rumor from another node, heard for the first time as far as the memory reaches: after it fell out of
+   * the memory it may come again, so what the host does with it must be idempotent.
    */
   | { readonly type: "deliver"; readonly from: NodeId; readonly rumor: Rumor }
   | { readonly type: "removed"; readonly id: RumorId; readonly reason: RemovalReason }

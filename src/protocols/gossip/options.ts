@@ -1,18 +1,25 @@
+/** Options of rumor mongering, with their defaults and validation. */
+
 import { invariant } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 
 /**
- * When a site loses interest in a rumor (Demers et al. 1987, section 1.4). It is judged once a round, as the paper does for
- * pull: a round in which somebody needed the rumor is useful, one in which it was told in vain is wasted, one in which
- * it was not told says nothing.
+ * When a site loses interest in a rumor (Demers et al. 1987, section 1.4). It is judged once a round, as the
+ * paper does for pull: a round in which somebody needed the rumor is useful, one in which it was told in vain
+ * is wasted, one in which it was not told says nothing.
  */
 export interface StopRule {
-  /** `counter`: after `k` wasted rounds in a row. `coin`: after each wasted round with the probability 1/`k`. */
+  /**
+   * `counter`: after `k` wasted rounds in a row. `coin`: after each wasted round with the probability 1/`k`.
+   */
   readonly by: "counter" | "coin";
   /** A whole number from 1 on. */
   readonly k: number;
-  /** True: receivers say whether they needed it. False, "blind": every round in which it was told counts as wasted. */
+  /**
+   * True: receivers say whether they needed it. False, "blind": every round in which it was told counts as
+   * wasted.
+   */
   readonly feedback: boolean;
 }
 
@@ -22,7 +29,10 @@ export interface RumorOptions {
   /** Push: sites with hot rumors send them. Pull: every site asks in every round. Push-pull: both. */
   readonly mode: "push" | "pull" | "push-pull";
   readonly stop: StopRule;
-  /** A site also stops once it has heard from every other one that it knows the rumor: by being told, or by feedback. For small groups. */
+  /**
+   * A site also stops once it has heard from every other one that it knows the rumor: by being told, or by
+   * feedback. For small groups.
+   */
   readonly countHearers: boolean;
   /** How many other sites are contacted in a round. */
   readonly fanout: number;
@@ -40,11 +50,16 @@ export interface RumorOptions {
   readonly maxInfective: number;
   /** How many removed rumors are remembered; those heard of longest ago are forgotten. */
   readonly maxRemembered: number;
-  /** One message carries at most so many bytes of rumors (always at least one rumor); the others come in later ones. */
+  /**
+   * One message carries at most so many bytes of rumors (always at least one rumor); the others come in later
+   * ones.
+   */
   readonly maxMessageBytes: number;
 }
 
-/** Push with feedback and a counter of 3: 1 of 100 sites is left to anti-entropy, with one contact a round. */
+/**
+ * Push with feedback and a counter of 3: 1 of 100 sites is left to anti-entropy, with one contact a round.
+ */
 export const DEFAULT_RUMOR_OPTIONS: Omit<RumorOptions, "id"> = {
   mode: "push",
   stop: { by: "counter", k: 3, feedback: true },

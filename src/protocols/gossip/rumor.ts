@@ -1,6 +1,6 @@
 /**
- * Rumor mongering (Demers et al., "Epidemic Algorithms for Replicated Database Maintenance", PODC 1987, section 1.4).
- * SPEC.md has the rules, the invariants and the tests that hold them.
+ * Rumor mongering (Demers et al., "Epidemic Algorithms for Replicated Database Maintenance", PODC 1987,
+ * section 1.4). SPEC.md has the rules, the invariants and the tests that hold them.
  *
  *                    told of it, or `spread`                   lost interest, too old, crowded out
  *   ┌─────────────┐ ─────────────────────────▶ ┌───────────┐ ─────────────────────────────────────▶ ┌─────────┐
@@ -8,7 +8,8 @@
  *   └─────────────┘ ◀──────────────┐           └───────────┘                                        └─────────┘
  *                                  └──────────── forgotten: the memory is bounded ───────────────────────┘
  *
- * The states are of one rumor at one site; a site has many rumors at a time, and one contact carries all that are hot.
+ * The states are those of one rumor at one site; a site has many rumors at a time, and one contact carries all that
+ * are hot.
  */
 import { invariant, unreachable } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
@@ -33,8 +34,9 @@ import { sampleBelow } from "./sampling.ts";
 export type RumorState = "susceptible" | "infective" | "removed";
 
 /**
- * One site. Spreads rumors fast and cheaply, and **without a guarantee**: a site can be missed (the residue), by chance, by loss,
- * or because it was away. Anti-entropy finds those. Guaranteed is that every rumor ends: nobody spreads it for ever.
+ * One site. Spreads rumors fast and cheaply, and **without a guarantee**: a site can be missed (the residue),
+ * by chance, by loss, or because it was away. Anti-entropy finds those. Guaranteed is that every rumor ends:
+ * nobody spreads it for ever.
  *
  * Keeps nothing on disk: after a restart it knows no rumor, and may be told of old ones again.
  */

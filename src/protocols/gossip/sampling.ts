@@ -1,7 +1,12 @@
+/** Random sampling without replacement, for choosing the peers of a round. */
+
 import { invariant } from "../../core/assert.ts";
 import type { Chance } from "./messages.ts";
 
-/** `count` different whole numbers below `size`, every choice equally likely (Floyd). All of them if there are no more. */
+/**
+ * `count` different whole numbers below `size`, every choice equally likely (Floyd). All of them if there are
+ * no more.
+ */
 export function sampleBelow(size: number, count: number, chance: Chance): readonly number[] {
   const wanted = Math.min(size, count);
   const chosen: number[] = [];

@@ -1,5 +1,6 @@
 /**
- * Anti-entropy (Demers et al. 1987, section 1.3) by Merkle trees, driven by the side that asks; SPEC.md says why adopting is sound.
+ * Anti-entropy (Demers et al. 1987, section 1.3) by Merkle trees, driven by the side that asks; SPEC.md says
+ * why adopting is sound.
  *
  * ```
  *   asks (one session at a time)        answers (keeps nothing)
@@ -32,7 +33,9 @@ type AntiEntropyTimer = "exchange" | "patience";
 const MAX_LEAVES = 128;
 /** Questions of others that wait for the state at a time; more are not answered. */
 const MAX_ANSWERING = 16;
-/** A new replica serves nothing until its first exchange: it begins soon, then waits twice as long each time. */
+/**
+ * A new replica serves nothing until its first exchange: it begins soon, then waits twice as long each time.
+ */
 const EAGER_INTERVAL: Millis = 50;
 
 interface Session {

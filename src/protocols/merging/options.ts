@@ -1,3 +1,5 @@
+/** Options of anti-entropy and handover, with their defaults and validation. */
+
 import { invariant } from "../../core/assert.ts";
 import type { Millis } from "../../core/machine.ts";
 
@@ -10,8 +12,8 @@ export interface AntiEntropyOptions {
   /** While nothing differs and nothing is written the interval doubles, up to this. */
   readonly maxInterval: Millis;
   /**
-   * While something was written so recently, most of what differs is still on its way: an exchange waits until it is calm, or until the
-   * last one ended `postponed` ago.
+   * While something was written so recently, most of what differs is still on its way: an exchange waits
+   * until it is calm, or until the last one ended `postponed` ago.
    */
   readonly calm: Millis;
   readonly postponed: Millis;

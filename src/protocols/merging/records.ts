@@ -41,8 +41,9 @@ export function born(replica: ReplicaId, founder: boolean): readonly MergingReco
 }
 
 /**
- * Replays records in the order in which they were persisted; a checkpoint repeats some. `applied`: what the host's state includes. Throws
- * `InvariantError` when an entry above `applied` is missing, when one index has two entries, and without a birth.
+ * Replays records in the order in which they were persisted; a checkpoint repeats some. `applied`: what the
+ * host's state includes. Throws `InvariantError` when an entry above `applied` is missing, when one index has
+ * two entries, and without a birth.
  */
 export function recover(records: readonly MergingRecord[], applied: LogIndex): MergingRecovered {
   let birth: { readonly replica: ReplicaId; readonly founder: boolean } | null = null;

@@ -17,7 +17,10 @@ export class SharedParts {
   readonly #antiEntropy: AntiEntropy;
   readonly #handover: Handover;
 
-  /** `retire`: everything that this replica had is with every holder. False when it is still needed; it is asked again. */
+  /**
+   * `retire`: everything that this replica had is with every holder. False when it is still needed; it is
+   * asked again.
+   */
   constructor(
     host: Host<SharedMessage, SharedTimer> & { readonly isRecovered: boolean },
     options: AntiEntropyOptions & HandoverOptions,

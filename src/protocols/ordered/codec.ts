@@ -1,6 +1,7 @@
 /**
- * Messages and records as bytes: one byte of kind, of messages the term, then the fields in the order of `messages.ts`; numbers are varints, payloads have
- * their length before them. Decoded payloads are views of the frame, not copies. What is malformed, or contradicts itself, throws `CodecError`.
+ * Messages and records as bytes: one byte of kind, of messages the term, then the fields in the order of
+ * `messages.ts`; numbers are varints, payloads have their length before them. Decoded payloads are views of
+ * the frame, not copies. What is malformed, or contradicts itself, throws `CodecError`.
  */
 import { ByteReader, ByteWriter } from "../../core/bytes.ts";
 import type { Codec } from "../../core/machine.ts";

@@ -1,3 +1,5 @@
+/** The window of unacknowledged appends, for flow control. */
+
 import type { LogIndex } from "../../core/machine.ts";
 
 /** Appends under way: the last index and the size of each, oldest first. */

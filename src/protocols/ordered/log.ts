@@ -1,6 +1,7 @@
 /**
- * The log of one replica, in memory from `startIndex` (exclusive) on. What lies at or before the start is part of the
- * state and known only by its last index and term (thesis, section 5). Terms never decrease along the log.
+ * The log of one replica, in memory from `startIndex` (exclusive) on. What lies at or before the start is
+ * part of the state and known only by its last index and term (thesis, section 5). Terms never decrease along
+ * the log.
  */
 import { invariant } from "../../core/assert.ts";
 import type { LogIndex } from "../../core/machine.ts";
@@ -125,7 +126,10 @@ export class Log {
     return this.#entries.slice(first, end);
   }
 
-  /** The first index whose entry has this term or a later one; `lastIndex + 1` when there is none. Binary search. */
+  /**
+   * The first index whose entry has this term or a later one; `lastIndex + 1` when there is none. Binary
+   * search.
+   */
   firstIndexOf(term: number): LogIndex {
     let low = 0;
     let high = this.#entries.length;

@@ -1,3 +1,5 @@
+/** Validation of a group's membership. */
+
 import type { Members } from "../../core/ordered.ts";
 
 /**

@@ -1,6 +1,6 @@
 /**
- * The effects and records of one step of a machine, and what is known to be durable of the steps before. A step has at most one `persist`;
- * `after` of its other effects refers to that or to earlier ones.
+ * The effects and records of one step of a machine, and what is known to be durable of the steps before. A
+ * step has at most one `persist`; `after` of its other effects refers to that or to earlier ones.
  */
 import { invariant } from "../../core/assert.ts";
 import { type NodeId, type WriteId, writeId } from "../../core/ids.ts";

@@ -1,10 +1,11 @@
 /**
- * Requests that wait for the fate of an entry this process proposed. Being deposed decides nothing: the entry may still
- * be committed by a later leader. It is decided by what gets committed:
- *  - the entry itself, recognised by index *and* term: the request succeeds;
- *  - another entry at its index, or any entry of a later term at or before its index: it can never be committed, because
- *    terms do not decrease along a log and every later leader has all committed entries (5.4). A definite failure.
- *  - a snapshot that covers its index: nobody here knows.
+ * Requests that wait for the fate of an entry this process proposed. Being deposed decides nothing: the entry
+ * may still be committed by a later leader. It is decided by what gets committed:
+ * - the entry itself, recognised by index *and* term: the request succeeds;
+ * - another entry at its index, or any entry of a later term at or before its index: it can never be
+ *   committed, because terms do not decrease along a log and every later leader has all committed entries
+ *   (5.4). A definite failure.
+ * - a snapshot that covers its index: nobody here knows.
  */
 import { invariant } from "../../core/assert.ts";
 import type { RequestId } from "../../core/ids.ts";
@@ -44,8 +45,8 @@ export class PendingEntries {
   }
 
   /**
-   * The entry (index, term) is committed and everything before it has been reported. Answers the request that proposed it,
-   * and calls `overwritten` with those that can no longer succeed.
+   * The entry (index, term) is committed and everything before it has been reported. Answers the request that
+   * proposed it, and calls `overwritten` with those that can no longer succeed.
    */
   committed(index: LogIndex, term: number, overwritten: (id: RequestId) => void): RequestId | null {
     let winner: RequestId | null = null;

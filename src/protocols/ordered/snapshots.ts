@@ -1,3 +1,5 @@
+/** Equality checks for snapshot transfers. */
+
 import type { SnapshotId } from "../../core/machine.ts";
 
 export function sameSnapshot(a: SnapshotId, b: SnapshotId): boolean {

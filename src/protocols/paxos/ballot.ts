@@ -1,4 +1,7 @@
-/** Proposal numbers. A `prepare` asks for an even round; an `accept` reserves the next odd one for the same proposer. */
+/**
+ * Proposal numbers. A `prepare` asks for an even round; an `accept` reserves the next odd one for the same
+ * proposer.
+ */
 import { type NodeId, nodeId } from "../../core/ids.ts";
 
 export interface Ballot {

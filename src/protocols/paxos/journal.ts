@@ -1,4 +1,7 @@
-/** An acceptor's durable state: changes are logged, then applied to the store, and held in memory only in between. */
+/**
+ * An acceptor's durable state: changes are logged, then applied to the store, and held in memory only in
+ * between.
+ */
 import { invariant } from "../../core/assert.ts";
 import { type WriteId, writeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";

@@ -101,7 +101,9 @@ export type Change =
   | { readonly type: "delete"; readonly key: string }
   | { readonly type: "clear" };
 
-/** One record of an acceptor's own log. The first, `base`, has no changes: the store has all up to its index. */
+/**
+ * One record of an acceptor's own log. The first, `base`, has no changes: the store has all up to its index.
+ */
 export interface Entry {
   readonly type: "base" | "changes";
   readonly index: LogIndex;

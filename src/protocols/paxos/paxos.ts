@@ -1,6 +1,6 @@
 /**
- * CASPaxos (Rystsov 2018) for the keys of one shard: each key is a register, and each replica both proposer and acceptor. SPEC.md has
- * the rules; the host follows H1 to H4, H6 and H7 of core/machine.ts.
+ * CASPaxos (Rystsov 2018) for the keys of one shard: each key is a register, and each replica both proposer
+ * and acceptor. SPEC.md has the rules; the host follows H1 to H4, H6 and H7 of core/machine.ts.
  *
  * ```
  *   propose ─▶ proposer ─┐                       ┌─▶ acceptor ─▶ journal ─▶ persist, apply

@@ -230,7 +230,9 @@ export class Proposer<Command, Result> implements Refresher {
     });
   }
 
-  /** Runs the commands that are not in the value yet: a rival may have adopted an attempt that seemed lost. */
+  /**
+   * Runs the commands that are not in the value yet: a rival may have adopted an attempt that seemed lost.
+   */
   #change(
     lane: Lane<Command, Result>,
     jobs: readonly Job<Command, Result>[],

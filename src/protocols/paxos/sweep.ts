@@ -1,4 +1,6 @@
-/** Frees what is due in one heap: removes what has expired, or forgets empty slots. Rules F1 to F3 of SPEC.md. */
+/**
+ * Frees what is due in one heap: removes what has expired, or forgets empty slots. Rules F1 to F3 of SPEC.md.
+ */
 import { NEVER } from "../../core/per-key.ts";
 import { MAX_GATHERED_BYTES } from "../../core/sizes.ts";
 import { isSame, successor } from "./ballot.ts";

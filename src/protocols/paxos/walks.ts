@@ -1,4 +1,7 @@
-/** Going through all keys of a shard, page by page: to list them, to catch up, and to move to other acceptors (M1 to M4 of SPEC.md). */
+/**
+ * Going through all keys of a shard, page by page: to list them, to catch up, and to move to other acceptors
+ * (M1 to M4 of SPEC.md).
+ */
 import type { Millis } from "../../core/machine.ts";
 import { newcomers } from "../../core/per-key.ts";
 import { compare, isSame, NO_BALLOT } from "./ballot.ts";

@@ -23,7 +23,7 @@ interface Seen {
   term: number;
   commit: LogIndex;
   reigns: boolean;
-  /** Learners that were reported in this reign. */
+  /** Learners that were reported in this term. */
   readonly reported: Set<NodeId>;
 }
 
@@ -33,7 +33,7 @@ export interface Acknowledged {
   readonly term: number;
   readonly line: string;
   readonly ack: Ack;
-  /** The reign in which it was. */
+  /** The term in which it was acknowledged. */
   readonly reign: number;
 }
 
@@ -129,12 +129,12 @@ export class Invariants {
     });
   }
 
-  /** Who begins to reign has everything that must not be lost. */
+  /** A new primary has everything that must not be lost. */
   #checkComplete(host: TestHost, seen: Seen): void {
     const view = this.#views.get(epochOf(seen.term));
     if (view?.members[0] !== host.id) fail(`${host.id} reigns in a view that is not its own`);
     for (const { index, term, line, ack, reign } of this.safe.values()) {
-      // In a view that is long over somebody may still begin to reign. It will never commit anything.
+      // In a view that is long over a replica may still become primary. It will never commit anything.
       if (reign < seen.term && seen.memory.termAt(index) !== term)
         fail(`${line} is lost: ${ack} had it, and primary ${host.id} lacks ${index}`);
     }
@@ -144,7 +144,7 @@ export class Invariants {
   #checkCommitted(host: TestHost, seen: Seen, index: LogIndex): void {
     const term = seen.memory.termAt(index)!;
     const { line } = this.#entries.get(`${index}/${term}`)!;
-    // What others proposed before this reign is committed with its first entry.
+    // What others proposed before this term is committed with its first entry.
     this.#checkDurable(host, index, this.#ackOf(term === seen.term ? line : "-"));
     for (const learner of seen.reported) {
       if (!this.#had(learner, index, seen))

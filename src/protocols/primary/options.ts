@@ -1,3 +1,5 @@
+/** Options of primary-backup replication, with their defaults. */
+
 import type { Ack } from "../../core/machine.ts";
 import { DEFAULT_RELAY_OPTIONS, type RelayOptions } from "../relay/options.ts";
 

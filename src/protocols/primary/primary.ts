@@ -1,9 +1,10 @@
 /**
- * Primary-backup replication. SPEC.md has the states, the messages, the invariants and the tests that hold them.
+ * Primary-backup replication. SPEC.md has the states, the messages, the invariants and the tests that hold
+ * them.
  *
  *                   first member of a view          has the most advanced log
  *   ┌─────────────────┐ ─────────▶ ┌───────────┐ ─────────▶ ┌─────────┐
- *   │ backup, learner │            │ successor │            │ primary │ ──▶ the very next view, and still its first member: goes on
+ *   │ backup, learner │            │ successor │            │ primary │ ──▶ continues if first in the very next view
  *   └─────────────────┘ ◀───────── └───────────┘ ◀───────── └─────────┘
  *                        a later view
  */
@@ -34,8 +35,9 @@ import { askOthers, continueTakeover, onAsk, onFetch, onTell } from "./takeover.
 import { greet, onView, retreat, waitsForPrimary } from "./view.ts";
 
 /**
- * One replica of a group whose members are told who is who (core/views.ts). What was acknowledged by a majority or by all survives as long as the views keep
- * their rules; what only the primary had may be lost with it, and then is reported (`diverged`).
+ * One replica of a group whose members are told who is who (core/views.ts). What was acknowledged by a
+ * majority or by all survives as long as the views keep their rules; what only the primary had may be lost
+ * with it, and then is reported (`diverged`).
  */
 export class Primary extends RelayMachine<PrimaryVocabulary, Replica<Outbox<PrimaryVocabulary>>> {
   constructor(options: PrimaryOptions, recovered: RelayRecovered) {

@@ -12,7 +12,10 @@ export class Reign implements Learners {
   /** The index of this term's first entry. Nothing is committed until that entry is. */
   readonly start: LogIndex;
   readonly asked: Asked;
-  /** Where the log ended when we took it over: any of it may have been acknowledged, whatever the commit index. */
+  /**
+   * Where the log ended when we took it over: any of it may have been acknowledged, whatever the commit
+   * index.
+   */
   readonly inherited: LogIndex;
   readonly counted = new Set<NodeId>();
   readonly reported = new Set<NodeId>();
@@ -90,7 +93,10 @@ function durableAt(r: Replica): Durable {
 export const copiedUpTo = (r: Replica): LogIndex =>
   r.view!.members.reduce((most, id) => Math.max(most, r.peers.get(id)?.match ?? 0), 0);
 
-/** All members have what was acknowledged in earlier views: what is committed, or all that there is where we cannot know. */
+/**
+ * All members have what was acknowledged in earlier views: what is committed, or all that there is where we
+ * cannot know.
+ */
 export function isSynchronised(r: Replica): boolean {
   if (r.takeover?.shares !== true && r.reign === null) return false;
   return (

@@ -2,7 +2,10 @@
 import type { NodeId } from "../../core/ids.ts";
 import type { Hash64 } from "../../core/hash64.ts";
 
-/** Drawn by the coordinator and never used again, so that a late answer is not taken for one to another request. */
+/**
+ * Drawn by the coordinator and never used again, so that a late answer is not taken for one to another
+ * request.
+ */
 export type CallId = number;
 
 export type QuorumMessage =

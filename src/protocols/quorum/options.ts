@@ -1,3 +1,5 @@
+/** Options of the quorum protocol, with their defaults and validation. */
+
 import { invariant } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -9,7 +11,10 @@ export interface QuorumOptions extends AntiEntropyOptions, HandoverOptions {
   readonly id: NodeId;
   /** The seed of this process's random generator: 32 bits drawn by the host. */
   readonly seed: number;
-  /** A fallback may take a write for a holder, and counts for W. Then R + W > N no longer says that a read sees it. */
+  /**
+   * A fallback may take a write for a holder, and counts for W. Then R + W > N no longer says that a read
+   * sees it.
+   */
   readonly sloppy: boolean;
   /** Holders not needed for W get batched writes up to this much later. 0 disables deferral. */
   readonly spareDelay: Millis;
@@ -20,7 +25,10 @@ export interface QuorumOptions extends AntiEntropyOptions, HandoverOptions {
   readonly readTimeout: Millis;
   /** The limit on hinted data at a replica that is not a holder. Beyond it hints are refused. */
   readonly maxHintBytes: number;
-  /** Entries that wait to be applied, and writes that wait for holders; beyond either proposals are refused as `overloaded`. */
+  /**
+   * Entries that wait to be applied, and writes that wait for holders; beyond either proposals are refused as
+   * `overloaded`.
+   */
   readonly maxPendingBytes: number;
   /** Reads under way; beyond it they are refused as `overloaded`. */
   readonly maxPendingReads: number;

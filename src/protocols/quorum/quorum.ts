@@ -1,6 +1,7 @@
 /**
- * Leaderless quorums (DeCandia et al., "Dynamo", SOSP 2007): any replica coordinates; a write is acknowledged once W replicas have it, a read asks R.
- * ../merging/SPEC.md has the rules, the invariants and the tests that hold them.
+ * Leaderless quorums (DeCandia et al., "Dynamo", SOSP 2007): any replica coordinates; a write is acknowledged
+ * once W replicas have it, a read asks R. ../merging/SPEC.md has the rules, the invariants and the tests that
+ * hold them.
  *
  * ```
  *   propose ──▶ durable ──▶ applied ──▶ store ──▶ others: durable ──▶ applied ──▶ stored ──▶ (W of them) reply
@@ -46,8 +47,9 @@ const LOOKS = 4;
 const CALLS = 2 ** 26;
 
 /**
- * One replica: of a holder, or of a node that stands in for holders. An acknowledged write is durable at W replicas. With R + W > N, without sloppy quorums and while the members
- * stay the same, a read sees every write that was acknowledged before it began.
+ * One replica: of a holder, or of a node that stands in for holders. An acknowledged write is durable at W
+ * replicas. With R + W > N, without sloppy quorums and while the members stay the same, a read sees every
+ * write that was acknowledged before it began.
  */
 export class Quorum implements MergingMachine<QuorumMessage, MergingRecord, QuorumTimer> {
   readonly #replica: MergingReplica<QuorumMessage, QuorumTimer>;

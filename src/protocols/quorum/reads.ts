@@ -1,6 +1,7 @@
 /**
- * The reads that this node coordinates: R replicas are asked whether they have the same. If one has not, or is late, all are asked; what they have
- * besides is merged here before the read is served, and given to those that lack it (read repair).
+ * The reads that this node coordinates: R replicas are asked whether they have the same. If one has not, or
+ * is late, all are asked; what they have besides is merged here before the read is served, and given to those
+ * that lack it (read repair).
  */
 import { invariant } from "../../core/assert.ts";
 import type { NodeId, RequestId } from "../../core/ids.ts";

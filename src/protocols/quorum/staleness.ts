@@ -1,6 +1,7 @@
 /**
- * Probabilistically bounded staleness (Bailis et al. 2012): how likely a read of R of N replicas sees a write that W of them
- * acknowledged t milliseconds before, and how long both take. By drawing (section 5, Monte Carlo), from the WARS model:
+ * Probabilistically bounded staleness (Bailis et al. 2012): how likely a read of R of N replicas sees a write
+ * that W of them acknowledged t milliseconds before, and how long both take. By drawing (section 5, Monte
+ * Carlo), from the WARS model:
  *
  * ```
  *   coordinator   replica          coordinator   replica
@@ -8,25 +9,37 @@
  *      | <------ A -- |                | <------ S -- |     the read when R responses are; t lies in between
  * ```
  *
- * A response is fresh if the write had reached its replica before the read did. Read repair, hints and anti-entropy only make
- * things better, failures of replicas worse: neither is in the model.
+ * A response is fresh if the write had reached its replica before the read did. Read repair, hints and
+ * anti-entropy only make things better, failures of replicas worse: neither is in the model.
  */
 import type { Millis } from "../../core/machine.ts";
 
-/** Draw the time of one leg to or from one replica; writes may reach some of them, numbered from 0, later than others. */
+/**
+ * Draw the time of one leg to or from one replica; writes may reach some of them, numbered from 0, later than
+ * others.
+ */
 export interface Legs {
   readonly write: (replica: number) => Millis;
   readonly acknowledgement: (replica: number) => Millis;
   readonly read: () => Millis;
   readonly response: () => Millis;
-  /** Where coordinators are replicas themselves; left out: there are none of the N among them, as in the paper. */
+  /**
+   * Where coordinators are replicas themselves; left out: there are none of the N among them, as in the
+   * paper.
+   */
   readonly coordinator?: Coordinator;
 }
 
-/** A write is on the disk of its coordinator before it is sent to the others. The coordinator of a read asks itself in no time. */
+/**
+ * A write is on the disk of its coordinator before it is sent to the others. The coordinator of a read asks
+ * itself in no time.
+ */
 export interface Coordinator {
   readonly durable: () => Millis;
-  /** Uniform in [0, 1): which of the replicas the reader has asked. The writer is one of them, always the same. */
+  /**
+   * Uniform in [0, 1): which of the replicas the reader has asked. The writer is one of them, always the
+   * same.
+   */
   readonly reader: () => number;
 }
 
@@ -58,7 +71,10 @@ export class StalenessEstimate {
     return quantile(this.#writes, share);
   }
 
-  /** The probability that a read sees a write that was acknowledged `after` milliseconds before the read starts. */
+  /**
+   * The probability that a read sees a write that was acknowledged `after` milliseconds before the read
+   * starts.
+   */
   consistent(after: Millis): number {
     let [low, high] = [0, this.#waits.length];
     while (low < high) {
@@ -69,7 +85,9 @@ export class StalenessEstimate {
     return low / this.#waits.length;
   }
 
-  /** Milliseconds after the acknowledgement from which on this share of the reads sees the write; 0: at once. */
+  /**
+   * Milliseconds after the acknowledgement from which on this share of the reads sees the write; 0: at once.
+   */
   consistentFrom(share: number): Millis {
     return Math.max(0, quantile(this.#waits, share));
   }

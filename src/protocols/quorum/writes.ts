@@ -40,7 +40,9 @@ interface Write {
   readonly since: Millis;
   /** The deferred holders, which get the write later in a batch. */
   spared: readonly NodeId[];
-  /** The replicas that have it, this one included if it counts. Each counts once, however often it answers. */
+  /**
+   * The replicas that have it, this one included if it counts. Each counts once, however often it answers.
+   */
   readonly stored: Set<NodeId>;
   /** The fallbacks already used. A second hint for this write goes to a different node. */
   readonly used: Set<NodeId>;

@@ -1,6 +1,6 @@
 /**
- * Who belongs to a group. A configuration is *joint* (C_old,new of the paper, section 6) while `outgoing` is not empty:
- * then every decision needs a majority of `voters` (C_new) and a majority of `outgoing` (C_old).
+ * Who belongs to a group. A configuration is *joint* (C_old,new of the paper, section 6) while `outgoing` is
+ * not empty: then every decision needs a majority of `voters` (C_new) and a majority of `outgoing` (C_old).
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/machine.ts";
@@ -48,8 +48,8 @@ export function describeConfiguration(configuration: Configuration): string {
 }
 
 /**
- * The configurations in the log, and the one at its start. The latest is in force as soon as it is in the log, committed
- * or not; truncating it brings the one before it back (section 6).
+ * The configurations in the log, and the one at its start. The latest is in force as soon as it is in the
+ * log, committed or not; truncating it brings the one before it back (section 6).
  */
 export class ConfigurationHistory {
   readonly #steps: { readonly index: LogIndex; readonly configuration: Configuration }[];
@@ -75,7 +75,9 @@ export class ConfigurationHistory {
     while (this.#steps.length > 1 && this.latestIndex >= index) this.#steps.pop();
   }
 
-  /** The configuration in force once `index` is the last entry. Only for an index at or after the log's start. */
+  /**
+   * The configuration in force once `index` is the last entry. Only for an index at or after the log's start.
+   */
   at(index: LogIndex): Configuration {
     let found = this.#steps[0]!.configuration;
     for (const step of this.#steps) {

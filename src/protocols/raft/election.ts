@@ -1,5 +1,6 @@
 /**
- * Elections (5.2 of the paper), with pre-vote (thesis, 9.6) and with voters that stand by a leader they hear (6.4.1).
+ * Elections (5.2 of the paper), with pre-vote (thesis, 9.6) and with voters that stand by a leader they hear
+ * (6.4.1).
  *
  *   follower ──timeout──▶ pre-candidate ──a quorum would──▶ candidate ──a quorum does──▶ leader
  *      ▲ ◀── leader or newer term ──┘ ◀────────────────────────┘ ◀── newer term, no quorum ──┘

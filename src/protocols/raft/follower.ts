@@ -28,7 +28,9 @@ export function onAppend(r: Replica, from: NodeId, m: MessageOf<"append">): void
   });
 }
 
-/** Appends what we lack, and replaces from the first conflict on. An old or repeated message changes nothing. */
+/**
+ * Appends what we lack, and replaces from the first conflict on. An old or repeated message changes nothing.
+ */
 function store(r: Replica, m: MessageOf<"append">): void {
   for (let at = Math.max(0, r.commitIndex - m.prevIndex); at < m.entries.length; at++) {
     const index = m.prevIndex + 1 + at;

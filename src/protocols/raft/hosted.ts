@@ -1,3 +1,5 @@
+/** The adapter between the Raft machine and its host. */
+
 import type { OrderedProtocol } from "../../core/ordered.ts";
 import { raftCodec } from "./codec.ts";
 import type { RaftMessage } from "./messages.ts";

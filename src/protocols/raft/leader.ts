@@ -34,7 +34,10 @@ import { driveTransfer, handsOver, repeatTimeoutNow, retire } from "./transfer.t
  */
 const STEPS_OF_ANSWER = 3;
 
-/** A candidate has won: it appends an entry of its own term, without which it must not commit earlier ones (5.4.2). */
+/**
+ * A candidate has won: it appends an entry of its own term, without which it must not commit earlier ones
+ * (5.4.2).
+ */
 export function becomeLeader(r: Replica): void {
   invariant(r.role === "candidate" && r.vote === r.id, `a ${r.role} becomes leader`);
   r.role = "leader";

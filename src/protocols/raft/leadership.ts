@@ -26,7 +26,10 @@ export class Leadership {
   /** The leader's first entry; once it is committed the leader knows what is committed, and is ready. */
   readonly termStart: LogIndex;
   readonly progress = new Map<NodeId, Progress>();
-  /** The last append that was sent. Peers that are equally far get the same message, so that the host encodes it once. */
+  /**
+   * The last append that was sent. Peers that are equally far get the same message, so that the host encodes
+   * it once.
+   */
   lastAppend: MessageOf<"append"> | null = null;
   /** Peers will be told of the commit index when the `commit` timer fires. */
   commitTimerSet = false;

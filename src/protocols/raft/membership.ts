@@ -1,6 +1,6 @@
 /**
- * Membership (section 6 of the paper): a change of the voters goes through a joint configuration, a change of the learners
- * alone is one entry. A configuration is in force as soon as it is in the log.
+ * Membership (section 6 of the paper): a change of the voters goes through a joint configuration, a change of
+ * the learners alone is one entry. A configuration is in force as soon as it is in the log.
  *
  *   C_old ──append──▶ C_old,new ──committed by both majorities──▶ append C_new ──committed──▶ done
  */
@@ -30,7 +30,8 @@ export function requestChange(
     r.reply(id, { ok: false, error: "bad-request" });
     return;
   }
-  // Before the first commit of the own term, an unfinished change of an earlier one may be in the log (thesis, 4.1).
+  // Before the first commit of the own term, an unfinished change of an earlier one may be in the log
+  // (thesis, 4.1).
   const now = r.configuration;
   if (!r.ready || isJoint(now) || r.configurations.latestIndex > r.commitIndex) {
     r.reply(id, { ok: false, error: "config-change-pending" });
@@ -78,8 +79,9 @@ export function syncProgress(r: Replica, lead: Leadership): void {
 }
 
 /**
- * A removed peer is served until it has the entry that removes it and was told of its commit, or for one election timeout
- * after that commit. It may miss the news: then it can only ask for pre-votes, which nobody gives it.
+ * A removed peer is served until it has the entry that removes it and was told of its commit, or for one
+ * election timeout after that commit. It may miss the news: then it can only ask for pre-votes, which nobody
+ * gives it.
  */
 export function dropLeavers(r: Replica, lead: Leadership, tick: boolean): void {
   const removedAt = r.configurations.latestIndex;

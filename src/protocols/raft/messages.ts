@@ -55,8 +55,9 @@ interface AppendAccepted {
 }
 
 /**
- * The entry at `prevIndex` is missing or differs. `hintIndex` is where the leader may go on from if it knows nothing of
- * `hintTerm`: the first index of the conflicting term; `hintTerm` 0: the log is simply shorter (5.3 of the paper).
+ * The entry at `prevIndex` is missing or differs. `hintIndex` is where the leader may go on from if it knows
+ * nothing of `hintTerm`: the first index of the conflicting term; `hintTerm` 0: the log is simply shorter
+ * (5.3 of the paper).
  */
 interface AppendRejected {
   readonly type: "append-rejected";
@@ -74,7 +75,10 @@ interface Heartbeat {
   readonly commit: LogIndex;
 }
 
-/** `matched` equals the leader's log, in memory; up to `durable` it is durable too. Tells the leader what got lost. */
+/**
+ * `matched` equals the leader's log, in memory; up to `durable` it is durable too. Tells the leader what got
+ * lost.
+ */
 interface HeartbeatResponse {
   readonly type: "heartbeat-response";
   readonly term: number;
@@ -180,7 +184,9 @@ export type RaftMessage =
 /** A message of one type. */
 export type MessageOf<T extends RaftMessage["type"]> = Extract<RaftMessage, { readonly type: T }>;
 
-/** What is durable (5.1 and 5.3 of the paper). Replayed in order, records rebuild a replica: see `recover`. */
+/**
+ * What is durable (5.1 and 5.3 of the paper). Replayed in order, records rebuild a replica: see `recover`.
+ */
 export type RaftRecord =
   /** `life` counts the incarnations of the process that have asked a leader for a read index. */
   | {
@@ -192,8 +198,8 @@ export type RaftRecord =
   /** Replaces everything from `start` on: truncation and append in one record. */
   | { readonly type: "entries"; readonly start: LogIndex; readonly entries: readonly Entry[] }
   /**
-   * The log starts after `index`. Entries after it stay if the log has an entry of that term at `index`; otherwise a
-   * snapshot has replaced the whole log.
+   * The log starts after `index`. Entries after it stay if the log has an entry of that term at `index`;
+   * otherwise a snapshot has replaced the whole log.
    */
   | {
       readonly type: "log-start";

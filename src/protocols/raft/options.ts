@@ -1,8 +1,13 @@
+/** Options of a Raft replica, with their defaults and validation. */
+
 import { invariant } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 
-/** Times are milliseconds, sizes bytes. All replicas of a group must have the same timeouts: leases rest on them. */
+/**
+ * Times are milliseconds, sizes bytes. All replicas of a group must have the same timeouts: leases rest on
+ * them.
+ */
 export interface RaftOptions {
   readonly id: NodeId;
   /** A follower that has not heard from a leader for a random time between the two starts an election. */
@@ -10,8 +15,9 @@ export interface RaftOptions {
   readonly electionTimeoutMax: Millis;
   readonly heartbeatInterval: Millis;
   /**
-   * How long idle followers may wait for the news that something is committed; appends and heartbeats carry it anyway.
-   * 0: they are told at once. What they lack meanwhile only shows in reads that are not linearizable.
+   * How long idle followers may wait for the news that something is committed; appends and heartbeats carry
+   * it anyway. 0: they are told at once. What they lack meanwhile only shows in reads that are not
+   * linearizable.
    */
   readonly commitDelay: Millis;
   /** Followers not needed for a majority get batched appends up to this much later. 0 disables deferral. */
@@ -22,7 +28,10 @@ export interface RaftOptions {
   readonly mostAwake: number;
   /** By how much the rates of two replicas' clocks may differ, as a fraction. Shortens the lease. */
   readonly maxClockDrift: number;
-  /** Serve reads by lease when asked to. Off, every linearizable read costs a round of heartbeats (shared by a batch). */
+  /**
+   * Serve reads by lease when asked to. Off, every linearizable read costs a round of heartbeats (shared by a
+   * batch).
+   */
   readonly lease: boolean;
   /** Run a pre-vote before incrementing the term (9.6). */
   readonly preVote: boolean;
@@ -58,7 +67,10 @@ export const DEFAULT_RAFT_OPTIONS: Omit<RaftOptions, "id"> = {
   maxPendingReads: 65_536,
 };
 
-/** After the leader's connection broke, followers campaign within this time once the leader's lease has run out. */
+/**
+ * After the leader's connection broke, followers campaign within this time once the leader's lease has run
+ * out.
+ */
 export const UNREACHABLE_SPREAD_MS = 50;
 
 /** A peer silent for this many election timeouts loses the snapshot that is held for it. */

@@ -15,7 +15,10 @@ import type { Configuration } from "./configuration.ts";
 export interface SnapshotTransfer {
   /** idle: to be asked for anew. loading: the host reads a piece. sent: the peer has to answer. */
   phase: "idle" | "loading" | "sent";
-  /** The snapshot that the host holds for the peer, once its first piece was loaded, and what belongs to its index. */
+  /**
+   * The snapshot that the host holds for the peer, once its first piece was loaded, and what belongs to its
+   * index.
+   */
   source: {
     readonly snapshot: SnapshotId;
     readonly term: number;

@@ -1,4 +1,7 @@
-/** Quorum arithmetic, also for joint configurations (section 6): pure, and independent of everything else in Raft. */
+/**
+ * Quorum arithmetic, also for joint configurations (section 6): pure, and independent of everything else in
+ * Raft.
+ */
 import type { NodeId } from "../../core/ids.ts";
 import type { Configuration } from "./configuration.ts";
 

@@ -1,6 +1,7 @@
 /**
- * Raft (Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm"; Ongaro's thesis, "Consensus: Bridging
- * Theory and Practice"). SPEC.md has the states, the invariants and the tests that hold them.
+ * Raft (Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm"; Ongaro's thesis,
+ * "Consensus: Bridging Theory and Practice"). SPEC.md has the states, the invariants and the tests that hold
+ * them.
  *
  *                 timeout                quorum of pre-votes          quorum of votes
  *   ┌──────────┐ ─────────▶ ┌───────────────┐ ─────────▶ ┌───────────┐ ─────────▶ ┌────────┐
@@ -52,12 +53,13 @@ import { checkReplica, replicaStatus } from "./status.ts";
 import { onTransferTimer, requestTransfer } from "./transfer.ts";
 
 /**
- * One replica of a group. Guarantees linearizability of what is proposed and read, and loses nothing committed, as long as
- * a majority of the voters keeps its disks; makes progress while a majority is in contact.
+ * One replica of a group. Guarantees linearizability of what is proposed and read, and loses nothing
+ * committed, as long as a majority of the voters keeps its disks; makes progress while a majority is in
+ * contact.
  *
- * `now` must be read *after* the input came to be (a message: after it was received): the promises of leases count from it.
- * After a restart, `apply` effects start over behind the log's start; the host skips what its state already has.
- * Administrative requests always end in a `reply`, never in an `apply`.
+ * `now` must be read *after* the input came to be (a message: after it was received): the promises of leases
+ * count from it. After a restart, `apply` effects start over behind the log's start; the host skips what its
+ * state already has. Administrative requests always end in a `reply`, never in an `apply`.
  */
 export class Raft extends LogMachine<RaftVocabulary, Replica> {
   constructor(options: RaftOptions, recovered: RaftRecovered) {

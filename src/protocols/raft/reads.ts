@@ -1,10 +1,12 @@
 /**
- * Linearizable reads (thesis, 6.4). The leader answers from which index a read may be served, after it has made sure that
- * it led at some time after the read was asked:
- *  - by its lease, at once: a quorum answered a message sent so recently that no other leader can have been elected since;
- *  - by read index: a quorum answers a round of heartbeats that was opened after the read was asked. One round at a time;
- *    reads that come meanwhile share the next one.
- * A follower asks its leader for the index and serves the read itself. Where the two of them are a quorum, the question is the proof.
+ * Linearizable reads (thesis, 6.4). The leader answers from which index a read may be served, after it has
+ * made sure that it led at some time after the read was asked:
+ * - by its lease, at once: a quorum answered a message sent so recently that no other leader can have been
+ *   elected since;
+ * - by read index: a quorum answers a round of heartbeats that was opened after the read was asked. One round
+ *   at a time; reads that come meanwhile share the next one.
+ * A follower asks its leader for the index and serves the read itself. Where the two of them are a quorum,
+ * the question is the proof.
  */
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/machine.ts";
@@ -46,8 +48,8 @@ export function requestRead(r: Replica, id: RequestId, lease: boolean | "needed"
 }
 
 /**
- * When the lease ends, or null without one. It is short by `maxClockDrift`, so that it ends first on every clock. A leader that hands over waits until
- * what it has promised is over, and promises nothing beyond that.
+ * When the lease ends, or null without one. It is short by `maxClockDrift`, so that it ends first on every
+ * clock. A leader that hands over waits until what it has promised is over, and promises nothing beyond that.
  */
 export function leaseEnd(r: Replica, lead: Leadership): Millis | null {
   if (!r.ready || lead.timeoutNowSent) return null;
@@ -56,7 +58,10 @@ export function leaseEnd(r: Replica, lead: Leadership): Millis | null {
   return r.now < until ? until : null;
 }
 
-/** Opens a round for the reads that wait, unless one is under way or the leader does not know yet what is committed. */
+/**
+ * Opens a round for the reads that wait, unless one is under way or the leader does not know yet what is
+ * committed.
+ */
 export function startConfirmation(r: Replica, lead: Leadership): void {
   if (lead.confirming !== null || !r.ready) return;
   const { local, remote } = lead.waiting;

@@ -14,8 +14,9 @@ export interface RaftRecovered {
   /** The log after `start`. */
   readonly entries: readonly Entry[];
   /**
-   * The host's state includes everything up to here; 0 if it cannot tell. It may be ahead of the log: a crash between a
-   * snapshot's installation and the record of it. With it the replica never asks the host to go back.
+   * The host's state includes everything up to here; 0 if it cannot tell. It may be ahead of the log: a crash
+   * between a snapshot's installation and the record of it. With it the replica never asks the host to go
+   * back.
    */
   readonly applied?: LogIndex;
 }

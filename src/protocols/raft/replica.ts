@@ -58,7 +58,9 @@ export class Replica extends LogReplica<RaftOptions, Outbox<RaftVocabulary>> {
 
   // Volatile.
   role: Role = "follower";
-  /** What the host's state had when this process started. All of it is committed; it need not be in our log. */
+  /**
+   * What the host's state had when this process started. All of it is committed; it need not be in our log.
+   */
   readonly stateIndex: LogIndex;
   /** As a follower: up to here our log equals the leader's of this term. */
   matchedIndex: LogIndex = 0;
@@ -187,7 +189,10 @@ export class Replica extends LogReplica<RaftOptions, Outbox<RaftVocabulary>> {
     this.out.record({ type: "log-start", index, term: this.log.startTerm, configuration });
   }
 
-  /** The state has been replaced by that of a snapshot. Entries after it survive if the log agrees with it (thesis 5.3). */
+  /**
+   * The state has been replaced by that of a snapshot. Entries after it survive if the log agrees with it
+   * (thesis 5.3).
+   */
   installSnapshot(index: LogIndex, term: number, configuration: Configuration): void {
     invariant(index > this.appliedIndex, `snapshot of ${index}, applied up to ${this.appliedIndex}`);
     if (this.log.termAt(index) === term) {

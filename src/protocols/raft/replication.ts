@@ -10,15 +10,18 @@ import type { Replica } from "./replica.ts";
 import { abandonSnapshot, startSnapshot } from "./snapshot-sender.ts";
 import { chooseSpared, holdsBack } from "./sparing.ts";
 
-/** Appends open a round of their own this many times per heartbeat interval: under load, leases stay fresh. */
+/**
+ * Appends open a round of their own this many times per heartbeat interval: under load, leases stay fresh.
+ */
 const ROUNDS_PER_HEARTBEAT = 4;
 
 /** More rounds are never kept open. */
 const MAX_OPEN_ROUNDS = 4096;
 
 /**
- * Opens a round: every answer to it proves that its sender followed this leader at some time after now (6.4, 6.4.1).
- * The time is taken before anything of the round is sent, so the lease that rests on it errs on the short side.
+ * Opens a round: every answer to it proves that its sender followed this leader at some time after now (6.4,
+ * 6.4.1). The time is taken before anything of the round is sent, so the lease that rests on it errs on the
+ * short side.
  */
 export function openRound(r: Replica, lead: Leadership): number {
   lead.round++;
@@ -120,7 +123,8 @@ function appendFrom(
     last.prevIndex === prevIndex &&
     last.commit === commit &&
     last.round === round &&
-    // A message may end before the log does; then it would say the same, but that is rare and not worth a look.
+    // A message may end before the log does; then it would say the same, but that is rare and not worth a
+    // look.
     prevIndex + last.entries.length === log.lastIndex
   ) {
     return last;
@@ -172,7 +176,8 @@ export function acknowledge(
   progress.inflight.acknowledge(progress.match);
   if (progress.state === "probe") progress.becomeReplicate();
   if (progress.state === "snapshot") {
-    // The snapshot is there, or no longer needed. If the log was compacted beyond it meanwhile, the next one follows.
+    // The snapshot is there, or no longer needed. If the log was compacted beyond it meanwhile, the next one
+    // follows.
     const snapshotIndex = progress.transfer?.source?.snapshot.index ?? Number.POSITIVE_INFINITY;
     if (progress.match < Math.min(r.log.startIndex, snapshotIndex)) return;
     abandonSnapshot(r, peer, progress);
@@ -180,7 +185,10 @@ export function acknowledge(
   }
 }
 
-/** The peer's log differs at `prevIndex`, or ends before it: back up (5.3 of the paper, with its optimisation). */
+/**
+ * The peer's log differs at `prevIndex`, or ends before it: back up (5.3 of the paper, with its
+ * optimisation).
+ */
 export function backUp(
   r: Replica,
   peer: NodeId,
@@ -197,7 +205,8 @@ export function backUp(
   if (progress.state === "probe" && prevIndex !== progress.next - 1) return;
   let next = Math.min(hintIndex, prevIndex);
   if (hintTerm > 0) {
-    // The peer's entries of the conflicting term may agree with ours of that term: try after the last of them.
+    // The peer's entries of the conflicting term may agree with ours of that term: try after the last of
+    // them.
     const last = r.log.lastIndexOf(hintTerm);
     if (last !== undefined) next = Math.max(next, Math.min(last + 1, prevIndex));
   }
@@ -233,8 +242,8 @@ export function hasCommitNews(r: Replica, lead: Leadership): boolean {
 }
 
 /**
- * Tells idle peers of a new commit index, so that they need not wait for the next heartbeat. A peer with appends under way
- * will answer one of them and is told then, or by the next append.
+ * Tells idle peers of a new commit index, so that they need not wait for the next heartbeat. A peer with
+ * appends under way will answer one of them and is told then, or by the next append.
  */
 export function spreadCommit(r: Replica, lead: Leadership): void {
   for (const [peer, progress] of lead.progress) {

@@ -99,8 +99,8 @@ function armGuard(r: Replica): void {
 }
 
 /**
- * The election timeout, random in [min, max] since the last word of a leader, in two steps: the fixed part, which re-arms
- * itself, and the random rest. True once it is over.
+ * The election timeout, random in [min, max] since the last word of a leader, in two steps: the fixed part,
+ * which re-arms itself, and the random rest. True once it is over.
  */
 export function electionTimeoutIsOver(r: Replica): boolean {
   const { electionTimeoutMin, electionTimeoutMax } = r.options;
@@ -119,8 +119,8 @@ export function electionTimeoutIsOver(r: Replica): boolean {
 }
 
 /**
- * The connection to the leader broke: most likely its process died. Shortens the random part of the timeout, and never the
- * fixed part, on which leases rest.
+ * The connection to the leader broke: most likely its process died. Shortens the random part of the timeout,
+ * and never the fixed part, on which leases rest.
  */
 export function onLeaderUnreachable(r: Replica): void {
   const { electionTimeoutMin, electionTimeoutMax } = r.options;

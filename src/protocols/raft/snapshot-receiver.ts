@@ -1,6 +1,7 @@
 /**
- * The follower's side of a snapshot transfer: one snapshot at a time, its pieces in order, each stored by the host before
- * the next is asked for. The last piece replaces the state; while the host does that, nothing is applied.
+ * The follower's side of a snapshot transfer: one snapshot at a time, its pieces in order, each stored by the
+ * host before the next is asked for. The last piece replaces the state; while the host does that, nothing is
+ * applied.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex, SnapshotId } from "../../core/machine.ts";

@@ -1,10 +1,10 @@
 /**
  * The leader's side of a snapshot transfer (thesis, section 5). One piece is under way at a time:
  *
- *   load ──chunk from the host──▶ send ──the peer names the next piece──▶ load … ──the peer has applied it──▶ done
+ *   load ──host reads a chunk──▶ send ──peer names the next one──▶ load … ──peer applied it──▶ done
  *
- * A lost message is noticed by heartbeats that are answered while the piece is not: then a message without a piece asks
- * which one is expected. So a transfer goes on after a broken connection where it stood.
+ * A lost message is noticed by heartbeats that are answered while the piece is not: then a message without a
+ * piece asks which one is expected. So a transfer goes on after a broken connection where it stood.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { SnapshotChunk, SnapshotId } from "../../core/machine.ts";
@@ -73,7 +73,10 @@ export function onSnapshotChunk(
   sendPiece(r, peer, progress, chunk);
 }
 
-/** The host cannot read the snapshot (any more): a new one is asked for when the peer answers the next heartbeat. */
+/**
+ * The host cannot read the snapshot (any more): a new one is asked for when the peer answers the next
+ * heartbeat.
+ */
 export function onSnapshotFailed(r: Replica, peer: NodeId, progress: Progress): void {
   if (progress.transfer === null || progress.transfer.phase !== "loading") return;
   progress.transfer.phase = "idle";

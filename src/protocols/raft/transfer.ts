@@ -1,7 +1,7 @@
 /**
- * Handing over leadership (thesis, 3.10): wait until no promised lease is left, stop taking proposals, bring the target up
- * to date, tell it to campaign at once. Every vote of that election ignores leases, and it may come late: from then on the
- * leader promises no lease in its term, even if the transfer fails.
+ * Handing over leadership (thesis, 3.10): wait until no promised lease is left, stop taking proposals, bring
+ * the target up to date, tell it to campaign at once. Every vote of that election ignores leases, and it may
+ * come late: from then on the leader promises no lease in its term, even if the transfer fails.
  */
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { Leadership } from "./leadership.ts";

@@ -1,3 +1,5 @@
+/** Checkpoints of a relay's durable state; the inverse of recovery.ts. */
+
 import type { RelayRecord } from "./messages.ts";
 import type { Relay } from "./relay.ts";
 

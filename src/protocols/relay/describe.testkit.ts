@@ -1,4 +1,4 @@
-/** Messages and records in the words of transcripts. A term is written as its view and reign: 3.1. */
+/** Messages and records in the words of transcripts. A term is written as its view and counter: 3.1. */
 import type { LogEntry } from "../../core/ordered.ts";
 import { chunkWord, cursorWord, snapshotWord } from "../ordered/describe.testkit.ts";
 import { text } from "../ordered/host.testkit.ts";

@@ -13,7 +13,8 @@ import { abandonSnapshot, driveSnapshot, startSnapshot } from "./snapshot-sender
 
 /** Sends the peer our log's term history, and asks how much of the log it has. */
 export function meet(r: Relay, peer: NodeId, progress: Progress): void {
-  // If the view is never established, a learner of it may be a member of the next one, and is needed as it is.
+  // If the view is never established, a learner of it may be a member of the next one, and is needed as it
+  // is.
   if (r.view?.epoch === r.epoch && !r.view.established && r.view.learners.includes(peer)) return;
   progress.round++;
   progress.askedAt = r.now;

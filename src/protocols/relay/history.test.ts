@@ -34,7 +34,7 @@ const logs = fc
     return all;
   });
 
-/** A reign owns one log: of two that have its entries, one is cut shorter. */
+/** A term owns one log: of two that have its entries, one is cut shorter. */
 const isPossible = (a: readonly number[], b: readonly number[]): boolean =>
   [...new Set(a)].every((term) => !b.includes(term) || a.indexOf(term) === b.indexOf(term));
 

@@ -67,7 +67,10 @@ export class History {
   }
 }
 
-/** Up to here the log of `own` equals that of `theirs`, which goes on to grow in `term`: whatever is of that term is in it. */
+/**
+ * Up to here the log of `own` equals that of `theirs`, which goes on to grow in `term`: whatever is of that
+ * term is in it.
+ */
 export function agreement(own: readonly Run[], theirs: readonly Run[], term: number): LogIndex {
   for (let at = own.length - 1; at >= 0; at--) {
     const run = own[at]!;

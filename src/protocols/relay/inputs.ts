@@ -1,3 +1,5 @@
+/** Input handling shared by the protocols that are built on relays. */
+
 import { unreachable } from "../../core/assert.ts";
 import type { Input } from "../../core/machine.ts";
 import type { RelayVocabulary } from "./messages.ts";

@@ -13,7 +13,10 @@ export interface Learners {
   readonly reported: Set<NodeId>;
 }
 
-/** A learner that lacks little begins to count; once it has everything that may be committed without it, it can become a member. */
+/**
+ * A learner that lacks little begins to count; once it has everything that may be committed without it, it
+ * can become a member.
+ */
 export function tendLearners(r: Relay, learners: Learners, needed: LogIndex): void {
   for (const learner of r.view!.learners) {
     const { state, match, silence, stalls } = r.peers.get(learner)!;

@@ -1,3 +1,5 @@
+/** The base class of the primary-backup, chain and active replication machines. */
+
 import type { NodeId } from "../../core/ids.ts";
 import type { Members, OrderedVocabulary } from "../../core/ordered.ts";
 import { LogMachine } from "../ordered/machine.ts";

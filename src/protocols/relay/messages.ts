@@ -104,8 +104,8 @@ export type RelayRecord =
   /** Replaces everything from `start` on: truncation and append in one record. */
   | { readonly type: "entries"; readonly start: LogIndex; readonly entries: readonly LogEntry[] }
   /**
-   * The log starts after `index`, and consists of `runs` up to there. Entries after it stay if the log has that entry; otherwise a snapshot has
-   * replaced the whole. `isVoid`: there is no state.
+   * The log starts after `index`, and consists of `runs` up to there. Entries after it stay if the log has
+   * that entry; otherwise a snapshot has replaced the whole. `isVoid`: there is no state.
    */
   | {
       readonly type: "log-start";
@@ -113,7 +113,10 @@ export type RelayRecord =
       readonly runs: readonly Run[];
       readonly isVoid: boolean;
     }
-  /** A snapshot of `index` is about to replace the state. If the state has that index when the records are read, it has. */
+  /**
+   * A snapshot of `index` is about to replace the state. If the state has that index when the records are
+   * read, it has.
+   */
   | { readonly type: "installing"; readonly index: LogIndex; readonly runs: readonly Run[] }
   /** See questions.ts. */
   | { readonly type: "life"; readonly life: number };

@@ -1,3 +1,5 @@
+/** Options of a relay, with their defaults and validation. */
+
 import { invariant } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -7,11 +9,17 @@ export interface RelayOptions {
   readonly id: NodeId;
   /** A peer that has not answered for this long is probed. No timer runs while nothing is outstanding. */
   readonly retryInterval: Millis;
-  /** How long idle backups may wait for the news that something is committed; entries carry it anyway. 0: they are told at once. */
+  /**
+   * How long idle backups may wait for the news that something is committed; entries carry it anyway. 0: they
+   * are told at once.
+   */
   readonly commitDelay: Millis;
   /** A learner that lacks at most so many entries begins to count for every commit. */
   readonly nearEntries: number;
-  /** Entries under way to one peer: at most so many messages, and at most so many bytes (always at least one message). */
+  /**
+   * Entries under way to one peer: at most so many messages, and at most so many bytes (always at least one
+   * message).
+   */
   readonly maxInflightMessages: number;
   readonly maxInflightBytes: number;
   /** One message carries at most so many bytes of entries (always at least one entry). */

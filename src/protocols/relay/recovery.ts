@@ -7,7 +7,10 @@ import type { RelayRecord } from "./messages.ts";
 
 export interface RelayRecovered {
   readonly term: number;
-  /** The last index that is no longer in the log, and what the log consists of up to there. `isVoid`: there is no state. */
+  /**
+   * The last index that is no longer in the log, and what the log consists of up to there. `isVoid`: there is
+   * no state.
+   */
   readonly start: { readonly index: LogIndex; readonly runs: readonly Run[]; readonly isVoid: boolean };
   /** The log after `start`. */
   readonly entries: readonly LogEntry[];

@@ -27,7 +27,10 @@ export interface IncomingSnapshot {
   /** The piece that is expected next, or being stored. */
   cursor: Uint8Array;
   storing: boolean;
-  /** With the last piece: the state is about to be replaced. Nothing is applied meanwhile, and the log stays as it is. */
+  /**
+   * With the last piece: the state is about to be replaced. Nothing is applied meanwhile, and the log stays
+   * as it is.
+   */
   installing: boolean;
   /** The last piece waits until it is durable that it is coming. */
   announced: { readonly write: WriteId; readonly chunk: SnapshotChunk } | null;

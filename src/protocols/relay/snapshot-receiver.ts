@@ -1,7 +1,8 @@
 /**
- * The receiving side of a snapshot: one snapshot at a time, its pieces in order, each stored by the host before the next is asked for. The last piece
- * replaces the state. The log stays until that is done, as it may be needed by others; so what is about to come is written down first. After a crash the
- * state itself then says whether it came.
+ * The receiving side of a snapshot: one snapshot at a time, its pieces in order, each stored by the host
+ * before the next is asked for. The last piece replaces the state. The log stays until that is done, as it
+ * may be needed by others; so what is about to come is written down first. After a crash the state itself
+ * then says whether it came.
  */
 import type { NodeId, WriteId } from "../../core/ids.ts";
 import type { SnapshotChunk, SnapshotId } from "../../core/machine.ts";

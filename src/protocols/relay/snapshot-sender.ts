@@ -1,9 +1,10 @@
 /**
  * The sending side of a snapshot. One piece is under way at a time:
  *
- *   load ──chunk from the host──▶ send ──the peer names the next piece──▶ load … ──the peer has it all──▶ done
+ *   load ──chunk from the host──▶ send ──peer names the next piece──▶ load … ──peer has it all──▶ done
  *
- * When a piece or its answer is lost, the peer is asked what it has, as always; then a message without a piece asks which one it expects.
+ * When a piece or its answer is lost, the peer is asked what it has, as always; then a message without a
+ * piece asks which one it expects.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { SnapshotChunk, SnapshotId } from "../../core/machine.ts";

@@ -1,6 +1,7 @@
 /**
- * Messages as bytes: one byte of kind, the sender, the fields in the order of `messages.ts`, then the news. Sizes are bounded
- * before anything is made of them. What is malformed, or contradicts itself, throws `CodecError`.
+ * Messages as bytes: one byte of kind, the sender, the fields in the order of `messages.ts`, then the news.
+ * Sizes are bounded before anything is made of them. What is malformed, or contradicts itself, throws
+ * `CodecError`.
  */
 import { unreachable } from "../../core/assert.ts";
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";

@@ -1,6 +1,7 @@
 /**
- * Lifeguard's local health multiplier (section IV.A): how far this member distrusts itself. It probes less often and waits longer
- * while its own probes fail, nacks are missing and others suspect it, since then it is more likely itself that is slow.
+ * Lifeguard's local health multiplier (section IV.A): how far this member distrusts itself. It probes less
+ * often and waits longer while its own probes fail, nacks are missing and others suspect it, since then it is
+ * more likely itself that is slow.
  */
 export class LocalHealth {
   readonly #max: number;

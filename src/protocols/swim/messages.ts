@@ -32,12 +32,15 @@ export type SwimMessage =
     })
   /** Answers a ping; a helper passes it on under the sequence of the ping-request. */
   | (Envelope & { readonly type: "ack"; readonly sequence: number })
-  /** A helper has no answer yet: the prober learns that itself and the helper are well (Lifeguard, section IV.A). */
+  /**
+   * A helper has no answer yet: the prober learns that itself and the helper are well (Lifeguard, section
+   * IV.A).
+   */
   | (Envelope & { readonly type: "nack"; readonly sequence: number })
   | (Envelope & { readonly type: "gossip" })
   /**
-   * Asks for the list, from the first id above `after`. Anybody may ask. A member whose list may be equal says its digest,
-   * and gets an empty page when it is.
+   * Asks for the list, from the first id above `after`. Anybody may ask. A member whose list may be equal
+   * says its digest, and gets an empty page when it is.
    */
   | (Envelope & {
       readonly type: "list-request";
@@ -86,7 +89,10 @@ export type SwimEvent =
   | { readonly kind: "left" };
 
 export type SwimEffect =
-  /** May be lost, repeated, delayed and reordered. `id` is whom it is for; null: whoever listens at that address. */
+  /**
+   * May be lost, repeated, delayed and reordered. `id` is whom it is for; null: whoever listens at that
+   * address.
+   */
   | {
       readonly type: "send";
       readonly to: Address;

@@ -1,3 +1,5 @@
+/** SWIM's dissemination queue. */
+
 import type { NodeId } from "../../core/ids.ts";
 import type { MemberRecord } from "./messages.ts";
 
@@ -27,7 +29,10 @@ export class News {
     this.#ages.delete(id);
   }
 
-  /** As many as fit into `bytes`, without the one about `except`. What was handed out `limit` times is dropped. */
+  /**
+   * As many as fit into `bytes`, without the one about `except`. What was handed out `limit` times is
+   * dropped.
+   */
   take(
     bytes: number,
     limit: number,

@@ -1,3 +1,5 @@
+/** Options of SWIM and Lifeguard, with their defaults and validation. */
+
 import { invariant } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -28,11 +30,15 @@ export interface SwimOptions {
   readonly retransmission: number;
   /** Suspicions last at least so many periods times max(1, log10 n). Lifeguard's alpha. */
   readonly suspicionFactor: number;
-  /** Lifeguard's beta: unconfirmed suspicions last so many times longer. 1: all suspicions last equally long. */
+  /**
+   * Lifeguard's beta: unconfirmed suspicions last so many times longer. 1: all suspicions last equally long.
+   */
   readonly suspicionMaxFactor: number;
   /** Lifeguard's K: after so many independent confirmations a suspicion lasts no longer than the least. */
   readonly confirmations: number;
-  /** Lifeguard's S: the local health multiplier grows up to so much. 0: it is off, and helpers send no nacks. */
+  /**
+   * Lifeguard's S: the local health multiplier grows up to so much. 0: it is off, and helpers send no nacks.
+   */
   readonly localHealthMax: number;
   /** Lifeguard's buddy system: whatever is sent to a suspected member tells it of the suspicion. */
   readonly buddy: boolean;

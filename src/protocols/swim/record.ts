@@ -1,3 +1,5 @@
+/** Precedence and digests of SWIM member records. */
+
 import type { MemberRecord, MemberStatus } from "./messages.ts";
 
 export const MAX_HOST_CHARS = 255;

@@ -1,9 +1,12 @@
+/** The order in which SWIM probes members. */
+
 import type { NodeId } from "../../core/ids.ts";
 import type { Random } from "../../core/world.ts";
 
 /**
- * Randomised round-robin (SWIM, section 4.3): everybody is probed once in each pass, in an order that is drawn anew for each,
- * so that a crash is noticed within two passes at the latest. A new member gets a random place in the pass under way.
+ * Randomised round-robin (SWIM, section 4.3): everybody is probed once in each pass, in an order that is
+ * drawn anew for each, so that a crash is noticed within two passes at the latest. A new member gets a random
+ * place in the pass under way.
  */
 export class Rounds {
   readonly #random: Pick<Random, "next">;

@@ -1,3 +1,5 @@
+/** Lifeguard's dynamic suspicion timeout. */
+
 import type { Millis } from "../../core/machine.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { SwimOptions } from "./options.ts";
@@ -13,7 +15,10 @@ export interface Suspicion {
   readonly suspectors: Set<NodeId>;
 }
 
-/** How many confirmations a group of `members` can give: all but the suspected one and the first to suspect it. */
+/**
+ * How many confirmations a group of `members` can give: all but the suspected one and the first to suspect
+ * it.
+ */
 export function confirmationsWanted(options: SuspicionOptions, members: number): number {
   return Math.max(0, Math.min(options.confirmations, members - 2));
 }

@@ -1,7 +1,7 @@
 /**
- * SWIM (Das, Gupta, Motivala, "SWIM: Scalable Weakly-consistent Infection-style Process Group Membership Protocol", 2002)
- * with Lifeguard (Dadgar, Phillips, Currey, "Lifeguard: Local Health Awareness for More Accurate Failure Detection", 2017).
- * What is held about another member:
+ * SWIM (Das, Gupta, Motivala, "SWIM: Scalable Weakly-consistent Infection-style Process Group Membership
+ * Protocol", 2002) with Lifeguard (Dadgar, Phillips, Currey, "Lifeguard: Local Health Awareness for More
+ * Accurate Failure Detection", 2017). What is held about another member:
  *
  *            nobody reaches it           nobody refutes it in time
  *   ┌───────┐ ──────────────▶ ┌─────────┐ ──────────────▶ ┌──────┐  forgetAfter
@@ -11,8 +11,9 @@
  *     │   └──────────────────────────────────────────────────┘ higher incarnation
  *     └──▶ left (its own word; forgotten like the dead, and a higher incarnation brings it back)
  *
- * Beyond the papers, since members here come back: dead members and seeds are tried again now and then, which heals partitions, and
- * lists are compared with a random member's by a digest, which repairs news that was missed.
+ * Beyond the papers, since members here come back: dead members and seeds are tried again now and then, which
+ * heals partitions, and lists are compared with a random member's by a digest, which repairs news that was
+ * missed.
  */
 import { invariant, unreachable } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
@@ -402,7 +403,9 @@ export class Swim {
 
   // The list
 
-  /** While this member has not joined: asks a seed, the next one each time. Then compares lists with somebody. */
+  /**
+   * While this member has not joined: asks a seed, the next one each time. Then compares lists with somebody.
+   */
   #sync(): void {
     const { period, syncInterval } = this.#options;
     if (this.#joined) {
@@ -477,7 +480,10 @@ export class Swim {
     this.#event({ kind: "changed", member: news, before: held?.status ?? null });
   }
 
-  /** Lifeguard: another member's suspicion of the same incarnation makes it more likely, up to a number of them. */
+  /**
+   * Lifeguard: another member's suspicion of the same incarnation makes it more likely, up to a number of
+   * them.
+   */
   #confirm(news: MemberRecord, held: MemberRecord): void {
     if (news.status !== "suspect" || held.status !== "suspect" || news.by === null) return;
     if (news.incarnation !== held.incarnation) return;
